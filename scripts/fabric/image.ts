@@ -20,6 +20,8 @@ import { dirname, join, resolve } from "node:path";
 export interface ImageOptions {
   /** The names of the image, "name:tag". */
   readonly tags: readonly string[];
+  /** A tar archive of the lowest layer, in place of busybox. */
+  readonly base?: Buffer;
   /** The additional files by their path in the image. Scripts and programs are executable. */
   readonly files?: Readonly<Record<string, string | Buffer>>;
   /** The image's configuration, with the keys of the OCI image specification: Cmd, Env, Entrypoint, User, Healthcheck … */
@@ -54,16 +56,16 @@ const BUSYBOX = resolve(import.meta.dirname, "../../busybox/bin/busybox");
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: "amd64", arm64: "arm64" };
 const PASSWD = "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/sh\n";
 
-let base: Buffer | undefined;
+let busyboxLayer: Buffer | undefined;
 
 /** @returns the layers of an image as tar archives, and its configuration as JSON */
 export function imageParts(options: Omit<ImageOptions, "tags">): {
   readonly layers: readonly Buffer[];
   readonly description: string;
 } {
-  base ??= archive(fillBase);
+  busyboxLayer ??= archive(fillBase);
   const added = Object.entries(options.files ?? {});
-  const layers = [base];
+  const layers = [options.base ?? busyboxLayer];
   if (added.length > 0) {
     layers.push(
       archive((root) => {

@@ -6,7 +6,7 @@ import test from "ava";
 import { seedsIn } from "../seed-ranges.js";
 import { Bed } from "./replication/bed.js";
 import { ETCD, GALERA, PATRONI } from "./replication/databases.js";
-import { assertTargets, describeFigures, type Figures, measure } from "./replication/figures.js";
+import { assertTargets, describeFigures, type Figures, type Limits, measure } from "./replication/figures.js";
 import { describeStep, type Step, sequenceOf } from "./replication/sequence.js";
 import { play } from "./replication/steps.js";
 
@@ -27,8 +27,8 @@ async function clear(): Promise<void> {
   bed = undefined;
 }
 
-function isPlanned({ kind }: Step): boolean {
-  return kind !== "power loss";
+function limitsOf({ kind }: Step): Limits {
+  return { gapMs: kind === "power loss" ? undefined : 5000, searchMs: 3000 };
 }
 
 test.after.always("sum up, and remove the cluster", async (t) => {
@@ -51,7 +51,7 @@ for (const database of chosen) {
           const figures = await measure(current, () => play(current, step));
           const what = `${database.name}, ${step.kind}`;
           results.set(what, [...(results.get(what) ?? []), figures]);
-          assertTargets(t, describeStep(step), figures, isPlanned(step));
+          assertTargets(t, describeStep(step), figures, limitsOf(step));
         }
       } catch (error) {
         t.log(`To repeat it: REPLICATION_SEEDS=${seed} npm run replication\n${await current.report()}`);

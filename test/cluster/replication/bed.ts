@@ -1,17 +1,19 @@
 /** Three managers with engines, a replicated database on them, and an application that writes to it from a fourth node. */
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { cpSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { promisify } from "node:util";
 import type { ExecutionContext } from "ava";
 import { Cluster } from "../../../scripts/fabric/cluster.js";
+import { makeImage } from "../../../scripts/fabric/image.js";
 import { LoadAwareDeadline, nextPoll, until } from "../../../scripts/fabric/poll.js";
 import { BUILD } from "../../../scripts/fabric/programs.js";
 import { PROJECT } from "../../sources.js";
 import type { TaskRow } from "../with-cluster.js";
 import { Absences, beyondBudget } from "./absences.js";
 import { type Database, servicesOf } from "./databases.js";
+import { thinImage } from "./thin-image.js";
 import { Writes } from "./writes.js";
 
 export const HOSTS = ["host1", "host2", "host3"] as const;
@@ -19,6 +21,7 @@ export const HOSTS = ["host1", "host2", "host3"] as const;
 const APPLICATION = "app";
 const WRITER = join(PROJECT, "test/cluster/replication/writer.mjs");
 const TSCTL = join(BUILD, "src/cli/main.js");
+const DEBIAN_PATH = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const LIMIT_MS = 180_000;
 const CATCH_UP_MS = 20_000;
 
@@ -62,7 +65,12 @@ export class Bed {
     await cluster.startDaemon(APPLICATION);
     for (const host of HOSTS) await this.absences.follow(host, cluster.engines.of(host).socket);
     const env = cluster.engines.clientEnvironment(this.#desk);
-    await run("docker", ["import", baseImageOf(database.folder), "debian:12"], { env });
+    const archive = baseImageOf(database.folder);
+    const { base, volumes } = database.hasThinImage
+      ? await thinImage(archive, join(cluster.directory, "image"))
+      : { base: readFileSync(archive), volumes: [] };
+    // With the containerd store, "docker import" would compress the layer.
+    await cluster.engines.of(this.#desk).load(makeImage({ tags: ["debian:12"], base, config: { Env: [DEBIAN_PATH] } }));
 
     const folder = join(cluster.directory, "stack");
     cpSync(join(PROJECT, database.folder), folder, { recursive: true });
@@ -72,7 +80,10 @@ export class Bed {
       return password;
     });
     this.note("the deployment begins");
-    const deploy = ["stack", "deploy", "--strict", "--build", "-c", database.file ?? "compose.yaml", database.name];
+    const services = servicesOf(database).map((name) => [name.replace(`${database.name}_`, ""), { volumes }]);
+    writeFileSync(join(folder, "mounts.yaml"), JSON.stringify({ services: Object.fromEntries(services) }));
+    const files = ["-c", database.file ?? "compose.yaml", ...(database.hasThinImage ? ["-c", "mounts.yaml"] : [])];
+    const deploy = ["stack", "deploy", "--strict", "--build", ...files, database.name];
     await run(process.execPath, [TSCTL, "-s", cluster.socket, ...deploy], { env, cwd: folder });
     await this.#untilUp();
     if (database.prepare) await this.ask("exec", database.groups[0]![0]!, "--", ...database.prepare);

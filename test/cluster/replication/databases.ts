@@ -7,6 +7,8 @@ export interface Database {
   readonly folder: string;
   /** Another Compose file of that folder. */
   readonly file?: string;
+  /** See thin-image.ts. */
+  readonly hasThinImage?: boolean;
   /** The files of its secrets. The writer has the first password. */
   readonly secrets: readonly string[];
   /** The members that share a budget of one, as service and slot. Those of the first group hold the rows. */

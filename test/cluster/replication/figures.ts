@@ -1,71 +1,50 @@
 /** Plays steps on a bed, and measures what the application and the members have suffered. */
 import type { ExecutionContext } from "ava";
-import { processorShare } from "../../../scripts/fabric/poll.js";
 import type { Bed } from "./bed.js";
 import type { Span } from "./writes.js";
 
-const GAP_LIMIT_MS = 5000;
-const NAME_LIMIT_MS = 3000;
-const SAMPLE_MS = 20;
-
-export interface Duration {
-  readonly ms: number;
-  /** The same time as scripts/fabric/poll.ts counts it, which is shorter on a busy machine. */
-  readonly countedMs: number;
+/** Times by the clock, whatever the machine's load is. */
+export interface Limits {
+  /** Only for planned operations: after a power loss, the database decides when it goes on. */
+  readonly gapMs?: number;
+  readonly searchMs?: number;
 }
 
 export interface Figures {
   readonly lostWrites: readonly string[];
   readonly beyondBudget: readonly string[];
-  /** The times between two acknowledged writes. */
-  readonly gaps: readonly Duration[];
-  /** The times from each promotion until the name has led to the new primary. */
-  readonly searches: readonly Duration[];
+  /** The times between two acknowledged writes, in ms. */
+  readonly gaps: readonly number[];
+  /** The times from each promotion until the name has led to the new primary, in ms. */
+  readonly searches: readonly number[];
 }
 
 export async function measure(bed: Bed, work: () => Promise<void>): Promise<Figures> {
   const sinceMs = Date.now();
   const earlier = bed.beyondBudget;
-  const samples: (Span & { readonly share: number })[] = [];
-  const sample = () => samples.push({ fromMs: samples.at(-1)?.toMs ?? 0, toMs: Date.now(), share: processorShare() });
-  const timer = setInterval(sample, SAMPLE_MS);
-  await work().finally(() => clearInterval(timer));
-  sample();
-
-  const duration = ({ fromMs, toMs }: Span): Duration => {
-    const overlap = (one: Span) => Math.max(0, Math.min(toMs, one.toMs) - Math.max(fromMs, one.fromMs));
-    return { ms: toMs - fromMs, countedMs: samples.reduce((sum, one) => sum + overlap(one) * one.share, 0) };
-  };
-  const gaps = bed.writes.gapsSince(sinceMs).map(duration);
+  await work();
+  const duration = ({ fromMs, toMs }: Span): number => toMs - fromMs;
   return {
-    gaps,
+    gaps: bed.writes.gapsSince(sinceMs).map(duration),
     searches: (await bed.promotionsSince(sinceMs)).map((atMs) => duration(bed.writes.searchAfter(atMs))),
     lostWrites: await bed.lostWrites(),
     beyondBudget: bed.beyondBudget.slice(earlier.length),
   };
 }
 
-/** @param isPlanned whether the gaps have a limit; after a power loss, the database decides when it goes on */
-export function assertTargets(t: ExecutionContext, what: string, figures: Figures, isPlanned: boolean): void {
-  const { lostWrites, beyondBudget, gaps, searches } = figures;
-  const above = (limitMs: number, all: readonly Duration[]) => all.filter(({ countedMs }) => countedMs > limitMs);
+export function assertTargets(t: ExecutionContext, what: string, figures: Figures, limits: Limits): void {
+  const above = (times: readonly number[], limitMs = Number.POSITIVE_INFINITY) => times.filter((ms) => ms > limitMs);
   t.log(`${what}: ${describeFigures([figures])}`);
   t.deepEqual(
-    {
-      lostWrites,
-      beyondBudget,
-      gaps: isPlanned ? above(GAP_LIMIT_MS, gaps) : [],
-      searches: above(NAME_LIMIT_MS, searches),
-    },
+    { ...figures, gaps: above(figures.gaps, limits.gapMs), searches: above(figures.searches, limits.searchMs) },
     { lostWrites: [], beyondBudget: [], gaps: [], searches: [] },
     what,
   );
 }
 
-/** Sums up. The times are those of the clock, whatever the machine's load was. */
 export function describeFigures(all: readonly Figures[]): string {
-  const longest = (times: readonly Duration[]) =>
-    `${(times.reduce((most, { ms }) => Math.max(most, ms), 0) / 1000).toFixed(1)} s`;
+  const longest = (times: readonly number[]) =>
+    `${(times.reduce((most, ms) => Math.max(most, ms), 0) / 1000).toFixed(1)} s`;
   const searches = all.flatMap((one) => one.searches);
   return [
     `${new Set(all.flatMap((one) => one.lostWrites)).size} of ${all.reduce((sum, one) => sum + one.gaps.length, 0)} writes lost`,
