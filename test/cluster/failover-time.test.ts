@@ -1,7 +1,6 @@
 /** Checks how long a dead host costs clients, with default settings. The only manager is dead as well, so the nodes have to find out by themselves. */
 import test from "ava";
 import { replicaOf } from "../../scripts/demo/answers.js";
-import { passed } from "../../scripts/fabric/poll.js";
 import { isSlow, outageOf, SteadyLoad, urlsAt } from "../../scripts/fabric/steady-load.js";
 import { webServer, withCluster } from "./with-cluster.js";
 
@@ -10,7 +9,7 @@ const VICTIM = "host3";
 const OTHERS = ["host1", "host2"];
 const WORKERS = [...OTHERS, VICTIM];
 const PORT = 8080;
-/** The target of bench/RESULTS.md, where it takes 0.85 s. On a busy machine it is counted as {@link passed} does. */
+/** The target of bench/RESULTS.md, where it takes 0.85 s. It is measured by the clock, so this file runs alone. */
 const LIMIT_MS = 2000;
 const LATER_REQUESTS = 200;
 
@@ -36,14 +35,15 @@ test(`${LIMIT_MS / 1000} s after a host has lost power, no new request fails or 
 
     cluster.cut(VICTIM);
     const faultAt = Date.now();
-    const [limitAt] = await Promise.all([passed(LIMIT_MS).then(() => Date.now()), cluster.powerOff(VICTIM)]);
+    const limitAt = faultAt + LIMIT_MS;
+    await cluster.powerOff(VICTIM);
     await cluster.until("requests go on", () => since(limitAt).length >= LATER_REQUESTS);
     await load.stop();
 
     const { failed, slow } = outageOf(load.results, faultAt);
     const lastMs = Math.max(failed.lastMs, slow.lastMs);
     t.log(`${slow.count} requests were delayed and ${failed.count} failed`);
-    t.log(`the last of them started after ${lastMs} ms; the limit was ${limitAt - faultAt} ms`);
+    t.log(`the last of them started after ${lastMs} ms`);
     t.true(slow.count > 0, "connections went to the dead host, and succeeded on a later try");
     t.deepEqual(
       since(limitAt).filter((one) => one.error !== undefined || isSlow(one)),
