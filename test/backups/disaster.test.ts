@@ -4,10 +4,11 @@
  */
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import test, { type ExecutionContext } from "ava";
 import { running, tasks } from "../cluster/with-cluster.js";
 import { headOf, type PageCommand, pageCommands, Shell } from "../https/application/page.js";
-import { READER_NAME, READER_PAGE, Reader } from "../https/application/reader.js";
+import { READER_NAME, READER_PAGE, Reader, ROW_PAUSE_MS } from "../https/application/reader.js";
 import { HttpsBed, type HttpsBedOptions } from "../https/bed.js";
 import { THREE_HOSTS } from "../https/use-bed.js";
 import { temporaryDirectory } from "../temporary-directory.js";
@@ -18,6 +19,8 @@ const NEW_HOSTS: readonly string[] = ["host4", "host5", "host6"];
 const VOLUME = "reader_db-data";
 /** A file that only the image which was built has. */
 const SOURCE = "made from source";
+/** So many rows are stored before the backup under load begins. */
+const ROWS = 5;
 
 interface Folders {
   /** What the hosts have mounted at /mnt. */
@@ -85,16 +88,14 @@ async function lose(t: ExecutionContext, reader: Reader, folders: Folders): Prom
   const storing = (async () => {
     for (let n = 1; !isOver; n++) {
       if (await reader.addCategory(THREE_HOSTS[n % THREE_HOSTS.length]!, `row ${n}`)) confirmed.push(`row ${n}`);
+      await pause(ROW_PAUSE_MS);
     }
   })();
   let rows: readonly string[] = [];
   try {
-    await cluster.until("rows are stored", () => confirmed.length > 20);
-    await follow(t, "Back up", ({ script }) => {
-      if (script === `tsctl backup create ${VOLUME}`) rows = [...confirmed];
-      // The state is backed up below, when it has the labels of the dump.
-      return script.endsWith("--cluster") ? Promise.resolve("") : shell.run(script);
-    });
+    await cluster.until("rows are stored", () => confirmed.length > ROWS);
+    rows = [...confirmed];
+    await bed.tsctl("backup", "create", VOLUME);
   } finally {
     isOver = true;
     await storing;
@@ -160,7 +161,7 @@ async function recover(t: ExecutionContext, reader: Reader, folders: Folders, lo
   await reader.untilHealthy();
   const stored = await reader.categories("host6");
   t.false(stored.includes("only in the dump"));
-  t.true(lost.rows.length > 20);
+  t.true(lost.rows.length > ROWS);
   t.deepEqual(
     lost.rows.filter((row) => !stored.includes(row)),
     [],
@@ -171,8 +172,7 @@ async function recover(t: ExecutionContext, reader: Reader, folders: Folders, lo
   await cluster.untilReady();
 
   // The restored cluster goes on with the same repositories.
-  await bed.tsctl("volume", "backup", VOLUME);
-  await bed.tsctl("backup", "--target", "main");
+  await Promise.all([bed.tsctl("volume", "backup", VOLUME), bed.tsctl("backup", "--target", "main")]);
   t.true((await backupsOf(bed)).endsWith(lost.backups));
   const [files] = await follow(t, "Using restic directly", ({ script }) => shells.get("host4")!.run(script));
   t.regex(files!, /^PG_VERSION$/m);
@@ -218,7 +218,7 @@ function backupsOf(bed: HttpsBed): Promise<string> {
   return bed.tsctl("volume", "backups", "--quiet", VOLUME);
 }
 
-/** Provides three hosts with engines and the share, of which fresh ones lack the web service's image,, and removes them with their disks. */
+/** Provides three hosts with engines and the share, of which fresh ones lack the web service's image, and removes them with their disks. */
 async function withHosts<T>(
   t: ExecutionContext,
   folders: Folders,

@@ -1,19 +1,22 @@
 /** Tests native IPv6 ports with real daemons: a running service gets the label, is updated, outlives its agents, and loses the label, all under load. */
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
+import { setTimeout as pause } from "node:timers/promises";
 import { connectTcp, openNamespace } from "../../netns/index.js";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { ask } from "../agent/mesh/ask.js";
 import { address6 } from "../agent/mesh/native-web.js";
 import { SOURCE } from "../agent/mesh/web-mesh.js";
 import { kernelTest } from "../kernel/kernel-test.js";
-import { rounds } from "../soak.js";
+import { IS_SOAK, rounds } from "../soak.js";
 import { running, STEADY_LEADER, withCluster } from "./with-cluster.js";
 
 const SERVER = [process.execPath, `${SOURCE}/echo-server.mjs`, "web", "80"];
 const NEEDS = ["ipv6", "vxlan", "load-balancer", "packet-filter", "native-speed"] as const;
 const HOSTS = ["host1", "host2"];
 const NATIVE = "tswarm.ports.ipv6=native";
+/** Without a pause between requests, the load takes a whole core. */
+const PAUSE_MS = 30;
 
 /** Sends requests to every host over IPv6, one after the other, and counts the failures. */
 class Load {
@@ -28,6 +31,7 @@ class Load {
       for (; this.#isOn; this.requests++) {
         const [answer = ""] = await ask(namespace, "tcp", address, 8080, 1);
         if (!answer.startsWith("web ")) this.failures.push(`${address}: ${answer}`);
+        if (!IS_SOAK) await pause(PAUSE_MS);
       }
     };
     this.#ended = Promise.all(HOSTS.map((name) => loop(address6(cluster.host(name)))));

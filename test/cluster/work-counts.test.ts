@@ -9,10 +9,11 @@ import { setTimeout as pause } from "node:timers/promises";
 import test, { type ExecutionContext } from "ava";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { makeImage } from "../../scripts/fabric/image.js";
+import { until } from "../../scripts/fabric/poll.js";
 import { WatchActionKind, WatchRequest, WatchService } from "../../src/api/generated/docker/swarmkit/v1/watch.js";
 import { openConnection } from "../../src/client/connection.js";
 import { PROJECT } from "../sources.js";
-import { STEADY_LEADER, type TaskRow, withCluster } from "./with-cluster.js";
+import { STEADY_LEADER, withCluster } from "./with-cluster.js";
 
 const KINDS = [
   "netlinkMessages",
@@ -88,13 +89,8 @@ function expectWithin(t: ExecutionContext, what: string, counts: Counts, bound: 
 }
 
 async function untilRunning(cluster: Cluster, service: string, count: number): Promise<void> {
-  const areRunning = async (): Promise<boolean> => {
-    const tasks = JSON.parse(
-      await cluster.controlMeanwhile(["service", "ps", service, "--format", "json"]),
-    ) as TaskRow[];
-    return tasks.filter(({ currentState }) => currentState === "running").length === count;
-  };
-  await cluster.until(`${count} tasks of ${service} run`, areRunning, 600_000);
+  const areRunning = (): boolean => cluster.runningTasks(service) === count;
+  await until(`${count} tasks of ${service} run`, areRunning, { limitMs: 600_000, intervalMs: 1000 });
 }
 
 /** Waits until the work of earlier changes has ended. */

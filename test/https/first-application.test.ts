@@ -1,8 +1,9 @@
 /** Runs the commands of docs/first-application.md on three managers with Docker Engines, while a client stores rows. Needs root. */
+import { setTimeout as pause } from "node:timers/promises";
 import test from "ava";
 import { running } from "../cluster/with-cluster.js";
 import { headOf, pageCommands, Shell } from "./application/page.js";
-import { READER_PAGE, Reader } from "./application/reader.js";
+import { READER_PAGE, Reader, ROW_PAUSE_MS } from "./application/reader.js";
 import { THREE_HOSTS, useHttpsBed } from "./use-bed.js";
 
 /** The host that has the database in the page. */
@@ -39,6 +40,7 @@ test.serial("the page's commands deploy, update and move the application, and it
         const failure = await reader.failureOfAdding(THREE_HOSTS[attempts % THREE_HOSTS.length]!, row);
         if (failure === undefined) confirmed.push(row);
         else failures.push(failure);
+        await pause(ROW_PAUSE_MS);
       }
     })();
     await follow(title).finally(() => {

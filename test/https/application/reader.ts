@@ -8,6 +8,8 @@ import { minifluxImage, postgresImage } from "./images.js";
 
 export const READER_PAGE = "docs/first-application.md";
 export const READER_NAME = "reader.example.com";
+/** The pause of a client that stores row after row. Each costs a run of bcrypt, so it would take a whole core. */
+export const ROW_PAUSE_MS = 400;
 const COMPOSE_FILE = "examples/reader/compose.yaml";
 
 export class Reader {
