@@ -7,7 +7,7 @@ import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { ExecutionContext } from "ava";
-import { until } from "../../scripts/fabric/poll.js";
+import { LoadAwareDeadline, until } from "../../scripts/fabric/poll.js";
 import { PROJECT } from "../sources.js";
 
 const run = promisify(execFile);
@@ -138,13 +138,13 @@ export class SystemdBed {
   }
 
   async #booted(unshare: ChildProcess): Promise<void> {
-    const end = Date.now() + BOOT_LIMIT_MS;
+    const deadline = new LoadAwareDeadline(BOOT_LIMIT_MS);
     for (;;) {
       if (unshare.exitCode !== null) throw new Error("the bed's systemd ended while it booted");
       this.#init ||= childOf(unshare.pid!);
       // The process has switched to its own root directory once systemd runs.
       if (this.#init && (await this.run("systemctl is-active bed.target").catch(() => "")).trim() === "active") break;
-      if (Date.now() > end) throw new Error("the bed's systemd does not come up");
+      if (deadline.isOver) throw new Error("the bed's systemd does not come up");
       await pause();
     }
     await this.until('[ -z "$(systemctl list-jobs --no-legend)" ]');

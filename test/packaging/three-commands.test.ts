@@ -1,16 +1,20 @@
 /**
- * Follows docs/first-cluster.md as an unprivileged user. The hosts are plain, and get Debian's engine with the classic image store. In
- * `npm run soak`, host3 has a later engine already, with the containerd store.
+ * Follows docs/first-cluster.md as an unprivileged user. The hosts are plain, and get Debian 12's engine with the
+ * classic image store. Only host2 and host3 have a later engine already, with the containerd store.
  *
  * Nothing in the bed reaches a registry or Let's Encrypt, so npm installs the packed project from a filled
  * cache, and the private CA issues the certificate.
  */
-import { execFileSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { execFile } from "node:child_process";
+import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import test from "ava";
 import { enginePath } from "../../scripts/fabric/engine-choice.js";
 import { makeImage } from "../../scripts/fabric/image.js";
+import { getDependencies } from "../../src/packages/dependencies.js";
+import { readRecipe } from "../../src/packages/recipe.js";
+import { architectureOf } from "../../src/packages/version.js";
 import { chapters, codeBlock } from "../docs/markdown.js";
 import { IS_SOAK } from "../soak.js";
 import { PROJECT, sourceText } from "../sources.js";
@@ -20,22 +24,27 @@ import { bootSshHosts, type SshHost } from "./ssh-hosts.js";
 const PAGE = "docs/first-cluster.md";
 
 /** Lets npm download, outside of the bed, all that the installation and the making of a package need. @returns the lines of an .npmrc */
-function fillCache(shared: string): string {
-  const env = { ...process.env, npm_config_cache: join(shared, "npm"), TMPDIR: shared };
-  const run = (program: string, ...args: string[]) =>
-    execFileSync(program, args, { cwd: PROJECT, env, encoding: "utf8" }).trim();
+async function fillCache(folder: string): Promise<string> {
+  const env = { ...process.env, npm_config_cache: join(folder, "npm"), TMPDIR: folder };
   // npm's scripts would rebuild the files that the tests run from.
-  const quietly = ["--ignore-scripts", "--loglevel=error"];
-  const packed = join(shared, run("npm", "pack", ...quietly, `--pack-destination=${shared}`));
-  run("npm", "install", ...quietly, "--global", `--prefix=${join(shared, "trial")}`, packed);
-  run(process.execPath, "build/scripts/package/main.js", "--compression=none", `--output=${join(shared, "trial")}`);
-  run("mv", packed, join(shared, "tswarm.tgz"));
-  const registry = new URL(run("npm", "config", "get", "registry"));
+  const quietly = ["--ignore-scripts", "--no-audit", "--loglevel=error"];
+  const npm = async (cwd: string, ...args: string[]) =>
+    (await promisify(execFile)("npm", [...args, ...quietly], { cwd, env })).stdout.trim();
+  const packed = await npm(PROJECT, "pack", `--pack-destination=${folder}`);
+  renameSync(join(folder, packed), join(folder, "tswarm.tgz"));
+  const work = mkdtempSync(join(folder, "trial"));
+  const { dependencies } = JSON.parse(sourceText("package.json"));
+  writeFileSync(join(work, "package.json"), JSON.stringify({ dependencies }));
+  await npm(work, "install");
+  const download = { work: mkdtempSync(join(work, "package")), env };
+  await getDependencies(readRecipe(), architectureOf(process.arch)!, download);
+  rmSync(work, { recursive: true });
+  const registry = new URL(await npm(PROJECT, "config", "get", "registry"));
   return `prefix=~/.local\ncache=/bed/npm\noffline=true\nregistry=${registry.origin}${registry.pathname}\n`;
 }
 
 async function startLaterEngine({ bed }: SshHost): Promise<void> {
-  const engine = enginePath("forky")!.split(":")[0];
+  const engine = enginePath(IS_SOAK ? "forky" : "trixie")!.split(":")[0];
   await bed.run(`ln -s ${engine}/* /usr/local/bin; rm -f /etc/systemd/system/docker.*; mkdir -p /etc/docker
     echo '{"features": {"containerd-snapshotter": true}}' >/etc/docker/daemon.json
     printf '[Service]\\nType=notify\\nExecStart=/usr/local/bin/dockerd\\nExecReload=kill -HUP $MAINPID\\nDelegate=yes\\n' >/etc/systemd/system/docker.service
@@ -45,11 +54,11 @@ async function startLaterEngine({ bed }: SshHost): Promise<void> {
 test("three commands lead from plain hosts to one's own code behind HTTPS, with a password and notifications", async (t) => {
   t.timeout(1_200_000);
   const { hosts, laptop } = await bootSshHosts(t, { hosts: 4, plain: true });
-  if (IS_SOAK) await startLaterEngine(hosts[2]!);
+  await Promise.all(hosts.slice(1, 3).map(startLaterEngine));
 
   const page = sourceText(PAGE);
   const files = {
-    npmrc: fillCache(laptop.bed.shared),
+    npmrc: await fillCache(laptop.bed.shared),
     Dockerfile: codeBlock(page, "dockerfile"),
     "compose.yaml": `${codeBlock(page, "yaml")}        tswarm.http.certificate: private\n`,
     "busybox.tar": makeImage({ tags: ["busybox:1.37"] }),
@@ -82,7 +91,7 @@ test("three commands lead from plain hosts to one's own code behind HTTPS, with 
   t.is(await type("tsctl service ps shop_web --format '{{.Node}}' | sort"), "host1\nhost2\nhost3\n");
   const info = (at: number) => hosts[at]!.bed.run("curl -s --unix-socket /run/docker.sock http://engine/info");
   t.notRegex(await info(0), /io\.containerd\.snapshotter/);
-  t.is((await info(2)).includes("io.containerd.snapshotter"), IS_SOAK);
+  t.regex(await info(2), /io\.containerd\.snapshotter/);
   t.log(await type("tsctl node ls"));
 
   // The other steps fill the minute that a problem must last.
