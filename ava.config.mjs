@@ -38,8 +38,12 @@ export default {
     TEST_SEED: seed,
     // Some tests start AVA themselves.
     TEST_FILES: "",
-    // For the daemons. The tests themselves stay on the machine's Node, as tsctl does on a laptop.
-    ...((series === "promises" || series === "timed") && { PATH: packagedNodePath() }),
+    ...((series === "promises" || series === "timed") && {
+      // For the daemons. The tests themselves stay on the machine's Node, as tsctl does on a laptop.
+      PATH: packagedNodePath(),
+      TEST_ENGINE: process.env.TEST_ENGINE || "trixie",
+      TEST_IMAGE_STORE: process.env.TEST_IMAGE_STORE || "containerd",
+    }),
   },
   require: process.env.TEST_STALL_MS ? ["./build/scripts/stalls.js"] : [],
 };

@@ -1,4 +1,4 @@
-/** Which Docker Engine the tests start. `npm run engines` chooses it through the environment; the default is the machine's own. */
+/** Which Docker Engine the tests start. The promises and `npm run engines` choose another than the machine's own. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { BUILD } from "./programs.js";
@@ -34,7 +34,8 @@ export function hasStore({ release, store }: EngineChoice): boolean {
 export function enginePath(release = chosenEngine().release): string | undefined {
   if (release === "bookworm") return process.env.PATH;
   const folder = join(BUILD, "engines", release, "bin");
-  if (!existsSync(folder)) throw new Error(`${folder} is missing: npm run engines downloads it`);
+  if (!existsSync(folder))
+    throw new Error(`${folder} is missing: scripts/setup/fetch-engine.sh ${release} downloads it`);
   return `${folder}:${process.env.PATH}`;
 }
 

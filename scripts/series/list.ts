@@ -28,11 +28,12 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "interop/migration",
     "migrate/docker-state/recorded",
     "migrate/docker-state/recorded-leader",
+    "packaging/three-commands",
     "simulation/planted",
     "simulation-cluster/planted",
   ],
   /** The first part of `npm run test:promises`: these depend on a time, so nothing runs beside them. */
-  timed: ["cluster/failover-time", "cluster/postgres-ha", "cluster/upgrade-under-load", "packaging/three-commands"],
+  timed: ["cluster/failover-time", "cluster/postgres-ha", "cluster/upgrade-under-load"],
   /** `npm run soak`: long tests of whole clusters. */
   soak: [
     "agent/ingress/released-proxy",
@@ -171,9 +172,14 @@ export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
 export const FIRST: readonly string[] = [
   "bed/bed",
   "simulation-cluster/simulation",
-  "interop/migration",
+  // Promises that compute take turns with those that mostly wait.
+  "packaging/three-commands",
   "cluster/absent-daemons",
-  "backups/disaster",
-  "https/first-application",
+  "interop/migration",
   "cluster/network-faults",
+  "backups/disaster",
+  "cluster/work-counts",
+  "https/first-application",
+  "cluster/manager-life",
+  "cluster/vpn-clients",
 ];
