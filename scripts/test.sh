@@ -88,8 +88,8 @@ run_test() {
 
 run_promises() {
   run_series timed --timeout=15m --concurrency=1
-  # One more than there are cores, since many of these mostly wait: see FIRST in scripts/series/list.ts.
-  run_series promises --timeout=15m --concurrency=3
+  # Most of these have several hosts with an engine each, which keep a core busy.
+  run_series promises --timeout=15m --concurrency=2
   # npm test has run these with the machine's HAProxy.
   PATH="$PWD/build/haproxy-3.0:$PATH" run_series any --timeout=5m 'build/test/agent/ingress/haproxy/**/*.test.js'
   node build/scripts/series/left-out.js timed promises
