@@ -32,7 +32,7 @@ export function wrongRequests(requests: readonly Request[], { powerLosses, gatew
     });
 }
 
-/** A standby that has just been promoted may lack its name for this long: see "Replicated databases" in docs/testing.md. */
+/** A standby that has just been promoted may lack its name for this long: see "replication" in bench/RESULTS.md. */
 const NAME_FOLLOWS_MS = 3000;
 
 /** Returns the times from the last write that one primary has acknowledged, until the name leads to the next one on all nodes. */
