@@ -108,7 +108,7 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     // A node without an engine may be meant for processes.
     if (engine && (runsContainers || nodeLabel(node, ENGINE_LABEL) !== undefined)) {
       const summary = says(engine, "engineHangs") ? "its Docker Engine hangs" : "the node runs no containers";
-      add("engine", summary, engine, onHost(node, "tsctl doctor"));
+      add("engine", summary, engine, onHost(node, "tsctl doctor"), { affected: stoppingServices(snapshot, node) });
     }
     // An earlier release says only that the disk of its state is full. For the others, see reports/disk-problems.ts.
     const disk = faultyDisksOf(node.description).length === 0 && diskProblem(node);
@@ -131,6 +131,14 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     }
     return found;
   };
+}
+
+/** Returns the services with a container that the node should stop. Their updates wait for its engine. */
+function stoppingServices({ services, tasksByNode }: ClusterSnapshot, { id }: Node): readonly Subject[] {
+  const tasks = (tasksByNode.get(id) ?? []).filter(
+    (task) => !isWanted(task) && stateOf(task) === TaskState.RUNNING && containerOf(task.spec),
+  );
+  return [...new Set(tasks.flatMap(({ serviceId }) => services.get(serviceId) ?? []))].map(serviceSubject);
 }
 
 function tunnelFamily(node: Node): 4 | 6 | undefined {

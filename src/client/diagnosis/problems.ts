@@ -88,7 +88,7 @@ function withVictims(problem: Problem, victims: readonly ServiceProblem[]): Prob
   return {
     ...problem,
     severity: victims.some((victim) => victim.problem.severity === "error") ? "error" : problem.severity,
-    affected,
+    affected: [...affected, ...(problem.affected ?? []).filter(({ id }) => !byService.has(id))],
     summary: `${problem.summary}, and ${names} ${affected.length === 1 ? "lacks" : "lack"} replicas`,
     cause: [problem.cause, ...effects].join("; "),
   };

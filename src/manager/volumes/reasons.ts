@@ -9,8 +9,9 @@ import {
   type VolumePin,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampMs, utcText } from "../../api/time.js";
+import { ENGINE_PROBLEM_LABEL, ENGINE_UNPROVEN } from "../../model/labels/node-labels.js";
 import { PRE_START_OF_LABEL } from "../../model/pre-start.js";
-import { PHRASE } from "../../model/sentences.js";
+import { PHRASE, REFUSAL } from "../../model/sentences.js";
 import { formatBytes } from "../../model/text/format.js";
 import { directoryOf } from "../../model/volume-directories.js";
 import { AT_MOST_ONE_LABEL } from "../../model/volume-use.js";
@@ -54,6 +55,10 @@ export function strandedReason(
   }
   if (node.spec?.availability === Availability.DRAIN) return `${where}, which is drained: ${otherwise}`;
   if (node.spec?.availability === Availability.PAUSE) return `${where}, which is paused: ${otherwise}`;
+  const engine = node.description?.engine?.labels[ENGINE_PROBLEM_LABEL];
+  // A move needs the engine too, and nobody should give up data for an engine that is only stopped.
+  if (engine && engine !== ENGINE_UNPROVEN && refusal === REFUSAL.plugin)
+    return `${where}, which runs no containers: ${engine}`;
   return `${where}, which cannot run the task (${refusal}): ${otherwise}`;
 }
 

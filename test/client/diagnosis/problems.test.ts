@@ -384,6 +384,22 @@ test("a dead node under fifty services is one problem, which each of them has", 
   t.deepEqual(problemsOf(problems, H1.id), []);
 });
 
+test("a stopped engine is the problem of a service whose container it should stop", (t) => {
+  const objects = having(WEB, (of) => ({ ...task(of), desiredState: State.SHUTDOWN }), {
+    nodes: [node("h1", {}, NO_ENGINE)],
+  });
+  const problems = problemsOf(findProblems(snapshotOf(objects), NOW_MS), WEB.id);
+  t.true(problems.some(({ kind }) => kind === "node-engine"));
+});
+
+test("a volume behind a stopped engine is neither to be moved nor released", (t) => {
+  const stopped = node("h1", {}, NO_ENGINE);
+  const reason = strandedReason("data", "h1", stopped, "missing plugin");
+  const text = lines(having(WEB, (of) => pending(of, reason), { nodes: [stopped] })).join("\n");
+  t.regex(reason, /volume data is on node h1, which runs no containers: the Docker Engine/);
+  t.notRegex(reason + text, /volume (move|release)/);
+});
+
 test("errors come before warnings", (t) => {
   const nodes = [manager("h1"), node("h2", {}, { [labels.DISK_PRESSURE_LABEL]: "full" })];
   const problems = findProblems(snapshotOf(having(WEB, (of) => restarting(of, EXIT), { nodes })), NOW_MS);
