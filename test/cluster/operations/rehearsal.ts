@@ -1,13 +1,15 @@
 /** Runs a rehearsal on the network of its production cluster, and counts the packets that arrive from it at production's nodes and at a server outside. */
+
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { ExecutionContext } from "ava";
 import { taskProcess } from "../../../scripts/demo/task-process.js";
+import { untilSeen } from "../../../scripts/fabric/poll.js";
 import { BUILD, DAEMON } from "../../../scripts/fabric/programs.js";
 import { formatUnlockKey, makeKek } from "../../../src/security/at-rest/unlock-key.js";
 import { IS_SOAK } from "../../soak.js";
-import type { TaskRow } from "../with-cluster.js";
+import { running, type TaskRow } from "../with-cluster.js";
 import { cluster, eventually, HOSTS, part } from "./shared-cluster.js";
 
 const SOURCE = resolve(import.meta.dirname, "../../../../test/cluster");
@@ -18,6 +20,10 @@ const COPIES = IS_SOAK ? ["copy1", "copy2"] : ["copy1"];
 const WATCHERS = [...HOSTS, "outside"];
 const SIX: Readonly<Record<string, string>> = { copy1: "2001:db8::1", copy2: "2001:db8::2", outside: "2001:db8::ff" };
 const REFUSED = "error ECONNREFUSED";
+
+function untilSays(look: () => string, ...patterns: readonly RegExp[]): Promise<string> {
+  return untilSeen(patterns.join(", "), look, (text) => patterns.every((one) => one.test(text)), { intervalMs: 500 });
+}
 
 class Rehearsal {
   file(name: string): string {
@@ -134,6 +140,8 @@ async function restore(t: ExecutionContext, rehearsal: Rehearsal): Promise<void>
   const input = readFileSync(rehearsal.file("unlock.key"));
   execFileSync(process.execPath, [CONTROL, "-s", cluster.socketOf("copy1"), "unlock"], { input });
   await cluster.until("it has a leader", () => cluster.outcome(["node", "ls"], "copy1").stdout.includes("Leader"));
+  await untilSays(() => rehearsal.tsctl("node", "ls"), /copy1 +Ready/);
+  await untilSays(() => rehearsal.tsctl("info"), /Rehearsal Of/);
 }
 
 function checkIdentity(t: ExecutionContext, rehearsal: Rehearsal): void {
@@ -188,13 +196,18 @@ async function checkConfinement(t: ExecutionContext, rehearsal: Rehearsal): Prom
     t.regex(String(rehearsal.ask(task, ["get", "web", 4])), /^web /, "tasks reach each other");
     t.regex(cluster.run("internet", ["curl", "-sS", `http://${address(task.node)}:8080/`]), /^web /);
   }
-  const waits = rehearsal.tasks("beacon").find(({ desiredState }) => desiredState === "running")!;
-  t.regex(waits.error, /a rehearsal does not allow the capability NET_ADMIN, unless the service has the label/);
-  const why = cluster.outcome(["why"], "copy1").stdout.replace(/[\s\\]+/g, " ");
-  t.regex(why, /this cluster is a rehearsal/);
-  t.regex(why, /a rehearsal does not allow requests to a machine outside/);
-  t.regex(why, /a rehearsal orders no certificates/);
-  t.regex(why, /does not allow the capability NET_ADMIN.*--label-add tswarm.rehearsal.allow=\w+ beacon/);
+  await untilSays(
+    () => rehearsal.tasks("beacon").find(({ desiredState }) => desiredState === "running")?.error ?? "",
+    /a rehearsal does not allow the capability NET_ADMIN, unless the service has the label/,
+  );
+  // Some problems are reported only when they have lasted.
+  await untilSays(
+    () => cluster.outcome(["why"], "copy1").stdout.replace(/[\s\\]+/g, " "),
+    /this cluster is a rehearsal/,
+    /a rehearsal does not allow requests to a machine outside/,
+    /a rehearsal orders no certificates/,
+    /does not allow the capability NET_ADMIN.*--label-add tswarm.rehearsal.allow=\w+ beacon/,
+  );
 }
 
 async function checkAllowance(t: ExecutionContext, rehearsal: Rehearsal): Promise<void> {
@@ -204,7 +217,9 @@ async function checkAllowance(t: ExecutionContext, rehearsal: Rehearsal): Promis
     ["get", SIX.outside!, 6],
   ];
   rehearsal.tsctl("service", "update", "--label-add", label, "web");
-  for (const answer of rehearsal.ask(rehearsal.running("web")[0]!, ...questions)) t.regex(String(answer), /^outside /);
+  for (const question of questions) {
+    await untilSays(() => String(rehearsal.ask(rehearsal.running("web")[0]!, question)), /^outside /);
+  }
   if (!IS_SOAK) return;
   rehearsal.tsctl("service", "update", "--label-rm", "tswarm.rehearsal.allow", "web");
   t.deepEqual(rehearsal.ask(rehearsal.running("web")[0]!, ...questions), [REFUSED, REFUSED]);
@@ -225,7 +240,7 @@ test("it reaches neither production nor the outside, until a service is allowed 
   const listed = () => cluster.control(["service", "ls"]);
   await eventually(
     "production runs",
-    () => /web .* ([1-9])\/\1/.test(listed()) && /once .*1\/1 completed/.test(listed()),
+    () => running(cluster, "web").length === HOSTS.length && /once .*1\/1 completed/.test(listed()),
   );
   cluster.control(["backup", "create", "--cluster"]);
   const before = cluster.control(["service", "ps", "--quiet", "web"]);
