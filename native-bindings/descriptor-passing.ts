@@ -1,33 +1,20 @@
 /** Passes descriptors between processes over unix stream sockets (SCM_RIGHTS in unix(7)). Node does that only between a parent and its child. */
 import koffi from "koffi";
 import { bind, close, listen, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_STREAM, SOL_SOCKET, socket } from "./libc.js";
+import { controlMessage, CONTROL_HEADER_BYTES as HEADER_BYTES, recvmsg, sendmsg } from "./socket-messages.js";
 import { SystemCallError } from "./system-call-error.js";
 import { AF_UNIX, encodeUnixAddress } from "./unix-datagram.js";
 
 const libc = koffi.load("libc.so.6");
-const msghdr = koffi.struct({
-  name: "void *",
-  nameLength: "unsigned int",
-  parts: koffi.pointer(koffi.struct({ base: "void *", length: "size_t" })),
-  partCount: "size_t",
-  control: "void *",
-  controlLength: "size_t",
-  flags: "int",
-});
 const c = {
   connect: libc.func("int connect(int fd, const void *address, unsigned int length)"),
   accept4: libc.func("int accept4(int fd, void *address, void *length, int flags)"),
-  sendmsg: libc.func("sendmsg", "long", ["int", koffi.pointer(msghdr), "int"]),
-  recvmsg: libc.func("recvmsg", "long", ["int", koffi.pointer(msghdr), "int"]),
 };
 
 /** Numbers of sys/socket.h. */
 const SCM_RIGHTS = 1;
 const MSG_NOSIGNAL = 0x4000;
 const MSG_CMSG_CLOEXEC = 0x40000000;
-/** struct cmsghdr has its length as a size_t, then the level and the type. The descriptors follow it. */
-const LEVEL_OFFSET = koffi.sizeof("size_t");
-const HEADER_BYTES = LEVEL_OFFSET + 8;
 const INT_BYTES = 4;
 const BACKLOG = 8;
 
@@ -59,27 +46,19 @@ export function connectUnix(path: string): number {
 
 /** Sends a few bytes with copies of descriptors. @throws SystemCallError */
 export function sendMessage(fd: number, data: Buffer, descriptors: readonly number[]): void {
-  const control = Buffer.alloc(HEADER_BYTES + descriptors.length * INT_BYTES);
-  control.writeUInt32LE(control.length);
-  control.writeInt32LE(SOL_SOCKET, LEVEL_OFFSET);
-  control.writeInt32LE(SCM_RIGHTS, LEVEL_OFFSET + INT_BYTES);
+  const control = controlMessage(SOL_SOCKET, SCM_RIGHTS, descriptors.length * INT_BYTES);
   for (const [index, one] of descriptors.entries()) control.writeInt32LE(one, HEADER_BYTES + index * INT_BYTES);
-  result("sendmsg", fd, () => c.sendmsg(fd, header(data, control), MSG_NOSIGNAL));
+  result("sendmsg", fd, () => sendmsg(fd, data, control, MSG_NOSIGNAL));
 }
 
 /** Receives a message. The kernel closes descriptors beyond the limit. @throws SystemCallError, EAGAIN when a call would block */
 export function receiveMessage(fd: number, bytes: number, maxDescriptors: number): ReceivedMessage {
   const data = Buffer.alloc(bytes);
   const control = Buffer.alloc(HEADER_BYTES + maxDescriptors * INT_BYTES);
-  const received = result("recvmsg", fd, () => c.recvmsg(fd, header(data, control), MSG_CMSG_CLOEXEC));
+  const received = result("recvmsg", fd, () => recvmsg(fd, data, control, MSG_CMSG_CLOEXEC));
   const descriptors: number[] = [];
   for (let at = HEADER_BYTES; at < control.readUInt32LE(); at += INT_BYTES) descriptors.push(control.readInt32LE(at));
   return { data: data.subarray(0, received), descriptors };
-}
-
-function header(data: Buffer, control: Buffer): object {
-  const parts = { base: data, length: data.length };
-  return { name: null, nameLength: 0, parts, partCount: 1, control, controlLength: control.length, flags: 0 };
 }
 
 function unixSocket(flags: number, prepare: (fd: number) => void): number {

@@ -1,7 +1,8 @@
 /** Finds what the proxy needs of its host: the program, a user and a number of descriptors. */
 import { execFile } from "node:child_process";
-import { readFileSync, realpathSync } from "node:fs";
+import { realpathSync } from "node:fs";
 import { promisify } from "node:util";
+import { openFilesLimit } from "../../host/descriptor-limit.js";
 import { readIfExists } from "../../host/missing-file.js";
 import { findAccount } from "../runtime/process/accounts.js";
 import { DEFAULT_PATH } from "../runtime/process/environment.js";
@@ -75,6 +76,5 @@ export function proxyOwner(
 
 /** Returns HAProxy's limit on descriptors, which may not exceed that of this process. */
 export function descriptorLimit(): number {
-  const hard = /^Max open files +\S+ +(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1];
-  return Math.min(Number(hard ?? MAX_DESCRIPTORS), MAX_DESCRIPTORS);
+  return Math.min(openFilesLimit(), MAX_DESCRIPTORS);
 }

@@ -2,6 +2,7 @@
 
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
+import { LastResult } from "../../async/last-result.js";
 import { everyTick } from "../../async/shared-tick.js";
 import { bundlePath } from "../../host/installation.js";
 import { readIfExists } from "../../host/missing-file.js";
@@ -10,6 +11,7 @@ import { stackOf } from "../../log/stack-trace.js";
 import type { ClusterView } from "../cluster-view.js";
 import type { LocalTask } from "../network/local-task.js";
 import type { ProxiedPorts } from "./port-proxy.js";
+import type { ClosedPorts } from "./proxy-worker.js";
 import { GLOBAL_SCOPE, parseIpv6Addresses, restrictedListeners } from "./restricted-listeners.js";
 
 export interface Ipv6ClientsOptions {
@@ -21,16 +23,22 @@ export interface Ipv6ClientsOptions {
 
 /** The interval for polling the published ports and the host's addresses. A poll is cheap, and IPv6 clients reach a new port at most this late. */
 const POLL_INTERVAL_MS = 1000;
+/** How long the thread gets to close its sockets. */
+const STOP_LIMIT_MS = 5000;
 const ADDRESSES = "/proc/net/if_inet6";
 /** The size of the proxy thread's young generation (1 MB for each semi-space). It is small to save memory: forwarding streams leaves little garbage. */
 const YOUNG_HEAP_MB = 3;
+/** The most ports that a warning names. */
+const MAX_NAMED = 8;
 const NONE: ProxiedPorts = { tcp: [], udp: [] };
 
 export class Ipv6Clients {
   readonly #options: Ipv6ClientsOptions;
   #worker: Worker | undefined;
   #ports = NONE;
-  #taken = "";
+  #isStopped = false;
+  readonly #wanted = new LastResult<ProxiedPorts>();
+  #warnings: readonly string[] = [];
   #stopPolling: (() => void) | undefined;
 
   constructor(options: Ipv6ClientsOptions) {
@@ -48,7 +56,12 @@ export class Ipv6Clients {
 
   async stop(): Promise<void> {
     this.#stopPolling?.();
-    await this.#worker?.terminate();
+    this.#isStopped = true;
+    const worker = this.#worker;
+    this.#worker = undefined;
+    if (!worker) return;
+    worker.postMessage("stop");
+    await once(worker, "exit", { signal: AbortSignal.timeout(STOP_LIMIT_MS) }).catch(() => worker.terminate());
   }
 
   /** Resolves when the proxy listens on the ports that are published now, and on no others. */
@@ -62,11 +75,16 @@ export class Ipv6Clients {
 
   #poll(): void {
     const { view, tasks } = this.#options;
-    const isPublishing =
-      [...view().services.values()].some((row) => row.ports.length > 0 || row.restricted) ||
-      tasks().some(({ hostPorts }) => hostPorts.length > 0);
-    const ports = isPublishing ? proxiedPorts(view(), tasks(), readIfExists(ADDRESSES) ?? "") : NONE;
-    if (JSON.stringify(ports) === JSON.stringify(this.#ports)) return;
+    const lists = [
+      ...[...view().services.values()].flatMap((row) => [row.ports, row.restricted?.ports ?? []]),
+      ...tasks().map(({ hostPorts }) => hostPorts),
+    ].filter((list) => list.length > 0);
+    const table = lists.length > 0 ? (readIfExists(ADDRESSES) ?? "") : "";
+    const ports = this.#wanted.get([table, ...lists], () => {
+      const fresh = proxiedPorts(view(), tasks(), table);
+      return JSON.stringify(fresh) === JSON.stringify(this.#ports) ? this.#ports : fresh;
+    });
+    if (ports === this.#ports || this.#isStopped) return;
     this.#ports = ports;
     this.#worker ??= this.#startWorker();
     this.#worker.postMessage(ports);
@@ -77,12 +95,10 @@ export class Ipv6Clients {
     const worker = new Worker(bundlePath("ipv6-proxy"), {
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_HEAP_MB },
     });
-    worker.on("message", (taken: readonly string[]) => {
-      const text = taken.join(", ");
-      if (text !== "" && text !== this.#taken) {
-        log(`IPv6 clients reach other programs on this host at ${text}`, "warning");
-      }
-      this.#taken = text;
+    worker.on("message", (closed: ClosedPorts) => {
+      const warnings = warningsOf(closed);
+      for (const text of warnings) if (!this.#warnings.includes(text)) log(text, "warning");
+      this.#warnings = warnings;
     });
     worker.on("error", (error) => {
       log(`published ports are temporarily unavailable over IPv6: ${stackOf(error)}`, "warning");
@@ -91,6 +107,16 @@ export class Ipv6Clients {
     });
     return worker;
   }
+}
+
+function warningsOf({ taken, overLimit }: ClosedPorts): readonly string[] {
+  const named = (ports: readonly string[]) =>
+    ports.slice(0, MAX_NAMED).join(", ") + (ports.length > MAX_NAMED ? ` and ${ports.length - MAX_NAMED} more` : "");
+  const advice = "raise the limit on tswarmd's open files (ulimit -n)";
+  return [
+    ...(taken.length > 0 ? [`IPv6 clients reach other programs on this host at ${named(taken)}`] : []),
+    ...(overLimit.length > 0 ? [`IPv6 clients cannot reach ${named(overLimit)}: ${advice}`] : []),
+  ];
 }
 
 /** Returns the ports that are published on all addresses. SCTP is left out, because Node.js has no such sockets. Pure. */

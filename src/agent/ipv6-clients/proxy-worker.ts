@@ -2,10 +2,20 @@
 import { parentPort } from "node:worker_threads";
 import { PortProxy, type ProxiedPorts } from "./port-proxy.js";
 
+/** The answer to each update: the ports that other programs have, and those for which no file descriptor is left. */
+export type ClosedPorts = Readonly<Record<"taken" | "overLimit", readonly string[]>>;
+
 const port = parentPort!;
 const proxy = new PortProxy();
 let pendingUpdate: Promise<void> = Promise.resolve();
 
-port.on("message", (ports: ProxiedPorts) => {
-  pendingUpdate = pendingUpdate.then(async () => port.postMessage(await proxy.update(ports)));
+// The UDP sockets would outlive the thread.
+process.on("exit", () => proxy.close());
+
+port.on("message", (ports: ProxiedPorts | "stop") => {
+  if (ports === "stop") process.exit();
+  pendingUpdate = pendingUpdate.then(async () => {
+    const taken = await proxy.update(ports);
+    port.postMessage({ taken, overLimit: proxy.overLimit } satisfies ClosedPorts);
+  });
 });

@@ -1,4 +1,6 @@
 /** Decides at which of the host's IPv6 addresses the proxy listens for ports that are published on some addresses only. The module is pure. */
+
+import { getOrAdd } from "../../async/get-or-add.js";
 import { formatIp } from "../../model/address.js";
 import { coversAddress, type InterfaceAddress, isInterface } from "../../model/host-address.js";
 import type { BoundPort } from "./port-proxy.js";
@@ -16,8 +18,8 @@ export interface AddressedPort {
   readonly addresses?: readonly string[];
 }
 
-/** The limit on these listeners, each of which takes one of the agent's file descriptors. Ports beyond it stay closed to IPv6 clients. */
-const MAX_LISTENERS = 4096;
+/** The limit on these listeners, of which a port has one for each address. Ports beyond it stay closed to IPv6 clients. */
+const MAX_LISTENERS = 65_536;
 /** The scope of an address that is valid beyond its link, see IPV6_ADDR_SCOPE_MASK of include/net/ipv6.h. */
 export const GLOBAL_SCOPE = "00";
 const SCOPES: Readonly<Record<string, Ipv6Address["scope"]>> = { [GLOBAL_SCOPE]: "global", "10": "host", "20": "link" };
@@ -43,16 +45,23 @@ export function restrictedListeners(
   own: readonly Ipv6Address[],
 ): readonly BoundPort[] {
   const listeners = new Map<string, BoundPort>();
+  const known = new Map<string, readonly Place[]>();
   for (const { protocol, publishedPort: port, addresses = [] } of ports) {
-    if (protocol !== "tcp" && protocol !== "udp") continue;
-    for (const one of own) {
-      const covering = one.isUsable ? addresses.filter((address) => coversAddress(address, one)) : [];
-      if (covering.length === 0 || listeners.size >= MAX_LISTENERS) continue;
-      const { address, interfaceIndex, scope } = one;
-      const isOfInterface = scope === "link" || (scope === "global" && covering.every(isInterface));
-      const listener: BoundPort = { protocol, port, address, ...(isOfInterface && { interfaceIndex }) };
-      listeners.set(JSON.stringify(listener), listener);
+    if ((protocol !== "tcp" && protocol !== "udp") || listeners.size >= MAX_LISTENERS) continue;
+    for (const place of getOrAdd(known, addresses.join(), () => placesOf(addresses, own))) {
+      listeners.set(`${protocol} ${port} ${place.address} ${place.interfaceIndex}`, { protocol, port, ...place });
     }
   }
   return [...listeners.values()];
+}
+
+type Place = Pick<BoundPort, "address" | "interfaceIndex">;
+
+function placesOf(addresses: readonly string[], own: readonly Ipv6Address[]): readonly Place[] {
+  return own.flatMap((one) => {
+    const covering = one.isUsable ? addresses.filter((address) => coversAddress(address, one)) : [];
+    const { address, interfaceIndex, scope } = one;
+    const isOfInterface = scope === "link" || (scope === "global" && covering.every(isInterface));
+    return covering.length === 0 ? [] : { address, ...(isOfInterface && { interfaceIndex }) };
+  });
 }
