@@ -5,6 +5,7 @@
 
 import { bytesToIp, ipToBytes } from "../../native-bindings/address-text.js";
 import { type AddressPrefix, formatPrefix, parsePrefix, prefixesWithout } from "./address-prefix.js";
+import { portRuns } from "./port-runs.js";
 import {
   NEIGHBOUR_DISCOVERY_TYPES,
   type PacketAction,
@@ -209,7 +210,7 @@ export function multiportChunks(ports: readonly number[]): string[] {
   const chunks: string[] = [];
   let portCount = 0;
   let items: string[] = [];
-  for (const [first, last] of runsOf(ports)) {
+  for (const [first, last] of portRuns(ports)) {
     // Two adjacent ports count the same separately as in a range.
     const needed = first === last ? 1 : 2;
     if (portCount + needed > MAX_MULTIPORT_PORTS) {
@@ -222,16 +223,6 @@ export function multiportChunks(ports: readonly number[]): string[] {
   }
   if (items.length > 0) chunks.push(items.join(","));
   return chunks;
-}
-
-function runsOf(ports: readonly number[]): [first: number, last: number][] {
-  const runs: [number, number][] = [];
-  for (const port of [...new Set(ports)].sort((a, b) => a - b)) {
-    const run = runs.at(-1);
-    if (run && run[1] === port - 1) run[1] = port;
-    else runs.push([port, port]);
-  }
-  return runs;
 }
 
 function matchWords(match: PacketMatch): string[] {

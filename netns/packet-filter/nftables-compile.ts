@@ -10,7 +10,7 @@ import {
   ADDRESS_OFFSETS,
   ALL_BITS,
   bitwise,
-  compileMatch,
+  compileMatches,
   hostBytes,
   matchMark,
   matchProtocol,
@@ -54,7 +54,10 @@ export function compileRules(rules: PacketRules): CompiledTable[] {
 
 function compileTable(family: "ip" | "ip6", rules: PacketRules): CompiledTable {
   const inner = innerChainNames();
-  const compiled = rules.map((rule) => ({ place: requireHookStage(rule), rules: [...compileRule(rule, inner)] }));
+  const compiled = rules.map((rule) => ({
+    place: requireHookStage(rule),
+    rules: compileMatches(rule.match, family).flatMap((match) => [...compileRule(rule, match, inner)]),
+  }));
   const chains = new Map<string, ChainBase | undefined>();
   for (const place of HOOK_STAGES) {
     if (compiled.some((rule) => rule.place === place)) chains.set(baseChainName(place), baseOf(place));
@@ -78,10 +81,13 @@ function baseOf(place: HookStage): ChainBase {
   return { type: place.chainType, hook: place.hook, priority: place.priority, policy: "accept" };
 }
 
-function* compileRule(rule: PacketRule, innerChains: Iterator<string, never>): Generator<CompiledRule> {
+function* compileRule(
+  rule: PacketRule,
+  { expressions, portSet }: Pick<CompiledRule, "expressions" | "portSet">,
+  innerChains: Iterator<string, never>,
+): Generator<CompiledRule> {
   const { key, match, action, family = "ip" } = rule;
   const chain = baseChainName(requireHookStage(rule));
-  const { expressions, portSet } = compileMatch(match, family);
   const base = { key, chain, ...(portSet ? { portSet } : {}) };
   if (action.kind === "reject") {
     const unreachable: Expression = {

@@ -7,6 +7,7 @@ import { ipToBytes } from "../../native-bindings/address-text.js";
 import * as nft from "../../native-bindings/nftables/constants.js";
 import { type Expression, type MetaKey, slot } from "../../native-bindings/nftables/expression.js";
 import { maskOf, parsePrefix } from "./address-prefix.js";
+import { type PortRun, portRuns } from "./port-runs.js";
 import { NEIGHBOUR_DISCOVERY_TYPES, type PacketMatch, type TransportProtocol } from "./rules.js";
 
 /** The register that every match and action uses; no value is kept from one step to the next. */
@@ -40,6 +41,24 @@ export interface PortSet {
   readonly protocol: number;
   /** The ports in ascending order. */
   readonly ports: readonly number[];
+}
+
+/** From this length on, a run of ports gets a rule of its own. A set would have to be written and read port by port. */
+const MIN_RUN_PORTS = 64;
+
+/** Compiles a match to alternatives, of which no packet meets two: one for each long run of ports, and one for the rest. */
+export function compileMatches(match: PacketMatch, family: "ip" | "ip6"): ReturnType<typeof compileMatch>[] {
+  const runs = match.destinationPorts ? portRuns(match.destinationPorts) : [];
+  const isLong = ([first, last]: PortRun) => last - first + 1 >= MIN_RUN_PORTS;
+  if (!runs.some(isLong)) return [compileMatch(match, family)];
+  const { expressions } = compileMatch({ ...match, destinationPorts: undefined }, family);
+  const ranges = runs.filter(isLong).map(([first, last]) => ({
+    expressions: [...expressions, loadPort(2), compare("gte", portBytes(first)), compare("lte", portBytes(last))],
+  }));
+  const rest = runs
+    .filter((run) => !isLong(run))
+    .flatMap(([first, last]) => Array.from({ length: last - first + 1 }, (_, offset) => first + offset));
+  return rest.length > 0 ? [compileMatch({ ...match, destinationPorts: rest }, family), ...ranges] : ranges;
 }
 
 export function compileMatch(

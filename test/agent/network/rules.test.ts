@@ -60,8 +60,10 @@ test("datagrams for a host port go to the ingress address, unless they come from
     gateways: [],
   });
   t.deepEqual(
-    rules.filter(({ key }) => key.startsWith("host-port/")).map(({ match, action }) => [match.notSource, action]),
-    [["172.18.0.0/16", { kind: "dnat", address: "10.0.0.7", port: 53 }]],
+    rules
+      .filter(({ key }) => key.startsWith("host-port/"))
+      .map(({ match, action }) => [match.notSource, match.destinationPorts, action]),
+    [["172.18.0.0/16", [53], { kind: "dnat", address: "10.0.0.7" }]],
   );
 });
 

@@ -82,6 +82,18 @@ const CASES: readonly MatchCase[] = [
     answered: [udp({ ...SERVER, port: 8081 }), tcp(SERVER)],
   },
   {
+    title: "a range of ports from its first port",
+    match: { protocol: "udp", destinationPorts: Array.from({ length: 8001 }, (_, index) => 80 + index) },
+    refused: [udp(SERVER)],
+    answered: [udp({ ...SERVER, port: 8081 }), tcp(SERVER)],
+  },
+  {
+    title: "a range of ports to its last port, beside another port",
+    match: { protocol: "udp", destinationPorts: [80, ...Array.from({ length: 100 }, (_, index) => 8081 - index)] },
+    refused: [udp(SERVER), udp({ ...SERVER, port: 8081 })],
+    answered: [tcp(SERVER)],
+  },
+  {
     title: "sourcePort",
     match: { protocol: "udp", sourcePort: 3333 },
     refused: [udp(SERVER, FIRST, 3333)],

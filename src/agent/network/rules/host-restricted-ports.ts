@@ -48,10 +48,12 @@ export function restrictedPortRules(targets: readonly RestrictedTarget[], family
     const origins = addresses.flatMap((one) => getOrAdd(known, one, () => originsOf(one, family)));
     if (origins.length === 0) continue;
     const to = `${protocol}/${address}`;
-    const dnat = { kind: "dnat", address, ...(targetPort !== undefined && { port: targetPort }) } as const;
+    // Ports that keep their numbers share their rules.
+    const isMapped = targetPort !== undefined && targetPort !== publishedPort;
+    const dnat = { kind: "dnat", address, ...(isMapped && { port: targetPort }) } as const;
     for (const { name, hook, match } of origins) {
       if (protocol === "sctp" && RELAY.some((one) => one.name === name)) continue;
-      add(`only/${to}${targetPort ? `:${targetPort}` : ""}/${name}`, hook, { ...match, protocol }, dnat, publishedPort);
+      add(`only/${to}${isMapped ? `:${targetPort}` : ""}/${name}`, hook, { ...match, protocol }, dnat, publishedPort);
     }
     const inside = { destination: `${address}/32`, protocol };
     const port = targetPort ?? publishedPort;

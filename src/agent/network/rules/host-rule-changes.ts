@@ -5,16 +5,17 @@ import type { PacketRule, PacketRules } from "../../../../netns/packet-filter/ru
 
 /** Returns the rules of `before` that `after` still has, in their new form: they may stay while the others are removed. */
 export function stillWanted(before: PacketRules, after: PacketRules): PacketRules {
-  const keys = new Set(before.map((rule) => rule.key));
-  return after.filter((rule) => keys.has(rule.key)).map((rule) => narrowPorts(rule, before));
+  if (before === after) return after;
+  const old = new Map(before.map((rule) => [rule.key, rule.match.destinationPorts]));
+  return after.filter((rule) => old.has(rule.key)).map((rule) => narrowPorts(rule, old.get(rule.key)));
 }
 
 /** Limits a port list that grows to its old ports, until the new ones have a destination. */
-function narrowPorts(rule: PacketRule, before: PacketRules): PacketRule {
-  const old = before.find((candidate) => candidate.key === rule.key)?.match.destinationPorts;
+function narrowPorts(rule: PacketRule, old: readonly number[] | undefined): PacketRule {
   const ports = rule.match.destinationPorts;
   if (!old || !ports) return rule;
-  const common = ports.filter((port) => old.includes(port));
+  const had = new Set(old);
+  const common = ports.filter((port) => had.has(port));
   return common.length === 0 ? rule : { ...rule, match: { ...rule.match, destinationPorts: common } };
 }
 
@@ -24,6 +25,7 @@ export function sameRules(a: PacketRules, b: PacketRules): boolean {
 
 /** Returns the UDP ports whose destination changes, or the addresses on which they are published. */
 export function changedUdpPorts(before: PacketRules, after: PacketRules): ReadonlySet<number> {
+  if (before === after) return new Set();
   const old = udpRuleKeys(before);
   const fresh = udpRuleKeys(after);
   return new Set([...old.keys(), ...fresh.keys()].filter((port) => old.get(port) !== fresh.get(port)));

@@ -2,6 +2,7 @@
 
 import type { Family } from "../../../../ipvs/family.js";
 import type { PacketRule, PacketRules, TransportProtocol } from "../../../../netns/packet-filter/rules.js";
+import { groupBy } from "../../../async/get-or-add.js";
 import type { PublishedPort } from "../local-task.js";
 import { relayRules } from "./host-relay-rules.js";
 import { PROXY_ADDRESS, RELAYED_IPV6, type RestrictedTarget, restrictedPortRules } from "./host-restricted-ports.js";
@@ -91,7 +92,7 @@ function sparingRelay(rule: PacketRule): PacketRule {
 
 function bridgeRules(input: HostRulesInput, family: Family): PacketRule[] {
   return [
-    ...input.hostPorts.flatMap((port) => (port.addresses ? [] : hostPort(port))),
+    ...hostPortGroups(input.hostPorts).flatMap(hostPort),
     ...(input.ingressAddress === undefined ? [] : meshPorts(input, input.ingressAddress)),
     ...restrictedPortRules(restrictedTargets(input), family),
     ...forwarding(input),
@@ -156,12 +157,24 @@ function loopbackExceptions({ meshPorts, hostPorts, loopbackPrograms }: HostRule
   return [...rules.keys()].sort().map((key) => rules.get(key)!);
 }
 
-function hostPort(port: PublishedPort & { readonly address: string }): PacketRule[] {
+/** The ports of a task that keep their numbers share their rules, so that a range needs no more than one port. */
+function hostPortGroups(ports: HostRulesInput["hostPorts"]): HostRulesInput["hostPorts"][] {
+  const open = ports.filter(({ addresses }) => !addresses);
+  const groups = groupBy(
+    open,
+    ({ protocol, address, hostAddress, publishedPort, targetPort }) =>
+      `${protocol} ${address} ${hostAddress} ${publishedPort === targetPort ? "" : publishedPort}`,
+  );
+  return [...groups.values()];
+}
+
+function hostPort(group: HostRulesInput["hostPorts"]): PacketRule[] {
+  const port = group[0]!;
   const { protocol, publishedPort, hostAddress } = port;
   const destinationMatch =
     hostAddress === undefined ? { destinationLocal: true } : { destination: `${hostAddress}/32` };
-  const match = { protocol, ...destinationMatch, destinationPorts: [publishedPort] };
-  const action = { kind: "dnat", address: port.address, port: port.targetPort } as const;
+  const match = { protocol, ...destinationMatch, destinationPorts: group.map((one) => one.publishedPort) };
+  const action = { kind: "dnat", address: port.address, ...(group.length === 1 && { port: port.targetPort }) } as const;
   const name = `${protocol}/${publishedPort}${hostAddress === undefined ? "" : `/${hostAddress}`}`;
   // The kernel drops what comes from outside for a loopback address, but only after this hook.
   const isLoopback = hostAddress?.startsWith("127.") === true;
@@ -171,7 +184,11 @@ function hostPort(port: PublishedPort & { readonly address: string }): PacketRul
     {
       key: `host-port/forward/${name}`,
       hook: "forward",
-      match: { destination: `${port.address}/32`, protocol: port.protocol, destinationPorts: [port.targetPort] },
+      match: {
+        destination: `${port.address}/32`,
+        protocol: port.protocol,
+        destinationPorts: group.map((one) => one.targetPort),
+      },
       action: { kind: "accept" },
     },
   ];

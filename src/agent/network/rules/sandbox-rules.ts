@@ -227,16 +227,19 @@ function hostPortsToIngressAddress(
   ports: readonly PublishedPort[],
 ): PacketRule[] {
   const targets = new Set(ports.filter((port) => port.protocol === "udp").map((port) => port.targetPort));
-  return [...targets].map((target) => ({
-    key: `host-port/udp/${target}`,
-    hook: "prerouting",
-    match: {
-      inInterface: gateway.interfaceName,
-      destination: `${gateway.address}/32`,
-      ...(gateway.subnet !== undefined && { notSource: gateway.subnet }),
-      protocol: "udp",
-      destinationPorts: [target],
+  if (targets.size === 0) return [];
+  return [
+    {
+      key: "host-port/udp",
+      hook: "prerouting",
+      match: {
+        inInterface: gateway.interfaceName,
+        destination: `${gateway.address}/32`,
+        ...(gateway.subnet !== undefined && { notSource: gateway.subnet }),
+        protocol: "udp",
+        destinationPorts: [...targets],
+      },
+      action: { kind: "dnat", address: ingressAddress },
     },
-    action: { kind: "dnat", address: ingressAddress, port: target },
-  }));
+  ];
 }

@@ -9,8 +9,10 @@ import type { ClientPort } from "../../../../netns/host-firewall/traffic-paths.j
 import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
 import type { NodeWanted, Sandbox } from "../../../../overlay/wanted.js";
 import { EndpointKind } from "../../../api/generated/tswarm/v1/link.js";
+import { LastResult } from "../../../async/last-result.js";
 import { bareAddress } from "../../../model/address.js";
 import { portNumbers } from "../../../model/http-targets.js";
+import { portRanges } from "../../../model/port-ranges.js";
 import { rowPorts } from "../../../model/publish-rows.js";
 import type { ServiceRow } from "../../cluster-view.js";
 import type { DataPlaneFacts, DataPlaneOptions, IngressFacts } from "../data-plane/data-plane-protocol.js";
@@ -21,11 +23,12 @@ import type { GatewayAddresses } from "../gateway-addresses.js";
 import type { LocalTask } from "../local-task.js";
 import type { NetworkFacts } from "../network-facts.js";
 import { RowTable } from "../rows/row-table.js";
-import { type HostRulesInput, hostRules } from "../rules/host-rules.js";
+import type { HostRulesInput } from "../rules/host-rules.js";
 import { ingressRules } from "../rules/ingress-rules.js";
 import { ingressGateways, keepsClientAddress } from "../rules/mesh-return.js";
 import { pairedRules } from "../rules/paired-rules.js";
 import { sandboxRules } from "../rules/sandbox-rules.js";
+import { HostRulesCache } from "./host-rules-cache.js";
 import { type HostReach, hasIpv6Egress } from "./ipv6-egress.js";
 import { carriesIpv6, ipv6Blocker } from "./ipv6-support.js";
 import { isBalancedNatively, takesNativeClients } from "./native-ports.js";
@@ -50,6 +53,12 @@ export interface KernelTraits {
   loopbackPrograms?: HostRulesInput["loopbackPrograms"];
 }
 
+/** These lists stay the same objects until a port changes. */
+class PortLists {
+  readonly mesh = new LastResult<HostRulesInput["meshPorts"]>();
+  readonly host = new LastResult<HostRulesInput["hostPorts"]>();
+}
+
 export class WantedState {
   readonly rows = new RowTable();
   readonly networks = new Map<string, NetworkFacts>();
@@ -65,6 +74,9 @@ export class WantedState {
   /** The parts of the node that have IPv6, as of the last call of {@link followIpv6}. */
   #ipv6 = { mesh: false, bridge: false };
   #hostReach: HostReach | undefined;
+  readonly #hostRules = new HostRulesCache();
+  readonly #allPorts = new PortLists();
+  readonly #nativePorts = new PortLists();
 
   constructor(options: DataPlaneOptions, traits: KernelTraits, addresses: GatewayAddresses, keys: NetworkKeyStore) {
     this.#options = options;
@@ -151,7 +163,7 @@ export class WantedState {
   }
 
   hostRules(): PacketRules {
-    return hostRules({
+    return this.#hostRules.get({
       bridge: this.#options.bridgeName,
       vxlanPort: this.#options.vxlanPort,
       bridgeSubnet: this.#addresses.subnet,
@@ -163,14 +175,16 @@ export class WantedState {
     });
   }
 
-  /** Lists the TCP and UDP ports that the host publishes on all of its addresses. */
+  /** Lists the TCP and UDP ports that the host publishes on all of its addresses; of a range, only the first. */
   unrestrictedPorts(): readonly ClientPort[] {
-    const ofMesh = this.#meshPorts().map((one) => ({ ...one, targetPort: one.port }));
-    const ofHost = this.#hostPorts([...this.tasks.values()]).flatMap((one) =>
-      one.hostAddress === undefined ? { ...one, port: one.publishedPort } : [],
-    );
-    return [...ofMesh, ...ofHost].flatMap(({ protocol, port, targetPort, addresses }) =>
-      protocol === "sctp" || addresses ? [] : { protocol, port, targetPort },
+    const ofMesh = this.#meshRows()
+      .flatMap(({ ports }) => portRanges(ports))
+      .map(({ protocol, publishedPort: port }) => ({ protocol: transportProtocol(protocol), port, targetPort: port }));
+    const ofHost = [...this.tasks.values()]
+      .flatMap((task) => (this.#bridgeAddressOf(task).length > 0 ? portRanges(task.hostPorts) : []))
+      .flatMap((one) => (one.hostAddress === undefined && !one.addresses ? { ...one, port: one.publishedPort } : []));
+    return [...ofMesh, ...ofHost].flatMap(({ protocol, port, targetPort }) =>
+      protocol === "sctp" ? [] : { protocol, port, targetPort },
     );
   }
 
@@ -219,15 +233,21 @@ export class WantedState {
     const state = this.#nodeState;
     const native = [...this.tasks.values()].filter(({ hasNativePorts }) => hasNativePorts);
     return {
-      meshPorts: this.#meshPorts((row) => this.isNative(row)),
-      hostPorts: this.#hostPorts(native),
+      meshPorts: this.#meshPorts(
+        this.#meshRows().filter((row) => this.isNative(row)),
+        this.#nativePorts,
+      ),
+      hostPorts: this.#hostPorts(native, this.#nativePorts),
       answeringOnly: native.flatMap((task) => (hasIpv6Egress(task, state) ? [] : this.#bridgeAddressOf(task))),
     };
   }
 
-  #hostPorts(tasks: readonly LocalTask[]): HostRulesInput["hostPorts"] {
-    return tasks.flatMap((task) =>
-      this.#bridgeAddressOf(task).flatMap((address) => task.hostPorts.map((port) => ({ ...port, address }))),
+  #hostPorts(tasks: readonly LocalTask[], { host } = this.#allPorts): HostRulesInput["hostPorts"] {
+    const lists = tasks
+      .filter(({ hostPorts }) => hostPorts.length > 0)
+      .flatMap((task) => this.#bridgeAddressOf(task).map((address) => [task.hostPorts, address] as const));
+    return host.get(lists.flat(), () =>
+      lists.flatMap(([ports, address]) => ports.map((port) => ({ address, ...port }))),
     );
   }
 
@@ -318,10 +338,13 @@ export class WantedState {
     return !endpoints.some(({ isDocker }) => isDocker) && keepsClientAddress(ingressGateways(endpoints));
   }
 
-  #meshPorts(isChosen: (row: ServiceRow) => boolean = () => true): HostRulesInput["meshPorts"] {
-    if (!this.ingress) return [];
-    return [...this.rows.servicesOf(this.ingress.networkId).values()].filter(isChosen).flatMap((row) =>
-      rowPorts(row).map(({ protocol, publishedPort, addresses }) => ({
+  #meshRows(): readonly ServiceRow[] {
+    return this.ingress ? [...this.rows.servicesOf(this.ingress.networkId).values()] : [];
+  }
+
+  #meshPorts(rows = this.#meshRows(), { mesh } = this.#allPorts): HostRulesInput["meshPorts"] {
+    return mesh.get(rows, () =>
+      rows.flatMap(rowPorts).map(({ protocol, publishedPort, addresses }) => ({
         protocol: transportProtocol(protocol),
         port: publishedPort,
         addresses,
