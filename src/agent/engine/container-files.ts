@@ -13,6 +13,7 @@ import {
   readlinkSync,
   rmSync,
   symlinkSync,
+  unlinkSync,
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
@@ -80,6 +81,11 @@ export class ContainerFiles {
     return join(this.#folder, "commands");
   }
 
+  /** For a sidecar this becomes a symbolic link to its owner's file, which need not exist when the container is created. */
+  get resolvConfPath(): string {
+    return join(this.#folder, "resolv.conf");
+  }
+
   areThere(): boolean {
     return existsSync(this.#folder);
   }
@@ -127,6 +133,8 @@ export class ContainerFiles {
     mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
     if (variables.size > 0) writeFileSync(join(this.#folder, VARIABLES), variablesScript(variables), { mode: 0o600 });
     if (hasSandbox) {
+      // A sidecar that is prepared again must not empty its owner's file.
+      unlessMissing(() => unlinkSync(this.resolvConfPath));
       for (const path of NAME_FILES.map((name) => join(this.#folder, name))) {
         writeFileSync(path, "", { mode: 0o644 });
         if (root !== HOST_ROOT) chownSync(path, root.uid, root.gid);
@@ -162,10 +170,15 @@ export class ContainerFiles {
   }
 
   /** Fills in what is known once the sandbox exists. The files are written in place, because the container keeps their inodes. */
-  async join(containerId: string, { namespacePath, resolvConf, hosts, hostname }: TaskSandbox): Promise<void> {
+  async join(containerId: string, sandbox: TaskSandbox): Promise<void> {
+    const { namespacePath, resolvConf, ownerResolvConf, hosts, hostname } = sandbox;
     const folder = sandboxesFolder(this.runDir);
     mkdirSync(folder, { recursive: true, mode: 0o700 });
-    writeFileSync(join(this.#folder, "resolv.conf"), resolvConf);
+    if (ownerResolvConf === undefined) writeFileSync(this.resolvConfPath, resolvConf);
+    else {
+      unlessMissing(() => unlinkSync(this.resolvConfPath));
+      symlinkSync(ownerResolvConf, this.resolvConfPath);
+    }
     writeFileSync(join(this.#folder, "hosts"), hosts);
     writeFileSync(join(this.#folder, "hostname"), `${hostname}\n`);
     writeFileSync(join(this.#folder, NETWORK), `${namespacePath}\n`, { mode: 0o600 });

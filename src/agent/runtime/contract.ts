@@ -27,6 +27,8 @@ export interface TaskSandbox {
   /** The complete text of /etc/resolv.conf inside the sandbox; `hosts` is that of /etc/hosts. */
   readonly resolvConf: string;
   readonly hosts: string;
+  /** For a sidecar, the {@link TaskController.resolvConfPath} of its owner, which it gets in place of `resolvConf`. */
+  readonly ownerResolvConf?: string;
 }
 
 /** What the runtime knows about a task after starting it. */
@@ -173,6 +175,8 @@ export interface TaskController {
   prepare(signal: AbortSignal, progress: (text: string) => void): Promise<void>;
   /** Returns the hostname of a prepared task, where the runtime chooses it. @throws TaskError */
   hostname?(): Promise<string>;
+  /** The host's file that is the started task's /etc/resolv.conf. The task can write it, so the agent never reads it. */
+  readonly resolvConfPath?: string;
   /** Starts the command in the sandbox, or adopts a task that is already running, as after a restart of the agent. @throws TaskError */
   start(sandbox: TaskSandbox): Promise<StartedTask>;
   /** Starts watching the running task's health; returns undefined when the task has no health check. */

@@ -66,8 +66,10 @@ export class SharedSandbox {
     const owner = this.#owner;
     if (!owner) return undefined;
     const sandbox = owner.#self.sandbox();
-    const isRunning = sandbox && (await owner.#self.controller()?.isRunning());
-    return isRunning && owner.isOpen ? sandbox : undefined;
+    const controller = sandbox && owner.#self.controller();
+    if (!sandbox || !(await controller?.isRunning()) || !owner.isOpen) return undefined;
+    const ownerResolvConf = controller?.resolvConfPath;
+    return { ...sandbox, ...(ownerResolvConf && { ownerResolvConf }) };
   }
 
   /** Must be called when the task begins to stop: if it ends before its sidecars, they lose their grace period. */

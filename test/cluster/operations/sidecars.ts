@@ -16,6 +16,7 @@ nft 'add table ip kill; add chain ip kill out { type filter hook output priority
   add rule ip kill out oifname { "lo", "wg0" } accept; add rule ip kill out udp dport ${WIREGUARD_PORT} accept
   add rule ip kill out ct direction reply accept'
 wg-quick up /wg0.conf
+echo "# of the VPN" >>/etc/resolv.conf
 trap 'wg-quick down /wg0.conf; nft delete table ip kill; sleep 1; exit' TERM
 touch /up; sleep 1000000 & wait`;
 
@@ -76,7 +77,9 @@ test("one runs only behind its VPN, through an update and a kill", async (t) => 
       await eventually(`packets reach ${address}`, () => provider.packets("through", address) > goal);
       t.is(provider.packets("beside", address), 0, `packets to ${address} after ${step}`);
     }
-    return idOf("app")!;
+    const id = idOf("app")!;
+    t.regex(tsctl(`exec ${id} cat /etc/resolv.conf`), /# of the VPN/, step);
+    return id;
   };
 
   deploy("1");

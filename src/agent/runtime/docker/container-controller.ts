@@ -1,4 +1,5 @@
 /** Runs one task as a container of the node's Docker Engine, in the sandbox that the agent created for it. */
+
 import { totalmem } from "node:os";
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { abortable } from "../../../async/timeout.js";
@@ -7,6 +8,7 @@ import type { Privilege } from "../../../model/labels/spec-labels.js";
 import { isOneOff, VOLUMES_FROM_LABEL } from "../../../model/labels/task-label.js";
 import { lanNetworksOf } from "../../../model/lan-networks.js";
 import { OUTSIDE_ENDS } from "../../../model/outside-ends.js";
+import { ownerName } from "../../../model/sidecars.js";
 import { servedVolumes } from "../../../model/standalone-containers.js";
 import type { Clock } from "../../clock.js";
 import { type Semaphore, SingleFlight } from "../../concurrency.js";
@@ -124,6 +126,10 @@ export class ContainerController implements TaskController {
     this.#payloads = payloads;
     this.#process = new ContainerProcess(files, task.task.status?.state);
     this.#id = this.#process.containerId;
+  }
+
+  get resolvConfPath(): string {
+    return this.#files.resolvConfPath;
   }
 
   async prepare(signal: AbortSignal, progress: (text: string) => void): Promise<void> {
@@ -363,7 +369,8 @@ export class ContainerController implements TaskController {
     await this.#makeFiles();
     const writesHostname = Number.parseInt(engine?.ServerVersion ?? "", 10) < FIRST_WITHOUT_HOSTNAME_FILE;
     const files = this.#files.mounts(this.#task.payloads, network === "sandbox", spec, !writesHostname);
-    const labelled = engine && hasSelinux(engine) ? labelledMounts(files, spec.mounts, mounts) : undefined;
+    const shared = ownerName(task.spec) === undefined ? undefined : this.resolvConfPath;
+    const labelled = engine && hasSelinux(engine) ? labelledMounts(files, spec.mounts, mounts, shared) : undefined;
     if (labelled?.problem !== undefined) this.#fail(labelled.problem);
     const limited = (await this.#deps.logLimits?.limited(task, spec.image)) ?? task;
     const inherited = inheritable(await this.#earlierVolumes(), spec.mounts);

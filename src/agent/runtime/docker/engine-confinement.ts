@@ -30,16 +30,22 @@ export interface LabelledMounts {
  * Docker labels its own. Bind mounts of the service keep the host's labels.
  * @param specified the mounts of the service
  * @param mounts the same, with bind mounts in place of the volumes in the node's own folder
+ * @param sharedPath the one of the files that another container has too
  */
 export function labelledMounts(
   files: readonly ContainerMount[],
   specified: readonly Mount[],
   mounts: readonly Mount[],
+  sharedPath?: string,
 ): LabelledMounts {
   const isOwnVolume = ({ type, target }: Mount) =>
     type === MountType.BIND && specified.some((one) => one.target === target && one.type === MountType.VOLUME);
   const binds = [
-    ...files.map(({ Source = "", Target, ReadOnly }) => [Source, Target, `${ReadOnly ? "ro" : "rw"},Z`]),
+    ...files.map(({ Source = "", Target, ReadOnly }) => [
+      Source,
+      Target,
+      `${ReadOnly ? "ro" : "rw"},${Source === sharedPath ? "z" : "Z"}`,
+    ]),
     ...mounts
       .filter(isOwnVolume)
       .map(({ source, target, readonly }) => [source, target, `${readonly ? "ro" : "rw"},z`]),

@@ -121,6 +121,10 @@ export class ProcessController implements TaskController {
     return health && probes ? new ProcessHealth(health.times, this.#supervision.files, probes, label) : undefined;
   }
 
+  get resolvConfPath(): string {
+    return this.#supervision.files.path("resolv.conf");
+  }
+
   async prepare(): Promise<void> {
     // Volumes are mounted before a slot is taken: a driver may take long, and tasks without volumes must not wait for that.
     await this.#volumes.mounts();

@@ -1,5 +1,5 @@
 /** Tests containers that users change by hand, and containers that end by themselves. */
-import { readdirSync, statSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
 import test, { type ExecutionContext } from "ava";
@@ -202,6 +202,33 @@ check("a container that is started by hand can share the network and the names o
   const look = ["sh", "-c", "readlink /proc/self/ns/net; cat /etc/hostname /etc/hosts /etc/resolv.conf"];
   t.is(bed.docker("run", "--rm", "--network", `container:${id}`, IMAGE, ...look), bed.docker("exec", id, ...look));
   await controller.remove();
+});
+
+check("sidecars share their owner's resolv.conf, and no later agent or sidecar resets it", async (t) => {
+  const task = bed.task();
+  const owner = bed.agent().controller(task);
+  await owner.prepare(never, () => {});
+  const id = (await owner.start(bed.sandbox)).containerId!;
+  const write = (line: string) => bed.docker("exec", id, "sh", "-c", `echo ${line} >/etc/resolv.conf`);
+  const read = (container: string) => bed.docker("exec", container, "cat", "/etc/resolv.conf");
+  write("nameserver 127.0.0.1");
+
+  const agent = bed.agent();
+  const adopted = agent.controller(task);
+  await adopted.start(bed.sandbox);
+  const borrowed = { ...bed.sandbox, ownerResolvConf: adopted.resolvConfPath! };
+  const sidecar = agent.controller(bed.task());
+  await sidecar.prepare(never, () => {});
+  bed.docker("container", "prune", "--force");
+  await t.throwsAsync(sidecar.start(borrowed), { message: /is made again/ });
+  await sidecar.prepare(never, () => {});
+  const sidecarId = (await sidecar.start(borrowed)).containerId!;
+  t.is(read(sidecarId), "nameserver 127.0.0.1");
+  write("nameserver 127.0.0.2");
+  t.is(read(sidecarId), "nameserver 127.0.0.2");
+  await sidecar.remove();
+  t.is(readFileSync(borrowed.ownerResolvConf, "utf8"), "nameserver 127.0.0.2\n");
+  await adopted.remove();
 });
 
 for (const network of ["its sandbox", "the host's network"]) {

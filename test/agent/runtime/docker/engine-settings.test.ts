@@ -233,6 +233,9 @@ check("with SELinux the engine is told to label the files of a task", async (t) 
   ]);
   t.is(bed.docker("exec", id, "cat", "/run/secrets/key", "/etc/resolv.conf"), "hushnameserver 127.0.0.11");
   await controller.remove();
+  const sidecar = await begin(executor, { labels: { "tswarm.network-of": "vpn" } });
+  t.regex(bed.docker("inspect", "--format", "{{.HostConfig.Binds}}", sidecar.id), /:\/etc\/resolv.conf:rw,z/);
+  await sidecar.controller.remove();
   await t.throwsAsync(begin(executor, secretAt("a:b")), { message: /secrets\/a:b: with SELinux.* has a colon/ });
 });
 
