@@ -159,6 +159,7 @@ const MANAGER: readonly Folder[] = [
     "holds",
     "restarts",
     "ipv6-egress",
+    "internal-dns",
     "lan-networks",
     "lifecycle-hooks",
     "load-balancing",
@@ -205,7 +206,7 @@ const MANAGER: readonly Folder[] = [
   {
     folder: "features.ts",
     imports:
-      "feature.ts default-encryption failure-logs history holds cluster-images images ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars one-off standalone successors",
+      "feature.ts default-encryption failure-logs history holds cluster-images images internal-dns ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars one-off standalone successors",
     reason: "one list names the features",
   },
   {

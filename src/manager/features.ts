@@ -14,6 +14,7 @@ import { ROUTE_CONDITIONS } from "./ingress/conditions-feature.js";
 import { DNS_CHALLENGES } from "./ingress/dns-feature.js";
 import { INGRESS } from "./ingress/feature.js";
 import { ROUTE_RULES } from "./ingress/rules-feature.js";
+import { INTERNAL_DNS } from "./internal-dns/feature.js";
 import { IPV6_EGRESS } from "./ipv6-egress/feature.js";
 import { LAN_NETWORKS } from "./lan-networks/feature.js";
 import { EARLY_PRE_STOP, LIFECYCLE_HOOKS } from "./lifecycle-hooks/feature.js";
@@ -46,6 +47,7 @@ export const FEATURES: Features = combineFeatures([
   FAILURE_LOGS,
   LOAD_BALANCING,
   IPV6_EGRESS,
+  INTERNAL_DNS,
   DEFAULT_ENCRYPTION,
   LAN_NETWORKS,
   PUBLISH_ADDRESSES,

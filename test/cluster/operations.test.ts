@@ -1,5 +1,6 @@
 /** Features that share one cluster with engines, in this order. `npm run soak` adds two managers and more faults. */
 import "./operations/sidecars.js";
+import "./operations/names.js";
 import "./operations/copy.js";
 import "./operations/stopped-engine.js";
 // These two change the leader in the soak.

@@ -1,4 +1,5 @@
 /** Forwards queries for names that the cluster does not know to the host's upstream servers, in their order and within limits. */
+import { getOrAdd } from "../../async/get-or-add.js";
 import type { Log } from "../../log/log.js";
 import { RCODE } from "./constants.js";
 import type { Query } from "./query.js";
@@ -36,11 +37,14 @@ export interface ForwarderStats {
   waitedMs: number;
 }
 
+const ID_BYTES = 2;
+
 type OnTry = (server: Upstream, result: UpstreamAnswer | NoAnswer) => void;
 
 export class Forwarder {
   readonly #options: Required<ForwarderOptions>;
   readonly #perSandbox = new Map<string, number>();
+  readonly #pending = new Map<string, Promise<UpstreamAnswer | undefined>>();
   readonly stats: ForwarderStats = {
     forwarded: 0,
     outstanding: 0,
@@ -85,7 +89,12 @@ export class Forwarder {
     this.stats.forwarded++;
     const startMs = performance.now();
     try {
-      return await this.#ask(query, transport, servers, onTry);
+      const ask = () => this.#ask(query, transport, servers, onTry);
+      const last = await (own.length > 0 ? this.#once(query, transport, sandbox, ask) : ask());
+      if (!last || !isResolved(last)) this.stats.failed++;
+      if (!last) return emptyResponse(query, RCODE.SERVFAIL);
+      const tooLong = transport === "udp" && last.bytes.length > query.udpSizeBytes;
+      return tooLong ? truncatedResponse(query) : answerForClient(last, query);
     } finally {
       this.stats.outstanding--;
       this.stats.waitedMs += performance.now() - startMs;
@@ -95,8 +104,24 @@ export class Forwarder {
     }
   }
 
+  /**
+   * Lets equal queries of a sandbox wait for the same answer. That ends a loop through a server which asks this
+   * resolver in turn, as dnsmasq does by default.
+   */
+  #once(query: Query, transport: DnsTransport, sandbox: string, ask: () => Promise<UpstreamAnswer | undefined>) {
+    const { bytes, questionEnd, edns, udpSizeBytes, dnssecOk } = query;
+    const flagsAndQuestion = bytes.toString("latin1", ID_BYTES, questionEnd);
+    const key = [sandbox, transport, edns, udpSizeBytes, dnssecOk, flagsAndQuestion].join();
+    return getOrAdd(this.#pending, key, () => ask().finally(() => this.#pending.delete(key)));
+  }
+
   /** Asks the servers in turn. After one that fails or refuses comes the next; when all do, the last answer counts. */
-  async #ask(query: Query, transport: DnsTransport, servers: readonly Upstream[], onTry?: OnTry): Promise<Buffer> {
+  async #ask(
+    query: Query,
+    transport: DnsTransport,
+    servers: readonly Upstream[],
+    onTry?: OnTry,
+  ): Promise<UpstreamAnswer | undefined> {
     let last: UpstreamAnswer | undefined;
     for (const server of servers) {
       const result = await this.#try(query, server, transport);
@@ -109,10 +134,7 @@ export class Forwarder {
       if (isResolved(result)) break;
       this.stats.failedTries++;
     }
-    if (!last || !isResolved(last)) this.stats.failed++;
-    if (!last) return emptyResponse(query, RCODE.SERVFAIL);
-    const tooLong = transport === "udp" && last.bytes.length > query.udpSizeBytes;
-    return tooLong ? truncatedResponse(query) : answerForClient(last, query);
+    return last;
   }
 
   async #try(query: Query, server: Upstream, transport: DnsTransport): Promise<UpstreamAnswer | NoAnswer> {

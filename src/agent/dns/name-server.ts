@@ -11,27 +11,23 @@ import { attempt } from "../../async/attempt.js";
 import { KeyedQueue } from "../../async/keyed-queue.js";
 import type { Log } from "../../log/log.js";
 import type { ClusterView } from "../cluster-view.js";
-import { RESOLVER_ADDRESS, TYPE } from "./constants.js";
+import { RCODE, RESOLVER_ADDRESS, TYPE } from "./constants.js";
 import { Forwarder, type ForwarderStats } from "./forwarder.js";
 import { SocketKeeper, type SocketKeeperOptions } from "./keeper/socket-keeper.js";
 import { MissedNames } from "./missed-names.js";
 import { nameKey } from "./name.js";
 import type { Query } from "./query.js";
-import { hostResolverConfig, ResolvConfFile, seenFromSandbox, type Upstream, upstreamsAt } from "./resolv-conf.js";
+import { hostResolverConfig, ResolvConfFile } from "./resolv-conf.js";
 import { type DnsTransport, decide } from "./resolver.js";
-import type { RandomIndex } from "./response.js";
+import { emptyResponse, type RandomIndex } from "./response.js";
 import { SandboxListener, type SandboxListenerOptions } from "./sandbox-listener.js";
-import { SandboxNames, type SandboxNetwork, type SandboxTask } from "./sandbox-names.js";
+import { SandboxNames } from "./sandbox-names.js";
+import { type NamedSandbox, sandboxServers } from "./sandbox-servers.js";
 import { exchange, type UpstreamExchange } from "./upstream-exchange.js";
 import { UpstreamHealth } from "./upstream-health.js";
 import { ZoneTable } from "./zone-table.js";
 
-export interface NamedSandbox {
-  readonly task: SandboxTask;
-  readonly namespacePath: string;
-  /** The networks in the order in which names are looked up on them. */
-  readonly networks: readonly SandboxNetwork[];
-}
+export type { NamedSandbox };
 
 /** The part of an endpoint directory that names are made of. */
 export interface RowSource {
@@ -187,9 +183,9 @@ export class NameServer {
   }
 
   #listenerOptions(sandbox: NamedSandbox): SandboxListenerOptions {
-    const { id, name, serviceId = "", searchDomains, shared } = sandbox.task;
+    const { id, name, serviceId = "", searchDomains, shared, administersNetwork = false } = sandbox.task;
     const { namespacePath } = sandbox;
-    const own = this.#ownServers(sandbox);
+    const own = sandboxServers(sandbox, () => attempt(() => this.#resolvConf.servers()) ?? []);
     const ports = shared?.resolver;
     const engine = ports ? [{ address: RESOLVER_ADDRESS, port: ports.udp, tcpPort: ports.tcp, namespacePath }] : [];
     const names = new SandboxNames(sandbox.task, sandbox.networks, (networkId) => this.#zones.zone(networkId));
@@ -197,14 +193,20 @@ export class NameServer {
     const search = searchDomains ?? attempt(() => hostResolverConfig(resolvConfPath).search) ?? [];
     const source = { taskId: id, serviceId, search: search.map(nameKey) };
     const list = own
-      ? { ownerId: serviceId || id, servers: own }
+      ? { ownerId: serviceId || id, servers: own, mayHaveTunnel: administersNetwork }
       : { ownerId: "", servers: () => this.#resolvConf.servers() };
     const onMiss = ({ key }: Query) => this.#missed.missed(source, key, now());
     const onAmbiguous = ({ key }: Query) => this.#ambiguous.missed(source, key, now());
     const forward = async (query: Query, transport: DnsTransport) => {
-      const response = await this.#forwarder.forward(query, transport, id, own?.(), engine, (server, result) => {
-        if (server !== engine[0]) this.upstreams.record(list, server, serviceId, query.key, result);
-      });
+      // The forwarder takes an empty list for the host's.
+      const [servers, first] = own ? [[...engine, ...own()], []] : [undefined, engine];
+      // Unlike SERVFAIL, NXDOMAIN lets every C library go on at once.
+      const response =
+        servers?.length === 0
+          ? emptyResponse(query, RCODE.NXDOMAIN)
+          : await this.#forwarder.forward(query, transport, id, servers, first, (server, result) => {
+              if (server !== engine[0]) this.upstreams.record(list, server, serviceId, query.key, result);
+            });
       if (response.readUInt16BE(ANSWER_COUNT_OFFSET) > 0) this.#missed.found(source, query.key);
       else if (query.type === TYPE.A) onMiss(query);
       return response;
@@ -217,17 +219,6 @@ export class NameServer {
       maxOutstandingPerConnection: MAX_OUTSTANDING_PER_CONNECTION,
       onError: (what, error) => this.#options.log(`resolver of ${name}, ${what}: ${error.message}`, "warning"),
     };
-  }
-
-  /** Returns the servers that a sandbox does not share with the host, because they are others or are reached another way. */
-  #ownServers({ task, namespacePath }: NamedSandbox): (() => readonly Upstream[]) | undefined {
-    // Inside of the sandbox, that address is this resolver itself.
-    const named = upstreamsAt(
-      (task.nameServers ?? []).filter((one) => !task.administersNetwork || one !== RESOLVER_ADDRESS),
-    );
-    if (!task.administersNetwork) return named.length > 0 ? () => named : undefined;
-    if (named.length > 0) return () => named.map((server) => ({ ...server, namespacePath }));
-    return () => seenFromSandbox(attempt(() => this.#resolvConf.servers()) ?? [], namespacePath);
   }
 
   async #close(taskId: string): Promise<void> {

@@ -15,6 +15,12 @@ export interface Upstream {
   readonly tcpPort?: number;
   /** The network namespace that the server is in; the host's when absent. */
   readonly namespacePath?: string;
+  /** When the host asks in place of that namespace; never when absent. Either lets it check the server after the task's end. */
+  readonly fromHost?: "if-unreachable" | "only-to-check";
+}
+
+export function seenFromHost({ address, port }: Upstream): Upstream {
+  return { address, port };
 }
 
 /** The server that is asked where the file names none, or is missing. */

@@ -5,7 +5,9 @@
  * sandbox's networks ("a.b.c" as "a" on network "b.c", then "a.b" on "c"). A service of the task's own group or stack comes before all others
  * with that name. The ingress network has no names. IPv6 addresses are looked up first on the networks that have IPv6: a network without it can only say that a name exists.
  */
+
 import { bareAddress, type IpRange, includes, rangeAround } from "../../model/address.js";
+import type { Ipv6Egress } from "../../model/ipv6-egress.js";
 import type { ServiceRow } from "../cluster-view.js";
 import { CLASS_ANY, CLASS_IN, TYPE } from "./constants.js";
 import { nameKey } from "./name.js";
@@ -39,6 +41,11 @@ export interface SandboxTask {
   readonly nameServers?: readonly string[];
   /** Whether the task can send its traffic through a tunnel of its own. Its queries then leave from its sandbox. */
   readonly administersNetwork?: boolean;
+  /** Whether its sandbox has a default route. */
+  readonly hasWayOut?: boolean;
+  readonly ipv6Egress?: Ipv6Egress;
+  /** Whether none of its networks in the cluster lets the host ask name servers for it. */
+  readonly hasClosedDns?: boolean;
   /** Whether no query of the task may leave the node. */
   readonly isConfined?: boolean;
   /** The ports of the engine's resolver in the sandbox, which is asked first for names that the cluster does not know. */

@@ -9,7 +9,7 @@ import { closeSync, openSync } from "node:fs";
 import net from "node:net";
 import { connectTcp, openUdpSocket } from "../../../netns/index.js";
 import type { Query } from "./query.js";
-import type { Upstream } from "./resolv-conf.js";
+import { seenFromHost, type Upstream } from "./resolv-conf.js";
 import type { DnsTransport } from "./resolver.js";
 import { FrameReader, frame } from "./tcp-framing.js";
 import { readUpstreamAnswer, type UpstreamAnswer, upstreamQuery } from "./upstream-message.js";
@@ -32,9 +32,11 @@ export const exchange: UpstreamExchange = async (query, server, transport, timeo
   const id = randomInt(0x10000);
   const message = upstreamQuery(query, id);
   const accept = (bytes: Buffer) => readUpstreamAnswer(bytes, query, id);
-  return transport === "udp"
+  const result = await (transport === "udp"
     ? overUdp(await udpSocketFor(server), message, server, timeoutMs, accept)
-    : overTcp(message, server, timeoutMs, accept);
+    : overTcp(message, server, timeoutMs, accept));
+  const isLeftToHost = server.fromHost === "if-unreachable" && "failure" in result && result.failure === "unreachable";
+  return isLeftToHost ? exchange(query, seenFromHost(server), transport, timeoutMs) : result;
 };
 
 type Accept = (bytes: Buffer) => UpstreamAnswer | undefined;

@@ -2,14 +2,16 @@
  * Tells a name server that fails from a domain that is broken. While nearly all queries to a server fail, it is also asked for the root zone. It is at
  * fault if that fails too, or if many domains fail, because it may have the root in its cache.
  */
+
 import {
   type FailingNameServer,
   FailingNameServer_Failure as Failure,
 } from "../../api/generated/tswarm/v1/network_report.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import { ignoreMissing } from "../../host/missing-file.js";
 import { CLASS_IN, RCODE, TYPE } from "./constants.js";
 import { type Query, readQuery } from "./query.js";
-import type { Upstream } from "./resolv-conf.js";
+import { seenFromHost, type Upstream } from "./resolv-conf.js";
 import type { NoAnswer, UpstreamExchange } from "./upstream-exchange.js";
 import type { UpstreamAnswer } from "./upstream-message.js";
 
@@ -18,11 +20,14 @@ export interface ServerList {
   /** The service that has chosen them; empty for those of the host. */
   readonly ownerId: string;
   readonly servers: () => readonly Upstream[];
+  /** Whether the task administers its network. */
+  readonly mayHaveTunnel?: boolean;
 }
 
 interface Suspect {
-  readonly list: ServerList;
-  readonly server: Upstream;
+  /** These two are of the task that failed last. */
+  list: ServerList;
+  server: Upstream;
   readonly firstMs: number;
   readonly domains: Set<string>;
   readonly serviceIds: Set<string>;
@@ -85,6 +90,8 @@ export class UpstreamHealth {
       if (isBack || suspect.failed < MIN.share * suspect.queries) this.#suspects.delete(key);
       return;
     }
+    suspect.list = list;
+    suspect.server = server;
     suspect.failure = failure;
     suspect.lastMs = nowMs;
     suspect.failed++;
@@ -103,13 +110,20 @@ export class UpstreamHealth {
         this.#suspects.delete(key);
         return;
       }
-      // Nothing leaves a sandbox unasked: a VPN that is stopping may have removed its tunnel and its kill switch.
-      if (server.namespacePath !== undefined) return;
-      const result = await this.#exchange(ROOT_QUERY, server, "udp", CHECK_TIMEOUT_MS);
+      // Nothing leaves such a sandbox unasked: a VPN that is stopping may have removed its tunnel and its kill switch.
+      if (list.mayHaveTunnel && server.namespacePath !== undefined) return;
+      const result = await this.#askForRoot(server);
+      if (!result) return;
       if (failureOf(result) !== undefined) suspect.failedChecks++;
       else if (failedChecks > 0) this.#suspects.delete(key);
     });
     await Promise.all(checks);
+  }
+
+  /** @returns undefined if only a sandbox that is gone could ask */
+  async #askForRoot(server: Upstream): Promise<UpstreamAnswer | NoAnswer | undefined> {
+    const result = await this.#exchange(ROOT_QUERY, server, "udp", CHECK_TIMEOUT_MS).catch(ignoreMissing);
+    return result ?? (server.fromHost && this.#askForRoot(seenFromHost(server)));
   }
 
   report(): FailingNameServer[] {

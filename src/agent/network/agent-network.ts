@@ -51,7 +51,7 @@ import { hasExternalAccess } from "./wanted/node-wanted.js";
 /** The resolver as the network uses it: it answers inside sandboxes. */
 export interface SandboxResolver {
   add(sandbox: {
-    readonly task: LocalTask & { readonly ownAddress?: string };
+    readonly task: LocalTask & { readonly ownAddress?: string; readonly hasWayOut?: boolean };
     readonly namespacePath: string;
     readonly networks: readonly NetworkFacts[];
   }): Promise<void>;
@@ -452,7 +452,8 @@ export class AgentNetwork implements TaskNetwork {
     const networks = this.#networksOf(task);
     const [ownAddress] = this.#ownAddresses(task);
     const { names, namespacePath } = this.#options;
-    return names.add({ task: { ...task, ownAddress }, namespacePath: namespacePath(task.id), networks });
+    const hasWayOut = task.shared?.hasGateway || task.lan?.hasGateway || hasExternalAccess(task, this.#networks.all);
+    return names.add({ task: { ...task, ownAddress, hasWayOut }, namespacePath: namespacePath(task.id), networks });
   }
 
   /** Returns what the task's hostname stands for, as in Docker: its addresses on its last network, or else on the gateway bridge. One in the LAN is not known yet. */

@@ -9,6 +9,7 @@ import type { ListeningPorts } from "../../api/generated/tswarm/v1/link.js";
 import { bareAddress, canonicalPrefix, withPrefixLength } from "../../model/address.js";
 import { mayAdministerNetwork, readHostPrivileges } from "../../model/host-privileges.js";
 import { askedTarget, portNumbers } from "../../model/http-targets.js";
+import { hasClosedDns } from "../../model/internal-dns.js";
 import { type Ipv6Egress, ipv6EgressOf } from "../../model/ipv6-egress.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { ISOLATED_LABEL, taskName } from "../../model/labels/task-label.js";
@@ -83,6 +84,8 @@ export interface LocalTask {
   /** The task's own name servers and search domains, if it was given any. */
   readonly nameServers?: readonly string[];
   readonly searchDomains?: readonly string[];
+  /** Whether none of its networks in the cluster lets the host ask name servers for it. */
+  readonly hasClosedDns?: boolean;
   /** Whether the container sets {@link UNPRIVILEGED_PORT_START} itself. */
   readonly setsPortStart?: boolean;
   /** On which hosts it may connect to IPv6 addresses outside of the cluster; on none when absent. */
@@ -184,7 +187,8 @@ export function readTask(
       ...(sysctls.includes(UNPRIVILEGED_PORT_START) && { setsPortStart: true }),
       ...(mayAdministerNetwork(privileged || privilegedHook, capabilityAdd) && { administersNetwork: true }),
       ...(lans.length > 0 && { lan: { hasGateway: lans.some(({ spec }) => !spec?.internal) } }),
-      ...(task.annotations?.labels[ISOLATED_LABEL] !== undefined && { isIsolated: true }),
+      ...(task.annotations?.labels[ISOLATED_LABEL] !== undefined && { isIsolated: true, hasClosedDns: true }),
+      ...(hasClosedDns(task) && { hasClosedDns: true }),
       attachments,
       ingressPorts: ports(PortConfig_PublishMode.INGRESS),
       hostPorts: ports(PortConfig_PublishMode.HOST),

@@ -3,6 +3,7 @@ import { timestampOf } from "../../api/time.js";
 import { clusterName, currentCluster, findCluster } from "../../client/objects.js";
 import { addressPoolsOf } from "../../model/address.js";
 import { encryptionDefaultOf } from "../../model/default-encryption.js";
+import { internalDnsOf } from "../../model/internal-dns.js";
 import { egressSettingOf } from "../../model/ipv6-egress.js";
 import { driverChoiceOf } from "../../model/load-balancing.js";
 import { keysRotatedAtMs } from "../../model/network-encryption.js";
@@ -79,6 +80,7 @@ function describe(cluster: Cluster, nowMs: number): string {
         ["Load balancer", driverChoiceOf(cluster.spec)],
         ["Default encryption", encryptionDefaultOf(cluster.spec)],
         ["IPv6 egress", String(egressSettingOf(cluster.spec) ?? "from new networks")],
+        ["Internal DNS", internalDnsOf(cluster.spec)],
         ["Keys rotated", rotatedMs === undefined ? "" : timestampText(timestampOf(rotatedMs))],
       ],
     ],

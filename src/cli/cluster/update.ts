@@ -1,4 +1,5 @@
 import { clusterName } from "../../client/objects.js";
+import { internalDnsOf } from "../../model/internal-dns.js";
 import { egressSettingOf } from "../../model/ipv6-egress.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { UsageError } from "../failure.js";
@@ -24,10 +25,11 @@ import { fetchUnlockKey, SAVE_UNLOCK_KEY, unlockAdvice, warnOfUnseenKey } from "
 export const updateCluster: Action = async (invocation) => {
   const settings = readSettings(invocation.flags);
   const connection = await invocation.connect();
-  const { loadBalancer, networkEncryption = "none" } = settings;
+  const { loadBalancer, networkEncryption = "none", internalDns = "auto" } = settings;
   if (networkEncryption !== "none") await requireNewManagers(connection, "--network-encryption", "default-encryption");
   if (loadBalancer && loadBalancer !== "auto") await requireNewManagers(connection, "--load-balancer");
   if (settings.ipv6Egress === "true") await requireNewManagers(connection, "--ipv6-egress", "ipv6-egress");
+  if (internalDns !== "auto") await requireNewManagers(connection, "--internal-dns", "internal-dns");
   const { terminal } = invocation;
   const change = changeCluster(connection, (spec) => withSettings(spec, settings));
   const { before, after } = await (settings.autolock ? warnOfUnseenKey(terminal, change) : change);
@@ -42,9 +44,10 @@ export const updateCluster: Action = async (invocation) => {
       terminal.write(unlockAdvice(key));
     }
   }
-  if (egressSettingOf(after.spec) !== egressSettingOf(before.spec)) {
+  for (const [flag, read] of Object.entries({ "--ipv6-egress": egressSettingOf, "--internal-dns": internalDnsOf })) {
+    if (read(after.spec) === read(before.spec)) continue;
     const remedy = 'run "tsctl service update --force SERVICE"';
-    printWarnings(terminal, [`--ipv6-egress applies to new tasks: to replace those that run, ${remedy}`]);
+    printWarnings(terminal, [`${flag} applies to new tasks: to replace those that run, ${remedy}`]);
   }
   await reportEncryption(invocation, networkEncryption, false);
   if (loadBalancer) await waitForSwitch(invocation, connection, loadBalancer);

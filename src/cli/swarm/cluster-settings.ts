@@ -9,6 +9,7 @@ import {
   ENCRYPTION_DEFAULTS,
   type EncryptionDefault,
 } from "../../model/default-encryption.js";
+import { INTERNAL_DNS_CHOICES, INTERNAL_DNS_LABEL, type InternalDns } from "../../model/internal-dns.js";
 import { IPV6_EGRESS_LABEL } from "../../model/ipv6-egress.js";
 import { DRIVER_CHOICES, DRIVER_LABEL, type DriverChoice } from "../../model/load-balancing.js";
 import { repeated } from "../command-maker.js";
@@ -24,6 +25,7 @@ export interface ClusterSettings {
   readonly certExpiry?: Duration;
   readonly externalCas?: readonly ExternalCA[];
   readonly heartbeatPeriod?: Duration;
+  readonly internalDns?: InternalDns;
   readonly ipv6Egress?: "true" | "false";
   readonly keepOldSnapshots?: number;
   readonly loadBalancer?: DriverChoice;
@@ -81,6 +83,10 @@ export function addClusterSettingFlags(command: Command): void {
       "--ipv6-egress <on>",
       "Let new tasks on networks with IPv6, or on hosts without IPv4, connect to IPv6 addresses (true, false)",
     )
+    .option(
+      "--internal-dns <mode>",
+      "Outside names for new tasks that have only internal networks (closed, open, auto)",
+    )
     .option("--network-encryption <kind>", "Encryption of new networks (ipsec, wireguard, none)")
     .option("--max-snapshots <number>", "Number of additional Raft snapshots to retain")
     .option("--snapshot-interval <entries>", "Number of log entries between Raft snapshots")
@@ -97,6 +103,7 @@ export function readClusterSettings(flags: FlagReader): ClusterSettings {
     certExpiry: flags.value("--cert-expiry", parseCertExpiry),
     externalCas: flags.valuesIfGiven("--external-ca", parseExternalCa),
     heartbeatPeriod: flags.value("--dispatcher-heartbeat", parseHeartbeat),
+    internalDns: flags.value("--internal-dns", oneOf(...INTERNAL_DNS_CHOICES)),
     ipv6Egress: flags.value("--ipv6-egress", oneOf("true", "false")),
     keepOldSnapshots: flags.value("--max-snapshots", parseWhole),
     loadBalancer: flags.value("--load-balancer", oneOf(...DRIVER_CHOICES)),
@@ -114,6 +121,7 @@ export function withSettings(spec: ClusterSpec, settings: ClusterSettings): Clus
   const raft = withoutUndefined({ keepOldSnapshots, snapshotInterval, logEntriesForSlowFollowers });
   const ca = withoutUndefined({ nodeCertExpiry: certExpiry, externalCas });
   const labels = withoutUndefined({
+    [INTERNAL_DNS_LABEL]: settings.internalDns,
     [IPV6_EGRESS_LABEL]: settings.ipv6Egress,
     [DRIVER_LABEL]: loadBalancer,
     [DEFAULT_ENCRYPTION_LABEL]: settings.networkEncryption,
@@ -138,6 +146,7 @@ const FIELDS: Readonly<Record<keyof ClusterSettings, string>> = {
   certExpiry: "caConfig.nodeCertExpiry",
   externalCas: "caConfig.externalCas",
   heartbeatPeriod: "dispatcher.heartbeatPeriod",
+  internalDns: "annotations.labels",
   ipv6Egress: "annotations.labels",
   keepOldSnapshots: "raft.keepOldSnapshots",
   loadBalancer: "annotations.labels",

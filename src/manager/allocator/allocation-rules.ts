@@ -9,6 +9,7 @@ import type {
 } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { askedTarget } from "../../model/http-targets.js";
+import { withInternalDns } from "../../model/internal-dns.js";
 import { withEgressDecision } from "../../model/ipv6-egress.js";
 import type { Encryption } from "../../model/network-encryption.js";
 import { canEncrypt } from "../../model/node-encryption.js";
@@ -147,11 +148,12 @@ export function taskRules(context: AllocationContext): AllocationRules<"task"> {
       });
       const cluster = read.all("cluster")[0]?.spec;
       const rehearsal = rehearsalId(read);
+      const decided = (one: Task) => inRehearsal(withInternalDns(withEgressDecision(one, cluster), cluster), rehearsal);
       return {
         allocation: attachments,
         write: (current) =>
           stateOf(current) === TaskState.NEW && isWanted(current)
-            ? inRehearsal(withEgressDecision(allocated(current, service, attachments, now()), cluster), rehearsal)
+            ? decided(allocated(current, service, attachments, now()))
             : undefined,
       };
     },

@@ -12,6 +12,7 @@ import type {
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { RootCA } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { withKeptInternalDns } from "../../model/internal-dns.js";
 import { withKeptEgress } from "../../model/ipv6-egress.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import { versionOf } from "../../store/change.js";
@@ -60,7 +61,7 @@ async function updateCluster(
     const cluster = existing(tx, "cluster", clusterId);
     // The update applies to the version that the client has seen, and so does the decision about the root above.
     const updated = withoutExpired(atVersion(cluster, clusterVersion), clock.now());
-    const stored = withKeptEgress(withoutRoot(spec), cluster.spec);
+    const stored = withKeptInternalDns(withKeptEgress(withoutRoot(spec), cluster.spec), cluster.spec);
     const rooted = { ...updated, rootCa: withTokens(rootCa, rotation), spec: stored };
     tx.update("cluster", withUnlockKey(rooted, cluster, rotation, random));
   }, cause);

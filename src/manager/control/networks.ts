@@ -11,6 +11,7 @@ import type {
 import { Network, type Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { encryptionDefaultOf, withDefaultEncryption } from "../../model/default-encryption.js";
+import { withDnsMark } from "../../model/internal-dns.js";
 import { withEgressMark } from "../../model/ipv6-egress.js";
 import { isLanNetwork } from "../../model/lan-networks.js";
 import { leavesEncryptionOpen } from "../../model/network-encryption.js";
@@ -57,7 +58,7 @@ export function admitNetwork(asked: NetworkSpec, read: StoreReader, selfId = "")
   if (isLanNetwork(asked)) {
     checkNewNetwork(asked, read);
     checkManagerReleases(read, selfId, "lan-networks", `the network driver ${asked.driverConfig?.name}`);
-    return asked;
+    return withDnsMark(asked);
   }
   const cluster = read.all("cluster")[0]?.spec;
   const setting = encryptionDefaultOf(cluster);
@@ -66,7 +67,7 @@ export function admitNetwork(asked: NetworkSpec, read: StoreReader, selfId = "")
   }
   const spec = withEgressMark(withDefaultEncryption(asked, setting), cluster);
   checkNewNetwork(spec, read);
-  return spec;
+  return withDnsMark(spec);
 }
 
 /** Validates a new network, whoever leads. @throws StatusError */

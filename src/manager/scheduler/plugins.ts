@@ -13,6 +13,7 @@ import { namesGateway } from "../../model/extra-hosts.js";
 import { readHostPrivileges, wantedPrivileges } from "../../model/host-privileges.js";
 import { routeCapability } from "../../model/http-routes.js";
 import { taskTarget } from "../../model/http-targets.js";
+import { internalDnsOf } from "../../model/internal-dns.js";
 import { askedEgress } from "../../model/ipv6-egress.js";
 import { type Feature, hasFeature, IPV6_LABEL, isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
 import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
@@ -98,6 +99,8 @@ export function neededPlugins(task: Task): readonly NeededPlugin[] {
   if (hasSecretVariables(task.spec)) needed.push({ type: "Feature", name: "secret-env" satisfies Feature });
   // It would give the task no way out by IPv6.
   if (askedEgress(task.spec)) needed.push({ type: "Feature", name: "ipv6-egress" satisfies Feature });
+  // It would forward the task's queries.
+  if (internalDnsOf(task) === "closed") needed.push({ type: "Feature", name: "internal-dns" satisfies Feature });
   // It would give the task a network of its own.
   if (ownerName(task.spec) !== undefined) needed.push({ type: "Feature", name: "sidecars" satisfies Feature });
   // It would run no hook.

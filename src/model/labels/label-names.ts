@@ -19,9 +19,11 @@ export const LABEL_NAMES: readonly Label[] = [
     tswarm.docker-socket-default`),
   ...named({ places: ["cluster"], isInternal: true }, `tswarm.client. tswarm.dashboard-token. tswarm.rehearsal-of`),
   ...named({ places: ["secret", "config"], isInternal: true }, `tswarm.stack.version-of`),
-  ...named({ places: ["cluster"] }, `tswarm.load-balancer tswarm.default-ipv6-egress tswarm.network-encryption`),
+  ...named({ places: ["cluster"] }, `tswarm.load-balancer tswarm.default-ipv6-egress tswarm.internal-dns
+    tswarm.network-encryption`),
   ...named({ places: ["container"], restrictsAccess: true }, `com.tswarm.ipv6-egress tswarm.network-of`),
-  ...named({ places: ["network"], isInternal: true }, `tswarm.ipv6-egress-by-default tswarm.encrypted-by-default`),
+  ...named({ places: ["network"], isInternal: true }, `tswarm.ipv6-egress-by-default tswarm.dns-closed-by-default
+    tswarm.encrypted-by-default`),
   ...named({ places: ["service"], restrictsAccess: true, reserves: /^(?:com\.)?tswarm[._-]publish/i },
     `tswarm.publish-on`),
   ...named({ places: ["service"], reserves: /^tswarm\.http\./ }, `tswarm.http.host tswarm.http.port tswarm.http.path

@@ -82,6 +82,7 @@ export const FEATURES = [
   "restarts",
   "pseudo-ipv4",
   "ipv6-egress",
+  "internal-dns",
   "lan-networks",
   "sidecars",
   "budgets",

@@ -3,6 +3,7 @@
 import type { NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Driver } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { BY_DEFAULT_LABEL, withDefaultEncryption } from "../../model/default-encryption.js";
+import { CLOSED_DNS_LABEL } from "../../model/internal-dns.js";
 import { NEW_NETWORK_LABEL } from "../../model/ipv6-egress.js";
 import { ENCRYPTION_OPTIONS, encryptionOf } from "../../model/network-encryption.js";
 import { freeText } from "./field-text.js";
@@ -66,7 +67,7 @@ function optionsOf(spec: NetworkSpec): ReadonlyMap<string, string> {
     ["attachable", String(spec.attachable)],
     ["IPv6", String(spec.ipv6Enabled || configs.some(({ subnet }) => subnet.includes(":")))],
     ...Object.entries(spec.annotations?.labels ?? {})
-      .filter(([key]) => key !== BY_DEFAULT_LABEL && key !== NEW_NETWORK_LABEL)
+      .filter(([key]) => ![BY_DEFAULT_LABEL, NEW_NETWORK_LABEL, CLOSED_DNS_LABEL].includes(key))
       .map(([key, value]) => [`label ${key}`, freeText(value)] as const),
   ]);
 }

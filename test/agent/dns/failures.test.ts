@@ -54,6 +54,31 @@ test("a server is forgotten when it is back, replaced, or long unused", async (t
   }
 });
 
+for (const [title, namespacePath, fromHost, mayHaveTunnel, wanted] of [
+  ["from its sandbox", "/box", "only-to-check", false, ["/box"]],
+  ["from the host after the task's end", "/gone", "only-to-check", false, ["host"]],
+  ["never from a host that may not ask it", "/gone", undefined, false, []],
+  ["never for a VPN client", "/box", undefined, true, []],
+] as const) {
+  test(`a service's own server is checked ${title}`, async (t) => {
+    const places: string[] = [];
+    const health = new UpstreamHealth(
+      async (_, { namespacePath: place = "host" }) => {
+        if (place === "/gone") throw Object.assign(new Error(place), { code: "ENOENT" });
+        places.push(place);
+        return answer(false);
+      },
+      () => 0,
+    );
+    const server = { ...SERVER, namespacePath, ...(fromHost && { fromHost }) };
+    const list = { ownerId: "web", servers: () => [server], mayHaveTunnel };
+    for (const one of [{ ...server, namespacePath: "/earlier" }, server])
+      health.record(list, one, "web", "a.test", answer(false));
+    await health.check();
+    t.deepEqual(places, [...wanted]);
+  });
+}
+
 const WEB = { serviceId: "web", taskId: "t", search: ["test", "corp.test"] };
 
 test("a name is counted without its search domain, until one of them completes it", (t) => {

@@ -155,3 +155,20 @@ test("only a response that matches the query is accepted", (t) => {
   t.is(readUpstreamAnswer(good.subarray(0, -1), asked, 77), undefined, "not a whole message");
   t.is(readUpstreamAnswer(Buffer.alloc(0), asked, 77), undefined, "nothing");
 });
+
+test("a query that a task's own server passes back is not forwarded again, and gets the next server's answer", async (t) => {
+  const returned: Promise<Buffer>[] = [];
+  const ask = (id: number): Promise<Buffer> =>
+    made.forward(readQuery(query("a.test", { id })) as Query, "udp", "t1", SERVERS);
+  const { made } = forwarder(async (asked, server) => {
+    if (server !== SERVERS[0]) return answerWith(asked, 0, 1);
+    await Promise.resolve();
+    if (returned.length < 10) returned.push(ask(2));
+    return TIMEOUT;
+  });
+  t.like(parseMessage(await ask(1)).header, { id: 1, rcode: 0 });
+  t.like(parseMessage(await returned[0]!).header, { id: 2, rcode: 0 });
+  t.is(returned.length, 1);
+  await ask(3);
+  t.is(returned.length, 2, "nothing is cached");
+});

@@ -1,4 +1,5 @@
 /** A namespace that stands for a host, with a name server and the sandboxes that it serves. */
+
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -18,6 +19,7 @@ import { choosePacketFilter } from "../../../netns/packet-filter/choose.js";
 import type { Endpoint, ServiceRow } from "../../../src/agent/cluster-view.js";
 import { DNS_PORT } from "../../../src/agent/dns/constants.js";
 import type { NameServerOptions } from "../../../src/agent/dns/name-server.js";
+import type { SandboxTask } from "../../../src/agent/dns/sandbox-names.js";
 import { RowUpdate } from "../../../src/api/generated-json/tswarm/v1/link.js";
 import { BUILD } from "../../../src/host/installation.js";
 import { testNamespace } from "../../kernel/sandbox-name.js";
@@ -97,7 +99,12 @@ export class DnsHost {
     return name;
   }
 
-  async serve(taskId: string, namespace: string, nameServers?: readonly string[]): Promise<void> {
+  async serve(
+    taskId: string,
+    namespace: string,
+    nameServers?: readonly string[],
+    more: Partial<SandboxTask> = {},
+  ): Promise<void> {
     await this.order({
       do: "add",
       sandbox: {
@@ -107,6 +114,7 @@ export class DnsHost {
           hostname: taskId,
           attachments: [],
           ...(nameServers && { nameServers }),
+          ...more,
         },
         namespacePath: namespacePath(namespace),
         networks: [SHOP],

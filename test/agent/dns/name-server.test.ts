@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import type { Socket } from "node:net";
 import type { ExecutionContext } from "ava";
@@ -97,6 +98,39 @@ kernelTest.serial("other names go to the host's name servers, in the host's name
   const { result } = await host.order({ do: "stats" });
   t.like(result, { outstanding: 0, overLimit: 0, sandboxes: 1 });
 });
+
+kernelTest.serial(
+  "a task's own servers are asked from its sandbox, and from the host only if it may",
+  { needs },
+  async (t) => {
+    const host = await DnsHost.make(t);
+    const box = await host.sandbox("t1");
+    using sandbox = openNamespace(box);
+    execFileSync("ip", ["-n", host.namespace.name, "addr", "add", "192.0.2.53/32", "dev", "lo"]);
+    execFileSync("ip", ["-n", host.namespace.name, "addr", "add", "2001:db8::53/128", "dev", "lo", "nodad"]);
+    for (const one of ["127.0.0.1", "127.0.0.53", "192.0.2.53", "2001:db8::53"])
+      await FakeUpstream.open(t, host.namespace, one, (asked) => ({ answers: address(asked.query, 192, 0, 2, 1) }));
+    for (const one of ["127.0.0.1", "10.0.1.14"])
+      await FakeUpstream.open(t, sandbox, one, (asked) => ({ answers: address(asked.query, 192, 0, 2, 2) }));
+    const [ofHost, ofSandbox] = [/\tA\t192.0.2.1\n/, /\tA\t192.0.2.2\n/];
+    for (const [server, whenOpen, whenClosed] of [
+      [undefined, ofHost, /NXDOMAIN/],
+      ["127.0.0.11", ofHost, /NXDOMAIN/],
+      ["127.0.0.1", ofSandbox, ofSandbox],
+      ["10.0.1.14", ofSandbox, ofSandbox],
+      ["127.0.0.53", ofHost, /SERVFAIL/],
+      ["192.0.2.53", ofHost, /SERVFAIL/],
+      ["2001:db8::53", ofHost, /SERVFAIL/],
+    ] as const) {
+      for (const hasClosedDns of [false, true]) {
+        await host.serve("t1", box, server && [server], { hasClosedDns });
+        for (const option of ["+notcp", "+tcp"])
+          t.regex(await dig(box, option, "example.test"), hasClosedDns ? whenClosed : whenOpen, `${server} ${option}`);
+      }
+    }
+    t.deepEqual(await digShort(box, "web"), ["10.0.1.2"]);
+  },
+);
 
 kernelTest.serial("a silent name server is given up for the next one, over UDP and TCP", { needs }, async (t) => {
   const host = await DnsHost.make(t, { upstreamTimeoutMs: 200 });

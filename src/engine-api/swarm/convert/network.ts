@@ -1,6 +1,7 @@
 import type { Network } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { NetworkSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { Driver, IPAMConfig, IPAMOptions } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { withoutDnsMark } from "../../../model/internal-dns.js";
 import { networkDriver } from "../../../model/node-local-networks.js";
 import { ApiError } from "../../route.js";
 import { asObject, listOf, objectCodec, pathOf, valueAt } from "./codec.js";
@@ -67,7 +68,7 @@ export function networkToJson(network: Network, version: number): object {
     ConfigOnly: false,
     ...(version < 52 ? { Containers: null } : {}),
     Options: driverState?.options ?? spec.driverConfig?.options ?? {},
-    Labels: spec.annotations?.labels ?? {},
+    Labels: withoutDnsMark(spec).annotations?.labels ?? {},
   };
 }
 
@@ -80,7 +81,7 @@ export function attachedNetworkToJson(network: Network, version: number): object
   const { spec = NetworkSpec.fromPartial({}), ipam, driverState } = network;
   return {
     ...metaToJson(network),
-    Spec: attachedSpec.encode({ ...spec, scope: "swarm" }, version),
+    Spec: attachedSpec.encode({ ...withoutDnsMark(spec), scope: "swarm" }, version),
     DriverState: driverState ? driver.encode(driverState, version) : {},
     ...(ipam ? { IPAMOptions: attachedIpam.encode({ ...ipam, driver: spec.ipam?.driver }, version) } : {}),
   };

@@ -11,6 +11,7 @@ import {
 } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec, ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
+import { withDnsMark } from "../../../model/internal-dns.js";
 import { callUnary, type UnaryMethod } from "../../../rpc/client-call.js";
 import type { ProxyTarget } from "../../../rpc/proxy/call-proxy.js";
 import { failedPrecondition, StatusError, unavailable } from "../../../rpc/status-error.js";
@@ -66,7 +67,9 @@ export function checkedWrites(context: ForwardingContext): Methods {
       redacted,
     ),
     updateService: write(ControlService.updateService, (request) => serviceUpdate(context.control, request), redacted),
-    createNetwork: write(ControlService.createNetwork, checking("network", checkNewNetwork)),
+    createNetwork: write(ControlService.createNetwork, (request) => ({
+      spec: withDnsMark(checking("network", checkNewNetwork)(request).spec!),
+    })),
     createSecret: write(ControlService.createSecret, checking("secret", checkSecretSpec)),
     createConfig: write(ControlService.createConfig, checking("config", checkConfigSpec)),
     updateCluster: write(

@@ -1,0 +1,54 @@
+/** Chooses the name servers of a sandbox, and from where each is asked. The module is pure. */
+import { isIPv4 } from "node:net";
+import { contains, parseAddress, rangeAround, scopeOf } from "../../model/address.js";
+import { RESOLVER_ADDRESS } from "./constants.js";
+import { seenFromSandbox, type Upstream, upstreamsAt } from "./resolv-conf.js";
+import type { SandboxNetwork, SandboxTask } from "./sandbox-names.js";
+
+export interface NamedSandbox {
+  readonly task: SandboxTask;
+  readonly namespacePath: string;
+  /** The networks in the order in which names are looked up on them. */
+  readonly networks: readonly SandboxNetwork[];
+}
+
+/**
+ * @param inherited returns the host's servers
+ * @returns undefined for a sandbox whose queries go from the host to the host's servers
+ */
+export function sandboxServers(
+  sandbox: NamedSandbox,
+  inherited: () => readonly Upstream[],
+): (() => readonly Upstream[]) | undefined {
+  const { task, namespacePath } = sandbox;
+  // Inside of the sandbox, that address is this resolver itself.
+  const addresses = (task.nameServers ?? []).filter((one) => one !== RESOLVER_ADDRESS);
+  const named = upstreamsAt(addresses).map((server) => ({ ...server, ...wayTo(server.address, sandbox) }));
+  if (named.length > 0) return () => named;
+  if (!task.administersNetwork) return isClosed(task) ? () => [] : undefined;
+  return () => seenFromSandbox(inherited(), namespacePath).filter((one) => one.namespacePath || !isClosed(task));
+}
+
+/** The engine's own networks may give a standalone container a way out. */
+function isClosed({ hasClosedDns = false, hasWayOut }: SandboxTask): boolean {
+  return hasClosedDns && !hasWayOut;
+}
+
+function wayTo(address: string, sandbox: NamedSandbox): Pick<Upstream, "namespacePath" | "fromHost"> {
+  const { task, namespacePath } = sandbox;
+  if (task.administersNetwork || isClosed(task)) return { namespacePath };
+  const network = sandbox.networks.find((one) => isOn(one, address));
+  // The ingress network has no name servers, but its default subnet hides those of many LANs, such as 10.0.0.2.
+  if (network) return network.ingress ? {} : { namespacePath };
+  // A zone names an interface of the host.
+  if (address.includes("%")) return {};
+  const hasDefaultRoute = task.hasWayOut && (isIPv4(address) || task.ipv6Egress === "all-hosts");
+  const isOutside = scopeOf(address) === "global" || (scopeOf(address) === "link" && isIPv4(address));
+  return { namespacePath, fromHost: hasDefaultRoute && isOutside ? "only-to-check" : "if-unreachable" };
+}
+
+function isOn({ subnet, subnet6 = "" }: SandboxNetwork, text: string): boolean {
+  const address = parseAddress(text);
+  const range = rangeAround(address?.family === 4 ? subnet : subnet6);
+  return address !== undefined && range !== undefined && contains(range, address);
+}
