@@ -23,10 +23,14 @@ export class ManagerPool {
   #open: Connection | undefined;
   #leadsUntilMs = 0;
 
-  /** @param addresses "HOST:PORT" each, the best first */
+  /**
+   * @param addresses "HOST:PORT" each, the best first
+   * @param detours where to connect in place of some addresses
+   */
   constructor(
     addresses: readonly string[],
     private readonly tls: TlsSettings,
+    private readonly detours: ReadonlyMap<string, string> = new Map(),
   ) {
     this.#addresses = addresses;
   }
@@ -41,7 +45,8 @@ export class ManagerPool {
 
   /** Opens a connection to one manager, which the caller closes. */
   connectTo(address: string): Connection {
-    return openConnection(tcpAddress(address), { timeoutMs: CALL_TIMEOUT_MS, tls: this.tls });
+    const socket = tcpAddress(this.detours.get(address) ?? address);
+    return openConnection(socket, { timeoutMs: CALL_TIMEOUT_MS, tls: this.tls });
   }
 
   /** Appends the addresses that are new. */

@@ -3,6 +3,7 @@ import { LocalNodeState } from "../api/generated/tswarm/v1/node.js";
 import { type Connection, openConnection } from "../client/connection.js";
 import { ClientError } from "../client/failure.js";
 import { readDockerIdentity } from "./docker-state/identity.js";
+import { ownManagerRoute } from "./host-nat.js";
 import { ManagerPool, tlsOf } from "./manager-pool.js";
 import { askEngine, isManager, knownManagers, swarmFolderOf, type ThisHost } from "./this-host.js";
 
@@ -20,7 +21,7 @@ export async function connectAsManager(host: ThisHost): Promise<Connection | und
     return openConnection({ kind: "unix", path: host.daemon!.controlSocket }, { timeoutMs: CALL_TIMEOUT_MS });
   }
   const identity = readDockerIdentity(swarmFolderOf(host), await dockerUnlockKey(host));
-  const pool = new ManagerPool(knownManagers(host), tlsOf(identity));
+  const pool = new ManagerPool(knownManagers(host), tlsOf(identity), ownManagerRoute(host));
   return pool
     .withAny(() => pool.leader())
     .catch((error: unknown) => {

@@ -60,6 +60,8 @@ export interface SandboxResolver {
 
 export interface AgentNetworkOptions extends SandboxSockets {
   readonly owner: RowOwner;
+  /** The host's own address, where a router translates the tunnel address to it. */
+  readonly boundAddress?: string | undefined;
   readonly stateDir: string;
   readonly dataPlane: DataPlaneClient;
   readonly facts: DataPlaneFacts;
@@ -196,7 +198,12 @@ export class AgentNetwork implements TaskNetwork {
       namespacePath: namespacePath(local.id),
       hostname: local.hostname,
       resolvConf: resolvConf(task, hostResolverConfig()),
-      hosts: hostsFile(task, local.hostname, this.#ownAddresses(local), this.#options.owner.tunnelAddress),
+      hosts: hostsFile(
+        task,
+        local.hostname,
+        this.#ownAddresses(local),
+        this.#options.boundAddress ?? this.#options.owner.tunnelAddress,
+      ),
     };
   }
 

@@ -3,7 +3,7 @@ import { NodeMembersService } from "../../api/generated/tswarm/v1/members.js";
 import type { NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
 import { ClientError } from "../../client/failure.js";
 import { listNodes } from "../../client/objects.js";
-import { dataPathAddress } from "../../model/labels/node-labels.js";
+import { dataPathAddress, outerAddress } from "../../model/labels/node-labels.js";
 import type { Invocation } from "../invocation.js";
 
 export interface OtherNodes {
@@ -26,7 +26,7 @@ export async function otherNodes(
 
 async function fromManager(invocation: Invocation, ownId: string): Promise<OtherNodes> {
   const others = (await listNodes(await invocation.connect())).filter(({ id }) => id !== ownId);
-  return { dataPath: others.map(dataPathAddress), control: others.flatMap(({ status }) => status?.addr ?? []) };
+  return { dataPath: others.map(dataPathAddress), control: others.flatMap((node) => outerAddress(node) || []) };
 }
 
 async function fromTunnels(invocation: Invocation): Promise<OtherNodes> {

@@ -1,11 +1,15 @@
 /** Chooses the addresses at which the hosts reach each other, from their own addresses and routes. The name in an SSH login may be no address at all. Pure. */
 import { contains, type IpFamily, type IpRange, parseAddress, rangeOf } from "../../model/address.js";
-import { isPublicAddress } from "../../model/public-address.js";
+import { isPlaceholder, isPublicAddress } from "../../model/public-address.js";
 import type { Problem } from "../hosts/problems.js";
 
 export interface OwnAddress {
   readonly device: string;
   readonly address: string;
+  /** Whether the user has given it to this host. */
+  readonly isNamed?: boolean;
+  /** Whether it is the address of a router, which translates it to one on that device. */
+  readonly isTranslated?: boolean;
 }
 
 export interface HostNetwork {
@@ -18,24 +22,30 @@ export interface HostNetwork {
 /** The bridges of containers and virtual machines lead to no other host. */
 const LOCAL_DEVICE = /^(docker|br-[0-9a-f]{12}$|tswarm|tsw-|virbr|lx[cd]br|incusbr|cni|podman|veth)/;
 const VPN_DEVICE = /^(tailscale|wg|tun|tap|zt|nebula|wt)/;
+/** A VPN's device may have any other name. */
+const NETWORK_CARD = /^(eth|en|em\d|bond|venet)/;
+const NAME_NAT = "name the public address of each host behind 1:1 NAT with --advertise-addr HOST=ADDRESS";
 const CHOOSE = "name an interface or a subnet that all hosts share with --advertise-addr";
 
 /** @param addresses the lines of `ip -o addr` @param routes those of `ip -o route`, each after its family */
 export function readNetwork(label: string, addresses: readonly string[], routes: readonly string[]): HostNetwork {
+  const known = routes.flatMap((line) => {
+    const [family, target = ""] = line.split(/\s+/);
+    const range = rangeOf(target === "default" ? (family === "4" ? "0.0.0.0/0" : "::/0") : target);
+    const device = / dev (\S+)/.exec(line)?.[1];
+    return range && device ? [{ range, device }] : [];
+  });
   return {
     label,
     addresses: addresses.flatMap((line) => {
       const [, device = "", , prefix = ""] = line.split(/\s+/);
       const address = prefix.split("/")[0]!;
       const isUsable = !LOCAL_DEVICE.test(device) && !/ (temporary|deprecated)\b/.test(line);
-      return isUsable && parseAddress(address) ? [{ device, address }] : [];
+      const ranges = () => known.filter((one) => one.device === device).map(({ range }) => range);
+      const leadsNowhere = NETWORK_CARD.test(device) && isPlaceholder(address, ranges);
+      return isUsable && !leadsNowhere && parseAddress(address) ? [{ device, address }] : [];
     }),
-    routes: routes.flatMap((line) => {
-      const [family, target = ""] = line.split(/\s+/);
-      const range = rangeOf(target === "default" ? (family === "4" ? "0.0.0.0/0" : "::/0") : target);
-      const device = / dev (\S+)/.exec(line)?.[1];
-      return range && device ? [{ range, device }] : [];
-    }),
+    routes: known,
   };
 }
 
@@ -83,6 +93,8 @@ function firstAddress([first, ...others]: readonly HostNetwork[], family: IpFami
 
 /** Returns the host's address that the first fitting value of --advertise-addr names: an interface, a subnet or the address itself. */
 export function namedAddress({ addresses }: HostNetwork, wanted: readonly string[]): OwnAddress | undefined {
+  const given = addresses.find(({ isNamed }) => isNamed);
+  if (given) return given;
   return wanted.flatMap((text) => {
     const range = rangeOf(text);
     return addresses.filter(({ device, address }) =>
@@ -152,14 +164,20 @@ export function chooseAddresses(
       if (wanted.length > 0) refuse(`--advertise-addr matches none of its addresses: it has ${has}`);
       else if (isFirst) refuse(`no address was found that all hosts can reach: it has ${has}`);
       else refuse(`it has no route to ${target}: ${CHOOSE}; it has ${has}`);
+    } else if (!own.isNamed && namedAddress(host, [])) {
+      refuse(familyProblem(family, true, manager === undefined ? hosts : undefined));
     } else if (twin !== undefined || own.address === manager) {
       refuse(`${twin ?? "a manager"} has its address ${own.address} too: ${CHOOSE}`);
+    } else if (own.isTranslated && target && isPublicAddress(own.address) && !isPublicAddress(target)) {
+      const remedy = manager ? "connect the hosts by a VPN" : NAME_NAT;
+      refuse(`its address ${own.address} is public, and the cluster's tunnels use the private ${target}: ${remedy}`);
     } else if (wanted.length === 0 && target !== undefined && isBehindNat(host, own, target)) {
       refuse(
-        `${own.address} and ${target} are a private and a public address, and nodes cannot reach each other through NAT: ` +
-          `connect the hosts by a VPN, or ${CHOOSE}`,
+        `${own.address} and ${target} are a private and a public address, so the way leads through NAT: ` +
+          `${NAME_NAT}, or connect the hosts by a VPN, or ${CHOOSE}`,
       );
-    } else chosen.set(host.label, { device: own.device, address: own.address });
+    } else
+      chosen.set(host.label, host.addresses.find((one) => one.device === own.device && one.address === own.address)!);
     if (isFirst) target = own?.address;
   }
   return { chosen, problems };
@@ -170,7 +188,8 @@ function isBehindNat(host: HostNetwork, own: OwnAddress, target: string): boolea
 }
 
 /** Returns the value for --advertise-addr on the host. A node follows a change of its address only if it was given the interface. */
-export function advertised(host: HostNetwork, { device, address }: OwnAddress): string {
+export function advertised(host: HostNetwork, { device, address, isNamed }: OwnAddress): string {
+  if (isNamed) return address;
   const [first, second] = host.addresses.filter((one) => one.device === device).map((one) => one.address);
   return first === address && familyOf(address) === 4 && familyOf(second ?? "") !== 4 ? device : address;
 }

@@ -69,9 +69,9 @@ export function joinsGroup({ isManager, facts }: HostPlan): boolean {
   return isManager && facts.needsSudoPassword;
 }
 
-/** A node prefers IPv4 for its tunnels, also if it gets such an address only later. */
-export function addressFlags({ advertise, address }: HostPlan): string[] {
-  return ["--advertise-addr", advertise!, ...(isIPv6(address) ? ["--data-path-addr", address] : [])];
+/** A node prefers IPv4 for its tunnels, also if it gets such an address only later, and its own to a router's. */
+export function addressFlags({ advertise, address, isTranslated }: HostPlan): string[] {
+  return ["--advertise-addr", advertise!, ...(isIPv6(address) || isTranslated ? ["--data-path-addr", address] : [])];
 }
 
 /** @param flags further flags of `tsctl init` @throws SshError */

@@ -9,7 +9,7 @@ import type { HostPlan, SetupOptions, SetupPlan } from "./plan.js";
 
 const COLUMNS: readonly Column<HostPlan>[] = [
   { title: "HOST", value: ({ facts }) => facts.label },
-  { title: "ADDRESS", value: ({ address }) => address },
+  { title: "ADDRESS", value: ({ address, isTranslated }) => (isTranslated ? `${address} (NAT)` : address) },
   { title: "ROLE", value: ({ isManager }) => (isManager ? "manager" : "worker") },
   { title: "INSTALL", value: (host) => missing(host).join(", ") || "nothing" },
 ];

@@ -10,6 +10,7 @@ import { advertised, chooseAddresses, familyOf, inFamily, namedAddress } from ".
 import { encryptionProblems, managerFamilyProblems } from "./family-checks.js";
 import { hostProblems, hostWarnings, PROGRAM_NAMES, packageOf } from "./host-checks.js";
 import { planLoadBalancer } from "./load-balancer.js";
+import { translateHosts } from "./nat.js";
 import type { HostFacts } from "./observe.js";
 
 export interface ClusterNode {
@@ -53,6 +54,8 @@ export interface HostPlan {
   readonly address: string;
   /** The value of --advertise-addr on a host that is no node yet. */
   readonly advertise: string | undefined;
+  /** Whether such a host is behind 1:1 NAT, so that its address is that of a router. */
+  readonly isTranslated?: boolean;
   readonly installsTswarm: boolean;
   /** The programs to install. */
   readonly programs: readonly string[];
@@ -88,17 +91,18 @@ export function managerToAsk(hosts: readonly HostFacts[]): HostFacts | undefined
 
 /** @param cluster what {@link managerToAsk} knows */
 export function planSetup(
-  hosts: readonly HostFacts[],
+  observed: readonly HostFacts[],
   cluster: ClusterFacts | undefined,
   options: SetupOptions,
 ): SetupPlan {
+  const { hosts, advertise, problems: ofNat } = translateHosts(observed, options.advertise);
   const nodes = cluster?.nodes ?? [];
   const nodeOf = (host: HostFacts) =>
     hasIdentity(host) ? nodes.find(({ id }) => id === host.node!.nodeId) : undefined;
   const dataPathPort = cluster?.dataPathPort || DEFAULT_DATA_PATH_PORT;
   const proxy = cluster?.proxy ?? "none";
   const hasProxy = options.email !== undefined || proxy !== "none";
-  const problems: Problem[] = [];
+  const problems: Problem[] = [...ofNat];
   const joining: HostFacts[] = [];
   for (const [at, host] of hosts.entries()) {
     const isMember = nodeOf(host) !== undefined;
@@ -114,17 +118,17 @@ export function planSetup(
     problems.push(...texts.map((text) => ({ host: host.label, text })));
     if (!isMember && !refusal) joining.push(host);
   }
-  const { chosen, problems: ofAddresses } = chooseAddresses(joining, cluster?.address, options.advertise);
+  const { chosen, problems: ofAddresses } = chooseAddresses(joining, cluster?.address, advertise);
   const roles = chooseManagers(hosts, nodes, nodeOf, options.managers);
   if (problems.length === 0) problems.push(...ofAddresses, ...roles.problems);
   if (joining.length > 0) problems.push(...releaseProblems(nodes, options.version));
   for (const host of options.advertise.length > 0 ? hosts : []) {
     const node = nodeOf(host);
     const named =
-      namedAddress(inFamily(host, familyOf(node?.address ?? "")), options.advertise) ??
-      namedAddress(host, options.advertise);
+      namedAddress(inFamily(host, familyOf(node?.address ?? "")), advertise) ?? namedAddress(host, advertise);
     // The flag may be meant only for the new hosts.
-    if (!node || named?.address === node.address || (!named && joining.length > 0)) continue;
+    if (!node || named?.address === node.address || (!named && (joining.length > 0 || advertise.length === 0)))
+      continue;
     const remedy = 'to begin a new cluster, run "tsctl leave --force" on its nodes';
     problems.push({
       host: host.label,
@@ -143,6 +147,7 @@ export function planSetup(
       facts,
       address: node?.address ?? own?.address ?? "",
       advertise: own && advertised(facts, own),
+      ...(own?.isTranslated && { isTranslated: true }),
       installsTswarm: !node && (facts.version === "" || compareVersions(facts.version, options.version) !== 0),
       programs: needed.filter((one) => !facts.programs.includes(one) && packageOf(facts, one)),
       isManager: isPromoted || (node?.isManager ?? (!cluster && facts === hosts[0])),

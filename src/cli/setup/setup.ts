@@ -6,6 +6,7 @@ import { formatSshHost } from "../../client/ssh/host.js";
 import { rangeOf } from "../../model/address.js";
 import { isEmailAddress } from "../../model/email-address.js";
 import { DRIVER_CHOICES } from "../../model/load-balancing.js";
+import { ipv4Of } from "../../model/nat.js";
 import { counted } from "../../model/text/format.js";
 
 import type { Architecture } from "../../packages/version.js";
@@ -185,6 +186,10 @@ function readRequest({ args, flags: values, typed, terminal }: Invocation) {
       );
     }),
     advertise: flags.values("--advertise-addr", (text, flag) => {
+      if (text.includes("=")) {
+        if (ipv4Of(/^[^=]+=([\d.]+)$/.exec(text)?.[1])) return text;
+        throw new UsageError(`${flag}: "${text}" is not HOST=ADDRESS with an IPv4 address that other hosts can reach`);
+      }
       if (rangeOf(text) || /^[^\s/:]{1,15}$/.test(text)) return text;
       throw new UsageError(`${flag}: "${text}" is not an interface, a subnet or an address`);
     }),
@@ -203,7 +208,7 @@ export const SETUP_COMMAND: CommandDefinition = {
       .option("--managers <number>", "Number of managers (default: 3, or 1 with fewer than three hosts)")
       .option(
         "--advertise-addr <network>",
-        "Interface, subnet or address by which the hosts reach each other (repeatable; default: a private network that all share)",
+        "Interface, subnet or address by which the hosts reach each other, or HOST=ADDRESS for a host behind 1:1 NAT (repeatable; default: a private network that all share)",
         repeated,
       )
       .option("--no-encryption", "Do not encrypt the networks of a new cluster on public addresses")

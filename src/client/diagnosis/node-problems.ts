@@ -6,6 +6,7 @@ import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/do
 import { timestampMs } from "../../api/time.js";
 import { faultyDisksOf } from "../../model/disk-faults.js";
 import {
+  dataPathAddress,
   ENGINE_LABEL,
   hasFeature,
   isDockerNode,
@@ -13,11 +14,14 @@ import {
   TUNNEL_ADDRESS_LABEL,
 } from "../../model/labels/node-labels.js";
 import { NOTE_SEPARATOR, pathNotesOf } from "../../model/path-notes.js";
+import { isPublicAddress } from "../../model/public-address.js";
 import { says } from "../../model/sentences.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { containerOf } from "../../model/workload.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { nameList } from "../name-list.js";
 import { diskProblem, networkProblems } from "../node-remarks.js";
+import { nodeName } from "../objects.js";
 import { engineProblem, isDown, nodeLabel } from "./facts.js";
 import type { Problem, Subject } from "./problem.js";
 import { AT_RISK, quorumOf } from "./quorum-problems.js";
@@ -92,7 +96,7 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     }
     const paths = pathNotesOf(node);
     if (paths.length > 0) {
-      const cause = `${paths.join("; ")}: a firewall probably blocks the tunnel, unless the host has just failed`;
+      const cause = `${paths.join("; ")}: a firewall probably blocks the tunnel, unless the host has just failed${natAdvice([...snapshot.nodes.values()])}`;
       // The tunnels of a manager that reboots fail before it counts as down.
       const severity = isDrained && isUnreachable ? "warning" : "error";
       const more = { severity, affected: networkedServices(snapshot, node) } as const;
@@ -139,6 +143,14 @@ function stoppingServices({ services, tasksByNode }: ClusterSnapshot, { id }: No
     (task) => !isWanted(task) && stateOf(task) === TaskState.RUNNING && containerOf(task.spec),
   );
   return [...new Set(tasks.flatMap(({ serviceId }) => services.get(serviceId) ?? []))].map(serviceSubject);
+}
+
+/** Names the other likely cause where some tunnels have public addresses and some have not. */
+function natAdvice(nodes: readonly Node[]): string {
+  const known = nodes.filter((node) => !isDown(node) && tunnelFamily(node) === 4);
+  const inside = known.filter((node) => !isPublicAddress(dataPathAddress(node)));
+  if (inside.length === 0 || inside.length === known.length) return "";
+  return `; or NAT hides ${nameList(inside.map(nodeName))}: give tswarmd there the public address as --data-path-addr`;
 }
 
 function tunnelFamily(node: Node): 4 | 6 | undefined {

@@ -4,6 +4,7 @@
  */
 import { isIPv4, isIPv6 } from "node:net";
 import { scopeOf } from "../../model/address.js";
+import { mayBeTranslated } from "../../model/nat.js";
 import type { HostInterface } from "./interfaces.js";
 
 /** Thrown when the requested addresses cannot be used, with a message of one line. */
@@ -25,6 +26,8 @@ export interface NodeAddresses {
   readonly advertise: string | undefined;
   /** The address of this host that carries the overlays; undefined for the one that leads to the other nodes. */
   readonly dataPath: string | undefined;
+  /** The data path address, if it is that of a router which translates it to this host's. */
+  readonly natAddress?: string;
   readonly interfaces: AddressInterfaces;
 }
 
@@ -53,16 +56,16 @@ const remedy = (flag: string) => `specify one with ${flag}`;
 /** Chooses the addresses of a cluster's first manager, which has to know where others reach it. @throws AddressError */
 export function addressesToInit(requested: RequestedAddresses, interfaces: readonly HostInterface[]): NodeAddresses {
   const { host, port, listen } = listenAddress(requested.listen, interfaces);
-  const dataPath = dataPathAddress(requested.dataPath, interfaces);
+  const dataPath = dataPathAddress(requested, interfaces);
   const named = namedInterfaces(requested, interfaces);
   const chosen = advertiseAddress(requested.advertise, port, interfaces);
-  if (chosen !== undefined) return { listen, advertise: chosen, dataPath, interfaces: named };
+  if (chosen !== undefined) return { listen, advertise: chosen, ...dataPath, interfaces: named };
   const own = isUnspecified(host) ? systemAddress(interfaces) : host;
   const link = isUnspecified(host) ? interfaces.find(({ addresses }) => addresses.includes(own))?.name : named.listen;
   return {
     listen,
     advertise: formatHostPort(own, port),
-    dataPath,
+    ...dataPath,
     interfaces: { ...named, ...(link === undefined ? {} : { advertise: link }) },
   };
 }
@@ -76,7 +79,7 @@ export function addressesToJoin(requested: RequestedAddresses, interfaces: reado
   return {
     listen,
     advertise: isListened ? formatHostPort(host, port) : advertise,
-    dataPath: dataPathAddress(requested.dataPath, interfaces),
+    ...dataPathAddress(requested, interfaces),
     interfaces: { ...named, ...(isListened && named.listen !== undefined ? { advertise: named.listen } : {}) },
   };
 }
@@ -97,7 +100,9 @@ function namedInterfaces(requested: RequestedAddresses, interfaces: readonly Hos
  * @throws AddressError that lists all addresses when there are several
  */
 export function systemAddress(interfaces: readonly HostInterface[], flag = "--advertise-addr"): string {
-  const candidates = interfaces.filter(({ isUp, kind, name }) => isUp && kind !== "loopback" && name !== "lo");
+  const candidates = withoutPlaceholders(interfaces).filter(
+    ({ isUp, kind, name }) => isUp && kind !== "loopback" && name !== "lo",
+  );
   const devices = candidates.filter(({ kind, addresses }) => kind === "" && addresses.some(isGlobal));
   const found = (devices.length > 0 ? devices : candidates.filter(({ kind }) => kind !== "bridge")).flatMap(
     ({ name, addresses }) => preferred(addresses).map((address) => ({ name, address })),
@@ -135,19 +140,32 @@ function advertiseAddress(
   return formatHostPort(host, parsed.port ?? listenPort);
 }
 
-function dataPathAddress(given: string | undefined, interfaces: readonly HostInterface[]): string | undefined {
-  if (!given) return undefined;
+function dataPathAddress(
+  { dataPath: given, advertise = "" }: RequestedAddresses,
+  interfaces: readonly HostInterface[],
+): Pick<NodeAddresses, "dataPath" | "natAddress"> {
+  if (!given) return { dataPath: undefined };
   const address = addressOf(given, interfaces) ?? given;
   if (!isReachable(address)) throw new AddressError(`${given}: ${BAD_DATA_PATH}`);
-  if (!interfaces.some(({ addresses }) => addresses.includes(address))) {
-    throw new AddressError(`${given}: not an address of this host`);
-  }
-  return address;
+  if (hasAddress(interfaces, address)) return { dataPath: address };
+  if (!mayBeTranslated(address, advertise)) throw new AddressError(`${given}: not an address of this host`);
+  return { dataPath: undefined, natAddress: address };
+}
+
+export function hasAddress(interfaces: readonly HostInterface[], address: string): boolean {
+  return interfaces.some(({ addresses }) => addresses.includes(address));
+}
+
+export function withoutPlaceholders(interfaces: readonly HostInterface[]): readonly HostInterface[] {
+  return interfaces.map((link) => ({
+    ...link,
+    addresses: link.addresses.filter((address) => !link.placeholders?.includes(address)),
+  }));
 }
 
 /** Returns the only address of the named interface; undefined when there is no such interface. */
 function addressOf(name: string, interfaces: readonly HostInterface[]): string | undefined {
-  const found = interfaces.find((one) => one.name === name);
+  const found = withoutPlaceholders(interfaces).find((one) => one.name === name);
   if (!found) return undefined;
   const [first] = found.addresses;
   if (first === undefined) throw new AddressError(`interface ${name} has no usable IPv4 or IPv6 address`);

@@ -14,7 +14,7 @@ import type { HostInterface } from "./interfaces.js";
 
 export type AddressSettings = Pick<
   NodeSettings,
-  "listenAddress" | "advertiseAddress" | "dataPathAddress" | "interfaces"
+  "listenAddress" | "advertiseAddress" | "dataPathAddress" | "natAddress" | "interfaces"
 >;
 
 /**
@@ -55,11 +55,18 @@ function followed(
 }
 
 /** Returns chosen addresses as they are stored. */
-export function addressSettings({ listen, advertise, dataPath, interfaces }: NodeAddresses): AddressSettings {
+export function addressSettings({
+  listen,
+  advertise,
+  dataPath,
+  natAddress,
+  interfaces,
+}: NodeAddresses): AddressSettings {
   return withoutAbsent<AddressSettings>({
     listenAddress: listen,
     advertiseAddress: advertise,
     dataPathAddress: dataPath,
+    natAddress,
     interfaces,
   });
 }

@@ -6,19 +6,34 @@ import { underlayPath } from "../../../overlay/underlay.js";
 import { attempt } from "../../async/attempt.js";
 import { scopeOf } from "../../model/address.js";
 import { hostPathMtu } from "../../model/network-mtu.js";
-import { DEFAULT_LISTEN, formatHostPort, isUnspecified, parseHostPort, systemAddress } from "./choose.js";
+import {
+  DEFAULT_LISTEN,
+  formatHostPort,
+  isUnspecified,
+  parseHostPort,
+  systemAddress,
+  withoutPlaceholders,
+} from "./choose.js";
 import { type AddressSettings, followInterfaces } from "./follow.js";
 import { type HostInterface, hostInterfaces } from "./interfaces.js";
+import { looksTranslated } from "./nat.js";
 import { type VpnInterface, vpnAddress, vpnWith, withVpn } from "./vpn.js";
 
 export interface Underlay {
   /** The address that other nodes send VXLAN packets to. */
   readonly address: string;
+  /** The host's own address, to which a router translates that one; absent without NAT. */
+  readonly boundAddress?: string;
   readonly linkName: string;
   /** The MTU of the link itself, in bytes. */
   readonly linkMtu: number;
   /** The smallest MTU of the paths to the manager and to other nodes, or that of the link where no path is known, in bytes. */
   readonly mtu: number;
+}
+
+/** Returns the address of the underlay that the host itself has. */
+export function ownAddress({ address, boundAddress }: Underlay): string {
+  return boundAddress ?? address;
 }
 
 export interface HostAddresses {
@@ -27,6 +42,8 @@ export interface HostAddresses {
   /** The "HOST:PORT" that is advertised to other nodes. */
   readonly advertiseAddress: string;
   readonly underlay: Underlay;
+  /** The advertised address, if it may be that of a NAT router and nothing has chosen the tunnels' address. */
+  readonly natCandidate?: string;
   /** The VPN interface that has the data path address or the advertised one. */
   readonly vpn?: VpnInterface;
   /** Whether that interface is missing at present. The addresses stay the same meanwhile. */
@@ -55,7 +72,7 @@ export interface AddressQuery {
  */
 export async function findHostAddresses(query: AddressQuery): Promise<HostAddresses> {
   const { present, interfaces: existing = hostInterfaces() } = query;
-  const { vpn: lastVpn } = query.settings;
+  const { vpn: lastVpn, natAddress } = query.settings;
   const interfaces = withVpn(existing, lastVpn);
   const configured = followInterfaces(query.settings, interfaces);
   const { listenAddress = DEFAULT_LISTEN } = configured;
@@ -74,8 +91,11 @@ export async function findHostAddresses(query: AddressQuery): Promise<HostAddres
   const advertised = hostOf(advertiseAddress);
   const outward = own(advertised) ? undefined : outwardAddress(advertised);
   // A VPN that has appeared with the advertised address replaces the link that was chosen without it.
-  const first = vpnWith(interfaces, [advertised]) ? advertised : present?.underlay.address;
-  const candidates = [first ?? "", advertised, listened, towards ?? "", outward ?? ""].filter(
+  const first = vpnWith(interfaces, [advertised]) ? advertised : present && ownAddress(present.underlay);
+  const behindNat = natAddress
+    ? [natAddress, natAddress === advertised ? listened : "", outwardAddress(natAddress) ?? ""]
+    : [];
+  const candidates = [...behindNat, first ?? "", advertised, listened, towards ?? "", outward ?? ""].filter(
     (one) => one !== "" && !isUnspecified(one) && own(one),
   );
   const address =
@@ -87,13 +107,19 @@ export async function findHostAddresses(query: AddressQuery): Promise<HostAddres
   const mtu = present ? steadyMtu(underlay, present.underlay) : underlay.mtu;
   const vpn = vpnWith(interfaces, [address, advertised]);
   const onVpn = vpn && { vpn, isVpnMissing: !linkWith(existing, vpn.address) };
-  return { told: configured, advertiseAddress, underlay: { ...underlay, mtu }, ...onVpn };
+  if (natAddress && !isIPv4(address)) {
+    throw new HostFactsError(`${natAddress} cannot be the data path address: this host has no IPv4 address behind it`);
+  }
+  const translated = natAddress && natAddress !== address ? { address: natAddress, boundAddress: address } : {};
+  const isOpen = !natAddress && !configured.dataPathAddress && !vpn && !own(advertised);
+  const candidate = isOpen && looksTranslated(advertised, address) && { natCandidate: advertised };
+  return { told: configured, advertiseAddress, underlay: { ...underlay, mtu, ...translated }, ...candidate, ...onVpn };
 }
 
 /** Prefers IPv4, since all nodes need the same family: IPv6 carries overlays only between hosts that have nothing else. */
 function chooseFamily(candidates: readonly string[], interfaces: readonly HostInterface[]): string | undefined {
   // The bridges of Docker and of tswarm have IPv4 on every host.
-  const hasIpv4 = interfaces.some(
+  const hasIpv4 = withoutPlaceholders(interfaces).some(
     ({ addresses, isUp, kind }) => isUp && kind !== "bridge" && addresses.some(isGlobalIpv4),
   );
   return candidates.find((one) => isIPv4(one)) ?? (hasIpv4 ? undefined : candidates[0]);
@@ -114,6 +140,7 @@ export function describeAddressChange(before: HostAddresses, now: HostAddresses)
   const changes = [
     ["advertised address", before.advertiseAddress, now.advertiseAddress],
     ["data path address", before.underlay.address, now.underlay.address],
+    ["address behind NAT", ...[before, now].map((one) => one.underlay.boundAddress ?? "none")],
     ["link", before.underlay.linkName, now.underlay.linkName],
     ["MTU", before.underlay.mtu, now.underlay.mtu],
     [`${now.vpn?.name ?? before.vpn?.name}`, ...[before, now].map((one) => (one.isVpnMissing ? "missing" : "present"))],

@@ -55,6 +55,8 @@ function isStale({ interfaces, addresses }: Snapshot, notices: readonly ChangeNo
   const named = new Set(notices.flatMap(({ object, linkIndex }) => (object === "link" ? [linkIndex!] : [])));
   // The gateway bridge is announced with each task that joins it, and a list of all links grows with the tasks.
   if ([...named].some((index) => links.has(index) && !isListed(index, interfaces))) return true;
+  // An address looks like a placeholder until its routes arrive.
+  if (interfaces.some((one) => one.placeholders) && notices.some(({ object }) => object === "route")) return true;
   if (!notices.some(({ object }) => object === "address")) return false;
   const now = addressesByLink();
   return now.size !== addresses.size || [...now].some((one) => !addresses.has(one));

@@ -13,6 +13,7 @@ import { DockerExecutor } from "../../agent/runtime/docker/docker-executor.js";
 import type { Managers } from "../../agent/session/managers.js";
 import type { NodeVolumes } from "../../agent/volumes/node-volumes.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { ownAddress } from "../addresses/host-addresses.js";
 import type { PortsInUse } from "../addresses/ports-in-use.js";
 import type { AgentOptions } from "./agent-options.js";
 
@@ -65,7 +66,7 @@ export function agentContainers(options: AgentOptions, parts: AgentParts): Agent
     calls: attachmentCalls(connect),
     takenPorts: () => ports.taken,
     closePorts: () => ipv6Clients.update(),
-    nodeAddress: underlay.address,
+    nodeAddress: ownAddress(underlay),
     clock: systemClock,
     random: Math.random,
   });

@@ -19,6 +19,7 @@ export async function startDataPlane(options: AgentOptions): ReturnType<typeof D
       vxlanPort: settings.dataPathPort,
       managerPort: settings.managerPort,
       tunnelAddress: underlay.address,
+      boundAddress: underlay.boundAddress,
       underlayMtu,
       bridgeName: GATEWAY_BRIDGE,
       loadBalancer: settings.loadBalancer,
@@ -32,6 +33,7 @@ export async function startDataPlane(options: AgentOptions): ReturnType<typeof D
   log(
     `load balancer ${facts.loadBalancer}, packet filter ${facts.packetFilter}, overlay traffic via ${underlay.address} (${underlay.linkName})`,
   );
+  if (underlay.boundAddress) log(`assuming 1:1 NAT from ${underlay.address} to ${underlay.boundAddress}`);
   for (const reason of [...facts.loadBalancerReasons, ...facts.packetFilterReasons]) log(`not used: ${reason}`);
   const blocker = ipv6Blocker({}, facts);
   if (blocker) log(`IPv6 is disabled on overlay networks: ${blocker}`);

@@ -15,6 +15,7 @@ import {
   ADDRESSES_LABEL,
   ALGORITHMS_LABEL,
   ANONYMOUS_DATA_LABEL,
+  BOUND_ADDRESS_LABEL,
   CLUSTER_CHOICE_LABEL,
   DISK_FAULTS_LABEL,
   DISK_PRESSURE_LABEL,
@@ -42,6 +43,7 @@ export interface AgentFacts {
   readonly hostname: string;
   readonly version: string;
   readonly tunnelAddress: string;
+  readonly boundAddress?: string | undefined;
   readonly tlsInfo: NodeTLSInfo;
   readonly facts: DataPlaneFacts;
   readonly executors: readonly Executor[];
@@ -80,6 +82,7 @@ export function describeAgent(agent: AgentFacts): NodeDescription {
         ? {}
         : { [ENCRYPTION_PROBLEM_LABEL]: facts.encryptionReasons.join("; ") }),
       [TUNNEL_ADDRESS_LABEL]: tunnelAddress,
+      ...(agent.boundAddress && { [BOUND_ADDRESS_LABEL]: agent.boundAddress }),
       [LISTENERS_LABEL]: listeners,
       [ADDRESSES_LABEL]: formatAddresses(interfaceAddresses()),
       [ROUTES_LABEL]: formatRoutes(hostRoutes(GATEWAY_BRIDGE)),

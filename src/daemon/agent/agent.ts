@@ -116,6 +116,7 @@ export class Agent {
   private constructor(options: AgentOptions, dataPlane: DataPlaneClient, facts: DataPlaneFacts) {
     const { nodeId, settings, underlay, runDir, log } = options;
     const { stateDir, containers } = settings;
+    const { boundAddress } = underlay;
     this.#options = options;
     this.dataPlane = dataPlane;
     this.#facts = facts;
@@ -154,6 +155,7 @@ export class Agent {
     const templateNode = templateNodeOf(nodeId, settings.hostname);
     this.#network = new AgentNetwork({
       owner,
+      boundAddress,
       stateDir: settings.stateDir,
       dataPlane,
       facts,
@@ -175,7 +177,7 @@ export class Agent {
       view: () => directory.view(),
       tasks: () => this.#network.tasks,
       log,
-      paths: () => this.#gossip.view().paths,
+      paths: () => this.paths,
       loadBalancer: () => this.#facts.loadBalancer,
     });
     this.#ipv6Clients = new Ipv6Clients({
@@ -256,7 +258,7 @@ export class Agent {
       volumes,
       clusterImages,
       nodeName: templateNode.hostname,
-      network: () => ({ hostAddress: underlay.address, ingress, publishedPorts: this.ports.published }),
+      network: () => ({ hostAddress: underlay.address, boundAddress, ingress, publishedPorts: this.ports.published }),
       fetchImages: async (task, signal) => this.#containers?.fetchImages(task, signal),
       isolated: isolatedTasks(this.#worker, this.#network, this.#executors, log),
     });
@@ -365,6 +367,10 @@ export class Agent {
   /** The tunnel addresses of the other nodes that this node shares networks with. */
   get tunnelPeers(): ReadonlySet<string> {
     return this.#gossip.tunnelPeers;
+  }
+
+  get paths(): ReturnType<AgentGossip["view"]>["paths"] {
+    return this.#gossip.view().paths;
   }
 
   /** Whether the node knows where the tasks of all other nodes are. */
@@ -484,6 +490,7 @@ export class Agent {
       hostname: settings.hostname,
       version,
       tunnelAddress: underlay.address,
+      boundAddress: underlay.boundAddress,
       tlsInfo: tlsInfo(),
       facts,
       executors: this.#executors,

@@ -1,5 +1,6 @@
 /** Joins a cluster: the node sends its token, and gets an id and a certificate. */
 
+import { isIP } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, type ServiceError, status } from "@grpc/grpc-js";
 import { NodeCAService } from "../../api/generated/docker/swarmkit/v1/ca.js";
@@ -8,6 +9,7 @@ import { IssuanceStatus_State as Issuance, NodeRole } from "../../api/generated/
 import { NodeIdentityService } from "../../api/generated/tswarm/v1/identity.js";
 import type { Log } from "../../log/log.js";
 import { type DriverChoice, parseDriverChoice } from "../../model/load-balancing.js";
+import { ipv4Of } from "../../model/nat.js";
 import { callUnary, openChannel } from "../../rpc/client-call.js";
 import { resourceExhausted, StatusError, unavailable } from "../../rpc/status-error.js";
 import { acceptCertificate } from "../../security/node-certificate/accept-certificate.js";
@@ -38,6 +40,10 @@ export interface JoinOutcome {
   readonly managers: readonly KnownManager[];
   /** The cluster's choice of a load balancer; absent when the manager names none. */
   readonly loadBalancer?: DriverChoice | undefined;
+  /** Where some of the nodes have their tunnels; absent when the manager does not say. */
+  readonly tunnelAddresses?: readonly string[] | undefined;
+  /** "ipsec", "wireguard" or "none"; absent when the manager names no ingress network. */
+  readonly ingressEncryption?: string | undefined;
 }
 
 /** The timeout of one call: half of the retry period, so that an unresponsive manager leaves time for another attempt. */
@@ -117,12 +123,13 @@ async function join(
   { csrPem, keyPem }: Request,
   { token, availability }: JoinOptions,
 ): Promise<JoinOutcome> {
-  const { nodeId, role, certificate, rootCa, managers, loadBalancer } = await callUnary(
-    client,
-    NodeIdentityService.join,
-    { token, csr: Buffer.from(csrPem), availability },
-    { timeoutMs: CALL_TIMEOUT_MS },
-  );
+  const { nodeId, role, certificate, rootCa, managers, loadBalancer, tunnelAddresses, ingressEncryption } =
+    await callUnary(
+      client,
+      NodeIdentityService.join,
+      { token, csr: Buffer.from(csrPem), availability },
+      { timeoutMs: CALL_TIMEOUT_MS },
+    );
   const answer = { certificate: certificate.toString(), rootCa: rootCa.toString() };
   return {
     nodeId,
@@ -130,6 +137,8 @@ async function join(
     certificate: acceptCertificate({ keyPem, answer, expected: { nodeId, role: NodeRole.WORKER }, nowMs: Date.now() }),
     managers: managers.flatMap(({ peer }) => (peer ? [{ nodeId: peer.nodeId, address: peer.addr }] : [])),
     loadBalancer: parseDriverChoice(loadBalancer),
+    tunnelAddresses: tunnelAddresses?.split(",").filter((one) => isIP(one)),
+    ingressEncryption,
   };
 }
 
@@ -164,5 +173,7 @@ async function joinSwarmKit(
   const certificatePem = answer.certificate.certificate.toString();
   const unit = parseCertificatePem(certificatePem).subject.organizationalUnit;
   const role = unit === ORGANIZATIONAL_UNIT[NodeRole.MANAGER] ? NodeRole.MANAGER : NodeRole.WORKER;
-  return { nodeId, role, certificate: { certificatePem, keyPem, rootPem }, managers: [] };
+  // By default, Docker's tunnels are at the address that it advertises.
+  const tunnelAddresses = [ipv4Of(address) ?? []].flat();
+  return { nodeId, role, certificate: { certificatePem, keyPem, rootPem }, managers: [], tunnelAddresses };
 }

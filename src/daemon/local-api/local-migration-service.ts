@@ -12,7 +12,7 @@ import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
 import { CertificateError } from "../../security/pki/certificate-error.js";
 import { checkChain } from "../../security/pki/chain.js";
-import type { RequestedAddresses } from "../addresses/choose.js";
+import { parseHostPort, type RequestedAddresses } from "../addresses/choose.js";
 import type { ManagerClient } from "../manager/manager-client.js";
 import { NOT_MEMBER } from "../node/leave-refusal.js";
 import type { ClusterNode } from "../node/node.js";
@@ -72,13 +72,16 @@ function identityOf({ member }: MigratingHost): WorkerIdentity {
   if (!member?.identity) throw failedPrecondition(NOT_MEMBER);
   const { certificatePem, keyPem, rootPem } = member.identity.certificate;
   const { listenAddress = "", advertiseAddress = "", dataPathAddress = "" } = member.membership.settings;
+  // Without a data path address, Docker would move the tunnels to the advertised one.
+  const { address } = member.underlay;
+  const isImplied = address === parseHostPort(member.advertiseAddress)?.host;
   return {
     certificate: certificatePem,
     key: keyPem,
     rootCa: rootPem,
     listenAddr: listenAddress,
     advertiseAddr: advertiseAddress,
-    dataPathAddr: dataPathAddress,
+    dataPathAddr: isImplied ? dataPathAddress : address,
   };
 }
 

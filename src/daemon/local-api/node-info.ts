@@ -8,6 +8,7 @@ import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../../model/labels/node-labe
 import { expiryOf } from "../identity/manager-certificate.js";
 import type { NodeContext } from "../manager/node-manager.js";
 import type { ClusterNode } from "../node/node.js";
+import { listenAddressOf } from "../node/node-settings.js";
 import { version } from "../options.js";
 
 export interface KnownState {
@@ -48,6 +49,7 @@ export async function nodeInfo(
     error: problem ?? "",
     nodeId: membership.nodeId,
     nodeAddr: node.advertiseAddress,
+    listenAddr: listenAddressOf(membership),
     role: isManager ? NodeRole.MANAGER : NodeRole.WORKER,
     controlAvailable: manager?.state === ManagerState.MANAGER_RUNNING,
     managers: membership.managers.map(({ nodeId, address }) => ({ nodeId, addr: address })),

@@ -17,15 +17,18 @@ import {
 } from "../../api/generated/tswarm/v1/node.js";
 import { within } from "../../async/timeout.js";
 import { DEFAULT_ADDRESS_POOL } from "../../model/address.js";
+import { encryptionDefaultOf } from "../../model/default-encryption.js";
+import { NO_IPSEC_THROUGH_NAT } from "../../model/nat.js";
 import { failedPrecondition, invalidArgument, StatusError, unavailable } from "../../rpc/status-error.js";
 import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
 import { addressesToInit, addressesToJoin, type RequestedAddresses } from "../addresses/choose.js";
 import { addressSettings, interfacesAfter } from "../addresses/follow.js";
 import { hostInterfaces } from "../addresses/interfaces.js";
+import { asDockerAnnounces, dataPathAfter } from "../addresses/nat.js";
 import { checkAddressPools, checkDataPathPort, freePool } from "../addresses/pools.js";
 import { withVpn } from "../addresses/vpn.js";
 import { managerAddress } from "../flag-values.js";
-import { joinCluster } from "../identity/join-cluster.js";
+import { type JoinOutcome, joinCluster } from "../identity/join-cluster.js";
 import type { MigratingHost } from "../local-api/local-migration-service.js";
 import type { LocalNodeHost } from "../local-api/local-node-service.js";
 import type { AskingNode } from "../local-api/local-volume-needs-service.js";
@@ -47,6 +50,7 @@ import { keyForRestart, unlockAfterRestart } from "./forced-unlock.js";
 import { leaveCluster, removeClusterState } from "./leave.js";
 import { ALREADY_MEMBER, isAlone, leaveRefusal, NOT_MEMBER } from "./leave-refusal.js";
 import { checkedDriverChoice, driverSettings } from "./load-balancer.js";
+import { natProblems, natSettings } from "./nat-join.js";
 import { ClusterNode } from "./node.js";
 import { forceNewCluster, planStart, type ResumePlan } from "./start-plan.js";
 
@@ -180,13 +184,15 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
 
   join(request: JoinRequest): Promise<JoinResponse> {
     return this.#serialize(async () => {
-      const joined = await this.#ready(this.#join(request));
+      const outcome = await this.#ready(this.#join(request));
+      const joined = { nodeId: outcome.nodeId, role: outcome.role };
       const node = this.#node!;
-      const [isDone] = await Promise.all([
+      const [isDone, ofNat] = await Promise.all([
         joined.role !== NodeRole.MANAGER || node.manager.client.untilVoter(VOTER_TIMEOUT_MS),
+        natProblems(node, outcome),
         node.untilNetworked(NETWORKED_TIMEOUT_MS),
       ]);
-      return { ...joined, networkProblems: [...node.networkProblems], ...(!isDone && { isLearner: true }) };
+      return { ...joined, networkProblems: [...node.networkProblems, ...ofNat], ...(!isDone && { isLearner: true }) };
     });
   }
 
@@ -195,7 +201,8 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
       if (this.#node) throw failedPrecondition(ALREADY_MEMBER);
       const { listen = "", advertise = "", dataPath = "" } = requested;
       const given = this.#requestedAddresses({ listenAddr: listen, advertiseAddr: advertise, dataPathAddr: dataPath });
-      const addresses = addressSettings(addressesToJoin(given, hostInterfaces()));
+      const links = hostInterfaces();
+      const addresses = addressSettings(asDockerAnnounces(addressesToJoin(given, links), links));
       const settings = { ...this.#context.flags.start.settings, ...addresses, ...membership.settings };
       await this.#enterCluster({ ...membership, settings }, (node) => node.enter(certificate));
     });
@@ -240,12 +247,16 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
     checkAddressPools(request.defaultAddrPool, request.defaultAddrPoolMaskLength);
     checkDataPathPort(request.dataPathPort);
     const addresses = addressesToInit(this.#requestedAddresses(request), hostInterfaces());
+    if (addresses.natAddress && encryptionDefaultOf(request.spec) === "ipsec") {
+      throw invalidArgument(`--network-encryption ipsec: ${NO_IPSEC_THROUGH_NAT}`);
+    }
     const { settings } = this.#context.flags.start;
     const dataPathPort = request.dataPathPort || settings.dataPathPort;
     const pool = request.defaultAddrPool.length > 0 ? undefined : freePool(hostRoutes());
     const notes = pool
       ? [`using the address pool ${pool}, because this host's routes overlap ${DEFAULT_ADDRESS_POOL}`]
       : [];
+    if (addresses.natAddress) notes.push(`this host does not have ${addresses.natAddress}: assuming 1:1 NAT`);
     for (const note of notes) this.#context.log(note);
     await this.#enterCluster(
       newMembership(randomId(), "manager", {
@@ -289,7 +300,7 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
     await applySettings(this.#node!.manager.client, node.membership.nodeId, request);
   }
 
-  async #join(request: JoinRequest): Promise<Omit<JoinResponse, "networkProblems">> {
+  async #join(request: JoinRequest): Promise<JoinOutcome> {
     if (this.#node) throw failedPrecondition(ALREADY_MEMBER);
     const { flags, log } = this.#context;
     const addresses = request.remoteAddrs.map((text) => managerAddress(text));
@@ -302,18 +313,20 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
     };
     this.#isPending = true;
     try {
-      const { nodeId, role, certificate, managers, loadBalancer } = await joinCluster({
+      const outcome = await joinCluster({
         token: request.joinToken.trim(),
         addresses: addresses as readonly string[],
         availability: request.availability,
         random: Math.random,
         log,
       });
+      const { nodeId, role, certificate, managers, loadBalancer } = outcome;
+      const nat = await natSettings(settings, outcome, request.joinToken.trim());
       const known = { joinAddresses: addresses as readonly string[], managers };
       const roleName = role === NodeRole.MANAGER ? "manager" : "worker";
-      const membership = newMembership(nodeId, roleName, { ...settings, ...driverSettings(loadBalancer) });
+      const membership = newMembership(nodeId, roleName, { ...settings, ...nat, ...driverSettings(loadBalancer) });
       await this.#enterCluster({ ...membership, ...known }, (node) => node.enter(certificate));
-      return { nodeId, role };
+      return outcome;
     } finally {
       this.#isPending = false;
     }
@@ -417,13 +430,14 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
   /** Returns the requested addresses as settings, which replace the remembered ones. */
   #settingsOf(requested: RequestedAddresses, known: NodeSettings): NodeSettings {
     const links = withVpn(hostInterfaces(), known.vpn);
-    const { listen, advertise, dataPath, interfaces } = addressesToJoin(requested, links);
-    return withoutAbsent<NodeSettings>({
-      listenAddress: requested.listen ? listen : undefined,
-      advertiseAddress: requested.advertise ? advertise : undefined,
-      dataPathAddress: dataPath,
-      interfaces: interfacesAfter(known.interfaces, requested, interfaces),
+    const chosen = addressesToJoin(requested, links);
+    const advertise = requested.advertise ? chosen.advertise : undefined;
+    const given = withoutAbsent<NodeSettings>({
+      listenAddress: requested.listen ? chosen.listen : undefined,
+      advertiseAddress: advertise,
+      interfaces: interfacesAfter(known.interfaces, requested, chosen.interfaces),
     });
+    return { ...given, ...dataPathAfter(known, { ...chosen, advertise }, links) };
   }
 
   #initByFlags(): InitClusterRequest {

@@ -15,9 +15,15 @@ import { CertificateStore } from "../../security/node-certificate/certificate-st
 import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
 import { AddressWatch } from "../addresses/address-watch.js";
 import { formatHostPort, isUnspecified, parseHostPort } from "../addresses/choose.js";
-import { describeAddressChange, findHostAddresses, type HostAddresses } from "../addresses/host-addresses.js";
+import {
+  describeAddressChange,
+  findHostAddresses,
+  type HostAddresses,
+  ownAddress,
+} from "../addresses/host-addresses.js";
 import { InterfaceCache } from "../addresses/interface-cache.js";
 import { type HostInterface, hostInterfaces } from "../addresses/interfaces.js";
+import { natVerdict } from "../addresses/nat.js";
 import { describeMissingVpn } from "../addresses/vpn.js";
 import { Agent } from "../agent/agent.js";
 import { AgentIdentity, systemRenewerClock } from "../identity/agent-identity.js";
@@ -105,6 +111,10 @@ export class ClusterNode {
   /** The "HOST:PORT" that is advertised to other nodes. */
   get advertiseAddress(): string {
     return this.#addresses?.advertiseAddress ?? this.#membership.settings.advertiseAddress ?? "";
+  }
+
+  get underlay(): HostAddresses["underlay"] {
+    return this.#addresses!.underlay;
   }
 
   get hostname(): string {
@@ -214,7 +224,7 @@ export class ClusterNode {
     const interfaces = this.#interfaces;
     this.#watch ??= new AddressWatch(this.#addresses!, {
       find: () => this.#currentAddresses(interfaces.read()),
-      hasChanged: () => interfaces.hasChanged,
+      hasChanged: () => this.#settleNat() || interfaces.hasChanged,
       onMoved: (addresses) => this.#onAddressChange(addresses),
       log,
     });
@@ -224,7 +234,7 @@ export class ClusterNode {
       tlsInfo: () => tlsInfoOfNode(this.#identity!.certificate, this.managerCertificate),
       runDir: openRunFolder(this.#membership.nodeId, log),
       settings: agentSettings(this.#context, this.#membership),
-      underlay: this.#addresses!.underlay,
+      underlay: this.underlay,
       managers: this.#managers,
       onNode: (node) => this.#onNode(node),
       onManagers: (managers) => this.#onManagers(managers),
@@ -322,6 +332,15 @@ export class ClusterNode {
     });
   }
 
+  /** Saves what the probes have shown about an advertised address that may be a router's. @returns whether that is new */
+  #settleNat(): boolean {
+    const { settings } = this.#membership;
+    const candidate = !settings.isReachedDirectly && this.#addresses?.natCandidate;
+    const verdict = candidate && this.#agent?.knowsPeers && natVerdict(candidate, this.#agent);
+    if (verdict) this.#saveMembership({ ...this.#membership, settings: { ...settings, ...verdict } });
+    return Boolean(verdict);
+  }
+
   #setAddresses(addresses: HostAddresses): void {
     this.#addresses = addresses;
     const settings = { ...this.#membership.settings, ...addresses.told, vpn: addresses.vpn };
@@ -383,7 +402,7 @@ export class ClusterNode {
   get #localHost(): string {
     const { role, managers } = this.#membership;
     const { underlay, isVpnMissing } = this.#addresses!;
-    return isVpnMissing && role === "manager" && managers.length <= 1 ? "127.0.0.1" : underlay.address;
+    return isVpnMissing && role === "manager" && managers.length <= 1 ? "127.0.0.1" : ownAddress(underlay);
   }
 
   #onManagers(peers: readonly WeightedPeer[]): void {

@@ -1,5 +1,6 @@
 /** Chooses the addresses of a node that is imported from Docker: those that were asked for, else Docker's where they fit this host. Pure. */
 import type { DockerSettings } from "../../migrate/docker-state/settings.js";
+import { mayBeTranslated } from "../../model/nat.js";
 import {
   addressesToInit,
   formatHostPort,
@@ -39,7 +40,8 @@ export function importedAddresses(
   const isListenedElsewhere = requested.listen && !isUnspecified(hostOf(requested.listen));
   const advertise =
     requested.advertise || (isListenedElsewhere ? "" : kept(advertised, isOwn(advertised) || isOwn(localAddr)));
-  const dataPath = requested.dataPath || kept(dataPathAddr);
+  const isTranslated = isOwn(localAddr) && mayBeTranslated(dataPathAddr, advertise);
+  const dataPath = requested.dataPath || kept(dataPathAddr, isOwn(dataPathAddr) || isTranslated);
   const chosen = addressesToInit({ listen, advertise, dataPath }, interfaces);
   return { ...chosen, advertise: chosen.advertise!, dropped: [...dropped] };
 }

@@ -9,6 +9,7 @@ import { CertificateStore } from "../../security/node-certificate/certificate-st
 import type { RequestedAddresses } from "../addresses/choose.js";
 import { addressSettings } from "../addresses/follow.js";
 import { hostInterfaces } from "../addresses/interfaces.js";
+import { asDockerAnnounces } from "../addresses/nat.js";
 import { importedAddresses } from "./import-addresses.js";
 import { describeImport, type Imported } from "./import-report.js";
 import { isMarkedJoining, writeMembership } from "./membership.js";
@@ -47,7 +48,9 @@ export async function prepareImport(stateDir: string, options: ImportOptions): P
   const { settings, ...takeover } = await checkDockerState(options.dockerState, options.unlockKey);
   // The member's address is the one at which other nodes know this manager; a node that has joined seldom has one in its settings.
   const advertiseAddr = settings.advertiseAddr || (takeover.store.members[0]?.addr ?? "");
-  const addresses = importedAddresses({ ...settings, advertiseAddr }, options.addresses ?? {}, hostInterfaces());
+  const links = hostInterfaces();
+  const chosen = importedAddresses({ ...settings, advertiseAddr }, options.addresses ?? {}, links);
+  const addresses = takeover.store.objects.node.length > 1 ? asDockerAnnounces(chosen, links) : chosen;
   return { ...takeover, addresses, formerAddress: advertiseAddr, hostname: hostname() };
 }
 

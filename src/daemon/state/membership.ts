@@ -35,9 +35,13 @@ export interface NodeSettings {
   readonly listenAddress?: string;
   /** The "ADDRESS:PORT" that is advertised to other nodes; when absent, the address that leads to the managers. */
   readonly advertiseAddress?: string;
-  readonly dataPathAddress?: string;
+  readonly dataPathAddress?: string | undefined;
   /** The interfaces by which these three addresses were given; the addresses follow them. */
   readonly interfaces?: AddressInterfaces;
+  /** The address of a router with 1:1 NAT, which the node announces for its tunnels in place of its own. */
+  readonly natAddress?: string | undefined;
+  /** Whether a tunnel has worked at the host's own address although it advertises another. It then stays there. */
+  readonly isReachedDirectly?: boolean;
   /** The VPN interface that the node uses, which may be missing when the daemon starts. */
   readonly vpn?: VpnInterface | undefined;
   /** The UDP port of the overlays, which is the same in the whole cluster. */

@@ -112,6 +112,7 @@ export function restoredMembership(
       listenAddress: chosen.listen,
       advertiseAddress: chosen.advertise,
       ...(chosen.dataPath && { dataPathAddress: chosen.dataPath }),
+      ...(chosen.natAddress && { natAddress: chosen.natAddress }),
       ...(chosen.interfaces && { interfaces: chosen.interfaces }),
       ...(dataPathPort && { dataPathPort }),
       ...(clusterLoadBalancer && { clusterLoadBalancer }),

@@ -1,6 +1,10 @@
 /** The node identity service issues certificates to nodes. It runs only on the leader. */
 
-import { NodeRole, type WeightedPeer } from "../../api/generated/docker/swarmkit/v1/types.js";
+import {
+  NodeRole,
+  NodeStatus_State as NodeState,
+  type WeightedPeer,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
 import {
   type JoinClusterRequest,
   type JoinClusterResponse,
@@ -8,7 +12,9 @@ import {
   type RenewCertificateRequest,
   type RenewCertificateResponse,
 } from "../../api/generated/tswarm/v1/identity.js";
+import { dataPathAddress } from "../../model/labels/node-labels.js";
 import { driverChoiceOf } from "../../model/load-balancing.js";
+import { encryptionOf } from "../../model/network-encryption.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { type CallContext, unary } from "../../rpc/server-call.js";
 import { invalidArgument } from "../../rpc/status-error.js";
@@ -71,6 +77,7 @@ export class NodeIdentityRpcs {
       rootCa: Buffer.from(rootsPem),
       managers: [...store.view(managers)],
       loadBalancer: store.view((read) => driverChoiceOf(read.all("cluster")[0]?.spec)),
+      ...store.view(tunnelsOf),
     };
   }
 
@@ -93,4 +100,18 @@ export class NodeIdentityRpcs {
     const { chainPem, rootsPem } = await queue.issue({ nodeId, role, csrPem, csr: checked, record });
     return { certificate: Buffer.from(chainPem), rootCa: Buffer.from(rootsPem) };
   }
+}
+
+/** This many nodes show where a cluster's tunnels are. */
+const MAX_TUNNEL_ADDRESSES = 15;
+
+function tunnelsOf(read: StoreReader): Pick<JoinClusterResponse, "tunnelAddresses" | "ingressEncryption"> {
+  const nodes = read
+    .all("node")
+    .filter((node) => node.status?.state !== NodeState.DOWN && dataPathAddress(node) !== "");
+  const ingress = read.all("network").find(({ spec }) => spec?.ingress);
+  return {
+    tunnelAddresses: nodes.slice(0, MAX_TUNNEL_ADDRESSES).map(dataPathAddress).join(),
+    ingressEncryption: ingress && (encryptionOf(ingress.spec?.driverConfig?.options) ?? "none"),
+  };
 }

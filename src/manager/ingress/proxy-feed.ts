@@ -4,7 +4,7 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ProxyRecords } from "../../api/generated/tswarm/v1/access_log.js";
 import type { ProxyReport, ProxyStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import type { ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
-import { hasFeature } from "../../model/labels/node-labels.js";
+import { hasFeature, outerAddress } from "../../model/labels/node-labels.js";
 import { forReleasedProxy } from "../../model/released-proxy.js";
 import type { ResponseStream } from "../../rpc/server-call.js";
 import type { StoreEvent } from "../../store/change.js";
@@ -126,7 +126,8 @@ export class ProxyFeed implements Proxies {
   }
 
   addresses(): readonly string[] {
-    return [...this.#running].flatMap((nodeId) => this.#node(nodeId)?.status?.addr || []).sort();
+    const nodes = [...this.#running].flatMap((nodeId) => this.#node(nodeId) ?? []);
+    return nodes.flatMap((node) => outerAddress(node) || []).sort();
   }
 
   table(): Omit<RouteTable, "sources"> {

@@ -14,6 +14,7 @@ import { TASK_LABEL } from "../../model/labels/spec-labels.js";
 import { localSockets } from "../../model/local-sockets.js";
 import { ANONYMOUS_NAME } from "../../model/unpinned-data.js";
 import { readWorkload } from "../../model/workload.js";
+import { foreignTunnel } from "../host-nat.js";
 import { hostOrder, hostsOf } from "../order.js";
 import { dockerUnlockKey } from "../own-manager.js";
 import { type Side, type Survey, sideOf } from "../survey.js";
@@ -103,7 +104,11 @@ export async function assessHost(
 ): Promise<readonly Finding[]> {
   const checks = goal === "tswarm" && host.daemon ? await probe(host.daemon) : [];
   return [
-    ...hostFindings({ ...host, checks, hasSwarmNftables: hasSwarmNftables() }, goal, around),
+    ...hostFindings(
+      { ...host, checks, hasSwarmNftables: hasSwarmNftables(), foreignTunnel: foreignTunnel(host) },
+      goal,
+      around,
+    ),
     ...(await assessFirewall(host, goal, around?.survey, mayOpenPorts)),
   ];
 }

@@ -7,9 +7,11 @@ import { networkName, serviceName } from "../../client/objects.js";
 import { type Check, obstacles } from "../../host/verdict.js";
 import { isOnNode } from "../../manager/task-life.js";
 import { hostAccessOf } from "../../model/host-access.js";
+import { mayBeTranslated } from "../../model/nat.js";
 import { encryptionOf } from "../../model/network-encryption.js";
 import { OCI_RUNTIME } from "../../model/oci-runtime.js";
 import { unsupportedEngine, unsupportedText } from "../../model/unsupported-engines.js";
+import type { ForeignTunnel } from "../host-nat.js";
 import type { Side, Survey } from "../survey.js";
 import type { ThisHost } from "../this-host.js";
 import { type Finding, refusal, warning } from "./findings.js";
@@ -19,6 +21,7 @@ export interface HostFacts extends Pick<ThisHost, "engineInfo" | "daemon"> {
   readonly checks: readonly Check[];
   /** Whether the engine's configuration allows Swarm mode with the nftables backend. */
   readonly hasSwarmNftables: boolean;
+  readonly foreignTunnel?: ForeignTunnel | undefined;
 }
 
 /** The cluster as far as it matters to a host; a worker cannot see it before its move. */
@@ -65,12 +68,24 @@ function* againstTswarm(facts: HostFacts, daemon: NodeInfoResponse, around?: Sur
   }
   for (const check of obstacles(checks)) if (!FOR_PROCESSES.includes(check.need)) yield lacking(check, check.need);
   const encrypted = (around?.survey.networks ?? []).filter(({ spec }) => encryptionOf(spec?.driverConfig?.options));
+  if (facts.foreignTunnel) yield* againstNat(facts.foreignTunnel, encrypted.map(networkName), around);
   const missing = checks.find(({ name, state }) => IPSEC.includes(name) && state === "no");
   if (missing && encrypted.length > 0) {
     yield lacking(
       missing,
       `the encrypted network${encrypted.length > 1 ? "s" : ""} ${encrypted.map(networkName).join(", ")}`,
     );
+  }
+}
+
+function* againstNat(tunnel: ForeignTunnel, encrypted: readonly string[], around?: Surroundings): Iterable<string> {
+  const { address, advertiseAddr, dataPathAddr } = tunnel;
+  // The tunnels of an only node stay at the host's own address.
+  if (dataPathAddr === "" && around?.survey.nodes.length === 1) return;
+  if (!mayBeTranslated(address, advertiseAddr)) {
+    yield `its tunnels use ${address}, which it does not have, and NAT needs a public or the advertised IPv4 address: join it again with another --data-path-addr`;
+  } else if (encrypted.length > 0) {
+    yield `its tunnels pass NAT at ${address}, which IPsec cannot: create ${encrypted.join(", ")} again without encryption, and use WireGuard after the move`;
   }
 }
 

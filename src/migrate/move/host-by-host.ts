@@ -11,6 +11,7 @@ import { CertificateStore } from "../../security/node-certificate/certificate-st
 import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
 import { parseCertificatePem } from "../../security/pki/parse-certificate.js";
 import { FatalError } from "../fatal-error.js";
+import { ownManagerRoute } from "../host-nat.js";
 import { ManagerPool, tlsOf } from "../manager-pool.js";
 import { connectAsManager } from "../own-manager.js";
 import { issueTemporaryManager, nodeIdOf, removeTemporaryManagers } from "../temporary-manager.js";
@@ -152,7 +153,7 @@ export class HostByHost implements MoveStrategy {
     const { nodeId, folder } = this.options;
     const token = (await ownToken(host)) ?? (await this.options.askForToken());
     const rootPem = trustedRoots(host) ?? folder.record()!.rootPem;
-    const anonymous = new ManagerPool(this.#managers(host), { roots: rootPem });
+    const anonymous = new ManagerPool(this.#managers(host), { roots: rootPem }, ownManagerRoute(host));
     try {
       const certificate = await anonymous.withAny((connection) =>
         issueTemporaryManager(connection, { token, nodeId, rootPem }),
@@ -165,7 +166,10 @@ export class HostByHost implements MoveStrategy {
   }
 
   #accessWith(certificate: NodeCertificate, host: ThisHost) {
-    return { pool: new ManagerPool(this.#managers(host), tlsOf(certificate)), ownId: nodeIdOf(certificate) };
+    return {
+      pool: new ManagerPool(this.#managers(host), tlsOf(certificate), ownManagerRoute(host)),
+      ownId: nodeIdOf(certificate),
+    };
   }
 }
 

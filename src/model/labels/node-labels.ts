@@ -20,6 +20,8 @@ export const ENCRYPTION_LABEL = "tswarm.encryption";
 export const ENCRYPTION_PROBLEM_LABEL = "tswarm.encryption.problem";
 /** The address of the node's VXLAN tunnel endpoint. */
 export const TUNNEL_ADDRESS_LABEL = "tswarm.tunnel-address";
+/** The host's own address, to which a router translates that one; absent unless the tunnels pass NAT. */
+export const BOUND_ADDRESS_LABEL = "tswarm.tunnel-address.bound";
 /** The engine that runs containers, "docker 28.5.2"; absent where none answers. */
 export const ENGINE_LABEL = "tswarm.engine";
 /** Why the node runs no containers, with what to do about it; absent where it does, or was told to run none. */
@@ -123,4 +125,10 @@ export function engineVersionOf(description: NodeDescription | undefined): strin
 /** Returns the address from which a node sends overlay traffic and gossip. Docker's nodes report no address of their tunnels. */
 export function dataPathAddress({ description, status }: Node): string {
   return description?.engine?.labels[TUNNEL_ADDRESS_LABEL] ?? status?.addr ?? "";
+}
+
+/** Returns the address of a node's host as others see it. Behind NAT, a manager sees its own node at the bound one. */
+export function outerAddress(node: Node): string {
+  const seen = node.status?.addr ?? "";
+  return seen === "" || seen === node.description?.engine?.labels[BOUND_ADDRESS_LABEL] ? dataPathAddress(node) : seen;
 }

@@ -3,7 +3,9 @@ import test from "ava";
 import type { NodeWanted } from "../../../overlay/wanted.js";
 import type { Endpoint } from "../../../src/agent/cluster-view.js";
 import { tunnelNeeds } from "../../../src/agent/network/encryption/tunnel-wanted.js";
+import type { NetworkFacts } from "../../../src/agent/network/network-facts.js";
 import { RowTable } from "../../../src/agent/network/rows/row-table.js";
+import { type NodeNetworkState, overlayNetwork } from "../../../src/agent/network/wanted/node-wanted.js";
 import { ipv4PathMtu, networkMtu } from "../../../src/model/network-mtu.js";
 import { endpoint, update } from "./rows.js";
 
@@ -99,3 +101,13 @@ for (const [network, pathMtu, mtu] of [
     t.is(networkMtu(network, ipv4PathMtu({ address, mtu: pathMtu }), address), mtu);
   });
 }
+
+test("behind NAT, plain VXLAN leaves from the bound address, and that in WireGuard from the device's", (t) => {
+  const state = { ...HERE, nodeId: "herehere", boundAddress: "10.1.0.2", underlayMtu: 1500 } as NodeNetworkState;
+  const rows = new RowTable();
+  const facts = { id: "net0", vni: 4096, ingress: true } as NetworkFacts;
+  t.is(overlayNetwork(facts, state, rows).tunnelSource, "10.1.0.2");
+  const encrypted = overlayNetwork({ ...facts, encryption: "wireguard" }, state, rows);
+  t.is(encrypted.tunnelSource, HERE.tunnelAddress);
+  t.is(tunnelNeeds({ ...node(), networks: [encrypted] }, rows, state)?.localAddress, HERE.tunnelAddress);
+});

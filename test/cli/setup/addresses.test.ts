@@ -153,3 +153,13 @@ test("a node is given the interface, unless that has several addresses", (t) => 
     ["5.9.0.1", "10.1.0.1", "eth1", "fd00::1"],
   );
 });
+
+test("a single host does not get an address in 100.64.0.0/10 that has no route, unless it is a VPN's", (t) => {
+  const chosen = (link: string, routes: readonly string[] = [], wanted: readonly string[] = []) =>
+    chooseAddresses([host("a", ["eth0 2001:db8::1/64", link], routes)], undefined, wanted).chosen.get("a")?.address;
+  t.is(chosen("eth0 100.65.0.1/32", ["172.31.1.1 eth0", "169.254.0.0/16 eth0"]), "2001:db8::1");
+  t.is(chosen("eth0 100.65.0.1/32", [], ["eth0"]), "2001:db8::1");
+  t.is(chosen("eth0 100.65.0.1/32", ["default eth0"]), "100.65.0.1");
+  t.is(chosen("eth1 100.65.0.1/24"), "100.65.0.1");
+  t.is(chosen("tailscale0 100.64.0.1/32"), "100.64.0.1");
+});

@@ -301,3 +301,42 @@ test("the plan names the context that stops being the current one", (t) => {
   const text = planText(planSetup([a], undefined, OPTIONS), OPTIONS, "shop", "staging");
   t.regex(text, /Save the context shop, and make it the current one in place of staging\./);
 });
+
+test("hosts behind 1:1 NAT get their routers' addresses, by name or by that of the login", (t) => {
+  const hosts = [fresh("a"), fresh("b", { label: "root@203.0.113.2:22" }), host("c", ["eth0 198.51.100.3/24"])];
+  const options = { ...OPTIONS, advertise: ["a=203.0.113.1", "203.0.113.2"] };
+  const plan = planSetup(hosts, undefined, options);
+  t.deepEqual(plan.problems, []);
+  t.true(plan.encrypts);
+  t.deepEqual(
+    plan.hosts.map((one) => addressFlags(one).join(" ")),
+    [
+      "--advertise-addr 203.0.113.1 --data-path-addr 203.0.113.1",
+      "--advertise-addr 203.0.113.2 --data-path-addr 203.0.113.2",
+      "--advertise-addr eth0",
+    ],
+  );
+  t.regex(planText(plan, options, "a"), /^a +203.0.113.1 \(NAT\)/m);
+});
+
+test("setup refuses what cannot work behind NAT", (t) => {
+  const refusals = (hosts: HostFacts[], advertise: string[], known?: ClusterFacts) =>
+    planSetup(hosts, known, { ...OPTIONS, advertise })
+      .problems.map(({ text }) => text)
+      .join("\n");
+  const [a, b] = ["a=203.0.113.1", "b=203.0.113.2"] as const;
+  const pair = [fresh("a"), fresh("b")];
+  t.regex(refusals(pair, ["z=203.0.113.1"]), /z is none of the named hosts$/);
+  t.regex(refusals(pair, [a, "a=203.0.113.9"]), /another address already$/);
+  t.regex(refusals(pair, [a, "b=203.0.113.1"]), /^a has its address 203.0.113.1 too/);
+  for (const one of [a, b]) t.regex(refusals(pair, [one]), /HOST=ADDRESS/);
+  t.regex(refusals([fresh("a", { hasWireguard: false })], [a]), /the only encryption through NAT/);
+  const grown = [member("a", "a"), fresh("b")];
+  t.regex(refusals(grown, [b], cluster("A")), /tunnels use the private 10.1.0.97/);
+  const outside = cluster("A", {
+    address: "203.0.113.1",
+    nodes: [{ ...cluster("A").nodes[0]!, address: "203.0.113.1" }],
+  });
+  t.regex(refusals(grown, [b], { ...outside, encryption: "ipsec" }), /IPsec, which does not pass/);
+  t.is(refusals(grown, [a, b], outside), "");
+});

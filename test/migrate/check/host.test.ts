@@ -25,6 +25,9 @@ const networks = (options: Record<string, string>) => ({
   networks: [Network.fromPartial({ id: "safe", spec: { annotations: { name: "safe" }, driverConfig: { options } } })],
 });
 const ENCRYPTED = survey([], DOCKER_HOSTS, networks({ encrypted: "" }));
+const behindNat = (dataPathAddr = "") => ({
+  foreignTunnel: { address: dataPathAddr || "203.0.113.1", advertiseAddr: "203.0.113.1:2377", dataPathAddr },
+});
 const NFTABLES = engine({ FirewallBackend: { Driver: "nftables" } });
 
 const HOSTS: readonly (readonly [string, Side, Partial<HostFacts>, RegExp, Survey?])[] = [
@@ -45,6 +48,9 @@ const HOSTS: readonly (readonly [string, Side, Partial<HostFacts>, RegExp, Surve
   ["no program for processes", "tswarm", lacking("setpriv", "process tasks"), /^$/],
   ["no ESP, and no use for it", "tswarm", lacking("esp", "encrypted networks"), /^$/],
   ["no ESP, and an encrypted network", "tswarm", lacking("esp", "encrypted networks"), /^refusal .*safe/, ENCRYPTED],
+  ["NAT", "tswarm", behindNat(), /^$/],
+  ["NAT, and an encrypted network", "tswarm", behindNat(), /^refusal .*which IPsec cannot: create safe/, ENCRYPTED],
+  ["a data path that tswarmd would refuse", "tswarm", behindNat("10.9.9.9"), /^refusal .*--data-path-addr$/],
   ["another name", "tswarm", daemon({ hostname: "z" }), /^warning .*from a to z$/],
   [
     "another name, and a constraint on the old one",

@@ -20,6 +20,8 @@ export interface DataPlaneOptions {
   readonly managerPort?: number | undefined;
   /** The address at which other nodes reach this node's tunnels; chosen by the route when absent. */
   readonly tunnelAddress?: string;
+  /** The host's own address, where a router translates the tunnel address to it. */
+  readonly boundAddress?: string | undefined;
   /** The MTU of the link that carries VXLAN, in bytes. */
   readonly underlayMtu: number;
   readonly bridgeName: string;

@@ -1,5 +1,6 @@
 /** Finds out which kinds of encryption this node supports for its networks. */
 import { espFeature, wireguardFeature, xfrmInterfaceFeature } from "../../../../native-bindings/features/index.js";
+import { NO_IPSEC_THROUGH_NAT } from "../../../model/nat.js";
 import type { Encryption } from "../../../model/network-encryption.js";
 import type { DataPlaneFacts } from "../data-plane/data-plane-protocol.js";
 
@@ -17,12 +18,13 @@ const NEEDS_IPV4 = "the node's tunnels use IPv6, over which only WireGuard encry
  */
 export function encryptionSupport(
   tunnelAddress: string | undefined,
+  isBehindNat = false,
 ): Pick<DataPlaneFacts, "encryption" | "encryptionReasons"> {
   const encryption: Encryption[] = [];
   const encryptionReasons: string[] = [];
   for (const [kind, features] of Object.entries(NEEDS) as [Encryption, (typeof NEEDS)[Encryption]][]) {
-    if (kind === "ipsec" && tunnelAddress?.includes(":")) {
-      encryptionReasons.push(`${kind}: ${NEEDS_IPV4}`);
+    if (kind === "ipsec" && (isBehindNat || tunnelAddress?.includes(":"))) {
+      encryptionReasons.push(`${kind}: ${isBehindNat ? NO_IPSEC_THROUGH_NAT : NEEDS_IPV4}`);
       continue;
     }
     const missing = features.map((feature) => feature.probe()).find(({ available }) => !available);

@@ -36,7 +36,7 @@ export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"
     packetFilterReasons: filter.reasons,
     hasIpv6: kernelHasIpv6(),
     underlayMtu: options.underlayMtu,
-    ...encryptionSupport(options.tunnelAddress),
+    ...encryptionSupport(options.tunnelAddress, options.boundAddress !== undefined),
   };
   const tunnel = facts.encryption.includes("wireguard") ? openTunnelPort(options, repairs) : undefined;
   const allFacts = () => ({ ...facts, ...balancer.facts, ...(tunnel && { wireguardKey: tunnel.publicKey }) });

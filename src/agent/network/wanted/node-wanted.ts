@@ -34,6 +34,8 @@ export interface NodeNetworkState {
   readonly bridge: GatewayBridge;
   readonly vxlanPort: number;
   readonly tunnelAddress?: string;
+  /** The host's own address, where a router translates the tunnel address to it. */
+  readonly boundAddress?: string | undefined;
   /** The MTU of the link that carries VXLAN, in bytes. */
   readonly underlayMtu: number;
   /** Whether the kernel supports IPv6. */
@@ -110,6 +112,8 @@ function gatewayPrefix6Of(facts: NetworkFacts, state: NodeNetworkState): string 
 export function overlayNetwork(facts: NetworkFacts, state: NodeNetworkState, rows: RowTable): OverlayNetwork {
   const gatewayPrefix6 = gatewayPrefix6Of(facts, state);
   const hasIpv6 = gatewayPrefix6 !== undefined;
+  // The WireGuard device has the announced address, which is the only source that its peers accept.
+  const tunnelSource = facts.encryption ? state.tunnelAddress : (state.boundAddress ?? state.tunnelAddress);
   return {
     id: facts.id,
     vni: facts.vni,
@@ -117,7 +121,7 @@ export function overlayNetwork(facts: NetworkFacts, state: NodeNetworkState, row
     ...(hasIpv6 && { gatewayPrefix6 }),
     mtu: overlayLinkMtu(facts, state, rows, hasIpv6),
     vxlanPort: state.vxlanPort,
-    ...(state.tunnelAddress === undefined ? {} : { tunnelSource: state.tunnelAddress }),
+    ...(tunnelSource === undefined ? {} : { tunnelSource }),
     ...(facts.encryption === "ipsec" && {
       underlay: decryptedNamespace(state.nodeId),
       tunnelSourcePort: ENCRYPTED_SOURCE_PORT,

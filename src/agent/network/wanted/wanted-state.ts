@@ -271,6 +271,7 @@ export class WantedState {
       hostReach: this.#hostReach,
       vxlanPort: this.#options.vxlanPort,
       ...(this.#options.tunnelAddress === undefined ? {} : { tunnelAddress: this.#options.tunnelAddress }),
+      boundAddress: this.#options.boundAddress,
       underlayMtu: this.#options.underlayMtu,
       networks: this.networks,
       tasks: this.tasks,

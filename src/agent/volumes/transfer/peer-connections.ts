@@ -16,8 +16,10 @@ import { VolumeError } from "../contract.js";
 
 /** Where a node can be reached. */
 export interface PeerNetwork {
-  /** The node's own address. */
+  /** The node's tunnel address. */
   readonly hostAddress: string;
+  /** The host's own address, where a router translates the tunnel address to it. */
+  readonly boundAddress?: string | undefined;
   /** The ingress sandbox, with its address in CIDR notation; undefined without an ingress network. */
   readonly ingress?: { readonly namespacePath: string; readonly addressPrefix: string };
   /** The published ports, which lead to services instead of a listener. */
@@ -57,13 +59,14 @@ export class PeerListener {
   }
 
   /** Listens on a port that the kernel chooses. @throws SystemCallError, VolumeError */
-  async listen({ hostAddress, ingress, publishedPorts }: PeerNetwork): Promise<PeerAddress> {
+  async listen({ hostAddress, boundAddress, ingress, publishedPorts }: PeerNetwork): Promise<PeerAddress> {
     const address = ingress ? bareAddress(ingress.addressPrefix) : hostAddress;
+    const local = { address: ingress ? address : (boundAddress ?? address), port: 0 };
     const namespace = openSync(ingress?.namespacePath ?? HOST_NAMESPACE, "r");
     try {
       for (let attempt = 0; attempt < MAX_PORT_ATTEMPTS; attempt++) {
         const options = { noDelay: true, allowHalfOpen: true };
-        this.#server = await listenTcp(namespace, { address, port: 0 }, (raw) => this.#accept(raw), options);
+        this.#server = await listenTcp(namespace, local, (raw) => this.#accept(raw), options);
         // A connection that cannot be accepted fails at its other end.
         this.#server.on("error", () => undefined);
         const port = portOf(this.#server);

@@ -7,6 +7,7 @@
 import { ProbeOutcome as Outcome, ProbeKind, type ProbeResult } from "../../../api/generated/tswarm/v1/probe.js";
 import { serviceName } from "../../../client/objects.js";
 import { bareAddress, contains, parseAddress, parseRange } from "../../../model/address.js";
+import { outerAddress } from "../../../model/labels/node-labels.js";
 import { isRunning } from "../../task/running.js";
 import type { CompletedProbe, NetworkFinding } from "./diagnose.js";
 import type { ClusterFacts, PlannedProbe, ProbeSubject } from "./plan.js";
@@ -87,11 +88,13 @@ async function addressesInstead(
   const mesh = new Set(
     nodes.flatMap(({ attachments }) => attachments.flatMap(({ addresses }) => addresses.map(bareAddress))),
   );
-  return connections.map(({ result: { localAddress } }, at) => {
+  return connections.map(({ nodeId, result: { localAddress } }, at) => {
     const own = answers.splice(0, questions[at]!.length);
     const seen = own.filter(({ outcome }) => outcome === Outcome.PROBE_ANSWERED);
     const addresses = new Set(seen.flatMap(({ sources, found }) => (sources ?? found).split(" ")));
     if (addresses.has(localAddress) || own.some(({ outcome }) => outcome === Outcome.PROBE_FAILED)) return [];
+    // Behind NAT, the client's address is that of its router.
+    if (nodes.some((node) => node.id === nodeId && addresses.has(outerAddress(node)))) return [];
     // An older agent names any one client with that source port, so only the routing mesh's own addresses are evidence.
     const isComplete = seen.every(({ sources }) => sources !== undefined);
     return [...addresses].filter((address) => isComplete || mesh.has(address)).sort();

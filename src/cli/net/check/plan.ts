@@ -12,7 +12,7 @@ import { type Probe, ProbeKind } from "../../../api/generated/tswarm/v1/probe.js
 import { networkName, nodeName, serviceName } from "../../../client/objects.js";
 import { bareAddress } from "../../../model/address.js";
 import { isInterface } from "../../../model/host-address.js";
-import { isTswarmAgent, TUNNEL_ADDRESS_LABEL } from "../../../model/labels/node-labels.js";
+import { BOUND_ADDRESS_LABEL, isTswarmAgent, outerAddress } from "../../../model/labels/node-labels.js";
 import { hasNativeIpv6 } from "../../../model/native-ipv6.js";
 import { type Encryption, encryptionOf } from "../../../model/network-encryption.js";
 import { nodeLocalDriver } from "../../../model/node-local-networks.js";
@@ -204,12 +204,16 @@ class Planner {
         continue;
       }
       const hosts = this.#nodes.flatMap((node) => {
-        const address = node.status?.addr || node.description?.engine?.labels[TUNNEL_ADDRESS_LABEL];
+        const address = outerAddress(node);
         return address ? [{ node, address, sandbox: "" }] : [];
       });
       for (const [from, to] of ringPairs(hosts)) {
         if (answers(to.node))
-          this.#add(from, to.node, subject, { kind, address: to.address, port: port.publishedPort });
+          this.#add(from, to.node, subject, {
+            kind,
+            address: from === to ? ownAddress(to) : to.address,
+            port: port.publishedPort,
+          });
       }
       const [client, one, another] = hosts;
       if (
@@ -230,7 +234,7 @@ class Planner {
       for (const host of hosts.filter(({ node, address }) => answers(node) && !address.includes(":"))) {
         this.#add({ ...host, sandbox: "stranger" }, host.node, subject, {
           kind: kind === ProbeKind.PROBE_CONNECT ? ProbeKind.PROBE_LATE_SEGMENT : kind,
-          address: host.address,
+          address: ownAddress(host),
           port: port.publishedPort,
         });
       }
@@ -324,4 +328,9 @@ export function ringPairs<T extends { readonly node: Node }>(ends: readonly T[])
   const sorted = [...ends].sort((a, b) => (nodeName(a.node) < nodeName(b.node) ? -1 : 1));
   const steps = Array.from({ length: Math.min(PEERS, sorted.length - 1) }, (_, step) => step + 1);
   return sorted.flatMap((from, at) => steps.map((step) => [from, sorted[(at + step) % sorted.length]!] as const));
+}
+
+/** Returns the address at which a host reaches itself. Not every NAT router sends a packet back to where it came from. */
+function ownAddress({ node, address }: Endpoint): string {
+  return node.description?.engine?.labels[BOUND_ADDRESS_LABEL] ?? address;
 }

@@ -1,0 +1,42 @@
+/** Gives hosts behind 1:1 NAT the addresses of their routers, which only the user knows. Pure. */
+import { ipv4Of } from "../../model/nat.js";
+import type { Problem } from "../hosts/problems.js";
+import { familyOf } from "./addresses.js";
+import type { HostFacts } from "./observe.js";
+
+export interface TranslatedHosts {
+  /** A host that was given an address has no other one of IPv4. */
+  readonly hosts: readonly HostFacts[];
+  /** The values of --advertise-addr that are for all hosts. */
+  readonly advertise: readonly string[];
+  readonly problems: readonly Problem[];
+}
+
+/** @param values those of --advertise-addr: HOST=ADDRESS counts, and so does the address of a login that its host lacks */
+export function translateHosts(observed: readonly HostFacts[], values: readonly string[]): TranslatedHosts {
+  const hosts = [...observed];
+  const advertise: string[] = [];
+  const problems: Problem[] = [];
+  for (const value of new Set(values)) {
+    const [name = "", address = name] = value.split("=");
+    const [host, twin] = observed.filter((one) => namesOf(one).includes(name));
+    const own = host?.addresses.find((one) => one.address === address);
+    const device = host?.routes.find(({ range }) => range.family === 4 && range.length === 0)?.device;
+    const refuse = (text: string) => problems.push({ host: "--advertise-addr", text: `${value}: ${text}` });
+    if (name === value && (!host || own || !ipv4Of(value))) advertise.push(value);
+    else if (!host) refuse(`${name} is none of the named hosts`);
+    else if (twin) refuse(`${host.label} and ${twin.label} cannot share an address: each needs one of its own`);
+    else if (!hosts.includes(host)) refuse(`${host.label} was given another address already`);
+    else if (!own && !device) refuse(`${host.label} has no default route for IPv4, so it is not behind NAT`);
+    else {
+      const ipv6 = host.addresses.filter((one) => familyOf(one.address) === 6);
+      const named = { ...(own ?? { device: device!, address, isTranslated: true }), isNamed: true };
+      hosts[hosts.indexOf(host)] = { ...host, addresses: [named, ...ipv6] };
+    }
+  }
+  return { hosts, advertise, problems };
+}
+
+function namesOf({ label, hostname }: HostFacts): readonly string[] {
+  return [label, label.replace(/^.*@|:\d+$/g, ""), hostname];
+}
