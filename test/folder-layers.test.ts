@@ -54,6 +54,7 @@ const AGENT: readonly Folder[] = [
     imports: "runtime",
     reason: "the Docker Engine's client serves volumes, images and containers alike",
   },
+  { folder: "gateway", imports: "dns network engine", reason: "the data plane is given the subnet of its bridge" },
   { folder: "images", imports: "calls engine", reason: "images are kept regardless of what runs them" },
   {
     folder: "volumes",

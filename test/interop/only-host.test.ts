@@ -83,3 +83,20 @@ test.serial("the only host returns after deployments of an unchanged file, and n
     t.is(status, 0, output);
   }),
 );
+
+test.serial("a host with its own docker_gwbridge stays within that subnet, and returns to it", (t) =>
+  withHosts(t, "og", { hosts: ["m"] }, async (cluster, swarm) => {
+    const hosts = new MovingHosts(cluster, swarm);
+    const options = ["bridge.name=docker_gwbridge", "driver.mtu=1400"].map((one) => `--opt=com.docker.network.${one}`);
+    await swarm.docker("m", ["network", "create", "--subnet", "10.11.0.0/24", ...options, "docker_gwbridge"]);
+    await swarm.form(["m"], []);
+    await hosts.prepare();
+    const ping = `ping -c 1 ${cluster.host("m").address} >/dev/null && ip route`;
+    const { status, output } = await hosts.migrate("m", ["host", "--yes"]);
+    t.is(status, 0, output);
+    t.regex(output.replace(/\s+/g, " "), /do not apply to tswarm0: com.docker.network.driver.mtu=1400/);
+    t.regex(await hosts.exec("m", "db", ping), /default via 10.11.0.129 /);
+    t.like(await hosts.migrate("m", ["back", "--yes"]), { status: 0 });
+    t.regex(await hosts.exec("m", "db", ping), /default via 10.11.0.1 /);
+  }),
+);

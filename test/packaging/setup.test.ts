@@ -206,6 +206,15 @@ test.serial("setup gives a cluster its load balancer, and names a node that does
   t.regex(await laptop.run("tsctl info"), /load balancer: +nftables$/im);
 });
 
+test.serial("setup gives a host its gateway subnet, and the installed daemon changes and keeps it", async (t) => {
+  const { beds, laptop } = await boot(t, { hosts: 1 });
+  const routes = "ip route show dev tswarm0";
+  await laptop.run("tsctl setup --package /bed/tswarm.deb root@host1 --gateway-subnet 100.70.0.0/20");
+  t.regex(await beds[0]!.run(routes), /^100.70.0.0\/20 .*\n?$/);
+  await beds[0]!.run("tsctl net gateway 100.71.0.0/24 && systemctl restart tswarmd");
+  t.regex(await beds[0]!.run(routes), /^100.71.0.0\/24 .*\n?$/);
+});
+
 test.serial("setup is killed at every step, and continues each time", async (t) => {
   const { laptop } = await boot(t, { hosts: 3, plain: true });
   const killedAt = new Set<string>();

@@ -6,6 +6,7 @@ import { mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { formatIpv4 } from "../../../native-bindings/address-text.js";
 import { bareAddress, overlaps, rangeOf } from "../../model/address.js";
+import { DEFAULT_GATEWAY_SUBNETS } from "../../model/gateway-subnet.js";
 import { readStateFile, replaceStateFileSync } from "../state-file.js";
 import { addressNumber } from "./rules/mesh-return.js";
 
@@ -20,7 +21,7 @@ export class GatewayAddressesExhausted extends Error {
 
 export class GatewayAddresses {
   readonly #file: string;
-  readonly #subnet: string;
+  #subnet: string;
   readonly #bySandbox: Map<string, string>;
   /** Whether the file is out of date. */
   #isChanged = false;
@@ -68,6 +69,13 @@ export class GatewayAddresses {
     throw new GatewayAddressesExhausted(
       `no address left on the gateway bridge (${this.#subnet}) for sandbox ${sandboxId}`,
     );
+  }
+
+  /** Changes the subnet, releases all addresses, and saves that. */
+  reset(subnet: string): void {
+    this.#subnet = subnet;
+    this.#bySandbox.clear();
+    this.#store();
   }
 
   /** Releases the addresses of all other sandboxes. */
@@ -124,7 +132,7 @@ function readStored(file: string): Stored | undefined {
 }
 
 /** The candidates for the bridge's subnet, which are those of Docker's local pools: 172.18.0.0/16 … 172.31.0.0/16. */
-export const BRIDGE_SUBNETS: readonly string[] = Array.from({ length: 14 }, (_, index) => `172.${18 + index}.0.0/16`);
+export const BRIDGE_SUBNETS: readonly string[] = DEFAULT_GATEWAY_SUBNETS;
 
 /** Chooses a subnet. @returns the first candidate that overlaps none of `taken` (CIDR). @throws Error when all do */
 export function freeSubnet(candidates: readonly string[], taken: readonly string[]): string {

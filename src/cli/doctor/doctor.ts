@@ -70,6 +70,7 @@ export const doctor: Action = async (invocation) => {
   ]);
   const { checkProxy, withShownName } = await import("./ingress.js");
   const ingress = info?.proxy ? [checkProxy(info.proxy), ...checkProxyFirewall()] : [];
+  const gateway = info ? await (await import("./gateway.js")).checkGateway(invocation) : [];
   const { checkDisks } = await import("./disks.js");
   const disks = checkDisks(info?.hostReport?.fileSystems ?? []);
   const { checkRestarts } = await import("./restarts.js");
@@ -85,6 +86,7 @@ export const doctor: Action = async (invocation) => {
       noHostAccess: info?.noHostAccess ?? false,
       usable,
       verdict: text,
+      gateway,
       firewall,
       gossip,
       containers,
@@ -98,7 +100,7 @@ export const doctor: Action = async (invocation) => {
     });
   } else {
     const groups = [
-      { title: "HOST", findings: hostFindings(host, isPreflight ? undefined : daemon, info) },
+      { title: "HOST", findings: [...hostFindings(host, isPreflight ? undefined : daemon, info), ...gateway] },
       { title: "CONTAINERS", findings: containers.checks.map(containerFinding) },
       { title: "DISKS", findings: disks },
       { title: "FIREWALL", findings: firewall },

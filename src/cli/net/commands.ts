@@ -22,6 +22,11 @@ export const NET_GROUP: GroupEntry = {
       load: async () => (await import("./members/members.js")).NET_MEMBERS_COMMAND,
     },
     {
+      usage: "gateway [subnet]",
+      summary: "Show or change the subnet of this host's bridge tswarm0",
+      load: async () => (await import("./gateway.js")).NET_GATEWAY_COMMAND,
+    },
+    {
       usage: "inspect <network|service>",
       summary: "Show each node's kernel state for a network or service, and any drift",
       load: async () => (await import("./inspect.js")).NET_INSPECT_COMMAND,

@@ -55,6 +55,7 @@ export async function prepareHost({ plan, login, file, show }: HostWork, all: Se
   }
   if (joinsGroup(plan)) await changeHost(login, 'usermod --append --groups tswarm-manager "$SUDO_USER"');
   if (plan.advertise === undefined) return;
+  if (plan.gatewaySubnet) await changeHost(login, 'tsctl net gateway "$1" >/dev/null', { args: [plan.gatewaySubnet] });
   show("checking the kernel");
   const { usable, verdict } = await askDoctor(login);
   if (!usable) throw new SshError(login.host, `${verdict}; see "tsctl doctor" on the host`);

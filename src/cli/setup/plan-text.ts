@@ -38,6 +38,10 @@ export function planText(plan: SetupPlan, options: SetupOptions, context: string
       joinsGroup,
       (names) => `Add ${names} to the group tswarm-manager, which controls the cluster without sudo's password.`,
     ),
+    ...on(
+      ({ gatewaySubnet }) => gatewaySubnet !== undefined,
+      (names) => `Give tswarm0 on ${names} the subnet ${options.gatewaySubnet}.`,
+    ),
     ...(plan.isNew
       ? [`Create a new cluster with ${counted(plan.managers, "manager")}.`]
       : [

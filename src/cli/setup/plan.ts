@@ -46,6 +46,7 @@ export interface SetupOptions {
   readonly managers: number | undefined;
   readonly advertise: readonly string[];
   readonly mayEncrypt: boolean;
+  readonly gatewaySubnet?: string | undefined;
   readonly loadBalancer?: DriverChoice | undefined;
 }
 
@@ -57,6 +58,8 @@ export interface HostPlan {
   /** Whether such a host is behind 1:1 NAT, so that its address is that of a router. */
   readonly isTranslated?: boolean;
   readonly installsTswarm: boolean;
+  /** The value of --gateway-subnet on a host that is no node yet. */
+  readonly gatewaySubnet?: string;
   /** The programs to install. */
   readonly programs: readonly string[];
   readonly isManager: boolean;
@@ -152,6 +155,7 @@ export function planSetup(
       programs: needed.filter((one) => !facts.programs.includes(one) && packageOf(facts, one)),
       isManager: isPromoted || (node?.isManager ?? (!cluster && facts === hosts[0])),
       isPromoted,
+      ...(!node && options.gatewaySubnet && { gatewaySubnet: options.gatewaySubnet }),
     };
   });
   const addresses = [...new Set([...nodes, ...plans].map(({ address }) => address))].filter((one) => one !== "");
@@ -166,6 +170,9 @@ export function planSetup(
     );
   }
   const warnings = [...plans.flatMap(warningsOf), ...balancer.warnings];
+  for (const { label } of options.gatewaySubnet ? hosts.filter(nodeOf) : []) {
+    warnings.push({ host: label, text: 'it keeps its gateway subnet: "tsctl net gateway SUBNET" there changes that' });
+  }
   if (cluster && !["none", "pending"].includes(cluster.encryption) && !options.mayEncrypt) {
     problems.push({
       host: "--no-encryption",

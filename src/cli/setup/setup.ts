@@ -8,7 +8,6 @@ import { isEmailAddress } from "../../model/email-address.js";
 import { DRIVER_CHOICES } from "../../model/load-balancing.js";
 import { ipv4Of } from "../../model/nat.js";
 import { counted } from "../../model/text/format.js";
-
 import type { Architecture } from "../../packages/version.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { readContexts } from "../context/contexts.js";
@@ -25,6 +24,7 @@ import { LocalConnections, sshSettings } from "../local-connections.js";
 import { printJson } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
 import { oneOf, parseWhole } from "../values/amount.js";
+import { parseGatewaySubnet } from "../values/gateway-subnet.js";
 import { applySetup } from "./apply.js";
 import { readCluster } from "./cluster.js";
 import { chooseContext } from "./context.js";
@@ -193,6 +193,7 @@ function readRequest({ args, flags: values, typed, terminal }: Invocation) {
       if (rangeOf(text) || /^[^\s/:]{1,15}$/.test(text)) return text;
       throw new UsageError(`${flag}: "${text}" is not an interface, a subnet or an address`);
     }),
+    gatewaySubnet: flags.value("--gateway-subnet", parseGatewaySubnet),
     mayEncrypt: !flags.has("--no-encryption"),
     loadBalancer: flags.value("--load-balancer", oneOf(...DRIVER_CHOICES)),
     package: flags.value("--package", nonEmpty),
@@ -211,6 +212,7 @@ export const SETUP_COMMAND: CommandDefinition = {
         "Interface, subnet or address by which the hosts reach each other, or HOST=ADDRESS for a host behind 1:1 NAT (repeatable; default: a private network that all share)",
         repeated,
       )
+      .option("--gateway-subnet <cidr>", "Subnet of the bridge tswarm0 on each new host (default: an unused one)")
       .option("--no-encryption", "Do not encrypt the networks of a new cluster on public addresses")
       .option("--load-balancer <driver>", "Load balancer of a new cluster (ipvs, nftables, auto; default: auto)")
       .option("--name <name>", "Name of the context (default: the first host's name)")

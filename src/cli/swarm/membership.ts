@@ -1,10 +1,11 @@
 /** Holds what `init` and `join` share, the two commands that make this node a member of a swarm. */
 import type { Command } from "commander";
 import { LocalNodeService, LocalNodeState } from "../../api/generated/tswarm/v1/node.js";
-import { type Connection, hasStatus } from "../../client/connection.js";
+import { type Connection, hasStatus, unlessStatus } from "../../client/connection.js";
 import { Status } from "../../client/rpc/status.js";
 import { CommandError } from "../failure.js";
 import { type FlagReader, nonEmpty } from "../flag-reader.js";
+import { parseGatewaySubnet } from "../values/gateway-subnet.js";
 
 const ALREADY = 'This node is already part of a swarm. Use "tsctl leave" to leave this swarm and join another one.';
 const MEMBERS: readonly LocalNodeState[] = [
@@ -21,16 +22,25 @@ export function addAddressFlags(command: Command): Command {
     .option(
       "--data-path-addr <address>",
       "Address or interface for data path traffic (default: same as --advertise-addr)",
-    );
+    )
+    .option("--gateway-subnet <cidr>", "Subnet of this host's bridge tswarm0 (default: an unused one)");
 }
 
 /** Reads this node's own addresses; an empty one leaves the choice to the daemon. @throws UsageError */
 export function readAddressFlags(flags: FlagReader) {
+  const gatewaySubnet = flags.value("--gateway-subnet", parseGatewaySubnet);
   return {
     advertiseAddr: flags.value("--advertise-addr", nonEmpty) ?? "",
     listenAddr: flags.value("--listen-addr", nonEmpty) ?? "",
     dataPathAddr: flags.value("--data-path-addr", nonEmpty) ?? "",
+    ...(gatewaySubnet && { gatewaySubnet }),
   };
+}
+
+/** @throws CommandError for a daemon that would ignore `--gateway-subnet` */
+export async function checkGatewayFlag(node: Connection, subnet: string | undefined): Promise<void> {
+  if (!subnet || (await unlessStatus(Status.UNIMPLEMENTED, node.call(LocalNodeService.getGateway, {})))) return;
+  throw new CommandError("--gateway-subnet needs this release of tswarmd: upgrade it first");
 }
 
 /** Makes the node a member of a swarm; when it is one already, reports that in Docker's words. @throws CommandError */

@@ -8,6 +8,7 @@ import {
   parseRange,
   rangeOf,
 } from "../../model/address.js";
+import { isSpecificRoute } from "../../model/gateway-subnet.js";
 import { AddressError } from "./choose.js";
 
 /** The default prefix length of a network's subnet, the same as in Docker Swarm. */
@@ -58,7 +59,7 @@ const MAX_POOL_PREFIX_LENGTH = 16;
  * @returns undefined when the default pool is free, else the largest part of it that is free
  */
 export function freePool(routes: readonly string[]): string | undefined {
-  const taken = routes.flatMap((text) => rangeOf(text) ?? []);
+  const taken = routes.filter(isSpecificRoute).flatMap((text) => rangeOf(text) ?? []);
   const isFree = (range: IpRange) => !taken.some((other) => overlaps(range, other));
   const whole = parseRange(DEFAULT_ADDRESS_POOL)!;
   if (isFree(whole)) return undefined;

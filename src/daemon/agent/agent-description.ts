@@ -85,7 +85,7 @@ export function describeAgent(agent: AgentFacts): NodeDescription {
       ...(agent.boundAddress && { [BOUND_ADDRESS_LABEL]: agent.boundAddress }),
       [LISTENERS_LABEL]: listeners,
       [ADDRESSES_LABEL]: formatAddresses(interfaceAddresses()),
-      [ROUTES_LABEL]: formatRoutes(hostRoutes(GATEWAY_BRIDGE)),
+      [ROUTES_LABEL]: formatRoutes([facts.gatewaySubnet, ...hostRoutes(GATEWAY_BRIDGE)]),
       ...(diskPressure === undefined ? {} : { [DISK_PRESSURE_LABEL]: diskPressure }),
       ...(agent.faultyDisks?.length ? { [DISK_FAULTS_LABEL]: JSON.stringify(agent.faultyDisks) } : {}),
       ...(agent.anonymousData === undefined ? {} : { [ANONYMOUS_DATA_LABEL]: agent.anonymousData }),

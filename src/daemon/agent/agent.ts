@@ -109,7 +109,13 @@ export class Agent {
   static async start(options: AgentOptions): Promise<Agent> {
     const { client, facts } = await startDataPlane(options);
     const agent = new Agent(options, client, facts);
-    await agent.#begin();
+    try {
+      await agent.#begin();
+    } catch (error) {
+      // A data plane that ran on would restore what the caller removes.
+      await agent.stop().catch(() => client.stop());
+      throw error;
+    }
     return agent;
   }
 
@@ -376,6 +382,10 @@ export class Agent {
   /** Whether the node knows where the tasks of all other nodes are. */
   get knowsPeers(): boolean {
     return this.#gossip.knowsPeers;
+  }
+
+  get network(): Pick<AgentNetwork, "networks" | "tasks"> {
+    return this.#network;
   }
 
   /** Whether the node is attached to at least one network of the cluster. */

@@ -1,11 +1,13 @@
 /** Ends a node's tasks and removes its networks from the kernel, while neither its agent nor its manager runs. */
 
-import { existsSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
 import { endKeeper } from "../../agent/dns/keeper/socket-keeper.js";
 import { hasRuntime, rememberedEngine } from "../../agent/engine/oci-runtime.js";
+import { useGatewaySubnet } from "../../agent/gateway/renumber.js";
 import { removeProxy } from "../../agent/ingress/proxy-process.js";
 import { DataPlaneClient } from "../../agent/network/data-plane/data-plane-client.js";
+import { BRIDGE_SUBNETS, gatewayAddressesFile, savedGatewaySubnet } from "../../agent/network/gateway-addresses.js";
 import { DockerExecutor } from "../../agent/runtime/docker/docker-executor.js";
 import { ProcessExecutor } from "../../agent/runtime/process/process-executor.js";
 import { NodeVolumes } from "../../agent/volumes/node-volumes.js";
@@ -28,6 +30,9 @@ export async function clearHost(stateDir: string, nodeId: string, log: Log): Pro
   await Promise.all(taskIds.map((id) => executor.purge(id)));
   await executor.stop();
   await clearContainers(stateDir, nodeId, log);
+  // A data plane needs a subnet even to remove things, and this node may have found no free one.
+  const hasSubnet = savedGatewaySubnet(stateDir) !== undefined;
+  if (!hasSubnet) useGatewaySubnet(stateDir, nodeId, BRIDGE_SUBNETS[0]!);
   const { client } = await DataPlaneClient.start(
     {
       nodeId,
@@ -42,6 +47,7 @@ export async function clearHost(stateDir: string, nodeId: string, log: Log): Pro
     log,
     (error) => log(error.message, "warning"),
   );
+  if (!hasSubnet) rmSync(gatewayAddressesFile(stateDir));
   await client.teardown();
   await client.stop();
   removeRunFolder(nodeId);

@@ -22,6 +22,7 @@ import { verifyingCredentials } from "../../security/tls/tls-identity.js";
 import { grpcTarget } from "../../security/transport.js";
 import type { KnownManager } from "../state/membership.js";
 import { ForeignClusterError, fetchRoot } from "./fetch-root.js";
+import { withdrawAfter } from "./withdraw.js";
 
 export interface JoinOptions {
   readonly token: string;
@@ -83,7 +84,7 @@ export async function joinCluster(options: JoinOptions): Promise<JoinOutcome> {
     for (const address of addresses) {
       try {
         const rootPem = await fetchRoot(address, digest, CALL_TIMEOUT_MS);
-        return await joinAt(address, rootPem, request, options);
+        return await joinAt(address, rootPem, { ...request, isRetry: round > 0 || reasons.length > 0 }, options);
       } catch (error) {
         const { code, details } = error as Partial<ServiceError>;
         if (error instanceof ForeignClusterError || error instanceof StatusError || code === undefined) throw error;
@@ -104,12 +105,13 @@ export async function joinCluster(options: JoinOptions): Promise<JoinOutcome> {
 interface Request {
   readonly csrPem: string;
   readonly keyPem: string;
+  readonly isRetry: boolean;
 }
 
 async function joinAt(address: string, rootPem: string, request: Request, options: JoinOptions): Promise<JoinOutcome> {
   const client = openChannel(grpcTarget(address), verifyingCredentials(rootPem), true);
   try {
-    return await join(client, request, options);
+    return await join(client, address, request, options);
   } catch (error) {
     if ((error as Partial<ServiceError>).code !== status.UNIMPLEMENTED) throw error;
     return await joinSwarmKit(client, address, rootPem, request, options);
@@ -120,21 +122,30 @@ async function joinAt(address: string, rootPem: string, request: Request, option
 
 async function join(
   client: Client,
-  { csrPem, keyPem }: Request,
-  { token, availability }: JoinOptions,
+  address: string,
+  { csrPem, keyPem, isRetry }: Request,
+  { token, availability, log }: JoinOptions,
 ): Promise<JoinOutcome> {
   const { nodeId, role, certificate, rootCa, managers, loadBalancer, tunnelAddresses, ingressEncryption } =
     await callUnary(
       client,
       NodeIdentityService.join,
-      { token, csr: Buffer.from(csrPem), availability },
+      { token, csr: Buffer.from(csrPem), availability, isRetry },
       { timeoutMs: CALL_TIMEOUT_MS },
     );
   const answer = { certificate: certificate.toString(), rootCa: rootCa.toString() };
+  let accepted: NodeCertificate;
+  try {
+    accepted = acceptCertificate({ keyPem, answer, expected: { nodeId, role: NodeRole.WORKER }, nowMs: Date.now() });
+  } catch (error) {
+    // If this host's clock is wrong, the cluster still accepts the certificate.
+    const issued = { certificatePem: answer.certificate, keyPem, rootPem: answer.rootCa };
+    throw await withdrawAfter(error as Error, { nodeId, certificate: issued }, [address], log);
+  }
   return {
     nodeId,
     role,
-    certificate: acceptCertificate({ keyPem, answer, expected: { nodeId, role: NodeRole.WORKER }, nowMs: Date.now() }),
+    certificate: accepted,
     managers: managers.flatMap(({ peer }) => (peer ? [{ nodeId: peer.nodeId, address: peer.addr }] : [])),
     loadBalancer: parseDriverChoice(loadBalancer),
     tunnelAddresses: tunnelAddresses?.split(",").filter((one) => isIP(one)),

@@ -4,6 +4,7 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import type { LocalTasks } from "../../agent/access/local-tasks.js";
 import {
+  type GatewayStatus,
   type HostCheck,
   type InitClusterRequest,
   type InitClusterResponse,
@@ -12,6 +13,7 @@ import {
   type LeaveClusterRequest,
   LocalNodeService,
   type NodeInfoResponse,
+  type SetGatewayRequest,
   type StopTaskRequest,
 } from "../../api/generated/tswarm/v1/node.js";
 import { bundlePath } from "../../host/installation.js";
@@ -32,6 +34,9 @@ export interface LocalNodeHost {
   init(request: InitClusterRequest): Promise<InitClusterResponse>;
   join(request: JoinRequest): Promise<JoinResponse>;
   leave(isForced: boolean): Promise<void>;
+  gateway?(): Promise<GatewayStatus>;
+  /** @param chosen undefined to let the node find a subnet */
+  setGateway?(chosen: string | undefined): Promise<void>;
   /** The tasks of this node; undefined while it is in no cluster. */
   readonly tasks: LocalTasks | undefined;
 }
@@ -46,6 +51,13 @@ export function localNodeService(host: LocalNodeHost, log: Log) {
       await withStatusErrors(host.leave(force));
       return {};
     }, log),
+    ...(host.gateway && { getGateway: unary(() => withStatusErrors(host.gateway!()), log) }),
+    ...(host.setGateway && {
+      setGateway: unary(
+        ({ subnet }: SetGatewayRequest) => withStatusErrors(host.setGateway!(subnet).then(() => ({}))),
+        log,
+      ),
+    }),
     stopTask: unary(async ({ taskId, kill }: StopTaskRequest) => {
       if (!host.tasks) throw notFound(`task ${taskId} is not on this node`);
       await withStatusErrors(host.tasks.stop(taskId, kill));

@@ -3,9 +3,12 @@ import { readFileSync } from "node:fs";
 import { hostRoutes } from "../../../overlay/underlay.js";
 import type { LocalTasks } from "../../agent/access/local-tasks.js";
 import type { ContainerAttachments } from "../../agent/attachments/container-attachments.js";
+import { readGatewayChoice, writeGatewayChoice } from "../../agent/gateway/choice.js";
+import { useGatewaySubnet } from "../../agent/gateway/renumber.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ManagerState } from "../../api/generated/tswarm/v1/manager.js";
 import {
+  type GatewayStatus,
   type InitClusterRequest,
   type InitClusterResponse,
   InitClusterRequest as InitRequests,
@@ -18,6 +21,7 @@ import {
 import { within } from "../../async/timeout.js";
 import { DEFAULT_ADDRESS_POOL } from "../../model/address.js";
 import { encryptionDefaultOf } from "../../model/default-encryption.js";
+import { type AddressUse, CHOOSE_GATEWAY, describeGatewayClashes } from "../../model/gateway-subnet.js";
 import { NO_IPSEC_THROUGH_NAT } from "../../model/nat.js";
 import { failedPrecondition, invalidArgument, StatusError, unavailable } from "../../rpc/status-error.js";
 import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
@@ -27,8 +31,10 @@ import { hostInterfaces } from "../addresses/interfaces.js";
 import { asDockerAnnounces, dataPathAfter } from "../addresses/nat.js";
 import { checkAddressPools, checkDataPathPort, freePool } from "../addresses/pools.js";
 import { withVpn } from "../addresses/vpn.js";
+import { clearHost } from "../agent/clear-host.js";
 import { managerAddress } from "../flag-values.js";
 import { type JoinOutcome, joinCluster } from "../identity/join-cluster.js";
+import { withdrawAfter } from "../identity/withdraw.js";
 import type { MigratingHost } from "../local-api/local-migration-service.js";
 import type { LocalNodeHost } from "../local-api/local-node-service.js";
 import type { AskingNode } from "../local-api/local-volume-needs-service.js";
@@ -47,6 +53,7 @@ import {
 import { randomId } from "../state/state-directory.js";
 import { applySettings, checkFixedSettings } from "./forced-settings.js";
 import { keyForRestart, unlockAfterRestart } from "./forced-unlock.js";
+import { clusterUses, gatewayStatus, planGateway } from "./gateway.js";
 import { leaveCluster, removeClusterState } from "./leave.js";
 import { ALREADY_MEMBER, isAlone, leaveRefusal, NOT_MEMBER } from "./leave-refusal.js";
 import { checkedDriverChoice, driverSettings } from "./load-balancer.js";
@@ -69,6 +76,13 @@ const UNLOCK_KEY_TEXT = 'Save the output of "tsctl unlock-key" before this manag
 const LEAVE_MANAGERS_TIMEOUT_MS = 10_000;
 /** The timeout for leaving the Raft group with `--force`. It is short, because the node leaves whatever the answer is. */
 const FORCED_LEAVE_TIMEOUT_MS = 3000;
+
+/** The gateway bridge of a node that enters a cluster. */
+interface NewGateway {
+  readonly subnet: string;
+  /** The value of `--gateway-subnet`, which is kept if the node gets in. */
+  readonly given: string | undefined;
+}
 
 export class LocalNode implements LocalNodeHost, MigratingHost {
   readonly #context: NodeContext;
@@ -192,7 +206,13 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
         natProblems(node, outcome),
         node.untilNetworked(NETWORKED_TIMEOUT_MS),
       ]);
-      return { ...joined, networkProblems: [...node.networkProblems, ...ofNat], ...(!isDone && { isLearner: true }) };
+      const gateway = await this.gateway();
+      const clashes = gateway.clashes.length > 0 ? [`${describeGatewayClashes(gateway)}: ${CHOOSE_GATEWAY}`] : [];
+      return {
+        ...joined,
+        networkProblems: [...node.networkProblems, ...ofNat, ...clashes],
+        ...(!isDone && { isLearner: true }),
+      };
     });
   }
 
@@ -236,6 +256,31 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
     return this.#serialize(() => this.#leave(isForced));
   }
 
+  gateway(): Promise<GatewayStatus> {
+    return gatewayStatus(this.#context, this.#clusterUses);
+  }
+
+  setGateway(chosen: string | undefined): Promise<void> {
+    return this.#serialize(async () => {
+      const subnet = await planGateway(this.#context, chosen, this.#clusterUses);
+      if (this.#node) await this.#node.moveGateway(subnet, chosen !== undefined);
+      else writeGatewayChoice(this.#context.state.path, chosen);
+    });
+  }
+
+  get #clusterUses(): readonly AddressUse[] {
+    return this.#node ? clusterUses(otherManagers(this.#node.membership), this.#node.agent) : [];
+  }
+
+  async #newGateway(
+    given: string | undefined,
+    managers: readonly string[],
+    pools?: readonly string[],
+  ): Promise<NewGateway> {
+    const chosen = given ?? readGatewayChoice(this.#context.state.path);
+    return { subnet: await planGateway(this.#context, chosen, clusterUses(managers), pools), given };
+  }
+
   /** @returns notes for the user. The join tokens are not read here: a manager that is slow to give them must not end a daemon with `--init`. */
   async #init(request: InitClusterRequest): Promise<readonly string[]> {
     if (this.#node && !request.forceNewCluster) throw failedPrecondition(ALREADY_MEMBER);
@@ -252,7 +297,11 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
     }
     const { settings } = this.#context.flags.start;
     const dataPathPort = request.dataPathPort || settings.dataPathPort;
-    const pool = request.defaultAddrPool.length > 0 ? undefined : freePool(hostRoutes());
+    const gateway = await this.#newGateway(request.gatewaySubnet, [], request.defaultAddrPool);
+    const pool =
+      request.defaultAddrPool.length > 0
+        ? undefined
+        : (freePool([...hostRoutes(), gateway.subnet]) ?? freePool(hostRoutes()));
     const notes = pool
       ? [`using the address pool ${pool}, because this host's routes overlap ${DEFAULT_ADDRESS_POOL}`]
       : [];
@@ -271,6 +320,7 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
           dataPathPort: dataPathPort ?? 0,
           defaultAddrPool: pool ? [pool] : request.defaultAddrPool,
         }),
+      gateway,
     );
     return notes;
   }
@@ -281,6 +331,9 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
     if (!node) throw failedPrecondition(NOT_MEMBER);
     if (node.membership.role !== "manager") {
       throw failedPrecondition("This node is not a swarm manager: a new cluster can be forced only on a manager");
+    }
+    if (request.gatewaySubnet !== undefined && request.gatewaySubnet !== node.agent?.facts.gatewaySubnet) {
+      throw invalidArgument('--force-new-cluster cannot change the gateway subnet: use "tsctl net gateway SUBNET"');
     }
     const unlockKey = await keyForRestart(node.manager.client);
     checkFixedSettings(request, await node.manager.client.cluster().catch(() => undefined));
@@ -313,6 +366,7 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
     };
     this.#isPending = true;
     try {
+      const gateway = await this.#newGateway(request.gatewaySubnet, addresses as readonly string[]);
       const outcome = await joinCluster({
         token: request.joinToken.trim(),
         addresses: addresses as readonly string[],
@@ -321,11 +375,15 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
         log,
       });
       const { nodeId, role, certificate, managers, loadBalancer } = outcome;
-      const nat = await natSettings(settings, outcome, request.joinToken.trim());
       const known = { joinAddresses: addresses as readonly string[], managers };
       const roleName = role === NodeRole.MANAGER ? "manager" : "worker";
-      const membership = newMembership(nodeId, roleName, { ...settings, ...nat, ...driverSettings(loadBalancer) });
-      await this.#enterCluster({ ...membership, ...known }, (node) => node.enter(certificate));
+      try {
+        const nat = await natSettings(settings, outcome, request.joinToken.trim());
+        const membership = newMembership(nodeId, roleName, { ...settings, ...nat, ...driverSettings(loadBalancer) });
+        await this.#enterCluster({ ...membership, ...known }, (node) => node.enter(certificate), gateway);
+      } catch (error) {
+        throw await withdrawAfter(error as Error, outcome, otherManagers({ nodeId, ...known }), log);
+      }
       return outcome;
     } finally {
       this.#isPending = false;
@@ -338,20 +396,30 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
   }
 
   /** Enters a cluster as a new node. When that fails, everything that it has left is removed. */
-  async #enterCluster(membership: Membership, enter: (node: ClusterNode) => Promise<void>): Promise<void> {
+  async #enterCluster(
+    membership: Membership,
+    enter: (node: ClusterNode) => Promise<void>,
+    gateway?: NewGateway,
+  ): Promise<void> {
     const { state, log } = this.#context;
+    const formerChoice = readGatewayChoice(state.path);
     this.#freeControlSocket();
     const node = new ClusterNode(this.#context, membership);
     this.#isPending = true;
     this.#entering = node;
-    markJoining(state.path);
     try {
+      markJoining(state.path);
+      if (gateway?.given) writeGatewayChoice(state.path, gateway.given);
+      if (gateway) useGatewaySubnet(state.path, membership.nodeId, gateway.subnet);
       await enter(node);
     } catch (error) {
       const hasEntered = readMembership(state.path) !== undefined;
-      await node.stopForGood();
-      if (hasEntered) await leaveCluster(state, membership, log);
-      else removeClusterState(state);
+      // What has kept the node from starting may also hinder its removal, and must not leave it a member.
+      const warn = ({ message }: Error): void => log(`cannot clean up completely: ${message}`, "warning");
+      await node.stopForGood().catch(warn);
+      if (hasEntered) await clearHost(state.path, membership.nodeId, log).catch(warn);
+      removeClusterState(state);
+      if (gateway?.given) writeGatewayChoice(state.path, formerChoice);
       throw error;
     } finally {
       this.#isPending = false;

@@ -4,6 +4,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { LocalTasks } from "../../agent/access/local-tasks.js";
 import type { ContainerAttachments } from "../../agent/attachments/container-attachments.js";
+import { settledGatewaySubnet, writeGatewayChoice } from "../../agent/gateway/choice.js";
+import { forgetFlowsTo, useGatewaySubnet } from "../../agent/gateway/renumber.js";
 import { ManagerList } from "../../agent/session/manager-picker.js";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole, type WeightedPeer } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -29,18 +31,18 @@ import { Agent } from "../agent/agent.js";
 import { AgentIdentity, systemRenewerClock } from "../identity/agent-identity.js";
 import { readManagerCertificate, tlsInfoOfNode } from "../identity/manager-certificate.js";
 import { firstCertificate } from "../identity/renew-certificate.js";
+import { REMOVED_TEXT } from "../identity/withdraw.js";
 import { type NodeContext, NodeManager } from "../manager/node-manager.js";
 import { version } from "../options.js";
 import { type Membership, otherManagers, unmarkJoining, writeMembership } from "../state/membership.js";
 import { openRunFolder } from "../state/run-folder.js";
 import { writeState } from "../state/target-backup.js";
+import { checkTasksFollow, clusterUses, planGateway } from "./gateway.js";
 import { driverProblems } from "./load-balancer.js";
 import { agentSettings, dataPathPortOf, hostnameOf, listenAddressOf } from "./node-settings.js";
 import { onRemovedFromRaft, onRole } from "./role.js";
 import type { ManagerStart, ResumePlan } from "./start-plan.js";
 
-/** The text with which managers reject every request of a node that was removed. */
-const REMOVED_TEXT = /was removed from swarm/;
 const REMOVED =
   'the cluster has removed this node: run "tsctl leave" to stop its tasks; it can then join again with a token';
 /** The poll interval of the wait for the first network. It is short, because a user waits for the join and the check only reads memory. */
@@ -200,8 +202,9 @@ export class ClusterNode {
     unmarkJoining(state.path);
     this.#createIdentity(certificate);
     this.#identity!.start();
-    const parts = await Promise.allSettled([more(), this.#startAgent()]);
-    for (const part of parts) if (part.status === "rejected") throw part.reason;
+    // The manager comes last: once it votes, a failure of the agent would cost the cluster a part of its quorum.
+    await this.#startAgent();
+    if (!this.#isStopping) await more();
     log(`node ${this.#membership.nodeId} (${this.hostname}) runs as a ${this.#membership.role}`);
   }
 
@@ -220,6 +223,10 @@ export class ClusterNode {
 
   async #startAgent(): Promise<void> {
     const { state, sockets, log, onFailure } = this.#context;
+    const subnet =
+      settledGatewaySubnet(state.path) ??
+      (await planGateway(this.#context, undefined, clusterUses(otherManagers(this.#membership))));
+    useGatewaySubnet(state.path, this.#membership.nodeId, subnet);
     this.#interfaces ??= new InterfaceCache();
     const interfaces = this.#interfaces;
     this.#watch ??= new AddressWatch(this.#addresses!, {
@@ -469,6 +476,36 @@ export class ClusterNode {
       // The name server's answers depend on it.
       if (agent.facts.balancesIpv6 !== balancesIpv6) await this.#restartAgent();
     });
+  }
+
+  /** Gives the gateway bridge a subnet, while tasks keep running. @throws StatusError when they cannot follow */
+  moveGateway(subnet: string, isChosen: boolean): Promise<void> {
+    const moved = this.#changes.then(() => this.#moveGateway(subnet, isChosen ? subnet : undefined));
+    this.#changes = moved.catch(() => undefined);
+    return moved;
+  }
+
+  async #moveGateway(subnet: string, choice: string | undefined): Promise<void> {
+    const { state, log, onFailure } = this.#context;
+    const agent = this.#agent;
+    if (!agent || this.#isStopping) throw failedPrecondition("this node's agent is not running: try again");
+    const former = agent.facts.gatewaySubnet;
+    if (subnet === former) return writeGatewayChoice(state.path, choice);
+    checkTasksFollow(agent, state.path, subnet);
+    try {
+      await agent.stop();
+      // A task may have started meanwhile.
+      checkTasksFollow(agent, state.path, subnet);
+      writeGatewayChoice(state.path, choice);
+      useGatewaySubnet(state.path, this.#membership.nodeId, subnet);
+    } finally {
+      if (!this.#isStopping) await this.#startAgent().catch(({ message }: Error) => onFailure(message));
+    }
+    if (this.#agent === agent) throw failedPrecondition("tswarmd has stopped: start it to complete the change");
+    forgetFlowsTo(former);
+    log(`the gateway subnet is now ${subnet} (was ${former})`);
+    const [problem] = await this.#agent!.dataPlane.change({ kind: "networks", networks: [] });
+    if (problem) throw new Error(`the subnet is saved, but the node's network is not complete yet: ${problem.text}`);
   }
 
   async #restartAgent(): Promise<void> {

@@ -11,22 +11,27 @@ import {
   NodeIdentityService,
   type RenewCertificateRequest,
   type RenewCertificateResponse,
+  type WithdrawNodeResponse,
 } from "../../api/generated/tswarm/v1/identity.js";
+import { timestampMs } from "../../api/time.js";
 import { dataPathAddress } from "../../model/labels/node-labels.js";
 import { driverChoiceOf } from "../../model/load-balancing.js";
 import { encryptionOf } from "../../model/network-encryption.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { type CallContext, unary } from "../../rpc/server-call.js";
-import { invalidArgument } from "../../rpc/status-error.js";
+import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import type { Dependencies } from "../dependencies.js";
 import { newNode } from "../new-node.js";
+import { existing } from "../refusals.js";
+import { writing } from "../write-error.js";
 import { type Admission, admit, renewalRefusal, roleOfToken, tokenNeeded } from "./admission.js";
 import { issuedRecord } from "./certificate-record.js";
 import type { CsrQueue } from "./csr-queue.js";
 import type { IssueQueue } from "./issue-queue.js";
+import { orphanTasks, revokeNode } from "./remove-node.js";
 
 export interface NodeIdentityOptions extends Dependencies<"store" | "random" | "identity" | "log"> {
   readonly csrQueue: CsrQueue;
@@ -36,6 +41,9 @@ export interface NodeIdentityOptions extends Dependencies<"store" | "random" | "
   /** Returns the managers that a new node is told of. */
   readonly managers: (read: StoreReader) => readonly WeightedPeer[];
 }
+
+/** How long a new node may remove itself. Later, only an operator may declare that its tasks and volumes are gone. */
+const WITHDRAWAL_PERIOD_MS = 600_000;
 
 export class NodeIdentityRpcs {
   readonly #options: NodeIdentityOptions;
@@ -49,7 +57,8 @@ export class NodeIdentityRpcs {
     const { log } = this.#options;
     const join = unary((request: JoinClusterRequest, context) => this.#join(request, context), log);
     const renew = unary((request: RenewCertificateRequest, context) => this.#renew(request, context), log);
-    return partialService(NodeIdentityService, { join, renew }, log);
+    const withdraw = unary((_, context) => writing(() => this.#withdraw(context)), log);
+    return partialService(NodeIdentityService, { join, renew, withdraw }, log);
   }
 
   async #join(request: JoinClusterRequest, context: CallContext): Promise<JoinClusterResponse> {
@@ -64,6 +73,10 @@ export class NodeIdentityRpcs {
     const record = (tx: Transaction, chainPem: string) => {
       const [cluster] = tx.all("cluster");
       if (roleOfToken(cluster, token) !== role) return tokenNeeded();
+      for (const earlier of request.isRetry ? tx.all("node") : []) {
+        const isUnused = !earlier.description && !earlier.managerStatus;
+        if (isUnused && earlier.certificate?.csr.equals(request.csr)) revokeNode(tx, earlier, store.clock.now());
+      }
       const node = newNode(nodeId, role, cluster, availability);
       tx.create("node", { ...node, certificate: issuedRecord(subject, csrPem, chainPem) });
       return undefined;
@@ -79,6 +92,23 @@ export class NodeIdentityRpcs {
       loadBalancer: store.view((read) => driverChoiceOf(read.all("cluster")[0]?.spec)),
       ...store.view(tunnelsOf),
     };
+  }
+
+  async #withdraw(context: CallContext): Promise<WithdrawNodeResponse> {
+    const { store, identity, log } = this.#options;
+    const { nodeId } = identity.identify(context);
+    await store.update((tx) => {
+      const node = existing(tx, "node", nodeId);
+      const nowMs = store.clock.now();
+      const createdAt = node.meta?.createdAt;
+      if (node.managerStatus || !createdAt || nowMs - timestampMs(createdAt) > WITHDRAWAL_PERIOD_MS) {
+        throw failedPrecondition(`node ${nodeId} has completed its join, and cannot remove itself`);
+      }
+      revokeNode(tx, node, nowMs);
+    });
+    await orphanTasks(store, nodeId);
+    log(`node ${nodeId} was removed, because its join has failed`);
+    return {};
   }
 
   async #renew({ role, csr }: RenewCertificateRequest, context: CallContext): Promise<RenewCertificateResponse> {

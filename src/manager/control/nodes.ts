@@ -13,14 +13,13 @@ import {
   NodeSpec_Membership as Membership,
   type NodeSpec,
 } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { NodeRole, NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { labelsAt } from "../../model/labels/label-faults.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
-import { withRemoved } from "../ca/removed-nodes.js";
+import { orphanTasks, revokeNode } from "../ca/remove-node.js";
 import { checkPromotion } from "../feature-use.js";
 import { existing } from "../refusals.js";
-import { hasEnded, statusAt } from "../task-life.js";
 import { atVersion, type ControlContext, controlMethods, type Methods } from "./context.js";
 import { anyOf, fitsFilters, hasLabels } from "./filter.js";
 import { checkId } from "./validation/name.js";
@@ -127,16 +126,8 @@ async function removeNode(context: ControlContext, { nodeId, force }: RemoveNode
     if (node.status?.state === NodeState.READY && !force) {
       throw failedPrecondition(`node ${nodeId} is not down and can't be removed`);
     }
-    const [cluster] = tx.all("cluster");
-    if (cluster) tx.update("cluster", withRemoved(cluster, node, clock.now()));
-    tx.remove("node", nodeId);
+    revokeNode(tx, node, clock.now());
   }, cause);
-  const tasks = store.view((read) => read.find("task", "node", nodeId).map(({ id }) => id));
-  await store.batch(tasks, (tx, id) => {
-    const task = tx.get("task", id);
-    if (!task || hasEnded(task)) return;
-    const change = { state: TaskState.ORPHANED, message: "its node was removed from the cluster" };
-    tx.update("task", { ...task, status: statusAt(task.status, change, store.clock.now()) });
-  });
+  await orphanTasks(store, nodeId);
   return {};
 }

@@ -23,6 +23,7 @@ import { returnFindings } from "./back.js";
 import { type Finding, refusal, warning } from "./findings.js";
 import { ALLOW_FLAG, firewallFindings, firewallReturnFindings } from "./firewall/firewall-findings.js";
 import { observeFirewall } from "./firewall/observe.js";
+import { gatewayFindings } from "./gateway.js";
 import { hostFindings, type Surroundings } from "./host.js";
 import { type HostContainers, hostInterruptions } from "./interruptions.js";
 import { objectFindings } from "./objects.js";
@@ -109,6 +110,7 @@ export async function assessHost(
       goal,
       around,
     ),
+    ...(goal === "tswarm" ? await gatewayFindings(host) : []),
     ...(await assessFirewall(host, goal, around?.survey, mayOpenPorts)),
   ];
 }

@@ -340,3 +340,16 @@ test("setup refuses what cannot work behind NAT", (t) => {
   t.regex(refusals(grown, [b], { ...outside, encryption: "ipsec" }), /IPsec, which does not pass/);
   t.is(refusals(grown, [a, b], outside), "");
 });
+
+test("--gateway-subnet is for new hosts, and the plan says that nodes keep theirs", (t) => {
+  const options = { ...OPTIONS, gatewaySubnet: "10.9.0.0/20" };
+  const plan = planSetup([member("a", "a"), fresh("b")], cluster("A"), options);
+  t.deepEqual(
+    plan.hosts.map(({ gatewaySubnet }) => gatewaySubnet),
+    [undefined, "10.9.0.0/20"],
+  );
+  t.regex(
+    planText(plan, options, "a"),
+    /Give tswarm0 on \S*b the subnet 10.9.0.0\/20.*a: it keeps its gateway subnet/s,
+  );
+});

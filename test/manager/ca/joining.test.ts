@@ -213,3 +213,32 @@ test("a new node is told of the managers", async (t) => {
     [{ nodeId: MANAGER_ID, addr: "10.0.0.1:2377" }],
   );
 });
+
+test("the retry of a join whose answer was lost leaves one node", async (t) => {
+  const bed = await AuthorityBed.start(t);
+  const csr = makeCsr();
+  const other = await bed.join(bed.tokens.worker);
+  const lost = await bed.join(bed.tokens.worker, csr);
+  const request = { token: bed.tokens.worker, csr: Buffer.from(csr.csrPem), availability: 0, isRetry: true };
+  const retried = await bed.call(bed.nobody, NodeIdentityService.join, request);
+  t.deepEqual(
+    [other, lost, retried].map(({ nodeId }) => bed.node(nodeId) !== undefined),
+    [true, false, true],
+  );
+});
+
+test("a node may take back its join, unless it is a member of Raft or has joined long ago", async (t) => {
+  const bed = await AuthorityBed.start(t);
+  const withdraw = ({ identity }: { readonly identity: TlsIdentity }) =>
+    outcomeOf(bed.call(identity.channelCredentials(), NodeIdentityService.withdraw, {}));
+  const join = () => bed.join(bed.tokens.manager);
+  const [failed, member, old] = await Promise.all([join(), join(), join()]);
+  t.is(await withdraw(failed), "OK");
+  t.is(bed.node(failed.nodeId), undefined);
+  t.regex(await outcomeOf(bed.renew(failed.identity, WORKER)), /was removed from swarm/);
+  const managerStatus = { raftId: "2", addr: "10.0.0.2:2377", leader: false, reachability: 2 };
+  await bed.updateNode(member.nodeId, (node) => ({ ...node, managerStatus }));
+  t.regex(await withdraw(member), /^FAILED_PRECONDITION/);
+  await bed.pass(601_000);
+  t.regex(await withdraw(old), /^FAILED_PRECONDITION/);
+});

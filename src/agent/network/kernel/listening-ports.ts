@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { bytesToIp, ipToBytes } from "../../../../native-bindings/address-text.js";
 import { type TcpListener, tcpListeners } from "../../../../native-bindings/socket-diagnostics.js";
-import { inNamespace, openNamespace } from "../../../../netns/index.js";
+import { inNamespace, openNamespace } from "../../../../netns/namespace.js";
 import type { ListeningPorts } from "../../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
 import { readIfExists } from "../../../host/missing-file.js";
@@ -100,6 +100,13 @@ export function isServing(namespaceName: string, ignored: ReadonlySet<string> = 
       );
     return listening.size > 0 && ["tcp", "tcp6"].some(hasClient);
   });
+}
+
+/** Returns the remote addresses of the TCP connections in the thread's namespace. */
+export function tcpPeers(state: "established" | "half-open"): readonly string[] {
+  const table = ["tcp", "tcp6"].map((file) => readTable(`/proc/thread-self/net/${file}`)).join("");
+  const lines = table.matchAll(socketLines([state === "established" ? "01" : "03"]));
+  return [...new Set(Array.from(lines, ([, , , remote]) => remote!))].map(peerAddress);
 }
 
 /** Reads an address of a table. A socket of IPv6 shows an IPv4 peer as ::ffff:a.b.c.d. */

@@ -11,6 +11,7 @@ import type { NodeWanted, Sandbox } from "../../../../overlay/wanted.js";
 import { EndpointKind } from "../../../api/generated/tswarm/v1/link.js";
 import { LastResult } from "../../../async/last-result.js";
 import { bareAddress } from "../../../model/address.js";
+import { gatewayCapacity } from "../../../model/gateway-subnet.js";
 import { portNumbers } from "../../../model/http-targets.js";
 import { portRanges } from "../../../model/port-ranges.js";
 import { rowPorts } from "../../../model/publish-rows.js";
@@ -93,7 +94,9 @@ export class WantedState {
   setTask(task: LocalTask): void {
     if (!this.#changedTasks.has(task.id)) this.#changedTasks.set(task.id, this.tasks.get(task.id));
     this.tasks.set(task.id, task);
-    if (hasExternalAccess(task, this.networks)) this.#addresses.take(task.id);
+    const { bySandbox, subnet } = this.#addresses;
+    const hasRoom = bySandbox.size - Number(bySandbox.has(INGRESS_SANDBOX)) < gatewayCapacity(subnet);
+    if (hasRoom && hasExternalAccess(task, this.networks)) this.#addresses.take(task.id);
   }
 
   /** Releases the gateway addresses of sandboxes that were removed. */
@@ -139,7 +142,12 @@ export class WantedState {
     if (this.#changedTasks.size === 0) return [];
     const changed = new Map([...this.#changedTasks].filter(([id]) => this.tasks.has(id)));
     this.#changedTasks.clear();
-    const refused = taskConflicts(this.#nodeState, changed);
+    const refused = new Map(taskConflicts(this.#nodeState, changed));
+    const { bySandbox, subnet } = this.#addresses;
+    for (const id of changed.keys()) {
+      if (bySandbox.has(id) || !hasExternalAccess(this.tasks.get(id)!, this.networks)) continue;
+      refused.set(id, `the gateway subnet ${subnet} is full: choose a larger one with "tsctl net gateway SUBNET"`);
+    }
     return [...refused].map(([taskId, text]) => ({ taskId, text, before: changed.get(taskId) }));
   }
 

@@ -9,8 +9,7 @@ import { nftablesGeneration, tableNames } from "../../../../netns/packet-filter/
 import { wordAfter } from "../../../../netns/packet-filter/iptables-save.js";
 import { PacketFilterError } from "../../../../netns/packet-filter/rules.js";
 import { GATEWAY_BRIDGE } from "../../../../overlay/names.js";
-import { hostRoutes } from "../../../../overlay/underlay.js";
-import { BRIDGE_SUBNETS, freeSubnet, savedGatewaySubnet } from "../../../agent/network/gateway-addresses.js";
+import { BRIDGE_SUBNETS } from "../../../agent/network/gateway-addresses.js";
 import { PortConfig_PublishMode as PublishMode } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { attempt } from "../../../async/attempt.js";
 import { interfaceAddresses } from "../../../firewall/native-ports.js";
@@ -22,6 +21,7 @@ import { PROTOCOLS } from "../../../model/ports.js";
 import { allowedHosts } from "../../bound-volumes.js";
 import type { Survey } from "../../survey.js";
 import { askEngine, type ThisHost } from "../../this-host.js";
+import { futureGateway } from "../gateway.js";
 import { type Bridge, DOCKER_BRIDGE, type FirewallFacts, type PublishedPort } from "./facts.js";
 import { sandboxAddress } from "./port-changes.js";
 
@@ -86,7 +86,8 @@ export async function observeFirewall(host: ThisHost, survey: Survey | undefined
       ? portsOfServices(survey, host.nodeId, [oldBridge, engineBridge], PublishMode.INGRESS)
       : []),
   ];
-  const saved = host.daemon && savedGatewaySubnet(host.daemon.stateDir);
+  // Another finding refuses a host without a free subnet.
+  const { subnet = BRIDGE_SUBNETS[0]! } = await futureGateway(host);
   return {
     rules,
     hostAddresses,
@@ -94,7 +95,7 @@ export async function observeFirewall(host: ThisHost, survey: Survey | undefined
     ports: [...new Map(ports.toReversed().map((one) => [`${one.port}/${one.protocol}`, one])).values()].reverse(),
     oldBridge,
     defaultBridge: isOnDefault ? engineBridge : undefined,
-    newBridge: { name: GATEWAY_BRIDGE, subnet: saved ?? freeSubnet(BRIDGE_SUBNETS, hostRoutes(GATEWAY_BRIDGE)) },
+    newBridge: { name: GATEWAY_BRIDGE, subnet },
     files: accessFiles(),
   };
 }

@@ -1,0 +1,108 @@
+/** Decides which subnet the node's gateway bridge gets, and whether its tasks can follow a change. */
+import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
+import { EngineClient } from "../../agent/engine/engine-client.js";
+import { readGatewayChoice, settledGatewaySubnet } from "../../agent/gateway/choice.js";
+import { NO_ENGINE, observeEngine, observeHost } from "../../agent/gateway/observe-host.js";
+import { savedGatewayAddresses } from "../../agent/network/gateway-addresses.js";
+import type { GatewayStatus } from "../../api/generated/tswarm/v1/node.js";
+import {
+  type AddressUse,
+  CHOOSE_GATEWAY,
+  chooseGatewaySubnet,
+  type GatewayHost,
+  gatewayCapacity,
+  gatewayClashes,
+  invalidGatewaySubnet,
+} from "../../model/gateway-subnet.js";
+import { networkOfNode } from "../../model/node-local-networks.js";
+import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
+import { parseHostPort } from "../addresses/choose.js";
+import type { Agent } from "../agent/agent.js";
+import type { NodeContext } from "../manager/node-manager.js";
+
+/** The most clashes or tasks that a message names. */
+const MAX_NAMED = 3;
+/** A node works without its engine, so one that hangs must not keep it from joining. */
+const ENGINE_TIMEOUT_MS = 10_000;
+
+/** Lists the addresses of the cluster that a node knows. @param managers "HOST:PORT" each */
+export function clusterUses(managers: readonly string[], agent?: Agent): readonly AddressUse[] {
+  const nodes = [...managers.flatMap((one) => parseHostPort(one)?.host ?? []), ...(agent?.tunnelPeers ?? [])];
+  const networks = [...(agent?.network.networks.values() ?? [])];
+  return [
+    ...nodes.map((prefix) => ({ prefix, what: `the node at ${prefix}` })),
+    ...networks.map(({ name, subnet }) => ({ prefix: subnet, what: `the network ${name} (${subnet})` })),
+  ];
+}
+
+async function observe({ flags, state, log }: NodeContext, more: readonly AddressUse[]): Promise<GatewayHost> {
+  const { engineSocket } = flags.containers;
+  const client = engineSocket === undefined ? undefined : new EngineClient(engineSocket);
+  let engine = NO_ENGINE;
+  try {
+    if (client) engine = await observeEngine(client, ENGINE_TIMEOUT_MS);
+  } catch (error) {
+    log(`cannot read the engine's address pools for ${GATEWAY_BRIDGE}: ${(error as Error).message}`, "warning");
+  } finally {
+    client?.close();
+  }
+  const host = observeHost(engine, state.path);
+  return { ...host, uses: [...more, ...host.uses] };
+}
+
+/**
+ * Checks the operator's subnet, or finds one. It changes nothing.
+ * @param pools the cluster's address pools, which are avoided if that is possible
+ * @throws StatusError
+ */
+export async function planGateway(
+  context: NodeContext,
+  chosen: string | undefined,
+  uses: readonly AddressUse[],
+  pools: readonly string[] = [],
+): Promise<string> {
+  const invalid = chosen === undefined ? undefined : invalidGatewaySubnet(chosen);
+  if (invalid) throw invalidArgument(invalid);
+  const host = await observe(context, uses);
+  if (chosen !== undefined) {
+    const [clash] = gatewayClashes(chosen, host, true);
+    if (!clash) return chosen;
+    throw failedPrecondition(`${GATEWAY_BRIDGE} cannot have ${chosen}, which overlaps ${clash}: choose another subnet`);
+  }
+  const withPools = [...host.uses, ...pools.map((prefix) => ({ prefix, what: prefix, isDivisible: true }))];
+  const subnet = chooseGatewaySubnet({ ...host, uses: withPools }) ?? chooseGatewaySubnet(host);
+  if (subnet) return subnet;
+  const where = host.pools.length > 0 ? "in the engine's default-address-pools" : "beside this host's routes";
+  throw failedPrecondition(`no subnet for ${GATEWAY_BRIDGE} is free ${where}: ${CHOOSE_GATEWAY}`);
+}
+
+export async function gatewayStatus(context: NodeContext, uses: readonly AddressUse[]): Promise<GatewayStatus> {
+  const { path } = context.state;
+  const settled = settledGatewaySubnet(path);
+  // The engine's bridges have routes, so an engine that hangs need not delay the answer.
+  const host = settled ? observeHost({ ...NO_ENGINE, uses }, path) : await observe(context, uses);
+  const isChosen = readGatewayChoice(path) !== undefined;
+  const clashes = settled ? gatewayClashes(settled, host, isChosen).slice(0, MAX_NAMED) : [];
+  return { subnet: settled ?? chooseGatewaySubnet(host) ?? "", isChosen, clashes };
+}
+
+/** @throws StatusError unless all tasks would work with an address of the subnet */
+export function checkTasksFollow(agent: Agent, stateDir: string, subnet: string): void {
+  const addresses = savedGatewayAddresses(stateDir);
+  const tasks = agent.network.tasks.filter(({ id }) => addresses[id]);
+  if (tasks.length > gatewayCapacity(subnet)) {
+    const room = `${subnet} has room for ${gatewayCapacity(subnet)} tasks`;
+    throw failedPrecondition(`${room}, and this node has ${tasks.length}: choose a larger subnet`);
+  }
+  const elsewhere = new Set(agent.tasks.list().flatMap((task) => (networkOfNode(task) ? task.id : [])));
+  // The first kind owns its routes. The hostname of the second stands for its address on the bridge.
+  const bound = tasks.filter(
+    (one) => !elsewhere.has(one.id) && (one.administersNetwork || one.attachments.length === 0),
+  );
+  if (bound.length === 0) return;
+  const names = bound.slice(0, MAX_NAMED).map(({ name }) => name);
+  const more = bound.length > MAX_NAMED ? ` and ${bound.length - MAX_NAMED} more` : "";
+  throw failedPrecondition(
+    `tasks with NET_ADMIN or without a network cannot change their address: stop ${names.join(", ")}${more}, or drain this node`,
+  );
+}

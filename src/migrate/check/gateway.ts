@@ -1,0 +1,44 @@
+/** Checks that tswarm's gateway bridge can take the place of Docker's. */
+import { ignoreGone } from "../../agent/engine/engine-error.js";
+import { readGatewayChoice, settledGatewaySubnet } from "../../agent/gateway/choice.js";
+import { observeEngine, observeHost } from "../../agent/gateway/observe-host.js";
+import { CHOOSE_GATEWAY, chooseGatewaySubnet, gatewayCapacity, gatewayClashes } from "../../model/gateway-subnet.js";
+import type { ThisHost } from "../this-host.js";
+import { type Finding, refusal, warning } from "./findings.js";
+import { DOCKER_BRIDGE } from "./firewall/facts.js";
+
+interface DockerBridge {
+  readonly Options?: Readonly<Record<string, string>> | null;
+  readonly Containers?: Readonly<Record<string, unknown>> | null;
+}
+
+/** The options with which Docker makes its bridge. */
+const USUAL_OPTION = /\.(name=.*|enable_icc=false|enable_ip_masquerade=true|enable_ipv4=true|enable_ipv6=false)$/;
+
+/** Returns the subnet that tswarm's bridge has or will get, and what the operator's choice overlaps. @throws EngineError */
+export async function futureGateway({ engine, daemon }: ThisHost): Promise<{ subnet?: string; clash?: string }> {
+  const stateDir = daemon?.stateDir;
+  const host = observeHost(await observeEngine(engine), stateDir);
+  const chosen = stateDir && readGatewayChoice(stateDir);
+  if (chosen) return { subnet: chosen, clash: gatewayClashes(chosen, host, true)[0] };
+  return { subnet: (stateDir && settledGatewaySubnet(stateDir)) || chooseGatewaySubnet(host) };
+}
+
+export async function gatewayFindings(host: ThisHost): Promise<readonly Finding[]> {
+  const subject = `host ${host.engineInfo.Name}`;
+  const refuse = (text: string): readonly Finding[] => [refusal(subject, `${text}: ${CHOOSE_GATEWAY}`)];
+  try {
+    const { subnet, clash } = await futureGateway(host);
+    if (!subnet) return refuse("no subnet for tswarm0 is free");
+    if (clash) return refuse(`tswarm0 would get ${subnet}, which overlaps ${clash}`);
+    const old = await host.engine.json<DockerBridge>({ path: `/networks/${DOCKER_BRIDGE}` }).catch(ignoreGone);
+    const tasks = Object.keys(old?.Containers ?? {}).filter((id) => id !== "ingress-sbox").length;
+    if (tasks > gatewayCapacity(subnet))
+      return refuse(`tswarm0 would get ${subnet}, which has no room for ${tasks} tasks`);
+    const options = Object.entries(old?.Options ?? {}).map((entry) => entry.join("="));
+    const lost = options.filter((one) => !USUAL_OPTION.test(one)).join(", ");
+    return lost ? [warning(subject, `these options of ${DOCKER_BRIDGE} do not apply to tswarm0: ${lost}`)] : [];
+  } catch (error) {
+    return [warning(subject, `the subnet of tswarm0 cannot be checked (${(error as Error).message})`)];
+  }
+}
