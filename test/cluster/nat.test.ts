@@ -28,7 +28,20 @@ asRoot("tunnels stay on a shared private network, and pass NAT where there is no
     await form("b", privateAddress(0));
     await untilChecked();
     t.deepEqual([label("a", "tunnel-address"), label("b", "tunnel-address")], [0, 1].map(privateAddress));
+
+    cluster.control(["network", "rm", "ingress"]);
+    cluster.control(["network", "create", "--ingress", "--encrypted", "ingress"]);
+    const joinToken = cluster.control(["join-token", "--quiet", "worker"]);
+    const joining = node("c").join({
+      joinToken,
+      remoteAddrs: [cluster.remoteAddress("a")],
+      dataPathAddr: publicOf("c"),
+    });
+    await t.throwsAsync(joining, { message: /uses IPsec, which does not pass this host's NAT/ });
     await Promise.all([node("a").leave(true), node("b").leave(true)]);
+
+    const init = cluster.outcome(["init", "--data-path-addr", publicOf("c"), "--network-encryption", "ipsec"], "c");
+    t.regex(init.stderr, /tunnels pass NAT/);
 
     await form("c", publicOf("a"));
     await cluster.until(

@@ -1,7 +1,8 @@
 /** Lets a node that may be behind 1:1 NAT follow the tunnels of the cluster that it joins, and says when they fail. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { ipv4Of, NO_IPSEC_THROUGH_NAT } from "../../model/nat.js";
+import { ipv4Of } from "../../model/nat.js";
 import { isPublicAddress } from "../../model/public-address.js";
+import { failedPrecondition } from "../../rpc/status-error.js";
 import { parseJoinToken } from "../../security/pki/join-token.js";
 import { formatHostPort, parseHostPort } from "../addresses/choose.js";
 import { findHostAddresses } from "../addresses/host-addresses.js";
@@ -17,8 +18,21 @@ const DIRECT_TIMEOUT_MS = 5000;
 const TUNNEL_TIMEOUT_MS = 15_000;
 const POLL_MS = 100;
 
-/** Returns the settings that the new node needs besides the given ones. @throws as {@link findHostAddresses} */
-export async function natSettings(
+/**
+ * Returns the settings that the new node needs besides the given ones.
+ * @throws StatusError when it could not be on the ingress network, or as {@link findHostAddresses}
+ */
+export async function natSettings(settings: NodeSettings, outcome: JoinOutcome, token: string): Promise<NodeSettings> {
+  const chosen = await chooseSide(settings, outcome, token);
+  if ((chosen.natAddress ?? settings.natAddress) && outcome.ingressEncryption === "ipsec") {
+    throw failedPrecondition(
+      "the ingress network uses IPsec, which does not pass this host's NAT: create it again with WireGuard, or use a VPN",
+    );
+  }
+  return chosen;
+}
+
+async function chooseSide(
   settings: NodeSettings,
   { tunnelAddresses: peers = [], managers }: JoinOutcome,
   token: string,
@@ -42,9 +56,6 @@ export async function natSettings(
 export async function natProblems(node: ClusterNode, outcome: JoinOutcome): Promise<readonly string[]> {
   const { tunnelAddresses: peers = [], ingressEncryption, managers } = outcome;
   const { address, boundAddress } = node.underlay;
-  if (boundAddress && ingressEncryption === "ipsec") {
-    return [`this node serves no published port: the ingress network uses IPsec, and ${NO_IPSEC_THROUGH_NAT}`];
-  }
   const others = [...peers, ...managers.flatMap((one) => ipv4Of(one.address) ?? [])];
   const isMixed = others.some((other) => isPublicAddress(other) !== isPublicAddress(address));
   if (ingressEncryption === undefined || !ipv4Of(address) || !(boundAddress || isMixed)) return [];

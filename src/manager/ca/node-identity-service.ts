@@ -14,6 +14,7 @@ import {
   type WithdrawNodeResponse,
 } from "../../api/generated/tswarm/v1/identity.js";
 import { timestampMs } from "../../api/time.js";
+import { encryptionDefaultOf } from "../../model/default-encryption.js";
 import { dataPathAddress } from "../../model/labels/node-labels.js";
 import { driverChoiceOf } from "../../model/load-balancing.js";
 import { encryptionOf } from "../../model/network-encryption.js";
@@ -139,7 +140,8 @@ function tunnelsOf(read: StoreReader): Pick<JoinClusterResponse, "tunnelAddresse
   const nodes = read
     .all("node")
     .filter((node) => node.status?.state !== NodeState.DOWN && dataPathAddress(node) !== "");
-  const ingress = read.all("network").find(({ spec }) => spec?.ingress);
+  const isPending = encryptionDefaultOf(read.all("cluster")[0]?.spec) === "pending";
+  const ingress = isPending ? undefined : read.all("network").find(({ spec }) => spec?.ingress);
   return {
     tunnelAddresses: nodes.slice(0, MAX_TUNNEL_ADDRESSES).map(dataPathAddress).join(),
     ingressEncryption: ingress && (encryptionOf(ingress.spec?.driverConfig?.options) ?? "none"),

@@ -328,6 +328,19 @@ const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> =
     { nodes: [H1, node("h2", { status: { message: pathNote("h2", ["h1"], "UDP 4789") } })] },
     /^error h2 \| a tunnel to the node is blocked \| h2 cannot be reached from h1 by UDP 4789: .* \| tsctl net check$/,
   ],
+  "a blocked tunnel to a private address among public ones": [
+    {
+      nodes: [
+        node("h1", {}, { [labels.TUNNEL_ADDRESS_LABEL]: "192.0.2.1" }),
+        node(
+          "h2",
+          { status: { message: pathNote("h2", ["h1"], "UDP 4789") } },
+          { [labels.TUNNEL_ADDRESS_LABEL]: "10.1.0.2" },
+        ),
+      ],
+    },
+    /or NAT hides h2: .* --data-path-addr \| tsctl net check$/,
+  ],
   "a node with both families that has joined one without IPv4": [
     {
       nodes: [
