@@ -31,6 +31,7 @@ const GROUPS = [
   "failover",
   "containers",
   "idle",
+  "port-ranges",
   "monitoring",
   "beside-swarm",
   "slow-pull",

@@ -8,6 +8,9 @@ import type { DestinationDrift, VirtualService } from "./load-balancer.js";
 import type { Sysctl } from "./sysctl.js";
 import type { VirtualRoutes } from "./virtual-routes.js";
 
+/** The most addresses and ports that one row names. */
+const MAX_NAMED = 8;
+
 /** One row of a drift report, without the service that it belongs to. */
 export type DriftPart = Omit<DestinationDrift, "serviceId" | "mark">;
 
@@ -43,7 +46,9 @@ export function markPart(service: VirtualService, frontends: Frontends): DriftPa
   const nothing = problems.every(
     (problem) => problem.endsWith("maps to nothing") || problem.endsWith("is not refused"),
   );
-  return { part: "mark", state: nothing ? "missing" : "different", wanted, found: problems.join(", ") };
+  const more = problems.length > MAX_NAMED ? ` and ${problems.length - MAX_NAMED} more` : "";
+  const found = problems.slice(0, MAX_NAMED).join(", ") + more;
+  return { part: "mark", state: nothing ? "missing" : "different", wanted, found };
 }
 
 /** Reports the virtual addresses, ports and routes that belong to no wanted service. */

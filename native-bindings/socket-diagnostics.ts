@@ -1,4 +1,4 @@
-/** Asks the kernel for the TCP sockets of a network namespace, and ends them; see sock_diag(7). */
+/** Asks the kernel for the sockets of a network namespace, and ends them; see sock_diag(7). */
 import { bytesToIp } from "./address-text.js";
 import { AF_INET, AF_INET6 } from "./libc.js";
 import { NLM_F_DUMP } from "./netlink/constants.js";
@@ -10,9 +10,10 @@ import { NetlinkSocket } from "./netlink/socket.js";
 const NETLINK_SOCK_DIAG = 4;
 const SOCK_DIAG_BY_FAMILY = 20;
 const SOCK_DESTROY = 21;
-const IPPROTO_TCP = 6;
+const PROTOCOLS = { tcp: 6, udp: 17 } as const;
 const TCP_ESTABLISHED = 1;
 const TCP_SYN_SENT = 2;
+const TCP_CLOSE = 7;
 const TCP_LISTEN = 10;
 /** The size of struct inet_diag_sockid, and the places of its ports and of its addresses in struct inet_diag_msg. */
 const SOCKET_ID_BYTES = 48;
@@ -23,8 +24,10 @@ const PEER_AT = 24;
 /** The size of struct inet_diag_msg, and the number of an attribute that follows it, from include/uapi/linux/inet_diag.h. */
 const MESSAGE_BYTES = 72;
 const INET_DIAG_SKV6ONLY = 11;
+/** The attribute of a request that holds its filter. */
+const INET_DIAG_REQ_BYTECODE = 1;
 
-export interface TcpListener {
+export interface Listener {
   /** 4 or 16 bytes. */
   readonly address: Buffer;
   readonly port: number;
@@ -35,19 +38,25 @@ export interface TcpListener {
 /**
  * Returns the listeners in the thread's namespace. Unlike /proc/net/tcp, this does not walk the table of the whole machine's connections, which takes
  * milliseconds even while it is empty.
- * @throws SystemCallError EPROTONOSUPPORT or NetlinkError ENOENT when the kernel lacks tcp_diag
+ * @param filter a program of socket-filter.ts
+ * @throws SystemCallError EPROTONOSUPPORT or NetlinkError ENOENT when the kernel lacks tcp_diag or udp_diag
  */
-export function tcpListeners(): readonly TcpListener[] {
+export function listeningSockets(protocol: "tcp" | "udp", filter?: Uint8Array): readonly Listener[] {
   using socket = NetlinkSocket.open(NETLINK_SOCK_DIAG, { strictCheck: false });
   return [AF_INET, AF_INET6].flatMap((family) =>
     socket
       .dump("list listening sockets", (writer) => {
-        writeRequest(writer.begin(SOCK_DIAG_BY_FAMILY, NLM_F_DUMP), family, 1 << TCP_LISTEN);
+        writeRequest(
+          writer.begin(SOCK_DIAG_BY_FAMILY, NLM_F_DUMP),
+          family,
+          1 << (protocol === "tcp" ? TCP_LISTEN : TCP_CLOSE),
+          { protocol, filter },
+        );
       })
       .map(({ payload }) => ({
         address: payload.subarray(ADDRESS_AT, ADDRESS_AT + (family === AF_INET ? 4 : 16)),
         port: payload.readUInt16BE(PORT_AT),
-        isIpv6Only: parseAttributes(payload, MESSAGE_BYTES).get(INET_DIAG_SKV6ONLY)?.[0] === 1,
+        isIpv6Only: family === AF_INET6 && parseAttributes(payload, MESSAGE_BYTES).get(INET_DIAG_SKV6ONLY)?.[0] === 1,
       })),
   );
 }
@@ -67,7 +76,7 @@ export interface TcpEnds {
 /**
  * Ends some connections of the thread's namespace. Their programs get ECONNABORTED, and their peers a reset.
  * @returns their number
- * @throws as {@link tcpListeners}, and NetlinkError ENOTSUP when the kernel lacks CONFIG_INET_DIAG_DESTROY
+ * @throws as {@link listeningSockets}, and NetlinkError ENOTSUP when the kernel lacks CONFIG_INET_DIAG_DESTROY
  */
 export function endTcpSockets(matches: (ends: TcpEnds) => boolean): number {
   using socket = NetlinkSocket.open(NETLINK_SOCK_DIAG, { strictCheck: false });
@@ -80,7 +89,9 @@ export function endTcpSockets(matches: (ends: TcpEnds) => boolean): number {
   );
   for (const { family, id } of found) {
     try {
-      socket.request("end a connection", (writer) => writeRequest(writer.begin(SOCK_DESTROY, 0), family, states, id));
+      socket.request("end a connection", (writer) =>
+        writeRequest(writer.begin(SOCK_DESTROY, 0), family, states, { id }),
+      );
     } catch (error) {
       // It has ended meanwhile.
       if (!["ENOENT", "ESTALE"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
@@ -104,7 +115,10 @@ function writeRequest(
   writer: MessageWriter,
   family: number,
   states: number,
-  id: Uint8Array = Buffer.alloc(SOCKET_ID_BYTES),
+  { protocol = "tcp", id, filter }: { protocol?: "tcp" | "udp"; id?: Uint8Array; filter?: Uint8Array } = {},
 ): void {
-  writer.u8(family).u8(IPPROTO_TCP).zeroes(2).u32(states).raw(id).end();
+  writer.u8(family).u8(PROTOCOLS[protocol]).zeroes(2).u32(states);
+  writer.raw(id ?? Buffer.alloc(SOCKET_ID_BYTES));
+  if (filter?.length) writer.attrBytes(INET_DIAG_REQ_BYTECODE, filter);
+  writer.end();
 }

@@ -31,6 +31,7 @@ import {
   wantedRoutes,
   writeRoutes,
 } from "../virtual-routes.js";
+import { type Abridged, abridge } from "./abridged.js";
 import { IpvsCounter } from "./counter.js";
 import { fwmarkDrift } from "./drift.js";
 import {
@@ -83,6 +84,10 @@ export class FwmarkLoadBalancer implements LoadBalancer {
   readonly #marking: Marking;
   /** The services that the last apply wrote; undefined after a drift was found. */
   #known: readonly VirtualService[] | undefined;
+  /** The services whose sets were last found complete in nf_tables, and the generation of the ruleset at that time. */
+  #verified:
+    | { readonly wanted: readonly VirtualService[]; readonly generation: number; readonly abridged?: Abridged }
+    | undefined;
 
   constructor(
     iptables: IptablesCommands,
@@ -114,7 +119,17 @@ export class FwmarkLoadBalancer implements LoadBalancer {
 
   observe(wanted: readonly VirtualService[]): readonly DestinationDrift[] {
     using kernel = new KernelSockets();
-    const found = this.#observe(kernel, wanted);
+    const generation = this.#marking === "nftables" ? kernel.nft.generation() : undefined;
+    const last = this.#verified;
+    const abridged = last?.wanted === wanted && last.generation === generation ? last.abridged : undefined;
+    const drifts = this.#drifts(kernel, abridged?.services ?? wanted, abridged?.sets);
+    if (drifts.some(({ state }) => state !== "present")) this.#known = undefined;
+    else if (generation !== undefined) this.#verified = { wanted, generation, abridged: abridged ?? abridge(wanted) };
+    return drifts;
+  }
+
+  #drifts(kernel: KernelSockets, wanted: readonly VirtualService[], sets?: Abridged["sets"]): DestinationDrift[] {
+    const found = this.#observe(kernel, wanted, sets);
     const settings =
       wanted.length > 0
         ? settingDrift([...differingSysctls(settingsOf(wanted)), ...differingTimeouts(kernel.ipvs)])
@@ -129,9 +144,7 @@ export class FwmarkLoadBalancer implements LoadBalancer {
         rulesAreAsWanted(found.rules, wanted, this.#marking) && this.#setsRebuilt(found, wanted).length === 0,
       routes: found.routes,
     });
-    const drifts = [...services, ...settings];
-    if (drifts.some(({ state }) => state !== "present")) this.#known = undefined;
-    return drifts;
+    return [...services, ...settings];
   }
 
   clear(): void {
@@ -217,7 +230,7 @@ export class FwmarkLoadBalancer implements LoadBalancer {
    * Reads the kernel's state. The IPv6 rules are read only where there may be some, so that a namespace that never had any costs
    * no further process. This is safe because the IPv6 services and routes are added before the rules and removed after them.
    */
-  #observe(kernel: KernelSockets, wanted: readonly VirtualService[]): ObservedState {
+  #observe(kernel: KernelSockets, wanted: readonly VirtualService[], knownSets?: Abridged["sets"]): ObservedState {
     const routes = readRoutes(kernel.route);
     const ipvs = readIpvs(kernel.ipvs);
     const mayHaveIpv6 =
@@ -226,7 +239,7 @@ export class FwmarkLoadBalancer implements LoadBalancer {
       [...routes.keys()].some((address) => familyOfAddress(address) === "ip6");
     const ip6 = this.#readRules(this.balancesIpv6 && mayHaveIpv6 ? "ip6" : undefined);
     const readSets = (family: Family) => STORES[this.#marking]?.read(kernel, family) ?? NO_SETS;
-    const sets = { ip: readSets("ip"), ip6: readSets("ip6") };
+    const sets = knownSets ?? { ip: readSets("ip"), ip6: readSets("ip6") };
     return { routes, ipvs, rules: { ip: this.#readRules("ip"), ip6 }, sets };
   }
 

@@ -33,7 +33,7 @@ import { LAYOUTS } from "./layout.js";
 import { countWrites, orderedSteps, type Step } from "./steps.js";
 import type { TableChange } from "./table-plan.js";
 import type { ServiceState } from "./table-state.js";
-import { batchOf, commitBatch } from "./transaction.js";
+import { commitTables } from "./transaction.js";
 
 /** The kernel's known state, which is valid as long as no other program writes to it. */
 interface CachedState extends KnownTables {
@@ -155,7 +155,7 @@ export class NftablesLoadBalancer implements LoadBalancer {
     let ended = 0;
     for (const step of steps) {
       if (step.kind === "remove-routes") refusals.push(...removeRoutes(kernel.route, step.addresses));
-      else if (step.kind === "commit-tables") commitBatch(kernel.nft, batchOf(step.tables), this.name);
+      else if (step.kind === "commit-tables") commitTables(kernel.nft, step.tables, this.name);
       else if (step.kind === "end-flows") ended += this.#endFlows(kernel, step.rules);
       else refusals.push(...writeRoutes(kernel.route, step.routes));
     }

@@ -19,10 +19,29 @@ export function batchOf(changes: readonly TableChange[]): NftBatch {
   return batch;
 }
 
+/**
+ * Commits the changes. If they are too large for one transaction, published ports are deleted before the rest and added
+ * after it, so that backends still change at once.
+ * @throws as {@link commitBatch}
+ */
+export function commitTables(nft: NftSocket, changes: readonly TableChange[], driver: string): void {
+  const whole = batchOf(changes);
+  const batchFor = (phase: Phase) =>
+    batchOf(changes.map((one) => ({ ...one, operations: one.operations.filter((step) => phaseOf(step) === phase) })));
+  for (const batch of nft.takesAtOnce(whole) ? [whole] : PHASES.map(batchFor)) commitBatch(nft, batch, driver);
+}
+
+const PHASES = ["delete-elements", "rest", "add-elements"] as const;
+type Phase = (typeof PHASES)[number];
+
+function phaseOf(step: TableOperation): Phase {
+  return "set" in step && (step.set === "published-services" || step.set === "refused-ports") ? step.kind : "rest";
+}
+
 /** @throws LoadBalancerWriteError in the name of `driver`, with the NftTransactionError as its cause */
 export function commitBatch(nft: NftSocket, batch: NftBatch, driver: string): void {
   try {
-    nft.commit(batch);
+    nft.commitInParts(batch);
   } catch (error) {
     if (!(error instanceof NftTransactionError)) throw error;
     throw new LoadBalancerWriteError(driver, [error.message], { cause: error });

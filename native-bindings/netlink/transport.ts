@@ -12,6 +12,7 @@ import {
   MSG_TRUNC,
   pollInput,
   recv,
+  SO_RCVBUF,
   SO_RCVBUFFORCE,
   SO_SNDBUFFORCE,
   SOCK_CLOEXEC,
@@ -71,8 +72,8 @@ export function openKernelTransport(protocol: number, options: NetlinkTransportO
     setsockoptInt(fd, SOL_NETLINK, NETLINK_EXT_ACK, 1);
     setsockoptInt(fd, SOL_NETLINK, NETLINK_CAP_ACK, 1);
     if (options.strictCheck ?? true) setsockoptInt(fd, SOL_NETLINK, NETLINK_GET_STRICT_CHK, 1);
-    enlargeBuffer(fd, SO_RCVBUFFORCE);
-    enlargeBuffer(fd, SO_SNDBUFFORCE);
+    if (!forceBuffer(fd, SO_RCVBUFFORCE)) setsockoptInt(fd, SOL_SOCKET, SO_RCVBUF, SOCKET_BUFFER_BYTES);
+    forceBuffer(fd, SO_SNDBUFFORCE);
     return new KernelTransport(fd, getsockname(fd).readUInt32LE(4));
   } catch (error) {
     close(fd);
@@ -113,13 +114,15 @@ class KernelTransport implements NetlinkTransport {
 }
 
 /**
- * Enlarges a socket buffer. SO_*BUFFORCE needs CAP_NET_ADMIN in the initial user namespace; without it the default size remains,
- * which is enough for small requests.
+ * Sizes a socket buffer beyond the host's limit, which needs CAP_NET_ADMIN in the initial user namespace.
+ * @returns whether that was allowed
  */
-function enlargeBuffer(fd: number, option: number): void {
+export function forceBuffer(fd: number, option: number, bytes = SOCKET_BUFFER_BYTES): boolean {
   try {
-    setsockoptInt(fd, SOL_SOCKET, option, SOCKET_BUFFER_BYTES);
+    setsockoptInt(fd, SOL_SOCKET, option, bytes);
+    return true;
   } catch (error) {
     if ((error as { code?: string }).code !== "EPERM") throw error;
+    return false;
   }
 }

@@ -15,6 +15,7 @@ import {
   NLM_F_EXCL,
   NLM_F_REPLACE,
   NLM_F_REQUEST,
+  NLMSG_HEADER_BYTES,
 } from "../netlink/constants.js";
 import { MessageWriter } from "../netlink/message-writer.js";
 import * as nft from "./constants.js";
@@ -101,6 +102,28 @@ export class NftBatch {
       this.#writeControl(nft.NFNL_MSG_BATCH_END);
     }
     return this.#writer;
+  }
+
+  /** Ends the batch, and divides its messages among batches of about `maxBytes` each. One message has up to 64 KiB. */
+  split(maxBytes: number): readonly NftBatch[] {
+    const bytes = this.finish().bytes();
+    const parts: NftBatch[] = [];
+    let offset = bytes.readUInt32LE(0);
+    for (const operation of this.#operations.slice(1)) {
+      const message = bytes.subarray(offset, offset + bytes.readUInt32LE(offset));
+      offset += message.length;
+      const last = parts.at(-1);
+      const part = last && last.#writer.length + message.length <= maxBytes ? last : new NftBatch();
+      if (part !== last) parts.push(part);
+      part.#operations.push(operation);
+      part.#removes = this.#removes;
+      part.#lastMessageAt = part.#writer.length;
+      part.#writer
+        .begin(message.readUInt16LE(4), message.readUInt16LE(6))
+        .raw(message.subarray(NLMSG_HEADER_BYTES))
+        .end();
+    }
+    return parts;
   }
 
   addTable(table: Table, options: CreateOptions = {}): this {

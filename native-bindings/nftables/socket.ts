@@ -7,11 +7,13 @@
  */
 import {
   encodeNetlinkAddress,
+  getsockoptInt,
   MSG_DONTWAIT,
   MSG_TRUNC,
   pollInput,
   recv,
   SO_RCVBUFFORCE,
+  SO_SNDBUF,
   SO_SNDBUFFORCE,
   SOL_SOCKET,
   sendto,
@@ -22,6 +24,7 @@ import { type NetlinkError, NetlinkTransportError } from "../netlink/errors.js";
 import { type NetlinkMessage, parseMessages } from "../netlink/message-reader.js";
 import type { MessageWriter } from "../netlink/message-writer.js";
 import { NetlinkSocket, parseAcknowledgement } from "../netlink/socket.js";
+import { forceBuffer } from "../netlink/transport.js";
 import { beginNftMessage, type NftBatch } from "./batch.js";
 import * as nft from "./constants.js";
 import { parseChain, parseElements, parseGeneration, parseRule, parseSet, parseTable } from "./object-reader.js";
@@ -51,6 +54,10 @@ export class NftTransactionError extends Error {
 const KERNEL = encodeNetlinkAddress(0, 0);
 /** Size of the buffers that NetlinkSocket requests when it opens; only larger batches need more. */
 const DEFAULT_BUFFER_BYTES = 8 * 1024 * 1024;
+/** A batch of this size fits into the kernel's default send buffer of 208 KiB. */
+const PART_BYTES = 192 * 1024;
+/** What netlink_sendmsg() keeps of the send buffer. */
+const RESERVED_BYTES = 32;
 /** Kernel memory that one queued error uses, rounded up. */
 const QUEUED_ERROR_BYTES = 1024;
 /** Timeout of a commit's acknowledgement. It is normally queued when `sendto` returns, so this only limits how long a lost one blocks the thread. */
@@ -76,7 +83,6 @@ export class NftSocket implements Disposable {
   #sequence = 1;
   #commits = 0;
   #removedAtMs = Number.NEGATIVE_INFINITY;
-  #sendBufferBytes = DEFAULT_BUFFER_BYTES;
   #receiveBufferBytes = DEFAULT_BUFFER_BYTES;
 
   private constructor(netlink: NetlinkSocket) {
@@ -99,7 +105,7 @@ export class NftSocket implements Disposable {
   commit(batch: NftBatch): void {
     if (batch.messageCount === 0) return;
     const writer = batch.finish();
-    this.#growBuffers(writer);
+    this.#growBuffers(batch);
     const bytes = writer.bytes();
     const base = this.#stamp(bytes);
     sendto(this.#netlink.fd, bytes, bytes.length, 0, KERNEL);
@@ -111,6 +117,20 @@ export class NftSocket implements Disposable {
       throw new NetlinkTransportError(`nf_tables transaction of ${batch.messageCount} messages: not confirmed`);
     }
     this.#commits++;
+  }
+
+  /** Ends the batch, and tells whether it can be sent whatever `net.core.wmem_max` is. That limits user namespaces. */
+  takesAtOnce(batch: NftBatch): boolean {
+    const { length } = batch.finish();
+    return length <= PART_BYTES || forceBuffer(this.#netlink.fd, SO_SNDBUFFORCE, length);
+  }
+
+  /**
+   * Commits a batch without anonymous sets, in several transactions where one would be too large.
+   * @throws as {@link commit}, but the earlier transactions stay
+   */
+  commitInParts(batch: NftBatch): void {
+    for (const part of this.takesAtOnce(batch) ? [batch] : batch.split(PART_BYTES)) this.commit(part);
   }
 
   /** How many transactions this socket has committed. */
@@ -206,15 +226,20 @@ export class NftSocket implements Disposable {
    * Enlarges the socket's buffers where needed. A datagram may be as large as the send buffer, and the answers to all messages
    * must fit into the receive buffer.
    */
-  #growBuffers(writer: MessageWriter): void {
-    const sendBytes = writer.length + 64 * 1024;
-    if (sendBytes > this.#sendBufferBytes) {
-      setsockoptInt(this.#netlink.fd, SOL_SOCKET, SO_SNDBUFFORCE, sendBytes);
-      this.#sendBufferBytes = sendBytes;
+  #growBuffers(batch: NftBatch): void {
+    const { fd } = this.#netlink;
+    const writer = batch.finish();
+    if (!this.takesAtOnce(batch)) {
+      setsockoptInt(fd, SOL_SOCKET, SO_SNDBUF, writer.length);
+      if (writer.length + RESERVED_BYTES > getsockoptInt(fd, SOL_SOCKET, SO_SNDBUF)) {
+        throw new NetlinkTransportError(
+          `nf_tables: the rules are too large for a user namespace: set net.core.wmem_max=${writer.length} on the container's host`,
+        );
+      }
     }
     const receiveBytes = writer.messageCount * QUEUED_ERROR_BYTES;
     if (receiveBytes > this.#receiveBufferBytes) {
-      setsockoptInt(this.#netlink.fd, SOL_SOCKET, SO_RCVBUFFORCE, receiveBytes);
+      forceBuffer(fd, SO_RCVBUFFORCE, receiveBytes);
       this.#receiveBufferBytes = receiveBytes;
     }
   }

@@ -3,11 +3,12 @@ import { PortConfig_Protocol as Protocol } from "../api/generated/docker/swarmki
 import { serviceRouting } from "../model/http-routes.js";
 import { askedTarget, lacksTarget, portNumbers } from "../model/http-targets.js";
 import { type PortNote, portNoteOf } from "../model/port-notes.js";
+import { isRangeTarget } from "../model/port-ranges.js";
 import type { ClusterSnapshot } from "./cluster-snapshot.js";
 
 /** Reads a task's note without the ports of routes that were removed. The task is not replaced for that, so its node goes on reporting them. */
 export function currentPortNote({ services }: ClusterSnapshot, task: Task): PortNote | undefined {
-  const note = portNoteOf(task);
+  const note = withoutRanges(task, portNoteOf(task));
   if (!note) return undefined;
   const wanted = serviceRouting(services.get(task.serviceId)?.spec)?.target;
   if (lacksTarget(task, wanted)) return note;
@@ -17,4 +18,16 @@ export function currentPortNote({ services }: ClusterSnapshot, task: Task): Port
   const isUsed = (name: string) => !unused.some((port) => name === `${port}/tcp`);
   const silent = note.silent.filter(isUsed);
   return silent.length > 0 ? { ...note, silent, loopback: note.loopback.filter(isUsed) } : undefined;
+}
+
+/** Nodes of earlier releases also report the unbound ports of ranges. */
+function withoutRanges(task: Task, note: PortNote | undefined): PortNote | undefined {
+  if (!note) return undefined;
+  const routed = portNumbers(askedTarget(task)).map((port) => `${port}/tcp`);
+  const counts = (name: string) => {
+    const protocol = name.includes("/udp") ? Protocol.UDP : Protocol.TCP;
+    return routed.includes(name) || !isRangeTarget(task.endpoint?.ports ?? [], protocol, Number.parseInt(name, 10));
+  };
+  const silent = note.silent.filter(counts);
+  return silent.length > 0 ? { ...note, silent, loopback: note.loopback.filter(counts) } : undefined;
 }

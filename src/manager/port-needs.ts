@@ -1,6 +1,7 @@
 /** Finds what keeps a service from publishing its ports. The module is pure. */
 import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { type PortConfig, PortConfig_PublishMode as PublishMode } from "../api/generated/docker/swarmkit/v1/types.js";
+import { getOrAdd, groupBy } from "../async/get-or-add.js";
 import { portKey, type StoreReader } from "../store/tables.js";
 
 export interface PortConflict {
@@ -20,15 +21,14 @@ export function findPortConflict(
   serviceId: string,
   ports: readonly PortConfig[],
 ): PortConflict | undefined {
+  const known = new Map<string, ReadonlyMap<string, readonly PortConfig[]>>();
   for (const ours of ports) {
     if (ours.publishedPort === 0) continue;
     for (const service of read.find("service", "publishedPort", portKey(ours))) {
       if (service.id === serviceId) continue;
-      const port = portsOf(service).find(
-        (theirs) =>
-          portKey(theirs) === portKey(ours) &&
-          (theirs.publishMode !== PublishMode.HOST || ours.publishMode !== PublishMode.HOST),
-      );
+      const port = getOrAdd(known, service.id, () => groupBy(portsOf(service), portKey))
+        .get(portKey(ours))
+        ?.find((theirs) => theirs.publishMode !== PublishMode.HOST || ours.publishMode !== PublishMode.HOST);
       if (port) return { service, port };
     }
   }
@@ -42,8 +42,7 @@ export function lacksIngressNetwork(read: StoreReader, ports: readonly PortConfi
 
 /** Returns the ports that a service does not ask for already. Only these are checked, so that a service can be scaled whatever is stored. */
 export function addedPorts(ports: readonly PortConfig[], stored: Service | undefined): readonly PortConfig[] {
-  const known = stored?.spec?.endpoint?.ports ?? [];
-  return ports.filter(
-    (port) => !known.some((one) => portKey(one) === portKey(port) && one.publishMode === port.publishMode),
-  );
+  const keyOf = (port: PortConfig) => `${portKey(port)} ${port.publishMode}`;
+  const known = new Set(stored?.spec?.endpoint?.ports.map(keyOf));
+  return ports.filter((port) => !known.has(keyOf(port)));
 }

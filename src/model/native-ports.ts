@@ -6,6 +6,7 @@ import {
 } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { NativePort } from "../api/generated/tswarm/v1/probe.js";
 import { hasNativeIpv6 } from "./native-ipv6.js";
+import { portRanges, publishedText } from "./port-ranges.js";
 import { restrictionOf } from "./publish-label.js";
 
 /** Stands for a port whose number the cluster has yet to choose: the first of their range. */
@@ -36,7 +37,7 @@ function nativePorts(spec: ServiceSpec | undefined): readonly NativePort[] {
 
 /** Returns "port 25/tcp", or "ports 25/tcp, 53/udp". */
 export function nativePortsText(ports: readonly NativePort[]): string {
-  const names = [...new Set(ports.map(({ publishedPort, protocol }) => `${publishedPort}/${protocol}`))];
+  const names = [...new Set(portRanges(ports).map((port) => `${publishedText(port)}/${port.protocol}`))];
   const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : "";
   return `${names.length === 1 ? "port" : "ports"} ${names.slice(0, MAX_NAMED).join(", ")}${more}`;
 }

@@ -27,6 +27,7 @@ import {
 } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { FieldChange } from "../api/generated/tswarm/v1/history.js";
 import { Fields } from "./field-changes.js";
+import { type PortRange, portRanges, publishedText, targetText } from "./port-ranges.js";
 import { asWritten, recordsOf, recordText } from "./service-images.js";
 import { serviceNetworks } from "./service-spec.js";
 import { NANO } from "./text/amount.js";
@@ -72,7 +73,7 @@ function fieldsOf(stored: ServiceSpec, networkName: (id: string) => string): Fie
     fields.set(`network ${name}`, ["attached", ...aliases.map((alias) => `alias=${alias}`), ...addresses].join());
     fields.setEach(`network ${name} driver-opt`, driverAttachmentOpts);
   }
-  fields.set("publish", spec.endpoint?.ports.map(portText).join(" "));
+  fields.set("publish", spec.endpoint && portRanges(spec.endpoint.ports).map(portText).join(" "));
   if (spec.endpoint?.mode) fields.set("endpoint-mode", formatEnum(ResolutionMode, spec.endpoint.mode));
   fields.setLabels("label", spec.annotations?.labels);
   if (spec.task) addTask(fields, spec.task);
@@ -227,9 +228,10 @@ function resourceText({ resource }: GenericResource): string {
   return `${resource?.value.kind}=${resource?.value.value}`;
 }
 
-function portText({ publishedPort, targetPort, protocol, publishMode }: PortConfig): string {
+function portText(port: PortRange<PortConfig>): string {
+  const { publishedPort, protocol, publishMode } = port;
   const mode = publishMode === PublishMode.HOST ? ",mode=host" : "";
-  return `${publishedPort ? `${publishedPort}:` : ""}${targetPort}/${formatEnum(Protocol, protocol)}${mode}`;
+  return `${publishedPort ? `${publishedText(port)}:` : ""}${targetText(port)}/${formatEnum(Protocol, protocol)}${mode}`;
 }
 
 /** Writes the options that are set, as `--mount` takes them. */

@@ -14,6 +14,7 @@ import { hooksOf } from "./lifecycle-hooks.js";
 import { algorithmOf } from "./load-balancing.js";
 import { asksForNativeIpv6, hasNativeIpv6, NATIVE_IPV6_LABEL } from "./native-ipv6.js";
 import { PREDEFINED_NETWORKS, predefinedNetwork } from "./node-local-networks.js";
+import { portRanges, publishedText, targetText } from "./port-ranges.js";
 import { readinessWithoutEffect } from "./readiness-checks.js";
 import { SANDBOX_SYSCTLS, sysctlPath } from "./sandbox-sysctls.js";
 import { isJob, serviceNetworks } from "./service-spec.js";
@@ -63,19 +64,20 @@ function* ofNetworks(spec: ServiceSpec, networks: readonly Network[]): Iterable<
       yield `the driver option ${option} has no effect on a service's network: remove it`;
   }
   if (local === undefined) yield* ofSysctls(spec);
-  for (const { publishMode, publishedPort, targetPort } of ports) {
+  for (const port of portRanges(ports)) {
+    const { publishMode, publishedPort, targetPort } = port;
     if (publishMode !== PublishMode.HOST) continue;
     if (local === "host" && publishedPort !== 0 && publishedPort !== targetPort) {
-      yield `port ${targetPort} is not published as ${publishedPort}: on network host, the container listens on the node's own ports`;
+      yield `port ${targetText(port)} is not published as ${publishedText(port)}: on network host, the container listens on the node's own ports`;
     }
     if (local === undefined && publishedPort === 0) {
-      yield `port ${targetPort} is not published: in host mode it needs a published port, except on network bridge`;
+      yield `port ${targetText(port)} is not published: in host mode it needs a published port, except on network bridge`;
     }
     if (lan !== undefined) {
-      yield `port ${targetPort} is not published in host mode: use the task's address on network ${lan}, or ingress mode`;
+      yield `port ${targetText(port)} is not published in host mode: use the task's address on network ${lan}, or ingress mode`;
     }
     if (isCutOff) {
-      yield `port ${targetPort} is not published: all networks of the service are internal; add one that is not, or use ingress mode`;
+      yield `port ${targetText(port)} is not published: all networks of the service are internal; add one that is not, or use ingress mode`;
     }
   }
 }

@@ -2,7 +2,8 @@
 import test from "ava";
 import { Network, Node, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { ProbeKind } from "../../src/api/generated/tswarm/v1/probe.js";
+import { ProbeKind, ProbeOutcome, ProbeResult } from "../../src/api/generated/tswarm/v1/probe.js";
+import { probeSucceeded } from "../../src/cli/net/check/diagnose.js";
 import { planProbes } from "../../src/cli/net/check/plan.js";
 import { LOAD_BALANCER_LABEL } from "../../src/model/labels/node-labels.js";
 
@@ -40,4 +41,24 @@ test("a service on several networks is resolved as SERVICE.NETWORK", (t) => {
     ["web.shop", "10.0.1.2"],
     ["web.back", "10.0.2.2"],
   ]);
+});
+
+test("a range gets the probes of one port, which may be refused", (t) => {
+  const numbers = [80, ...Array.from({ length: 10_001 }, (_, at) => 10_000 + at)];
+  const ports = numbers.map((port) => ({ publishedPort: port, targetPort: port }));
+  const probes = planProbes({
+    nodes: [Node.fromPartial({ ...node, status: { addr: "192.0.2.1" } })],
+    networks: [],
+    services: [Service.fromPartial({ id: "s1", endpoint: { ports } })],
+    tasks: [Task.fromPartial({ serviceId: "s1", nodeId: "n1", status: { state: TaskState.RUNNING } })],
+  });
+  const passing = (outcome: ProbeOutcome) =>
+    probes.flatMap((one) =>
+      one.subject.kind === "port" && probeSucceeded({ ...one, result: ProbeResult.fromPartial({ outcome }) })
+        ? one.subject.port
+        : [],
+    );
+  t.deepEqual(passing(ProbeOutcome.PROBE_ANSWERED), ["80/tcp", "10000-20000/tcp"]);
+  t.deepEqual(passing(ProbeOutcome.PROBE_REFUSED), ["10000-20000/tcp"]);
+  t.deepEqual(passing(ProbeOutcome.PROBE_SILENT), []);
 });

@@ -116,6 +116,30 @@ async function checkHost(t: ExecutionContext, cluster: Cluster): Promise<void> {
   t.deepEqual(await ask(namespace, "tcp", "127.6.0.3", 8099, 1), ["error ECONNREFUSED"]);
 }
 
+/** The task binds one port of each range. */
+async function checkRanges(t: ExecutionContext, cluster: Cluster): Promise<void> {
+  const ports = ["-p", "10000-20000:10000-20000/udp", "-p", "published=10000-10999,target=10000-10999,mode=host"];
+  const flags = ["--name", "media", "--constraint", "node.hostname==host2", ...ports];
+  cluster.control(["service", "create", ...flags, "--", ...ECHO.slice(0, -1), "10500"]);
+  for (const [host, protocol] of [
+    ["host1", "udp"],
+    ["host2", "tcp"],
+  ] as const) {
+    for (const address of [cluster.host(host).address, SIX[host]]) {
+      await cluster.until(`${address} answers in its ${protocol} range`, async () => {
+        const [answer] = await ask(cluster.host("client").namespace, protocol, address, 10_500, 1, {
+          patienceMs: 2000,
+        });
+        return answer?.startsWith("echo") === true;
+      });
+    }
+  }
+  const { stdout } = cluster.outcome(["why", "media"]);
+  t.regex(stdout, /10000-20000:10000-20000\/udp/);
+  t.notRegex(stdout, /nothing listens/);
+  t.notRegex(cluster.logs(), /not listening on 1\d{4}/);
+}
+
 kernelTest.serial(
   "Postfix relays for no outside client, and each IPv6 client has a source of its own",
   { needs: NEEDS },
@@ -126,6 +150,7 @@ kernelTest.serial(
       await checkPostfix(t, cluster);
       await checkSources(t, cluster);
       await checkHost(t, cluster);
+      await checkRanges(t, cluster);
     });
   },
 );

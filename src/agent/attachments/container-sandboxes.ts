@@ -7,7 +7,7 @@ import type { ContainerNamespace, LocalTask } from "../network/local-task.js";
 import { type AttachedContainer, AttachmentRequestError } from "./attached-container.js";
 import type { AttachmentRequests } from "./attachment-requests.js";
 import { engineNetworking } from "./engine-networking.js";
-import { isTaken, type TakenPorts } from "./node-ports.js";
+import { type TakenPorts, takenTest } from "./node-ports.js";
 import { planSandbox, type SandboxPlan, sandboxIdOf } from "./sandbox-plan.js";
 
 export interface ContainerSandboxesOptions {
@@ -90,7 +90,7 @@ export class ContainerSandboxes {
   #checkPorts({ hostPorts }: LocalTask, before: LocalTask | undefined): void {
     if (hostPorts.length === 0 || (before?.hostPorts.length ?? 0) > 0) return;
     const taken = this.#options.takenPorts();
-    const port = hostPorts.find((one) => isTaken(taken, one));
+    const port = hostPorts.find(takenTest(taken));
     if (!port) return;
     throw new AttachmentRequestError(`Bind for 0.0.0.0:${port.publishedPort} failed: port is already allocated`);
   }

@@ -14,11 +14,15 @@ export interface TakenPorts {
 const FIRST_DYNAMIC_PORT = 49_153;
 const LAST_DYNAMIC_PORT = 65_535;
 
-export function isTaken({ published, listening }: TakenPorts, { protocol, publishedPort }: Port): boolean {
-  return (
-    published.some((one) => one.protocol === protocol && one.publishedPort === publishedPort) ||
-    (protocol !== "sctp" && listening[protocol].has(publishedPort))
-  );
+export function isTaken(taken: TakenPorts, port: Port): boolean {
+  return takenTest(taken)(port);
+}
+
+/** Returns {@link isTaken} for many ports. */
+export function takenTest({ published, listening }: TakenPorts): (port: Port) => boolean {
+  const numbers = { tcp: new Set(listening.tcp), udp: new Set(listening.udp), sctp: new Set<number>() };
+  for (const { protocol, publishedPort } of published) numbers[protocol].add(publishedPort);
+  return ({ protocol, publishedPort }) => numbers[protocol].has(publishedPort);
 }
 
 /** Chooses a free port. @param first 0 for any port @returns undefined when there is none */
@@ -29,8 +33,9 @@ export function freePort(
   last: number,
 ): number | undefined {
   const [from, to] = first > 0 ? [first, last] : [FIRST_DYNAMIC_PORT, LAST_DYNAMIC_PORT];
+  const isInUse = takenTest(taken);
   for (let publishedPort = from; publishedPort <= to; publishedPort++) {
-    if (!isTaken(taken, { protocol, publishedPort })) return publishedPort;
+    if (!isInUse({ protocol, publishedPort })) return publishedPort;
   }
   return undefined;
 }

@@ -17,6 +17,7 @@ import { lanNetworksOf } from "../../model/lan-networks.js";
 import { meshAddress6 } from "../../model/mesh-address.js";
 import { hasNativeIpv6 } from "../../model/native-ipv6.js";
 import { networkOfNode, nodeLocalDriver } from "../../model/node-local-networks.js";
+import { portRanges } from "../../model/port-ranges.js";
 import { publishingOf, restrictionOf } from "../../model/publish-label.js";
 import { assignedPorts } from "../../model/publish-rows.js";
 import { isConfined } from "../../model/rehearsal.js";
@@ -200,7 +201,9 @@ export function readTask(
 
 /** Returns the ports of a task to which the cluster sends clients from outside. The routed ones come first, because a note names only a few. */
 export function servingPorts(task: LocalTask): readonly PublishedPort[] {
-  const published = [...task.ingressPorts, ...task.hostPorts];
+  // A program binds the ports of a range as it needs them.
+  const ranges = [...portRanges(task.ingressPorts), ...portRanges(task.hostPorts)];
+  const published = ranges.flatMap(({ count, ...port }) => (count === 1 ? port : []));
   const native = task.hasNativePorts ? published.map((port) => ({ ...port, isIpv6: true })) : [];
   return [...routedPorts(task), ...published, ...native];
 }

@@ -4,6 +4,7 @@
  */
 import type { ListeningPorts } from "../../api/generated/tswarm/v1/link.js";
 import { IPV6_MARK, portNoteText } from "../../model/port-notes.js";
+import { isRangeTarget } from "../../model/port-ranges.js";
 import { type Clock, systemClock } from "../clock.js";
 import type { ActivateOptions, DrainOptions } from "../worker/sandbox-lifecycle.js";
 import { type LocalTask, type PublishedPort, routedPorts, servingPorts } from "./local-task.js";
@@ -81,7 +82,12 @@ export function expectedPorts(
   task: LocalTask,
   { listening }: Pick<ServicePeers, "listening">,
 ): readonly PublishedPort[] {
-  return [...servingPorts(task), ...(listening ? portList(listening) : [])];
+  const ofPeers = listening ? portList(listening) : [];
+  const isLasting = ({ protocol, targetPort }: PublishedPort) =>
+    ![task.ingressPorts, task.hostPorts].some((ports) => isRangeTarget(ports, protocol, targetPort));
+  const lasting = [...servingPorts(task), ...ofPeers.filter(isLasting)];
+  // What the others have bound of a range may belong to their clients, so it counts only if nothing else tells.
+  return lasting.length > 0 ? lasting : ofPeers;
 }
 
 /**

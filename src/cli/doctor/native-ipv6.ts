@@ -6,6 +6,7 @@ import type { ForwardedIpv6 } from "../../api/generated/tswarm/v1/node.js";
 import type { NativePort } from "../../api/generated/tswarm/v1/probe.js";
 import { type Ipv6Host, nativePortChanges, observeIpv6Host } from "../../firewall/native-ports.js";
 import { nativePortsText } from "../../model/native-ports.js";
+import { type PortRange, portRanges, publishedText } from "../../model/port-ranges.js";
 import { judgePath } from "./firewall.js";
 import type { SecurityResult } from "./security/probe.js";
 
@@ -36,15 +37,17 @@ async function checkNativePorts(ports: readonly NativePort[]): Promise<SecurityR
     reason:
       `IPv6 clients reach ${nativePortsText(open)} through the forward chain, past ${rules.join("; ")}. ` +
       "If that is intended, allow them in the input chain too. The fix stops all IPv6 clients",
-    remedy: open.map((port) => closeCommand(host, port)).join(" && "),
+    remedy: portRanges(open)
+      .map((port) => closeCommand(host, port))
+      .join(" && "),
   };
 }
 
 /** A drop in one firewall is enough. An engine moves its own chain to the front again, so the rule goes there. */
-function closeCommand({ firewalls }: Ipv6Host, { protocol, publishedPort }: NativePort): string {
+function closeCommand({ firewalls }: Ipv6Host, port: PortRange): string {
   const engine = firewalls.find(
     ({ program, table, chains }) => program !== "nft" && table === "filter" && chains.has(DOCKER_USER),
   );
   const start = engine ? `${engine.program} -I ${DOCKER_USER}` : "ip6tables -I FORWARD";
-  return `${start} -o ${GATEWAY_BRIDGE} -p ${protocol} -m conntrack --ctorigdstport ${publishedPort} --ctdir ORIGINAL -j DROP`;
+  return `${start} -o ${GATEWAY_BRIDGE} -p ${port.protocol} -m conntrack --ctorigdstport ${publishedText(port).replace("-", ":")} --ctdir ORIGINAL -j DROP`;
 }

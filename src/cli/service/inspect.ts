@@ -3,6 +3,7 @@ import { Service } from "../../api/generated-json/docker/swarmkit/v1/objects.js"
 import { findService, listTasks, serviceMode, serviceName } from "../../client/objects.js";
 import { serviceWithDefaults } from "../../engine-api/swarm/find.js";
 import { ALGORITHM_LABEL } from "../../model/load-balancing.js";
+import { portRanges } from "../../model/port-ranges.js";
 import { whyStepsAreSkipped } from "../../model/pre-start.js";
 import { restrictionOf } from "../../model/publish-label.js";
 import { counted } from "../../model/text/format.js";
@@ -16,7 +17,7 @@ import { timestampText } from "../render/time-ago.js";
 import { formatEnum, labelLines, updateState } from "../render/words.js";
 import { renderTasks } from "../task/columns.js";
 import { nodesOf } from "../task/nodes.js";
-import { formatPorts, publishModeName } from "../values/port.js";
+import { formatRange, publishModeName } from "../values/port.js";
 import { PAYLOADS, runtimeSections, taskSpecSections, updateText } from "./describe.js";
 import { servicePorts } from "./list.js";
 import { routeSections } from "./route-text.js";
@@ -102,7 +103,7 @@ function jobRunText({ jobStatus }: Service): string {
 
 function portLines(service: Service): readonly string[] {
   const { addressesOf } = restrictionOf(service.spec);
-  return servicePorts(service).flatMap((port) =>
-    formatPorts([port], addressesOf).map((text) => `${text} ${publishModeName(port.publishMode)}`),
+  return portRanges(servicePorts(service), addressesOf).flatMap((port) =>
+    formatRange(port, addressesOf).map((text) => `${text} ${publishModeName(port.publishMode)}`),
   );
 }

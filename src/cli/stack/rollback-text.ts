@@ -5,6 +5,7 @@ import { ServiceRollback_Action as Action } from "../../api/generated/tswarm/v1/
 import { changeText } from "../../client/history/describe.js";
 import { serviceRouting } from "../../model/http-routes.js";
 import { STACK_IMAGE_LABEL } from "../../model/labels/stack-labels.js";
+import { portRanges, publishedText } from "../../model/port-ranges.js";
 import { stepsOf } from "../../model/pre-start.js";
 import { portKey } from "../../model/publish-label.js";
 import { openingWarnings } from "../../model/publish-opening.js";
@@ -69,7 +70,7 @@ function cautions(steps: readonly RollbackStep[]): readonly string[] {
       list(spec).filter((one) => !list(live?.spec).includes(one));
     return [
       ...gained(secretsOf).map((secret) => `goes back to the earlier secret ${secret}`),
-      ...gained(portsOf).map((port) => `opens the port ${port} again`),
+      ...openedPorts(live?.spec, spec).map((port) => `opens the port ${port} again`),
       ...gained(routesOf).map((route) => `opens the route ${route} again`),
     ]
       .map((text) => `service ${name} ${text}`)
@@ -81,8 +82,10 @@ function secretsOf(spec: ServiceSpec | undefined): readonly string[] {
   return readWorkload(spec?.task).settings.secrets.map(({ secretName }) => secretName);
 }
 
-function portsOf(spec: ServiceSpec | undefined): readonly string[] {
-  return spec?.endpoint?.ports.map(portKey) ?? [];
+function openedPorts(live: ServiceSpec | undefined, spec: ServiceSpec | undefined): readonly string[] {
+  const open = new Set(live?.endpoint?.ports.map(portKey));
+  const gained = spec?.endpoint?.ports.filter((port) => !open.has(portKey(port))) ?? [];
+  return portRanges(gained).map((port) => portKey(port).replace(/^\d+/, publishedText(port)));
 }
 
 function routesOf(spec: ServiceSpec | undefined): readonly string[] {

@@ -4,7 +4,9 @@ import {
   PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { groupBy } from "../../async/get-or-add.js";
 import { bracketed, isEveryAddress, parseHostAddress } from "../../model/host-address.js";
+import { type PortRange, portRanges, publishedText, targetText } from "../../model/port-ranges.js";
 import {
   type AskedPort,
   MAX_PORT,
@@ -57,18 +59,21 @@ function parseLong(text: string, errors: PortErrors): AskedPort[] {
   const [target, published] = ["target", "published"].map((key) =>
     values.has(key) ? portRange(values.get(key)!) : [0],
   );
-  if (target?.length !== 1 || published?.length !== 1) {
+  if (!target || !published) {
     throw wrong(`has an invalid port: use a number from 1 to ${MAX_PORT}`);
   }
-  const port = {
-    name: values.get("name") ?? "",
+  if (target.length !== published.length) throw wrong("needs ranges of the same length in published= and target=");
+  const hostIp = values.get("host_ip");
+  const address = hostIp ? { address: parseHostAddress(hostIp, errors) } : {};
+  const name = values.get("name") ?? "";
+  return target.map((targetPort, at) => ({
+    name,
     protocol,
-    targetPort: target[0]!,
-    publishedPort: published[0]!,
+    targetPort,
+    publishedPort: published[at]!,
     publishMode,
-  };
-  const address = values.get("host_ip");
-  return [address ? { ...port, address: parseHostAddress(address, errors) } : port];
+    ...address,
+  }));
 }
 
 /** Selects the ports that `--publish-rm` removes: a target port, or a published and a target port, of one protocol. */
@@ -98,6 +103,12 @@ export function selectsPort(selector: PortSelector, port: PortConfig): boolean {
     port.protocol === selector.protocol &&
     (selector.publishedPort === undefined || selector.publishedPort === port.publishedPort)
   );
+}
+
+/** Returns a function that finds the ports of a selector, in a time that does not grow with a range. */
+export function portFinder<T extends PortConfig>(ports: readonly T[]): (selector: PortSelector) => readonly T[] {
+  const byTarget = groupBy(ports, ({ targetPort }) => targetPort);
+  return (selector) => byTarget.get(selector.targetPort)?.filter((port) => selectsPort(selector, port)) ?? [];
 }
 
 /** Rejects two ports of one service with the same published port. @throws UsageError */
@@ -140,24 +151,21 @@ export function formatPorts(ports: readonly PortConfig[], addressesOf?: Addresse
     if (follows) runs.at(-1)!.push(port);
     else runs.push([port]);
   }
-  return runs.flatMap((run) => {
-    const first = run[0]!;
-    const last = run.at(-1)!;
-    const addresses = addressesOf?.(first);
-    if (first === last && !addresses) return formatPort(first);
-    const range = (key: "publishedPort" | "targetPort") =>
-      `${first[key] || ""}${first === last ? "" : `-${last[key]}`}`;
-    const hosts = addresses?.length === 0 ? ["closed"] : (addresses?.map(bracketed) ?? ["*"]);
-    return hosts.map(
-      (host) => `${host}:${range("publishedPort")}->${range("targetPort")}/${protocolName(first.protocol)}`,
-    );
-  });
+  return runs.flatMap((run) => formatRange({ ...run[0]!, count: run.length }, addressesOf));
 }
 
-/** Writes ports of a task one by one, with the addresses that it publishes them on. */
+/** Writes a port or a range, once for each of its addresses. */
+export function formatRange(range: PortRange<PortConfig>, addressesOf?: AddressesOf): string[] {
+  const addresses = addressesOf?.(range);
+  if (range.count === 1 && !addresses) return [formatPort(range)];
+  const hosts = addresses?.length === 0 ? ["closed"] : (addresses?.map(bracketed) ?? ["*"]);
+  return hosts.map((host) => `${host}:${publishedText(range)}->${targetText(range)}/${protocolName(range.protocol)}`);
+}
+
+/** Writes ports of a task in their order, with the addresses that it publishes them on. */
 export function formatTaskPorts(task: Task, ports: readonly PortConfig[]): string[] {
   const { addressesOf } = restrictionOf(publishingOf(task));
-  return ports.flatMap((port) => formatPorts([port], addressesOf));
+  return portRanges(ports, addressesOf).flatMap((range) => formatRange(range, addressesOf));
 }
 
 /** Writes a port as docker does, `*:8080->80/tcp`. */

@@ -16,6 +16,7 @@ import { shortReference } from "../../model/image-reference.js";
 import { ENGINE_LABEL } from "../../model/labels/node-labels.js";
 import { EVICTED_LABEL } from "../../model/labels/task-label.js";
 import { pathNotesOf } from "../../model/path-notes.js";
+import { portRanges, publishedText, targetText } from "../../model/port-ranges.js";
 import { restrictionOf } from "../../model/publish-label.js";
 import { readinessOf } from "../../model/readiness.js";
 import { isScheduled } from "../../model/schedules/labels.js";
@@ -55,9 +56,9 @@ export function serviceFindings(serviceCase: ServiceCase, slots: readonly Slot[]
     return network && !network.spec?.ingress ? `virtual IP ${bareAddress(addr)} on ${networkName(network)}` : [];
   });
   const { addressesOf } = restrictionOf(service.spec);
-  const ports = (service.endpoint?.ports ?? []).map(
+  const ports = portRanges(service.endpoint?.ports ?? [], addressesOf).map(
     (port) =>
-      `${addressesPrefix(addressesOf(port))}${port.publishedPort || "*"}:${port.targetPort}/${formatEnum(Protocol, port.protocol)}`,
+      `${addressesPrefix(addressesOf(port))}${publishedText(port) || "*"}:${targetText(port)}/${formatEnum(Protocol, port.protocol)}`,
   );
   const allocated = [...addresses, ...(ports.length > 0 ? [`publishes ${nameList(ports)}`] : [])];
   const primaries = wanted

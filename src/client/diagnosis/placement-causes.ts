@@ -7,6 +7,7 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { ENGINE_LABEL, isDockerNode } from "../../model/labels/node-labels.js";
 import { lanNetworksOf } from "../../model/lan-networks.js";
+import { portRanges, publishedText } from "../../model/port-ranges.js";
 import { readRefusal, says } from "../../model/sentences.js";
 import { ownerName } from "../../model/sidecars.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
@@ -135,13 +136,14 @@ function ownerCause({ snapshot }: ServiceCase, task: Task): Cause | undefined {
 
 function hostPortCause({ snapshot, service }: ServiceCase, task: Task, usable: readonly Node[]): Cause {
   const hostPorts = ({ endpoint }: Task) =>
-    (endpoint?.ports ?? []).flatMap((port) => (port.publishMode === PublishMode.HOST && port.publishedPort) || []);
+    (endpoint?.ports ?? []).filter((port) => port.publishMode === PublishMode.HOST && port.publishedPort > 0);
   const own = hostPorts(task);
+  const numbers = new Set(own.map(({ publishedPort }) => publishedPort));
   const holders = usable
     .flatMap(({ id }) => snapshot.tasksByNode.get(id) ?? [])
-    .filter((other) => holdsResources(other) && hostPorts(other).some((port) => own.includes(port)));
+    .filter((other) => holdsResources(other) && hostPorts(other).some((port) => numbers.has(port.publishedPort)));
   const others = holders.filter(({ serviceId }) => serviceId !== service.id);
-  const port = `port ${own.join(", ")} in host mode`;
+  const port = `port ${portRanges(own).map(publishedText).join(", ")} in host mode`;
   if (others.length === 0 && holders.length > 0) {
     return {
       text: `it publishes ${port}, so each node can run one replica, and only ${counted(usable.length, "node")} can run it`,

@@ -5,6 +5,7 @@ import { scopeOf } from "../../model/address.js";
 import { hasFeature, isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
 import { RETURN_NODES_MAX } from "../../model/mesh-limits.js";
 import { networkOfNode } from "../../model/node-local-networks.js";
+import { portRanges, publishedText } from "../../model/port-ranges.js";
 import { reportedAddresses } from "../../model/publish-nodes.js";
 import { isWanted } from "../../model/task-states.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
@@ -16,8 +17,8 @@ import { hostOf, readable } from "./wording.js";
 
 export function sourceFindings(snapshot: ClusterSnapshot, service: Service): readonly Finding[] {
   const portsIn = (mode: PublishMode) =>
-    (service.endpoint?.ports ?? []).flatMap(({ publishMode, publishedPort, targetPort }) =>
-      publishMode === mode ? String(publishedPort || `*:${targetPort}`) : [],
+    portRanges(service.endpoint?.ports ?? []).flatMap((port) =>
+      port.publishMode === mode ? publishedText(port) || `*:${port.targetPort}` : [],
     );
   const mesh = portsIn(PublishMode.INGRESS);
   const own = portsIn(PublishMode.HOST);

@@ -10,6 +10,7 @@ import type { LocalTask } from "../../agent/network/local-task.js";
 import { hasIpv6Egress } from "../../agent/network/wanted/ipv6-egress.js";
 import { transportProtocol } from "../../agent/network/wanted/virtual-services.js";
 import type { ForwardedIpv6 } from "../../api/generated/tswarm/v1/node.js";
+import { LastResult } from "../../async/last-result.js";
 import { formatListeners } from "../../model/host-listeners.js";
 import { rowPorts } from "../../model/publish-rows.js";
 
@@ -27,6 +28,8 @@ export interface PortSources {
 export class PortsInUse {
   readonly #sources: PortSources;
   readonly #hostReach: HostReachReader;
+  readonly #published = new LastResult<TakenPorts["published"]>();
+  readonly #ofProxies = new LastResult<Record<"tcp" | "udp", readonly number[]>>();
 
   constructor(sources: PortSources) {
     this.#sources = sources;
@@ -36,12 +39,14 @@ export class PortsInUse {
   /** The ports that tasks and services have published. */
   get published(): TakenPorts["published"] {
     const { view, tasks } = this.#sources;
-    const services = [...view().services.values()].flatMap(rowPorts);
-    const mesh = services.map(({ protocol, publishedPort }) => ({
-      protocol: transportProtocol(protocol),
-      publishedPort,
-    }));
-    return [...mesh, ...tasks().flatMap(({ hostPorts }) => hostPorts)];
+    const rows = [...view().services.values()];
+    const own = tasks().map(({ hostPorts }) => hostPorts);
+    return this.#published.get([...rows, ...own], () => [
+      ...rows
+        .flatMap(rowPorts)
+        .map(({ protocol, publishedPort }) => ({ protocol: transportProtocol(protocol), publishedPort })),
+      ...own.flat(),
+    ]);
   }
 
   /** What the host passes on over IPv6. */
@@ -65,7 +70,7 @@ export class PortsInUse {
 
   /** The ports that a standalone container cannot publish. */
   get taken(): TakenPorts {
-    const own = (protocol: "tcp" | "udp") => new Set(this.#withoutProxied(protocol, hostListeningPorts(protocol)));
+    const own = (protocol: "tcp" | "udp") => hostListeningPorts(protocol, this.#portsOfProxies[protocol]);
     // The ingress proxy keeps its ports while it restarts.
     const tcp = new Set([...own("tcp"), ...(this.#sources.ingress?.() ? PROXY_PORTS : [])]);
     return { published: this.published, listening: { tcp, udp: own("udp") } };
@@ -73,8 +78,7 @@ export class PortsInUse {
 
   /** The ports on which the host's own programs listen, as the node reports them. */
   get hostListeners(): string {
-    const { tcp, udp } = hostServicePorts(this.#sources.dataPathPort);
-    return formatListeners({ tcp: this.#withoutProxied("tcp", tcp), udp: this.#withoutProxied("udp", udp) });
+    return formatListeners(hostServicePorts(this.#sources.dataPathPort, this.#portsOfProxies));
   }
 
   /** Returns a line for each published port that hides a program of the host. @param serviceId "" for all services */
@@ -90,10 +94,12 @@ export class PortsInUse {
       );
   }
 
-  #withoutProxied(protocol: "tcp" | "udp", ports: Iterable<number>): number[] {
-    const ofIngress = protocol === "tcp" && this.#sources.ingress?.()?.isRunning ? PROXY_PORTS : [];
-    const proxied = [...this.#proxiedPorts(protocol), ...ofIngress];
-    return [...ports].filter((port) => !proxied.includes(port));
+  get #portsOfProxies(): Readonly<Record<"tcp" | "udp", readonly number[]>> {
+    const hasIngress = this.#sources.ingress?.()?.isRunning;
+    return this.#ofProxies.get([this.#sources.proxied(), hasIngress], () => ({
+      tcp: [...this.#proxiedPorts("tcp"), ...(hasIngress ? PROXY_PORTS : [])],
+      udp: this.#proxiedPorts("udp"),
+    }));
   }
 
   #hasOutbound(task: LocalTask): boolean {

@@ -1,7 +1,7 @@
 /** Finds the ports by which people log in to this host over SSH. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { hostListeningPorts } from "../../agent/network/kernel/listening-ports.js";
+import { hostListensOn } from "../../agent/network/kernel/listening-ports.js";
 import { attempt } from "../../async/attempt.js";
 
 const FOLDER = "/etc/ssh";
@@ -9,10 +9,7 @@ const DEFAULT_PORT = 22;
 
 /** Returns the ports that sshd_config(5) names and on which some program listens; that may be systemd instead of sshd. */
 export function sshPorts(): readonly number[] {
-  const listening = hostListeningPorts();
-  return configuredPorts([read(join(FOLDER, "sshd_config")), ...snippets()].join("\n")).filter((port) =>
-    listening.has(port),
-  );
+  return configuredPorts([read(join(FOLDER, "sshd_config")), ...snippets()].join("\n")).filter(hostListensOn);
 }
 
 /** Returns the ports in the text of an sshd configuration, or the default port. Pure. */

@@ -20,6 +20,7 @@ import { idleState } from "../../client/jobs/wording.js";
 import type { SeenState } from "../../client/leaderless.js";
 import { createdMs, serviceMode } from "../../client/objects.js";
 import { addressesPrefix } from "../../model/host-address.js";
+import { portRanges, publishedText, targetText } from "../../model/port-ranges.js";
 import { awaitedStep } from "../../model/pre-start.js";
 import { restrictionOf } from "../../model/publish-label.js";
 import { isScheduled } from "../../model/schedules/labels.js";
@@ -199,12 +200,12 @@ export function outdatedTest({
 }
 
 function portTexts({ endpoint, spec }: Service): readonly string[] {
-  const ports = endpoint?.ports.length ? endpoint.ports : (spec?.endpoint?.ports ?? []);
   const { addressesOf } = restrictionOf(spec);
+  const ports = portRanges(endpoint?.ports.length ? endpoint.ports : (spec?.endpoint?.ports ?? []), addressesOf);
   const texts = ports.slice(0, MAX_PORTS).map((port) => {
-    const { publishedPort, targetPort, protocol, publishMode } = port;
+    const { protocol, publishMode } = port;
     const kind = protocol === Protocol.TCP ? "" : `/${formatEnum(Protocol, protocol)}`;
-    return `${addressesPrefix(addressesOf(port))}${publishedPort || "any"} → ${targetPort}${kind}${publishMode === PublishMode.HOST ? " (host)" : ""}`;
+    return `${addressesPrefix(addressesOf(port))}${publishedText(port) || "any"} → ${targetText(port)}${kind}${publishMode === PublishMode.HOST ? " (host)" : ""}`;
   });
   return ports.length > MAX_PORTS ? [...texts, `${ports.length - MAX_PORTS} more`] : texts;
 }

@@ -67,9 +67,12 @@ export function findingsOf({ spec, volumes, ports }: Claim, hosts: readonly Host
     const sharing = use.kind === "remote" ? hosts : suitable.filter(({ node }) => !holder || node.id === holder);
     return sharing.flatMap((host) => volumeFindings(volume, host));
   });
+  const { addressesOf } = restrictionOf(spec);
   const warnings = [
     ...found.flatMap(({ warning }) => warning ?? []),
-    ...ports.flatMap((port) => portWarning(port, spec, port.publishMode === PublishMode.HOST ? suitable : hosts) ?? []),
+    ...ports.flatMap(
+      (port) => portWarning(port, addressesOf(port), port.publishMode === PublishMode.HOST ? suitable : hosts) ?? [],
+    ),
   ];
   const more = warnings.length > MAX_WARNINGS ? [`${warnings.length - MAX_WARNINGS} more such warnings`] : [];
   return {
@@ -94,8 +97,11 @@ function volumeFindings(volume: WrittenVolume, { node, containers }: Host): { re
   });
 }
 
-function portWarning(port: PortConfig, spec: ServiceSpec, hosts: readonly Host[]): string | undefined {
-  const addresses = restrictionOf(spec).addressesOf(port);
+function portWarning(
+  port: PortConfig,
+  addresses: readonly string[] | undefined,
+  hosts: readonly Host[],
+): string | undefined {
   const meets = (address: string) =>
     !addresses || ALL_ADDRESSES.includes(address) || addresses.some((one) => one === address || !isIP(one));
   const users = hosts.flatMap(({ node, containers, listeners }) => {

@@ -20,6 +20,7 @@ import {
 import { ProcessSpec as ProcessJson } from "../../api/generated-json/tswarm/v1/process.js";
 import { mountBackupLabels } from "../../model/backups/labels.js";
 import { DEFAULT_RESTART, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
+import { portRanges, publishedText, targetText } from "../../model/port-ranges.js";
 import { isJob } from "../../model/service-spec.js";
 import { meaningOf } from "../../model/task-meaning.js";
 import { readWorkload } from "../../model/workload.js";
@@ -96,18 +97,14 @@ const READERS: Readonly<Record<Part, Reader>> = {
   update: (spec) => policy("update", spec, spec.update),
   rollback: (spec) => policy("rollback", spec, spec.rollback),
   endpoint: ({ endpoint }) => {
-    const { mode = "", ports = [] } = (endpoint ? EndpointJson.toJSON(endpoint) : {}) as {
+    const ranges = portRanges(endpoint?.ports ?? []);
+    const { mode = "", ports = [] } = (endpoint ? EndpointJson.toJSON({ ...endpoint, ports: [...ranges] }) : {}) as {
       mode?: string;
       ports?: Json[];
     };
-    const published = ports.map((port) => {
-      const {
-        targetPort,
-        publishedPort,
-        protocol = "TCP",
-        publishMode = "INGRESS",
-      } = port as Readonly<Record<string, string>>;
-      const numbers = publishedPort === undefined ? targetPort : `${publishedPort}:${targetPort}`;
+    const published = ports.map((port, at) => {
+      const { protocol = "TCP", publishMode = "INGRESS" } = port as Readonly<Record<string, string>>;
+      const numbers = [publishedText(ranges[at]!), targetText(ranges[at]!)].filter(Boolean).join(":");
       return [`port ${numbers}/${protocol.toLowerCase()}`, publishMode.toLowerCase()] as const;
     });
     return [["endpoint mode", mode.toLowerCase()], ...published];

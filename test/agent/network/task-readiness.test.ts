@@ -12,6 +12,7 @@ import { endpoint, serviceRow, update } from "./rows.js";
 const { ENDPOINT_CONNECTED: CONNECTED, ENDPOINT_ACTIVE: ACTIVE, ENDPOINT_DRAINING: DRAINING } = EndpointState;
 const NEVER = Number.POSITIVE_INFINITY;
 const PUBLISHED = { ingressPorts: [{ protocol: "tcp", targetPort: 80, publishedPort: 8080 }] } as const;
+const RANGE = [1, 2, 3, 4, 5].map((port) => ({ protocol: "tcp", targetPort: port, publishedPort: port }) as const);
 const TASK: LocalTask = {
   id: "own",
   name: "web.1.own",
@@ -81,6 +82,16 @@ const silent = (ports: string) => `is not listening on ${ports} after …; sendi
 const STARTS: readonly (readonly [what: string, one: Case, expected: readonly [number, ...string[]]])[] = [
   ["without ports does not wait", {}, [0]],
   ["waits for its published port", { task: PUBLISHED, listens: { 80: 2 } }, [2]],
+  [
+    "waits for no port of a range",
+    { task: { ...PUBLISHED, hostPorts: RANGE }, peers: [peerOn(3, 80)], listens: { 80: 2 } },
+    [2],
+  ],
+  [
+    "with only a range waits for what the others have bound",
+    { task: { hostPorts: RANGE }, peers: [peerOn(3)], listens: { 3: 2 } },
+    [2],
+  ],
   ["that never listens waits five seconds", { task: PUBLISHED }, [5, silent("80/tcp")]],
   ["waits for all ports of the other tasks", { peers: [peerOn(80, 443)], listens: { 80: 1, 443: 3 } }, [3]],
   ["may start slowly while others serve", { peers: [peerOn(80)], listens: { 80: 20 } }, [20]],

@@ -2,6 +2,7 @@
 
 import { EndpointKind, type ObserveRequest } from "../../../api/generated/tswarm/v1/link.js";
 import { addressesPrefix } from "../../../model/host-address.js";
+import { portRanges, publishedText, targetText } from "../../../model/port-ranges.js";
 import { rowPorts } from "../../../model/publish-rows.js";
 import type { Endpoint } from "../../cluster-view.js";
 import type { DataPlane } from "../data-plane/data-plane.js";
@@ -20,10 +21,10 @@ export function packetPaths(plane: DataPlane, request: ObserveRequest, options: 
     const choice = choices(tasks, ({ address }) => address, options.nodeId);
     const vni = plane.wanted.networks.get(row.networkId)?.vni;
     const choice6 = choices(tasks, ({ address6 }) => address6, options.nodeId);
-    for (const port of ports) {
+    for (const port of portRanges(ports)) {
       const on = addressesPrefix(port.addresses) || ":";
       const path = (family: string, ends: string) =>
-        `${on}${port.publishedPort}/${port.protocol.toLowerCase()}${family} → ${options.bridgeName} → ingress sandbox → ${row.name} → VXLAN ${vni ?? "?"} → ${ends} → :${port.targetPort}`;
+        `${on}${publishedText(port)}/${port.protocol.toLowerCase()}${family} → ${options.bridgeName} → ingress sandbox → ${row.name} → VXLAN ${vni ?? "?"} → ${ends} → :${targetText(port)}`;
       paths.push(path("", choice));
       if (plane.wanted.isNative(row)) paths.push(path(" over IPv6", choice6));
     }

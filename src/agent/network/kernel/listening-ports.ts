@@ -1,12 +1,15 @@
 /** Finds the ports that programs of a sandbox listen on, from the kernel's tables of sockets. */
 import { readFileSync } from "node:fs";
 import { bytesToIp, ipToBytes } from "../../../../native-bindings/address-text.js";
-import { type TcpListener, tcpListeners } from "../../../../native-bindings/socket-diagnostics.js";
+import { type Listener, listeningSockets } from "../../../../native-bindings/socket-diagnostics.js";
+import { ON_LOOPBACK, outsidePorts } from "../../../../native-bindings/socket-filter.js";
 import { inNamespace, openNamespace } from "../../../../netns/namespace.js";
+import { portRuns } from "../../../../netns/packet-filter/port-runs.js";
 import type { ListeningPorts } from "../../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
 import { readIfExists } from "../../../host/missing-file.js";
 import { GOSSIP_PORT } from "../../../model/gossip-port.js";
+import { MAX_PORT } from "../../../model/ports.js";
 import type { PublishedPort } from "../local-task.js";
 
 /**
@@ -22,6 +25,8 @@ const LOOPBACK_BYTES = /^(?:(?:0{20}ffff)?7f.{6}|0{31}1)$/;
 const FIRST_EPHEMERAL_PORT = 32_768;
 /** The limit on reported ports of one protocol, which keeps rows small for a program that listens on a range. */
 const MAX_SERVED_PORTS = 16;
+/** The limit on the runs of ports that the kernel compares each socket with. */
+const MAX_FILTERED_RUNS = 64;
 
 /** The one address of the loopback at which people expect a published port. */
 export const LOCALHOST = "127.0.0.1";
@@ -55,7 +60,7 @@ export function silentPorts(namespaceName: string, ports: readonly PublishedPort
 /** Returns the ports that accept connections at an IPv4 address. A program that binds the address of its host name is often on another one. */
 function tcpPortsAt(address: string): ReadonlySet<number> {
   const reached = new RegExp(`^(?:0{32}|(?:0{20}ffff)?(?:0{8}|${ipToBytes(address).toString("hex")}))$`);
-  const found = listeners()?.filter((one) => !one.isIpv6Only && reached.test(one.address.toString("hex")));
+  const found = listeners("tcp")?.filter((one) => !one.isIpv6Only && reached.test(one.address.toString("hex")));
   return found ? new Set(found.map(({ port }) => port)) : listeningPorts("tcp");
 }
 
@@ -114,9 +119,30 @@ function peerAddress(text: string): string {
   return bytesToIp(Buffer.from(text.replace(/^0{16}FFFF0000/, ""), "hex").swap32());
 }
 
-/** Returns the ports that programs listen on in the thread's namespace. */
-export function hostListeningPorts(protocol: "tcp" | "udp" = "tcp"): ReadonlySet<number> {
-  return listeningPorts(protocol);
+/**
+ * Returns the ports that programs listen on in the thread's namespace.
+ * @param skipped ports to leave out. The kernel passes over their sockets, of which the relay may have thousands.
+ */
+export function hostListeningPorts(
+  protocol: "tcp" | "udp" = "tcp",
+  skipped: readonly number[] = [],
+): ReadonlySet<number> {
+  const longest = portRuns(skipped).toSorted((a, b) => b[1] - b[0] - (a[1] - a[0]));
+  const ports = listeningPorts(protocol, "outside", outsidePorts(longest.slice(0, MAX_FILTERED_RUNS)));
+  return new Set(without(skipped, [...ports]));
+}
+
+function without(skipped: readonly number[], ports: readonly number[]): readonly number[] {
+  const runs = portRuns(skipped);
+  return ports.filter((port) => !runs.some(([first, last]) => port >= first && port <= last));
+}
+
+/** Whether a program of the thread's namespace accepts connections from outside at a TCP port. */
+export function hostListensOn(port: number): boolean {
+  const below: [number, number][] = [[0, port - 1]];
+  return listeningPorts("tcp", "outside", outsidePorts(port < MAX_PORT ? [...below, [port + 1, MAX_PORT]] : below)).has(
+    port,
+  );
 }
 
 /** A socket that is bound to one IPv4 address of the loopback. */
@@ -127,18 +153,19 @@ export interface LoopbackListener {
 
 /** Returns such sockets of the thread's namespace. */
 export function loopbackListeners(protocol: "tcp" | "udp"): readonly LoopbackListener[] {
-  return socketsOf(protocol).flatMap(({ address, port }) => {
+  return socketsOf(protocol, ON_LOOPBACK).flatMap(({ address, port }) => {
     const isLoopback = /^(?:0{20}ffff)?7f.{6}$/.test(address.toString("hex"));
     return isLoopback ? { address: bytesToIp(address.subarray(-4)), port } : [];
   });
 }
 
-function socketsOf(protocol: "tcp" | "udp"): readonly Pick<TcpListener, "address" | "port">[] {
-  return (protocol === "tcp" ? listeners() : undefined) ?? tableListeners(protocol);
+/** @param filter only saves time: the result may have other sockets too */
+function socketsOf(protocol: "tcp" | "udp", filter?: Uint8Array): readonly Pick<Listener, "address" | "port">[] {
+  return listeners(protocol, filter) ?? tableListeners(protocol);
 }
 
 /** The tables print an address as words of 32 bits in the host's byte order. */
-function tableListeners(protocol: "tcp" | "udp"): readonly Pick<TcpListener, "address" | "port">[] {
+function tableListeners(protocol: "tcp" | "udp"): readonly Pick<Listener, "address" | "port">[] {
   const table = [protocol, `${protocol}6`].map((file) => readTable(`/proc/thread-self/net/${file}`)).join("");
   return [...table.matchAll(socketLines([LISTENING[protocol]]))].map(([, address, port]) => ({
     address: Buffer.from(address!.slice(0, -1), "hex").swap32(),
@@ -153,31 +180,37 @@ const LOCAL_PORTS = "/proc/sys/net/ipv4/ip_local_port_range";
  * clients use only briefly. The gossip port is left out too: it is the agent's own, and no service can publish it.
  * @param vxlanPort the port of the kernel's own tunnels, which come and go with networks
  */
-export function hostServicePorts(vxlanPort: number): Readonly<Record<"tcp" | "udp", readonly number[]>> {
+export function hostServicePorts(
+  vxlanPort: number,
+  skipped: Readonly<Record<"tcp" | "udp", readonly number[]>> = { tcp: [], udp: [] },
+): Readonly<Record<"tcp" | "udp", readonly number[]>> {
   const firstLocal = Number.parseInt(readFileSync(LOCAL_PORTS, "utf8"), 10);
   const below = (protocol: "tcp" | "udp") => {
     const onLocalhost = loopbackListeners(protocol).flatMap(({ address, port }) => (address === LOCALHOST ? port : []));
-    const all = new Set([...listeningPorts(protocol), ...onLocalhost]);
+    const all = new Set([
+      ...hostListeningPorts(protocol, skipped[protocol]),
+      ...without(skipped[protocol], onLocalhost),
+    ]);
     return [...all].filter((port) => port < firstLocal && port !== GOSSIP_PORT);
   };
   return { tcp: below("tcp"), udp: below("udp").filter((port) => port !== vxlanPort) };
 }
 
-/** A kernel without tcp_diag is asked only once, because each question makes it run modprobe. */
-let hasDiagnostics = true;
+/** A kernel without tcp_diag or udp_diag is asked only once, because each question makes it run modprobe. */
+const hasDiagnostics = { tcp: true, udp: true };
 
-function listeners(): readonly TcpListener[] | undefined {
+function listeners(protocol: "tcp" | "udp", filter?: Uint8Array): readonly Listener[] | undefined {
   try {
-    return hasDiagnostics ? tcpListeners() : undefined;
+    return hasDiagnostics[protocol] ? listeningSockets(protocol, filter) : undefined;
   } catch (error) {
     if (!["EPROTONOSUPPORT", "ENOENT"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
-    hasDiagnostics = false;
+    hasDiagnostics[protocol] = false;
     return undefined;
   }
 }
 
-function listeningPorts(protocol: "tcp" | "udp", scope: Scope = "outside"): ReadonlySet<number> {
-  const found = protocol === "tcp" ? listeners() : undefined;
+function listeningPorts(protocol: "tcp" | "udp", scope: Scope = "outside", filter?: Uint8Array): ReadonlySet<number> {
+  const found = listeners(protocol, filter);
   if (found) {
     const isInScope = (address: Buffer) => LOOPBACK_BYTES.test(address.toString("hex")) === (scope === "loopback");
     return new Set(found.flatMap(({ address, port }) => (isInScope(address) ? [port] : [])));

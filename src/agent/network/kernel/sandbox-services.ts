@@ -2,6 +2,7 @@
 import { applyWithAborts } from "../../../../ipvs/aborts.js";
 import type { LoadBalancer, VirtualService } from "../../../../ipvs/load-balancer.js";
 import { hasChanges, serviceChanges } from "../../../../ipvs/service-changes.js";
+import { portRanges, publishedText } from "../../../model/port-ranges.js";
 import type { ServiceRow } from "../../cluster-view.js";
 import { type RowTable, serviceKey } from "../rows/row-table.js";
 import { withAlgorithm } from "../wanted/algorithms.js";
@@ -139,7 +140,13 @@ export class SandboxServices {
 
 export function describeServices(services: readonly VirtualService[]): string {
   const each = services.map(({ virtual, published, destinations }) => {
-    const frontends = [virtual?.address ?? [], ...published.map(({ protocol, port }) => `${port}/${protocol}`)].flat();
+    const ports = portRanges(
+      published.map(({ protocol, port }) => ({ protocol, publishedPort: port, targetPort: port })),
+    );
+    const frontends = [
+      virtual?.address ?? [],
+      ...ports.map((port) => `${publishedText(port)}/${port.protocol}`),
+    ].flat();
     return `${frontends.join(" ")} backends=${destinations.length}`;
   });
   return each.join(", ") || "no services";

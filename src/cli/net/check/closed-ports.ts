@@ -4,6 +4,7 @@ import { PortConfig_PublishMode as PublishMode } from "../../../api/generated/do
 import { nameList } from "../../../client/name-list.js";
 import { nodeName, serviceName } from "../../../client/objects.js";
 import { hasFeature } from "../../../model/labels/node-labels.js";
+import { portRanges } from "../../../model/port-ranges.js";
 import { restrictionOf } from "../../../model/publish-label.js";
 import { openAddresses } from "../../../model/publish-nodes.js";
 import { servicePorts } from "../../service/list.js";
@@ -18,7 +19,7 @@ export function closedPortWarnings({ nodes, services, tasks }: ClusterFacts): re
       return [`all ports of ${name} are closed: ${problem}`];
     const hasTask = ({ id }: Node) =>
       tasks.some((task) => task.serviceId === service.id && task.nodeId === id && isRunning(task));
-    return servicePorts(service).flatMap((port) => {
+    return portRanges(servicePorts(service), addressesOf).flatMap((port) => {
       const addresses = addressesOf(port);
       if (!addresses) return [];
       const concerned = port.publishMode === PublishMode.HOST ? nodes.filter(hasTask) : nodes;

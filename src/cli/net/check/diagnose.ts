@@ -69,6 +69,7 @@ export function probeSucceeded({ subject, result }: CompletedProbe): boolean {
   if (subject.kind === "datagrams") {
     return result.outcome === Outcome.PROBE_ANSWERED && staleDestinations(subject.stopped, result).length === 0;
   }
+  if (subject.kind === "port" && subject.mayRefuse && result.outcome === Outcome.PROBE_REFUSED) return true;
   if (subject.kind === "port" && subject.port.endsWith("/udp")) return result.outcome === Outcome.PROBE_SILENT;
   return result.outcome === Outcome.PROBE_ANSWERED;
 }

@@ -16,6 +16,7 @@ import { BOUND_ADDRESS_LABEL, isTswarmAgent, outerAddress } from "../../../model
 import { hasNativeIpv6 } from "../../../model/native-ipv6.js";
 import { type Encryption, encryptionOf } from "../../../model/network-encryption.js";
 import { nodeLocalDriver } from "../../../model/node-local-networks.js";
+import { portRanges, publishedText } from "../../../model/port-ranges.js";
 import { restrictionOf } from "../../../model/publish-label.js";
 import { nativeAddress, openAddresses } from "../../../model/publish-nodes.js";
 import { readinessOf } from "../../../model/readiness.js";
@@ -38,6 +39,8 @@ export type ProbeSubject =
       readonly isInternal: boolean;
       /** The probe tests the IPv6 path of a native port. */
       readonly isNative?: boolean;
+      /** The probe goes to the first port of a range, on which nothing needs to listen. */
+      readonly mayRefuse?: boolean;
     }
   /** Two nodes are called from the same source port. */
   | { readonly kind: "same-port"; readonly service: string; readonly port: string }
@@ -131,9 +134,10 @@ class Planner {
     const taken = new Set(addressesOf(others));
     const addresses = addressesOf(stopped).filter((address) => !taken.has(address));
     if (addresses.length === 0 || others.length === 0) return;
-    for (const { protocol, publishMode, publishedPort } of servicePorts(service)) {
+    for (const range of portRanges(servicePorts(service))) {
+      const { protocol, publishMode, publishedPort } = range;
       if (protocol !== Protocol.UDP || publishMode === PublishMode.HOST || publishedPort === 0) continue;
-      const port = `${publishedPort}/${protocolName(protocol)}`;
+      const port = `${publishedText(range)}/${protocolName(protocol)}`;
       const subject = { kind: "datagrams", service: serviceName(service), port, stopped: addresses } as const;
       for (const node of this.#nodes) {
         const from = { node, address: "", sandbox: "ingress" };
@@ -176,15 +180,16 @@ class Planner {
     const serves = this.#running.some(
       (task) => task.serviceId === service.id && getsTraffic(readinessOf(task) ?? "ready"),
     );
-    for (const port of servicePorts(service)) {
+    for (const port of portRanges(servicePorts(service), addressesOf)) {
       if (port.publishedPort === 0 || port.protocol === Protocol.SCTP) continue;
       if (port.publishMode === PublishMode.HOST ? !this.#runs(service) : !serves) continue;
       const subject = {
         kind: "port",
         service: serviceName(service),
-        port: `${port.publishedPort}/${protocolName(port.protocol)}`,
+        port: `${publishedText(port)}/${protocolName(port.protocol)}`,
         target: port.targetPort,
         isInternal,
+        ...(port.count > 1 && !(isInternal && port.publishMode === PublishMode.HOST) && { mayRefuse: true }),
       } as const;
       const kind = port.protocol === Protocol.UDP ? ProbeKind.PROBE_DATAGRAM : ProbeKind.PROBE_CONNECT;
       const answers = ({ id }: Node) =>
@@ -219,6 +224,7 @@ class Planner {
       if (
         port.publishMode !== PublishMode.HOST &&
         kind === ProbeKind.PROBE_CONNECT &&
+        port.count === 1 &&
         another &&
         !another.address.includes(":")
       ) {

@@ -6,8 +6,16 @@ import {
   type PortConfig,
   PortConfig_PublishMode as PublishMode,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { portRanges } from "../../../model/port-ranges.js";
 import { UsageError } from "../../failure.js";
-import { formatPort, type PortSelector, protocolName, refuseDuplicatePorts, selectsPort } from "../../values/port.js";
+import {
+  formatPort,
+  formatRange,
+  type PortSelector,
+  portFinder,
+  protocolName,
+  refuseDuplicatePorts,
+} from "../../values/port.js";
 
 /** A change of how a service is reached. */
 export interface EndpointEdit {
@@ -27,19 +35,26 @@ export function editEndpoint(
   flag: string,
 ): EndpointSpec | undefined {
   if (edit.mode === undefined && edit.publish.length === 0 && edit.unpublish.length === 0) return current;
-  let ports = [...(current?.ports ?? [])];
+  const kept = new Set(current?.ports);
+  const find = portFinder([...kept]);
   for (const selector of edit.unpublish) {
-    const kept = ports.filter((port) => !selectsPort(selector, port));
-    if (kept.length === ports.length) {
-      const has = ports.length === 0 ? "it publishes no ports" : `it publishes ${ports.map(formatPort).join(", ")}`;
+    const removed = find(selector).filter((port) => kept.delete(port));
+    if (removed.length === 0) {
+      const has = `it publishes ${
+        portRanges([...kept])
+          .flatMap((range) => formatRange(range))
+          .join(", ") || "no ports"
+      }`;
       throw new UsageError(
         `--publish-rm: the service does not publish ${selector.publishedPort ? `${selector.publishedPort}:` : ""}${selector.targetPort}/${protocolName(selector.protocol)}: ${has}`,
       );
     }
-    ports = kept;
   }
+  const ports = [...kept];
+  const known = new Set(ports.map(identity));
   for (const port of edit.publish) {
-    if (!ports.some((other) => samePort(port, other))) ports.push(port);
+    if (!known.has(identity(port))) ports.push(port);
+    known.add(identity(port));
   }
   refuseDuplicatePorts(ports, flag);
   const mode = edit.mode === undefined ? (current?.mode ?? Mode.VIP) : edit.mode === "vip" ? Mode.VIP : Mode.DNSRR;
@@ -52,11 +67,6 @@ export function editEndpoint(
   return { mode, ports };
 }
 
-function samePort(a: PortConfig, b: PortConfig): boolean {
-  return (
-    a.targetPort === b.targetPort &&
-    a.publishedPort === b.publishedPort &&
-    a.protocol === b.protocol &&
-    a.publishMode === b.publishMode
-  );
+function identity({ targetPort, publishedPort, protocol, publishMode }: PortConfig): string {
+  return `${targetPort} ${publishedPort} ${protocol} ${publishMode}`;
 }

@@ -4,7 +4,7 @@ import { bracketed, combineAddresses, isEveryAddress } from "../../../model/host
 import { type AskedPort, withoutAddress } from "../../../model/ports.js";
 import { PUBLISH_LABEL, portKey, readRestriction, writeLabel } from "../../../model/publish-label.js";
 import { UsageError } from "../../failure.js";
-import { type PortSelector, selectsPort } from "../../values/port.js";
+import { type PortSelector, portFinder } from "../../values/port.js";
 import { type EndpointEdit, editEndpoint } from "./endpoint.js";
 import { withChanges } from "./named-values.js";
 
@@ -35,10 +35,9 @@ export function editPorts(spec: ServiceSpec, edit: PortsEdit, flag: string): Ser
   }
   const before = writeLabel(all, (port) => addresses.get(portKey(port)));
   const restricted = current.filter((port) => addresses.has(portKey(port)));
-  for (const port of edit.publish.filter(({ address }) => address === undefined)) {
-    refuseOpening(port, restricted, edit, addresses, flag);
-  }
-  const unpublish = edit.unpublish.flatMap((selector) => removeAddresses(selector, current, addresses));
+  refuseOpening(restricted, edit, addresses, flag);
+  const find = portFinder(current);
+  const unpublish = edit.unpublish.flatMap((selector) => removeAddresses(selector, find(selector), addresses));
   const endpoint = editEndpoint(spec.endpoint, { mode: edit.mode, publish, unpublish }, flag);
   addAddresses(edit.publish, addresses, flag);
   const label = writeLabel(endpoint?.ports ?? [], (port) => addresses.get(portKey(port)));
@@ -48,28 +47,24 @@ export function editPorts(spec: ServiceSpec, edit: PortsEdit, flag: string): Ser
 }
 
 /** Refuses a port without an address that repeats or replaces a restricted one. @throws UsageError */
-function refuseOpening(
-  port: AskedPort,
-  restricted: readonly AskedPort[],
-  { unpublish }: PortsEdit,
-  addresses: Addresses,
-  flag: string,
-): void {
-  const isRemoved = (old: AskedPort) => unpublish.some((selector) => selectsPort(selector, old));
-  const isMoved = (old: AskedPort) =>
-    old.protocol === port.protocol && old.targetPort === port.targetPort && !addresses.has(portKey(port));
-  const old = restricted.find((one) => portKey(one) === portKey(port) || (isRemoved(one) && isMoved(one)));
-  if (!old) return;
-  const only = addresses.get(portKey(old))!.map(bracketed).join(", ");
-  throw new UsageError(
-    `${flag}: port ${portKey(old)} is published only on ${only}: name an address, or 0.0.0.0 for all of them`,
-  );
+function refuseOpening(restricted: readonly AskedPort[], edit: PortsEdit, addresses: Addresses, flag: string): void {
+  const keys = new Set(restricted.map(portKey));
+  const findRemoved = portFinder(edit.unpublish.flatMap(portFinder(restricted)));
+  for (const port of edit.publish.filter(({ address }) => address === undefined)) {
+    const { protocol, targetPort } = port;
+    const [moved] = addresses.has(portKey(port)) ? [] : findRemoved({ protocol, targetPort });
+    const old = keys.has(portKey(port)) ? port : moved;
+    if (!old) continue;
+    const only = addresses.get(portKey(old))!.map(bracketed).join(", ");
+    throw new UsageError(
+      `${flag}: port ${portKey(old)} is published only on ${only}: name an address, or 0.0.0.0 for all of them`,
+    );
+  }
 }
 
 /** Removes the address that a selector names, or all. @returns the selectors of the ports that go @throws UsageError */
-function removeAddresses(selector: PortSelector, ports: readonly AskedPort[], addresses: Addresses): PortSelector[] {
+function removeAddresses(selector: PortSelector, selected: readonly AskedPort[], addresses: Addresses): PortSelector[] {
   const { address } = selector;
-  const selected = ports.filter((port) => selectsPort(selector, port));
   if (address === undefined || selected.length === 0) {
     for (const port of selected) addresses.delete(portKey(port));
     return [selector];

@@ -5,6 +5,7 @@ import { PortConfig_PublishMode as PublishMode } from "../../../api/generated/do
 import type { PathKind } from "../../../api/generated/tswarm/v1/link.js";
 import { nameList } from "../../../client/name-list.js";
 import { addressesPrefix } from "../../../model/host-address.js";
+import { portRanges, publishedText } from "../../../model/port-ranges.js";
 import { restrictionOf } from "../../../model/publish-label.js";
 import { rowPorts } from "../../../model/publish-rows.js";
 import { serviceRow } from "../../../model/service-row.js";
@@ -30,7 +31,7 @@ export function waysIn(state: NetworkState, service: Service): readonly WayIn[] 
       title:
         ports.length === 1
           ? `${on(addresses)}${publishedPort} → ${targetPort}${protocol === "tcp" ? "" : `/${protocol}`}`
-          : nameList([...new Set(ports.map((port) => `${on(port.addresses)}${port.publishedPort}`))]),
+          : nameList([...new Set(portRanges(ports).map((port) => `${on(port.addresses)}${publishedText(port)}`))]),
       detail: ports.length === 1 ? "Published port" : "Published ports",
       balanced: { networkId: ingress.id, kind: pathKindOf(ingress), nodeIds: state.upNodeIds },
     });
@@ -44,7 +45,9 @@ export function waysIn(state: NetworkState, service: Service): readonly WayIn[] 
   const hostPorts = (service.endpoint?.ports ?? []).filter(({ publishMode }) => publishMode === PublishMode.HOST);
   if (hostPorts.length > 0) {
     const { addressesOf } = restrictionOf(service.spec);
-    const title = nameList(hostPorts.map((port) => `${on(addressesOf(port))}${port.publishedPort || "any"}`));
+    const title = nameList(
+      portRanges(hostPorts, addressesOf).map((port) => `${on(addressesOf(port))}${publishedText(port) || "any"}`),
+    );
     ways.push({ key: "host", title, detail: "Host port" });
   }
   return ways;

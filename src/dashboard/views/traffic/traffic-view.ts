@@ -5,6 +5,7 @@ import { groupBy } from "../../../async/get-or-add.js";
 import type { ClusterSnapshot } from "../../../client/cluster-snapshot.js";
 import { byName } from "../../../client/objects.js";
 import { addressesPrefix } from "../../../model/host-address.js";
+import { portRanges, publishedText } from "../../../model/port-ranges.js";
 import { rowPorts } from "../../../model/publish-rows.js";
 import { serviceRow } from "../../../model/service-row.js";
 import { addAmounts, addSeries, bytesOf, NO_AMOUNTS, TRAFFIC_STEP_MS, TRAFFIC_STEPS } from "../../../model/traffic.js";
@@ -100,8 +101,8 @@ function entriesOf(
 ): readonly string[] {
   const row = serviceRow(services.get(serviceId)!, networkId, networks.get(networkId)?.spec?.ingress ?? false);
   if (!row) return [];
-  const ports = rowPorts(row);
+  const ports = portRanges(rowPorts(row));
   return ports.length > 0
-    ? ports.map((port) => `${addressesPrefix(port.addresses) || ":"}${port.publishedPort}/${port.protocol}`)
+    ? ports.map((port) => `${addressesPrefix(port.addresses) || ":"}${publishedText(port)}/${port.protocol}`)
     : [row.virtualAddress];
 }
