@@ -121,7 +121,7 @@ function* matchFaults(match: PacketMatch, hook: PacketHook, family: Family): Gen
     if (match.destinationPorts.length === 0) yield "destinationPorts is empty: it matches nothing";
     if (match.destinationPorts.length > 65_536)
       yield `${match.destinationPorts.length} destinationPorts: the limit is 65536`;
-    const wrong = match.destinationPorts.find((port) => !isPort(port, 0));
+    const wrong = invalidPort(match.destinationPorts);
     if (wrong !== undefined) yield `invalid destination port ${wrong}`;
   }
   if (match.sourcePort !== undefined) {
@@ -183,6 +183,15 @@ function* markFaults(what: string, { value, mask }: { value: number; mask?: numb
   if (!isMark(value, 0)) yield `${what} ${value}: must be an unsigned 32-bit integer`;
   else if (mask !== undefined && !isMark(mask, 1)) yield `${what} with mask ${mask}: must be a non-zero 32-bit integer`;
   else if (mask !== undefined && (value & ~mask) !== 0) yield `${what} 0x${value.toString(16)} is not within its mask`;
+}
+
+/** Every resync brings the same lists again, and those of ranges are long. */
+const validLists = new WeakSet<readonly number[]>();
+
+function invalidPort(ports: readonly number[]): number | undefined {
+  const wrong = validLists.has(ports) ? undefined : ports.find((port) => !isPort(port, 0));
+  if (wrong === undefined && ports.length > 1) validLists.add(ports);
+  return wrong;
 }
 
 function isPort(port: number, least: number): boolean {

@@ -7,6 +7,7 @@ import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { type PortConfig, PortConfig_Protocol as Protocol } from "../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../async/get-or-add.js";
+import { LastResult } from "../async/last-result.js";
 import { bracketed, combineAddresses, parseHostAddress } from "./host-address.js";
 import { type Label, serviceLabel } from "./labels/label.js";
 import { hasNativeIpv6 } from "./native-ipv6.js";
@@ -45,6 +46,9 @@ export type PublishingSpec = Partial<Pick<ServiceSpec, "annotations" | "endpoint
 
 const UNRESTRICTED: Restriction = { addressesOf: () => undefined };
 
+/** Many steps ask about the same specification, and reading the label takes time for each port. */
+const restrictions = new WeakMap<readonly PortNumbers[], LastResult<Restriction>>();
+
 class LabelError extends Error {}
 
 /** Reads the label. @param ports those of the specification */
@@ -54,8 +58,9 @@ export function readRestriction(label: string | undefined, ports: readonly PortN
     const byKey = parseLabel(label, ports);
     return {
       addressesOf(port) {
-        const key = [portKey(port), portKey({ ...port, publishedPort: 0 })].find((one) => byKey.has(one));
-        return key === undefined ? [] : byKey.get(key);
+        const own = portKey(port);
+        const key = byKey.has(own) ? own : portKey({ ...port, publishedPort: 0 });
+        return byKey.has(key) ? byKey.get(key) : [];
       },
     };
   } catch (error) {
@@ -65,7 +70,10 @@ export function readRestriction(label: string | undefined, ports: readonly PortN
 }
 
 export function restrictionOf(spec: PublishingSpec | undefined): Restriction {
-  return readRestriction(spec?.annotations?.labels[PUBLISH_LABEL], spec?.endpoint?.ports ?? []);
+  const label = spec?.annotations?.labels[PUBLISH_LABEL];
+  if (label === undefined) return UNRESTRICTED;
+  const ports = spec?.endpoint?.ports ?? [];
+  return getOrAdd(restrictions, ports, () => new LastResult()).get([label], () => readRestriction(label, ports));
 }
 
 /** Returns the label and the ports that a task was given. They stay the same for as long as it runs. */
@@ -139,9 +147,10 @@ function parseLabel(label: string, ports: readonly PortNumbers[]): ReadonlyMap<s
     const { address, selected } = parseEntry(entry, ports);
     for (const port of selected) named.get(portKey(port))!.push(address);
   }
+  const combined = new Map<string, readonly string[] | undefined>();
   return new Map(
     [...named].map(([key, given]) => {
-      const addresses = combineAddresses(given);
+      const addresses = getOrAdd(combined, given.join(), () => combineAddresses(given));
       if ((addresses?.length ?? 0) <= MAX_ADDRESSES) return [key, addresses];
       throw new LabelError(`port ${key} has more than ${MAX_ADDRESSES} addresses: use a prefix or an interface`);
     }),

@@ -61,8 +61,8 @@ export class Table<K extends Kind> {
       } else if (!isUnchanged?.(before, object)) {
         const keys = keysOf(object);
         const keysBefore = keysOf(before);
-        for (const key of keysBefore) if (!keys.includes(key)) drop(groups, key, id);
-        for (const key of keys) if (!keysBefore.includes(key)) add(groups, key, id);
+        for (const key of without(keysBefore, keys)) drop(groups, key, id);
+        for (const key of without(keys, keysBefore)) add(groups, key, id);
       }
     }
   }
@@ -90,6 +90,12 @@ export class Table<K extends Kind> {
     this.#indexes.push(index);
     return index;
   }
+}
+
+/** Most objects have one key in an index, but a service has one for each port of a range. */
+function without(keys: readonly string[], others: readonly string[]): readonly string[] {
+  const known = others.length > 1 ? new Set(others) : undefined;
+  return keys.filter((key) => (known ? !known.has(key) : key !== others[0]));
 }
 
 interface Index<T> {

@@ -3,6 +3,7 @@ import { Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { editPorts } from "../../src/cli/service/spec/publish.js";
 import { formatRange, parseAskedPorts, parsePortSelector } from "../../src/cli/values/port.js";
+import { checkPortCount } from "../../src/manager/control/validation/endpoint-spec.js";
 import { addedPorts } from "../../src/manager/port-needs.js";
 import { isRangeTarget, portRanges } from "../../src/model/port-ranges.js";
 
@@ -45,4 +46,10 @@ test("changing a service reads each port of its range only a few times", (t) => 
   t.is(after.length, 1500);
   t.is(addedPorts(after, { ...Service.fromPartial({}), spec }).length, 1000);
   t.true(reads < 100 * ports.length, `${reads} reads`);
+});
+
+test("a service may have the ports of a TURN server, but not more than can be stored", (t) => {
+  const check = (text: string) => () => checkPortCount({ mode: 0, ports: portsOf(text) });
+  t.notThrows(check("3478:3478 49152-65535:49152-65535/udp"));
+  t.throws(check("20000-59999:20000-59999/udp"), { message: /40000 ports are too many .* about 30037/ });
 });

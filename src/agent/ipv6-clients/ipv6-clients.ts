@@ -12,7 +12,7 @@ import type { ClusterView } from "../cluster-view.js";
 import type { LocalTask } from "../network/local-task.js";
 import type { ProxiedPorts } from "./port-proxy.js";
 import type { ClosedPorts } from "./proxy-worker.js";
-import { GLOBAL_SCOPE, parseIpv6Addresses, restrictedListeners } from "./restricted-listeners.js";
+import { type AddressedPort, GLOBAL_SCOPE, parseIpv6Addresses, restrictedListeners } from "./restricted-listeners.js";
 
 export interface Ipv6ClientsOptions {
   readonly view: () => ClusterView;
@@ -38,6 +38,7 @@ export class Ipv6Clients {
   #ports = NONE;
   #isStopped = false;
   readonly #wanted = new LastResult<ProxiedPorts>();
+  readonly #isRestricting = new LastResult<boolean>();
   #warnings: readonly string[] = [];
   #stopPolling: (() => void) | undefined;
 
@@ -79,8 +80,10 @@ export class Ipv6Clients {
       ...[...view().services.values()].flatMap((row) => [row.ports, row.restricted?.ports ?? []]),
       ...tasks().map(({ hostPorts }) => hostPorts),
     ].filter((list) => list.length > 0);
+    // Addresses come and go with the links of containers.
+    const isRestricting = this.#isRestricting.get(lists, () => restrictedPorts(view(), tasks()).length > 0);
     const table = lists.length > 0 ? (readIfExists(ADDRESSES) ?? "") : "";
-    const ports = this.#wanted.get([table, ...lists], () => {
+    const ports = this.#wanted.get([isRestricting ? table : hasGlobalAddress(table), ...lists], () => {
       const fresh = proxiedPorts(view(), tasks(), table);
       return JSON.stringify(fresh) === JSON.stringify(this.#ports) ? this.#ports : fresh;
     });
@@ -135,12 +138,16 @@ export function publishedPorts({ services }: ClusterView, tasks: readonly LocalT
 /** Returns what the proxy listens on. Pure. @param table the text of {@link ADDRESSES}, which a kernel without IPv6 lacks */
 export function proxiedPorts(view: ClusterView, tasks: readonly LocalTask[], table: string): ProxiedPorts {
   const open = hasGlobalAddress(table) ? publishedPorts(view, tasks) : NONE;
-  const restricted = [
+  const restricted = restrictedPorts(view, tasks);
+  const bound = restricted.length === 0 ? [] : restrictedListeners(restricted, parseIpv6Addresses(table));
+  return bound.length === 0 ? open : { ...open, bound };
+}
+
+function restrictedPorts(view: ClusterView, tasks: readonly LocalTask[]): readonly AddressedPort[] {
+  return [
     ...[...view.services.values()].flatMap((row) => row.restricted?.ports ?? []),
     ...tasks.flatMap(({ hostPorts }) => hostPorts.filter(({ addresses }) => addresses)),
   ];
-  const bound = restricted.length === 0 ? [] : restrictedListeners(restricted, parseIpv6Addresses(table));
-  return bound.length === 0 ? open : { ...open, bound };
 }
 
 function hasGlobalAddress(table: string): boolean {

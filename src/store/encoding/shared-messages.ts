@@ -18,8 +18,8 @@ export interface MessageFns<T> {
 const MAX_KEPT_BYTES = 16 * 1024 * 1024;
 /** The interned strings or lists of one generation, which is room for the ids of thousands of nodes and services. A miss only costs a duplicate. */
 const MAX_STRINGS = 8192;
-/** The largest message that is cached, because larger ones are rarely shared. */
-const MAX_SHARED_BYTES = 256 * 1024;
+/** The largest message that is cached. It holds the endpoint of a service with the largest range of ports. */
+const MAX_SHARED_BYTES = 768 * 1024;
 /**
  * The memory of a cache entry besides its data. Measurements with specifications show that a decoded message takes about four times
  * its bytes, and its map entries a kilobyte.

@@ -1,6 +1,6 @@
 /** This module checks the published ports of a service: by themselves, against the cluster's own ports, and against other services. */
 import {
-  type EndpointSpec,
+  EndpointSpec,
   EndpointSpec_ResolutionMode as Mode,
   type ServiceSpec,
 } from "../../../api/generated/docker/swarmkit/v1/specs.js";
@@ -11,6 +11,7 @@ import {
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { SSH_PORTS_LABEL } from "../../../model/labels/node-labels.js";
 import { invalidArgument } from "../../../rpc/status-error.js";
+import { MAX_TRANSACTION_BYTES } from "../../../store/change.js";
 import { portKey, type StoreReader } from "../../../store/tables.js";
 import { findPortConflict } from "../../port-needs.js";
 
@@ -37,6 +38,19 @@ export function clusterPorts(managerPort: number, dataPathPort: number): readonl
 }
 
 const LAST_PORT = 65_535;
+/** A stored service has its ports four times, and must fit into one transaction with the rest of it. */
+const MAX_ENDPOINT_BYTES = MAX_TRANSACTION_BYTES / 4 - 32 * 1024;
+
+/** Refuses more ports than the allocator could store. @throws StatusError (INVALID_ARGUMENT) */
+export function checkPortCount(endpoint: EndpointSpec): void {
+  const bytes = EndpointSpec.encode(endpoint).finish().length;
+  if (bytes <= MAX_ENDPOINT_BYTES) return;
+  const { length } = endpoint.ports;
+  const most = Math.floor((length * MAX_ENDPOINT_BYTES) / bytes);
+  throw invalidArgument(
+    `${length} ports are too many for one service: publish at most about ${most}, or use the network host`,
+  );
+}
 
 /**
  * Validates the ports of a service, none of which may be reserved for the cluster.

@@ -9,7 +9,7 @@ import type { StoreReader } from "../../../store/tables.js";
 import { nameKey } from "../../../store/tables.js";
 import { addedPorts, lacksIngressNetwork } from "../../port-needs.js";
 import { withReferences } from "../../task-references.js";
-import { checkPortConflicts } from "./endpoint-spec.js";
+import { checkPortConflicts, checkPortCount } from "./endpoint-spec.js";
 import { checkFilesExist } from "./file-references.js";
 import { checkNodeLocalUse } from "./network-use.js";
 import { hasSameRuntime } from "./service-spec.js";
@@ -28,6 +28,7 @@ export function checkReferences(serviceId: string, asked: ServiceSpec, read: Sto
   checkNamedTemplates(spec, read);
   const service = read.get("service", serviceId);
   const added = spec.endpoint && { ...spec.endpoint, ports: addedPorts(spec.endpoint.ports, service) };
+  if (added?.ports.length) checkPortCount(spec.endpoint!);
   checkPortConflicts(serviceId, added, read);
   checkWireguardPort(added, read);
   checkEffect(spec, service);
