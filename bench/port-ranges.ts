@@ -13,20 +13,22 @@ import { type Figure, printFigures } from "./table.js";
 
 const HOST = "host1";
 /** After a burst of work V8 compiles code and shrinks its heaps for a while. */
-const SETTLE_MS = 30_000;
+const SETTLE_MS = 25_000;
 /** The interval at which a node describes itself, and reads its firewall. */
 const PERIOD_MS = 20_000;
 
 const [protocol = "udp", mode = "ingress"] = process.argv.slice(2);
 const clusters = ["r", "s"].map((tag) => Cluster.prepare({ tag: `${tag}${process.pid % 10000}`, hosts: [HOST] }));
 const [large, small] = clusters as [Cluster, Cluster];
-const remove = async () => void (await Promise.all(clusters.map((cluster) => cluster.remove())));
+// The folder of the large one has the file that all programs load.
+const remove = () => small.remove().finally(() => large.remove());
 const releaseSignals = removeOnSignal({ remove });
 try {
-  // The probe costs CPU time, so the first signal loads it.
+  // The probe costs CPU time, so a signal loads it later. It takes SIGUSR2 from the daemon.
   const preload = join(large.directory, "probe.cjs");
   const probe = join(import.meta.dirname, "end-to-end/loop-probe.js");
-  writeFileSync(preload, `process.once("SIGUSR2", () => import(${JSON.stringify(probe)}));`);
+  const load = `process.removeAllListeners("SIGUSR2"); import(${JSON.stringify(probe)});`;
+  writeFileSync(preload, `process.once("SIGURG", () => { ${load} });`);
   process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ""} --require ${preload}`;
   process.env.TSWARM_BENCH_PROBE = large.directory;
   await Promise.all([publish(large, "10000-20000"), publish(small, "10000")]);
@@ -51,7 +53,7 @@ async function measure(): Promise<readonly Figure[]> {
   await pause(2 * PERIOD_MS);
   const [many = 0, one = 0] = pids.map((pid, at) => (100 * (cpuMs(pid) - before[at]!)) / (2 * PERIOD_MS));
   const memory = pids.map((pid) => memoryOf(pid).toFixed(0));
-  process.kill(pids[0]!, "SIGUSR2");
+  process.kill(pids[0]!, "SIGURG");
   await pause(PERIOD_MS);
   const idle = await longestPause();
   await large.controlMeanwhile(["service", "update", "--force", "media"]);

@@ -30,3 +30,14 @@ for (const [change, now, silent] of CASES) {
     t.deepEqual(named, silent ? [silent.join(", ")] : []);
   });
 }
+
+test("the unbound ports of a range do not count, which earlier releases report", (t) => {
+  const ports = [80, 9000, 9001, 9002, 9003, 9004].map((port) => ({ targetPort: port, publishedPort: port }));
+  const silentOf = (...silent: string[]) => {
+    const message = `started${portNoteText({ silent, listening: [], loopback: [] })}`;
+    const running = { ...task(service("web"), { message }), endpoint: Endpoint.fromPartial({ ports }) };
+    return currentPortNote(snapshotOf(serving([service("web")], { tasks: [running] })), running)?.silent;
+  };
+  t.deepEqual(silentOf("80/tcp", "9000/tcp"), ["80/tcp"]);
+  t.is(silentOf("9004/tcp"), undefined);
+});
