@@ -19,7 +19,7 @@ const AGENT = `import("${BUILD}/src/agent/ipv6-clients/ipv6-clients.js").then(({
 const hostPorts = Array.from({ length: ${PORTS} }, (_, at) => ({ protocol: "udp", publishedPort: ${FIRST_PORT} + at }));
 const relay = new Ipv6Clients({ view: () => ({ services: new Map() }), tasks: () => [{ hostPorts }], log: console.log });
 relay.update();
-process.stdin.on("data", () => relay.stop().then(() => console.log("stopped")));
+process.stdin.on("data", () => relay.stop().then(() => console.log("stopped"))).on("end", () => process.exit(3));
 });`;
 
 async function startRelay(t: ExecutionContext, maxFiles: number) {
@@ -91,4 +91,6 @@ kernelTest.serial("neither ports nor clients take all of the agent's file descri
     await once(client, "message");
   }
   t.true(files() <= before + 20);
+  relay.agent.stdin.end();
+  t.deepEqual(await once(relay.agent, "exit"), [3, null], "a process can exit without stopping the relay");
 });

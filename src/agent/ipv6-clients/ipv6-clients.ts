@@ -95,9 +95,18 @@ export class Ipv6Clients {
 
   #startWorker(): Worker {
     const { log } = this.#options;
+    const isClosed = new Int32Array(new SharedArrayBuffer(4));
     const worker = new Worker(bundlePath("ipv6-proxy"), {
+      workerData: isClosed,
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_HEAP_MB },
     });
+    // koffi aborts the process when a thread is terminated while it polls a socket.
+    const closeFirst = () => {
+      worker.postMessage("stop");
+      Atomics.wait(isClosed, 0, 0, STOP_LIMIT_MS);
+    };
+    process.on("exit", closeFirst);
+    worker.on("exit", () => process.off("exit", closeFirst));
     worker.on("message", (closed: ClosedPorts) => {
       const warnings = warningsOf(closed);
       for (const text of warnings) if (!this.#warnings.includes(text)) log(text, "warning");
