@@ -25,7 +25,6 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "daemon/released-stack",
     "daemon/released-state",
     "https/first-application",
-    "interop/migration",
     "migrate/docker-state/recorded",
     "migrate/docker-state/recorded-leader",
     "packaging/three-commands",
@@ -33,7 +32,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "simulation-cluster/planted",
   ],
   /** The first part of `npm run test:promises`: these depend on a time, so nothing runs beside them. */
-  timed: ["cluster/failover-time", "cluster/postgres-ha", "cluster/upgrade-under-load"],
+  timed: ["cluster/failover-time", "cluster/postgres-ha", "cluster/upgrade-under-load", "interop/migration"],
   /** `npm run soak`: long tests of whole clusters. */
   soak: [
     "agent/ingress/released-proxy",
@@ -175,7 +174,6 @@ export const FIRST: readonly string[] = [
   // Promises that compute take turns with those that mostly wait.
   "packaging/three-commands",
   "cluster/absent-daemons",
-  "interop/migration",
   "cluster/work-counts",
   "cluster/network-faults",
   "cluster/ipvs",

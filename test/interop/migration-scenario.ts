@@ -13,7 +13,8 @@ export interface Scenario extends LoadedSwarmOptions {
 }
 
 /** A failure names the steps that have ended so close to the first failed request. */
-const NEARBY_MS = 10_000;
+const NEARBY_MS = 15_000;
+const STOPS_AND_MEMBERS = /disableServiceInNetworkDB|kill signal|gossip cluster|memberlist: (Suspect|Marking|Refuting)/;
 
 /** @param tag as for {@link withHosts} */
 export function migrateUnderLoad(t: ExecutionContext, tag: string, scenario: Scenario): Promise<void> {
@@ -55,7 +56,8 @@ export function migrateUnderLoad(t: ExecutionContext, tag: string, scenario: Sce
       const gossip = (host: string) =>
         readFileSync(cluster.engines.of(host).logFile, "utf8")
           .split("\n")
-          .filter((text) => text.includes("handleEpTableEvent") && text.includes(` ${first?.address} [`))
+          .filter((text) => Math.abs(Date.parse(text.split('"')[1] ?? "") - first!.started) < NEARBY_MS)
+          .filter((text) => STOPS_AND_MEMBERS.test(text) || text.includes(` ${first?.address} [`))
           .map((text) => `dockerd on ${host}: ${text}`);
       const story = [
         ...steps.map(({ text }) => text),

@@ -1,4 +1,7 @@
-/** The whole migration, on Docker's own engines. Docker needs IPVS for virtual IPs and published ports, so the requests go by task names. */
+/**
+ * The whole migration, on Docker's own engines. Docker needs IPVS for virtual IPs and published ports, so the requests
+ * go by task names. Nothing may run beside it: an engine stops a task 2 s after it has gossiped that, heard or not.
+ */
 import test from "ava";
 import { IS_SOAK } from "../soak.js";
 import { migrateUnderLoad } from "./migration-scenario.js";
