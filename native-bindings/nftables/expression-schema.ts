@@ -6,6 +6,7 @@
  * ```
  */
 import {
+  BYTE_ORDER_OPERATIONS,
   COMPARE_OPERATORS,
   CT_KEYS,
   DYNSET_OPERATIONS,
@@ -15,8 +16,10 @@ import {
   NAT_FAMILIES,
   NAT_TYPES,
   NUMGEN_MODES,
+  OPTION_HEADERS,
   PAYLOAD_BASES,
   REJECT_TYPES,
+  ROUTE_KEYS,
   XFRM_KEYS,
 } from "./expression.js";
 
@@ -141,6 +144,21 @@ export const EXPRESSION_FIELDS: Readonly<Record<SchemaKind, readonly Field[]>> =
     required("key", 2, choice(XFRM_KEYS)),
     required("direction", 3, u8),
     required("index", 4, u32),
+  ],
+  rt: [required("key", 2, choice(ROUTE_KEYS)), required("destination", 1, u32)],
+  byteorder: [
+    required("source", 1, u32),
+    required("destination", 2, u32),
+    required("operation", 3, choice(BYTE_ORDER_OPERATIONS)),
+    required("length", 4, u32),
+    required("size", 5, u32),
+  ],
+  exthdr: [
+    required("source", 7, u32),
+    required("type", 2, u8),
+    required("offset", 3, u32),
+    required("length", 4, u32),
+    required("header", 6, choice(OPTION_HEADERS)),
   ],
   notrack: [],
   counter: [optional("bytes", 1, u64), optional("packets", 2, u64)],

@@ -51,6 +51,12 @@ export function describeExpression(expression: Expression, nameSet: (name: strin
       return `numgen ${expression.mode} mod ${expression.modulus} + ${expression.offset} => reg ${expression.destination}`;
     case "hash":
       return `hash reg ${expression.source}${named(expression, ["length", "modulus", "seed", "offset"])} => reg ${expression.destination}`;
+    case "rt":
+      return `rt load ${expression.key} => reg ${expression.destination}`;
+    case "byteorder":
+      return `byteorder${named(expression, ["operation", "source", "length", "size"])} => reg ${expression.destination}`;
+    case "exthdr":
+      return `exthdr write reg ${expression.source}${named(expression, ["header", "type", "offset", "length"])}`;
     case "counter":
     case "notrack":
       return expression.kind;

@@ -63,6 +63,11 @@ export const DYNSET_OPERATIONS = { add: 0, update: 1 } as const;
 /** What `xfrm` loads of the IPsec transformation of a packet. */
 export const XFRM_KEYS = { requestId: 5, spi: 6 } as const;
 
+/** What `rt` loads of a packet's route: the TCP segment size that fits it and the route back, in the host's byte order. */
+export const ROUTE_KEYS = { tcpmss: 3 } as const;
+export const BYTE_ORDER_OPERATIONS = { ntoh: 0, hton: 1 } as const;
+export const OPTION_HEADERS = { tcp: 1 } as const;
+
 export type Expression =
   /** Loads packet metadata into `destination`, or sets it from `source`. */
   | {
@@ -188,6 +193,25 @@ export type Expression =
       readonly modulus: number;
       readonly seed?: number;
       readonly offset?: number;
+    }
+  | { readonly kind: "rt"; readonly key: keyof typeof ROUTE_KEYS; readonly destination: number }
+  /** Converts `length` bytes, which are numbers of `size` bytes each. */
+  | {
+      readonly kind: "byteorder";
+      readonly source: number;
+      readonly destination: number;
+      readonly operation: keyof typeof BYTE_ORDER_OPERATIONS;
+      readonly length: number;
+      readonly size: number;
+    }
+  /** Writes into the option with the number `type`. An `exthdr` that does anything else is read as `unknown`. */
+  | {
+      readonly kind: "exthdr";
+      readonly source: number;
+      readonly type: number;
+      readonly offset: number;
+      readonly length: number;
+      readonly header: keyof typeof OPTION_HEADERS;
     }
   /** Exempts the packet from connection tracking; this works only before connection tracking. */
   | { readonly kind: "notrack" }

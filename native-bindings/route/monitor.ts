@@ -5,7 +5,7 @@
  * `wait` blocks its thread, so it belongs in a Worker that does nothing else.
  */
 import { SO_RCVBUF, SO_RCVBUFFORCE, SOL_NETLINK, SOL_SOCKET, setsockoptInt } from "../libc.js";
-import { NETLINK_ADD_MEMBERSHIP, NETLINK_ROUTE } from "../netlink/constants.js";
+import { NETLINK_ADD_MEMBERSHIP, NETLINK_NETFILTER, NETLINK_ROUTE } from "../netlink/constants.js";
 import { NetlinkOverrunError } from "../netlink/errors.js";
 import { type NetlinkMessage, parseMessages } from "../netlink/message-reader.js";
 import { type NetlinkTransport, openKernelTransport } from "../netlink/transport.js";
@@ -26,9 +26,12 @@ const GROUPS: Readonly<Record<ChangedObject, readonly number[]>> = {
   link: [rt.RTNLGRP_LINK],
   address: [rt.RTNLGRP_IPV4_IFADDR, rt.RTNLGRP_IPV6_IFADDR],
   route: [rt.RTNLGRP_IPV4_ROUTE, rt.RTNLGRP_IPV6_ROUTE],
-  rule: [rt.RTNLGRP_IPV4_RULE],
+  rule: [rt.RTNLGRP_IPV4_RULE, rt.RTNLGRP_IPV6_RULE],
   neighbour: [rt.RTNLGRP_NEIGH],
 };
+
+/** Of include/uapi/linux/netfilter/nfnetlink.h. */
+const NFNLGRP_NFTABLES = 7;
 
 /** Size of the receive buffer, ample for a notification, which describes one object. A larger datagram counts as an overrun. */
 const RECEIVE_BYTES = 64 * 1024;
@@ -55,12 +58,26 @@ export class RouteMonitor implements Disposable {
    * @throws SystemCallError
    */
   static open(objects: readonly ChangedObject[], { queueBytes }: RouteMonitorOptions = {}): RouteMonitor {
-    const transport = openKernelTransport(NETLINK_ROUTE);
+    return RouteMonitor.#subscribe(
+      NETLINK_ROUTE,
+      objects.flatMap((object) => GROUPS[object]),
+      queueBytes,
+    );
+  }
+
+  /**
+   * Subscribes to the changes of nf_tables, of which it tells only whether there were any.
+   * @throws SystemCallError
+   */
+  static ofNftables(): Pick<RouteMonitor, "hasNotices" | "discard" | "close"> {
+    return RouteMonitor.#subscribe(NETLINK_NETFILTER, [NFNLGRP_NFTABLES], 0);
+  }
+
+  static #subscribe(protocol: number, groups: readonly number[], queueBytes: number | undefined): RouteMonitor {
+    const transport = openKernelTransport(protocol);
     try {
       if (queueBytes !== undefined) setQueue(transport.fd, queueBytes);
-      for (const group of objects.flatMap((object) => GROUPS[object])) {
-        setsockoptInt(transport.fd, SOL_NETLINK, NETLINK_ADD_MEMBERSHIP, group);
-      }
+      for (const group of groups) setsockoptInt(transport.fd, SOL_NETLINK, NETLINK_ADD_MEMBERSHIP, group);
       return new RouteMonitor(transport);
     } catch (error) {
       transport.close();

@@ -46,6 +46,10 @@ export interface Rule {
   readonly invert?: boolean;
   /** Protocol that added the rule, RTPROT_*. */
   readonly protocol?: number;
+  /** The lookup fails if it finds a route with this prefix length, or a shorter one. */
+  readonly suppressLength?: number;
+  /** Whether a rule that was read has conditions that no field here describes, such as users or ports. */
+  readonly hasOtherConditions?: boolean;
 }
 
 interface RuleFields {
@@ -58,7 +62,13 @@ interface RuleFields {
   mask?: number;
   outgoingLink?: string;
   protocol?: number;
+  suppressLength?: number;
 }
+
+/** What the kernel reports for a rule that suppresses nothing. */
+const NO_LENGTH = 0xffff_ffff;
+/** FRA_TUN_ID, SUPPRESS_IFGROUP, L3MDEV, UID_RANGE, IP_PROTO, SPORT_RANGE, DPORT_RANGE, DSCP and FLOWLABEL. */
+const OTHER_CONDITIONS = [12, 13, 19, 20, 22, 23, 24, 25, 26];
 
 const FIELDS: FieldTable<RuleFields> = {
   destination: [rt.FRA_DST, ip],
@@ -70,6 +80,7 @@ const FIELDS: FieldTable<RuleFields> = {
   mask: [rt.FRA_FWMASK, u32],
   outgoingLink: [rt.FRA_OIFNAME, text],
   protocol: [rt.FRA_PROTOCOL, u8],
+  suppressLength: [rt.FRA_SUPPRESS_PREFIXLEN, u32],
 };
 
 /**
@@ -99,6 +110,7 @@ export function writeRule(writer: MessageWriter, rule: Rule): void {
     mark: rule.mark,
     mask: rule.mask,
     protocol: rule.protocol,
+    suppressLength: rule.suppressLength,
     ...(table > 255 ? { table } : {}),
   });
 }
@@ -111,8 +123,9 @@ export function parseRule(payload: Buffer): Rule {
   const family = requireLength(payload, rt.FIB_RULE_HEADER_BYTES).readUInt8(0);
   const action = RULE_ACTIONS[payload.readUInt8(7)];
   if (action === undefined) throw new NetlinkFormatError(`rule action ${payload.readUInt8(7)}`);
-  const fields = readFields(parseAttributes(payload, rt.FIB_RULE_HEADER_BYTES), FIELDS);
-  const { source, destination, table, ...others } = fields;
+  const attributes = parseAttributes(payload, rt.FIB_RULE_HEADER_BYTES);
+  const { source, destination, table, suppressLength = NO_LENGTH, ...others } = readFields(attributes, FIELDS);
+  const hasOtherConditions = payload.readUInt8(3) !== 0 || OTHER_CONDITIONS.some((type) => attributes.get(type));
   const destinationLength = payload.readUInt8(1);
   const sourceLength = payload.readUInt8(2);
   const zero = family === AF_INET6 ? "::" : "0.0.0.0";
@@ -121,6 +134,8 @@ export function parseRule(payload: Buffer): Rule {
     action,
     table: table ?? payload.readUInt8(4),
     ...others,
+    ...(suppressLength !== NO_LENGTH && { suppressLength }),
+    ...(hasOtherConditions && { hasOtherConditions }),
     ...(source !== undefined || sourceLength > 0 ? { source: `${source ?? zero}/${sourceLength}` } : {}),
     ...(destination !== undefined || destinationLength > 0
       ? { destination: `${destination ?? zero}/${destinationLength}` }

@@ -97,6 +97,8 @@ function evaluateExpression(
     case "fib":
       registers.load(expression.destination, routeValue(expression, packet));
       return true;
+    case "byteorder":
+    case "rt":
     case "hash":
     case "numgen":
     case "xfrm":
@@ -125,6 +127,7 @@ function evaluateExpression(
       return { kind: "drop" };
     case "counter":
     case "dynset":
+    case "exthdr":
     case "notrack":
       return true;
     case "unknown":

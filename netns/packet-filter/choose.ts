@@ -57,6 +57,7 @@ const PROBE_RULES: PacketRules = (
       match: { originalDestination: "127.0.0.1" },
       action: { kind: "map-source", prefix: "127.0.0.0/8" },
     },
+    { key: "mss", hook: "forward", match: { protocol: "tcp" }, action: { kind: "clamp-mss" } },
     { key: "masquerade", hook: "postrouting", match: {}, action: { kind: "masquerade" } },
     { key: "reject", hook: "input", match: { inInterface: "lo" }, action: { kind: "reject" } },
   ] as const

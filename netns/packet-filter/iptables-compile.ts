@@ -66,6 +66,7 @@ function* compileRule(rule: PacketRule): Generator<IptablesRule> {
             ...interfaceWords(match),
             ...flag("-p", protocol),
             ...ports,
+            ...(action.kind === "clamp-mss" ? ["-m", "tcp", "--tcp-flags", "SYN", "SYN"] : []),
             ...matchWords(match),
             "-m",
             "comment",
@@ -115,6 +116,8 @@ function compileAction(
       const mask = hex(action.mask ?? ALL_BITS);
       return one("CONNMARK", "--restore-mark", "--nfmask", mask, "--ctmask", mask);
     }
+    case "clamp-mss":
+      return action.bytes ? one("TCPMSS", "--set-mss", String(action.bytes)) : one("TCPMSS", "--clamp-mss-to-pmtu");
     case "drop":
       return one("DROP");
     case "accept":
@@ -240,6 +243,7 @@ function matchWords(match: PacketMatch): string[] {
     const states = STATES_AS_SAVED.filter((state) => match.connectionState?.includes(state));
     words.push("-m", "conntrack", "--ctstate", states.join(",").toUpperCase());
   }
+  if (match.isTranslated) words.push("-m", "conntrack", "--ctstate", "DNAT");
   if (match.originalDestination) words.push("-m", "conntrack", "--ctorigdst", asSaved(match.originalDestination));
   return words;
 }

@@ -39,6 +39,8 @@ export interface CompiledTable {
 const SECOND_REGISTER = 2;
 /** Offset of the last two bytes of a frame's source address. For an overlay endpoint they follow from its IP address. */
 const MAC_END_OFFSET = 10;
+/** Numbers of RFC 9293. */
+const TCP = { flagsOffset: 13, syn: 0x02, mssOption: 2 } as const;
 
 /**
  * Compiles all rules.
@@ -186,10 +188,30 @@ function compileAction(action: Exclude<PacketAction, { kind: "reject" }>, family
         { kind: "ct", key: "mark", destination: REGISTER },
         { kind: "meta", key: "mark", source: REGISTER },
       ];
+    case "clamp-mss":
+      return clampMss(action.bytes);
     case "drop":
     case "accept":
       return [verdict({ kind: action.kind })];
   }
+}
+
+/** The kernel never raises this option (nft_exthdr_tcp_set_eval of net/netfilter/nft_exthdr.c). */
+function clampMss(bytes: number | undefined): Expression[] {
+  const size: Expression[] =
+    bytes === undefined
+      ? [
+          { kind: "rt", key: "tcpmss", destination: REGISTER },
+          { kind: "byteorder", source: REGISTER, destination: REGISTER, operation: "hton", length: 2, size: 2 },
+        ]
+      : [{ kind: "immediate", destination: REGISTER, value: portBytes(bytes) }];
+  return [
+    { kind: "payload", base: "transport", offset: TCP.flagsOffset, length: 1, destination: REGISTER },
+    bitwise(Buffer.from([TCP.syn]), Buffer.alloc(1)),
+    { kind: "cmp", source: REGISTER, operator: "neq", value: Buffer.alloc(1) },
+    ...size,
+    { kind: "exthdr", source: REGISTER, type: TCP.mssOption, offset: 2, length: 2, header: "tcp" },
+  ];
 }
 
 /** Sets the masked bits of a mark: mark = (mark & ~mask) | value. */

@@ -81,6 +81,7 @@ export function compileMatch(
     ...(match.mark ? matchMark("meta", match.mark.value, match.mark.mask ?? ALL_BITS) : []),
     ...(match.connectionMark ? matchMark("ct", match.connectionMark.value, match.connectionMark.mask ?? ALL_BITS) : []),
     ...matchState(match.connectionState),
+    ...(match.isTranslated ? matchBits("status", nft.CT_STATUS_DST_NAT) : []),
     ...(match.protocol ? matchProtocol(match.protocol) : []),
     ...matchIcmp6(match.icmp6),
   ];
@@ -170,8 +171,12 @@ export function matchMark(kind: "meta" | "ct", value: number, mask: number): Exp
 function matchState(states: PacketMatch["connectionState"]): Expression[] {
   if (!states) return [];
   const bits = states.reduce((sum, state) => sum | STATE_BITS[state], 0);
+  return matchBits("state", bits);
+}
+
+function matchBits(key: "state" | "status", bits: number): Expression[] {
   return [
-    { kind: "ct", key: "state", destination: REGISTER },
+    { kind: "ct", key, destination: REGISTER },
     bitwise(hostBytes(bits, 4), Buffer.alloc(4)),
     compare("neq", Buffer.alloc(4)),
   ];

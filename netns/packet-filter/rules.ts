@@ -44,6 +44,8 @@ export interface PacketMatch {
   readonly mark?: { readonly value: number; readonly mask?: number };
   readonly connectionMark?: { readonly value: number; readonly mask?: number };
   readonly connectionState?: readonly ("new" | "established" | "related" | "invalid")[];
+  /** Matches only connections whose destination was translated. */
+  readonly isTranslated?: true;
 }
 
 /** The netfilter hook at which a rule is evaluated. Rules for address translation see only the first packet of a connection. */
@@ -73,10 +75,15 @@ export type PacketAction =
   | { readonly kind: "map-source"; readonly prefix: string }
   /** Sets the packet's mark. Hooks prerouting (before routing), input, and output (where the packet is routed again). */
   | { readonly kind: "mark"; readonly value: number; readonly mask?: number }
-  /** Sets the connection's mark. Hooks prerouting, input and output. */
+  /** Sets the connection's mark. Hooks prerouting, input, forward and output. */
   | { readonly kind: "connection-mark"; readonly value: number; readonly mask?: number }
-  /** Copies the connection's mark to the packet before routing. Hooks prerouting and output. */
+  /** Copies the connection's mark to the packet. Hooks prerouting, input and output. */
   | { readonly kind: "restore-mark"; readonly mask?: number }
+  /**
+   * Lowers the segment size that a TCP handshake announces; `protocol` is required. Hooks prerouting and forward. Without
+   * `bytes`, it is what fits the routes to both ends, which only forward knows.
+   */
+  | { readonly kind: "clamp-mss"; readonly bytes?: number }
   /** Refuses the packet at once: TCP with a reset, other protocols with ICMP port unreachable. Hooks input, forward and output. */
   | { readonly kind: "reject" }
   | { readonly kind: "drop" }

@@ -24,8 +24,9 @@ const HOOKS_OF: Readonly<Record<PacketAction["kind"], readonly PacketHook[]>> = 
   snat: ["postrouting"],
   "map-source": ["postrouting"],
   mark: ["prerouting", "input", "output"],
-  "connection-mark": ["prerouting", "input", "output"],
-  "restore-mark": ["prerouting", "output"],
+  "connection-mark": ["prerouting", "input", "forward", "output"],
+  "clamp-mss": ["prerouting", "forward"],
+  "restore-mark": ["prerouting", "input", "output"],
   reject: ["input", "forward", "output"],
   drop: ["prerouting", "input", "forward", "output", "postrouting"],
   accept: ["prerouting", "input", "forward", "output", "postrouting"],
@@ -61,6 +62,8 @@ function* faultsOf(rule: PacketRule): Generator<string> {
   if (!hooks) yield `unknown action ${String((action as { kind: unknown }).kind)}`;
   else if (!hooks.includes(hook)) yield `${action.kind} does not work in ${hook}, only in ${hooks.join(", ")}`;
   if (!Object.hasOwn(FAMILY_NAMES, family)) yield `unknown family ${String(family)}`;
+  if (action.kind === "clamp-mss" && action.bytes === undefined && hook !== "forward")
+    yield `clamp-mss needs a size in ${hook}`;
   yield* actionFaults(action, match, family);
   yield* matchFaults(match, hook, family);
 }
@@ -94,6 +97,10 @@ function* actionFaults(action: PacketAction, match: PacketMatch, family: Family)
     case "mark":
     case "connection-mark":
       yield* markFaults(action.kind, action);
+      return;
+    case "clamp-mss":
+      if (match.protocol !== "tcp") yield "clamp-mss needs the protocol tcp to match";
+      if (action.bytes !== undefined && !isPort(action.bytes, 1)) yield `clamp-mss to invalid size ${action.bytes}`;
       return;
     case "restore-mark":
       if (action.mask !== undefined && !isMark(action.mask, 1)) yield `restore-mark with invalid mask ${action.mask}`;

@@ -64,7 +64,7 @@ ip link set lo up
 /sbin/modprobe --all veth bridge br_netfilter vxlan tun ip_vs ip_vs_rr ip_vs_wrr ip_vs_mh ip_vs_lc ip_vs_wlc nf_conntrack nf_conntrack_netlink \
   xt_set ip_set_hash_ip ip_set_hash_netport \
   iptable_mangle iptable_nat iptable_filter xt_mark xt_connmark xt_conntrack xt_multiport xt_addrtype xt_comment xt_MASQUERADE xt_NETMAP \
-  ipt_REJECT ip6table_mangle ip6table_filter ip6t_REJECT esp4 xfrm_user sctp || echo "bed: a module cannot be loaded"
+  xt_TCPMSS ipt_REJECT ip6table_mangle ip6table_filter ip6t_REJECT esp4 xfrm_user sctp || echo "bed: a module cannot be loaded"
 sysctl -qw net.bridge.bridge-nf-call-iptables=0 net.ipv4.ip_forward=1
 
 cd "$BED_PROJECT" || exit 1
