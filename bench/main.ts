@@ -13,6 +13,7 @@ const GROUPS = [
   "virtual-address",
   "marking",
   "published-port",
+  "routed-client",
   "native-ipv6",
   "https",
   "dns",

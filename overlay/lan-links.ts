@@ -1,7 +1,7 @@
 /** Hides the macvlan and ipvlan links that a container engine has put into a sandbox, so that no repair touches them. The module is pure. */
 import type { ActualNamespace } from "./actual-state.js";
 
-const LAN_TYPES: readonly string[] = ["macvlan", "ipvlan"];
+export const LAN_TYPES: readonly string[] = ["macvlan", "ipvlan"];
 
 export function withoutLanLinks(found: ActualNamespace): ActualNamespace {
   const links = new Map([...found.links].filter(([, { type }]) => !LAN_TYPES.includes(type)));

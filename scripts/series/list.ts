@@ -119,6 +119,7 @@ export const DEEPER: readonly string[] = [
   "agent/ingress/haproxy/limits",
   "agent/ingress/haproxy/path-matches",
   "agent/ingress/haproxy/paths",
+  "agent/mesh/differential",
   "cluster/database",
   "daemon/flows",
   "manager/budgets/simulation",

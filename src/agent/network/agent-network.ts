@@ -287,6 +287,9 @@ export class AgentNetwork implements TaskNetwork {
   async activate(task: Task, options: ActivateOptions = {}): Promise<void> {
     if (!this.#taskIn(task.id, EndpointState.ENDPOINT_ACTIVE)) {
       const starting = () => this.#taskIn(task.id, EndpointState.ENDPOINT_CONNECTED);
+      const local = starting();
+      // The engine has added the links to the LAN by now, on which the sandbox's rules depend.
+      if (local?.lan) this.#report(await this.#options.dataPlane.change({ kind: "task", task: local }));
       await untilListening(starting, this.#options, { ...this.#waitContext(task.id), ...options });
       // If the task was withdrawn in the meantime, it stays withdrawn.
       if (options.signal?.aborted || !starting()) return;

@@ -1,26 +1,25 @@
 /**
  * A data plane that a test drives with JSON lines: it reads a change or a query and prints the answer.
- * usage: data-plane-host-child.js NODE_ID STATE_DIR PACKET_FILTER TUNNEL_ADDRESS LOOK_INTERVAL_MS
+ * usage: data-plane-host-child.js NODE_ID STATE_DIR OPTIONS_AS_JSON
  */
-import { createInterface } from "node:readline";
-import { DataPlaneClient } from "../../../src/agent/network/data-plane/data-plane-client.js";
-import type {
-  DataPlaneChange,
-  PacketFilterSetting,
-} from "../../../src/agent/network/data-plane/data-plane-protocol.js";
 
-const [nodeId = "", stateDir = "", packetFilter = "auto", tunnelAddress, lookIntervalMs] = process.argv.slice(2);
+import { createInterface } from "node:readline";
+import { Ipv6Clients } from "../../../src/agent/ipv6-clients/ipv6-clients.js";
+import { DataPlaneClient } from "../../../src/agent/network/data-plane/data-plane-client.js";
+import type { DataPlaneChange, DataPlaneOptions } from "../../../src/agent/network/data-plane/data-plane-protocol.js";
+import type { LocalTask } from "../../../src/agent/network/local-task.js";
+import { RowTable } from "../../../src/agent/network/rows/row-table.js";
+
+const [nodeId = "", stateDir = "", options = ""] = process.argv.slice(2);
 const { client, facts } = await DataPlaneClient.start(
   {
     nodeId,
     stateDir,
     vxlanPort: 4789,
-    tunnelAddress,
     underlayMtu: 1500,
     bridgeName: "tswarm0",
     loadBalancer: "auto",
-    packetFilter: packetFilter as PacketFilterSetting,
-    lookIntervalMs: Number(lookIntervalMs),
+    ...(JSON.parse(options) as Pick<DataPlaneOptions, "packetFilter" | "lookIntervalMs">),
   },
   (line) => process.stderr.write(`${nodeId}: ${line}\n`),
   (error) => {
@@ -37,8 +36,23 @@ function reviveBuffer(
   return value?.type === "Buffer" && value.data ? Buffer.from(value.data) : value;
 }
 
+const rows = new RowTable();
+const tasks = new Map<string, LocalTask>();
+const relay = new Ipv6Clients({
+  view: () => ({ revision: 0, endpoints: rows.endpoints, services: rows.services }),
+  tasks: () => [...tasks.values()],
+  log: (line) => process.stderr.write(`${nodeId}: ${line}\n`),
+});
+
 async function answer(line: string): Promise<unknown> {
-  const question = JSON.parse(line, reviveBuffer) as DataPlaneChange | { kind: "observe" } | { kind: "teardown" };
+  const question = JSON.parse(line, reviveBuffer) as
+    | DataPlaneChange
+    | { kind: "observe" }
+    | { kind: "teardown" }
+    | { kind: "relay" };
+  if (question.kind === "relay") return relay.update().then(() => []);
+  if (question.kind === "rows") rows.apply(question.update);
+  if (question.kind === "task") tasks.set(question.task.id, question.task);
   if (question.kind === "observe") return client.observe({ requestId: 1, networkId: "", serviceId: "" });
   if (question.kind === "teardown") {
     await client.teardown();
@@ -52,4 +66,4 @@ for await (const line of createInterface({ input: process.stdin })) {
   // The next question may come before this answer; answers keep the order of the questions.
   process.stdout.write(`${JSON.stringify(await answer(line))}\n`);
 }
-await client.stop();
+await Promise.all([client.stop(), relay.stop()]);

@@ -10,6 +10,7 @@ import { type FabricHost, HostFabric, inNamespaceCommand } from "../../../script
 import type {
   DataPlaneChange,
   DataPlaneFacts,
+  DataPlaneOptions,
   DataPlaneProblem,
   PacketFilterSetting,
 } from "../../../src/agent/network/data-plane/data-plane-protocol.js";
@@ -21,6 +22,9 @@ const CHILD = join(import.meta.dirname, "data-plane-host-child.js");
 /** The interval of each host's drift check. In User-Mode Linux a check takes seconds, so a short interval would keep one running constantly. */
 const LOOK_INTERVAL_MS = probe("native-speed") === undefined ? 3000 : 600_000;
 
+/** A host's packet filter, or any options of its data plane. */
+type HostSetting = PacketFilterSetting | Partial<DataPlaneOptions>;
+
 export class MeshHost {
   readonly nodeId: string;
   readonly #process: ChildProcess;
@@ -31,17 +35,16 @@ export class MeshHost {
     readonly host: FabricHost,
     nodeId: string,
     stateDir: string,
-    packetFilter: PacketFilterSetting,
+    setting: HostSetting,
   ) {
+    const own = typeof setting === "string" ? { packetFilter: setting } : setting;
     this.nodeId = nodeId;
     const [program, ...args] = inNamespaceCommand(host.namespace, [
       process.execPath,
       CHILD,
       nodeId,
       stateDir,
-      packetFilter,
-      host.address,
-      String(LOOK_INTERVAL_MS),
+      JSON.stringify({ packetFilter: "auto", tunnelAddress: host.address, lookIntervalMs: LOOK_INTERVAL_MS, ...own }),
     ]);
     this.#process = spawn(program!, args, { stdio: ["pipe", "pipe", "inherit"] });
     this.#answers = createInterface({ input: this.#process.stdout! })[Symbol.asyncIterator]();
@@ -62,6 +65,17 @@ export class MeshHost {
 
   async observe(): Promise<ObserveResult> {
     return (await this.#ask({ kind: "observe" })) as ObserveResult;
+  }
+
+  /** Relays the IPv6 clients of the ports that are published now. */
+  async startRelay(): Promise<void> {
+    await this.#ask({ kind: "relay" });
+  }
+
+  /** Keeps the data plane from reacting until `work` is done. */
+  async whilePaused(work: () => Promise<unknown>): Promise<void> {
+    this.#process.kill("SIGSTOP");
+    await work().finally(() => this.#process.kill("SIGCONT"));
   }
 
   async teardown(): Promise<void> {
@@ -104,22 +118,18 @@ export class MeshHosts {
   readonly #directory: string;
   readonly #children: ChildProcess[] = [];
 
-  private constructor(tag: string, count: number, packetFilters: readonly PacketFilterSetting[]) {
+  private constructor(tag: string, count: number, settings: readonly HostSetting[]) {
     const names = Array.from({ length: count }, (_, index) => `host${index + 1}`);
     this.fabric = HostFabric.create({ tag, hosts: [...names, "client"] });
     this.#directory = mkdtempSync(join(tmpdir(), `tswarm-${tag}-`));
     this.hosts = names.map((name, index) => {
       const nodeId = `${tag}${index}`.padEnd(8, "0").slice(-8).padEnd(25, "n");
-      return new MeshHost(this.fabric.host(name), nodeId, join(this.#directory, name), packetFilters[index] ?? "auto");
+      return new MeshHost(this.fabric.host(name), nodeId, join(this.#directory, name), settings[index] ?? "auto");
     });
   }
 
-  static async start(
-    tag: string,
-    count: number,
-    packetFilters: readonly PacketFilterSetting[] = [],
-  ): Promise<MeshHosts> {
-    const hosts = new MeshHosts(tag, count, packetFilters);
+  static async start(tag: string, count: number, settings: readonly HostSetting[] = []): Promise<MeshHosts> {
+    const hosts = new MeshHosts(tag, count, settings);
     await Promise.all(hosts.hosts.map((host) => host.ready()));
     return hosts;
   }
@@ -163,17 +173,17 @@ export class MeshHosts {
   }
 }
 
-/** Runs a test with mesh hosts and removes them afterwards. @param tag a letter unique to the test file @param packetFilters one per host */
+/** Runs a test with mesh hosts and removes them afterwards. @param tag a letter unique to the test file @param settings one per host */
 export async function withMeshHosts(
   t: { timeout(ms: number): void },
   tag: string,
   count: number,
   work: (hosts: MeshHosts) => Promise<void>,
-  packetFilters: readonly PacketFilterSetting[] = [],
+  settings: readonly HostSetting[] = [],
 ): Promise<void> {
   // Each request has its own timeout.
   t.timeout(900_000);
-  const hosts = await MeshHosts.start(`${tag}${process.pid % 10000}`, count, packetFilters);
+  const hosts = await MeshHosts.start(`${tag}${process.pid % 10000}`, count, settings);
   try {
     await work(hosts);
   } finally {

@@ -18,7 +18,7 @@ import { ask } from "./ask.js";
 import type { MeshHost, MeshHosts } from "./mesh-hosts.js";
 
 export const SOURCE = resolve(BUILD, "../test/agent/mesh");
-const INGRESS: NetworkFacts = network("ingress", 4096, "10.0.0", true);
+export const INGRESS: NetworkFacts = network("ingress", 4096, "10.0.0", true);
 const SHOP: NetworkFacts = network("shop", 4097, "10.0.1", false);
 
 function network(id: string, vni: number, base: string, ingress: boolean): NetworkFacts {

@@ -47,8 +47,13 @@ test("a port is translated only where it is published", (t) => {
     t.deepEqual(found, origins);
   }
   t.deepEqual(
-    rulesFor(["wg0"], "sctp").flatMap(({ match, action }) => (match.protocol === "sctp" ? action.kind : [])),
-    ["dnat", "drop", "accept"],
+    rulesFor(["wg0"], "sctp").flatMap(({ match, action }) =>
+      match.protocol === "sctp" ? [[action.kind, match.isTranslated]] : [],
+    ),
+    [
+      ["dnat", undefined],
+      ["accept", true],
+    ],
   );
 });
 

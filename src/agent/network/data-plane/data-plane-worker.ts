@@ -28,6 +28,7 @@ import type {
   ToDataPlane,
 } from "./data-plane-protocol.js";
 import { ownPorts, watchForwarding } from "./forwarding-watch.js";
+import { watchReloads } from "./reload-watch.js";
 import { Repairs } from "./repairs.js";
 import { runResyncs, slices } from "./resync-loop.js";
 import { threadCpuMs } from "./thread-cpu.js";
@@ -164,6 +165,12 @@ function start(): void {
     post({ kind: "counted", traffic: plane.traffic.take() });
   };
 
+  // What the kernel refuses here, the next resync tries again and reports.
+  const endReloadWatch = watchReloads({
+    onChange: () => repairs.watch(!plane.isDirty, "", () => plane.repairHostRules()),
+    onQuiet: () => plane.repairHostFirewall(),
+  });
+
   port.on("message", (message: ToDataPlane) => {
     switch (message.kind) {
       case "change": {
@@ -199,6 +206,7 @@ function start(): void {
         post({ kind: "done", sequence: done, problems: plane.teardown() });
         return;
       case "stop":
+        endReloadWatch();
         kernel.close?.();
         closePending();
         process.exit();

@@ -213,6 +213,16 @@ export class DataPlane {
     return this.#encrypted.repair(this.wanted.ipsec());
   }
 
+  /** Restores the host's rules as they were last applied, which a reload of its firewall may have removed. */
+  repairHostRules(): readonly DataPlaneProblem[] {
+    return this.#hostRules.length === 0 ? [] : this.#applyHostRules(this.#hostRules, true);
+  }
+
+  /** Does the same for the limits on forwarding, and for our rules in the chains of others. */
+  repairHostFirewall(): readonly DataPlaneProblem[] {
+    return this.#hostRules.length === 0 ? [] : problemsOf("host", () => this.#kernel.hostFirewall.apply());
+  }
+
   wantedServices(sandboxId: string): readonly VirtualService[] {
     return this.#sandboxes.get(sandboxId)?.list ?? [];
   }
@@ -234,8 +244,8 @@ export class DataPlane {
   /** Removes every kernel object of this node, permanently. */
   teardown(): readonly DataPlaneProblem[] {
     this.#phase = "down";
-    const { packetFilter, hostFirewall } = this.#kernel;
-    const problems = [packetFilter, hostFirewall].flatMap((rules) =>
+    const { packetFilter, hostFirewall, sourceRouting } = this.#kernel;
+    const problems = [packetFilter, hostFirewall, sourceRouting].flatMap((rules) =>
       problemsOf("host", () => this.#kernel.inside("host", () => rules?.clear())),
     );
     this.#hostRules = [];
@@ -353,6 +363,8 @@ export class DataPlane {
     const hasIpv6 = wanted.gatewayBridge.addressPrefix6 !== undefined;
     // Before the overlay, which would turn forwarding on without any limit.
     problems.push(...problemsOf("host", () => inside("host", () => hostFirewall.turnOnForwarding?.(hasIpv6))));
+    if (dirty.everything || verify)
+      problems.push(...problemsOf("host", () => this.#kernel.sourceRouting?.follow(this.wanted.gatewaySubnet)));
     const hostWanted = this.wanted.hostRules();
     problems.push(...this.#applyHostRules(stillWanted(this.#hostRules, hostWanted), false));
     problems.push(...this.#changeContainers(wanted));
@@ -472,6 +484,8 @@ export class DataPlane {
       this.#kernel.inside("host", () => {
         const { changed } = packetFilter.apply(rules);
         if (changed > 0 && sameRules(rules, this.#hostRules)) this.#kernel.repairs?.note("rules", changed);
+        const wereMissing = verify ? changed > 0 : changed >= rules.length;
+        if (wereMissing) this.#kernel.forgetMissedFlows?.(rules);
         if (udpPorts.size > 0) this.#kernel.forgetUdpFlows(udpPorts);
       });
       if (!verify) this.#kernel.debug?.("update the packet-filter rules of the host");

@@ -3,7 +3,7 @@
 import type { IpsecDrift, IpsecWanted } from "../../../../ipsec/index.js";
 import type { LoadBalancer } from "../../../../ipvs/load-balancer.js";
 import type { TrafficPath } from "../../../../netns/host-firewall/traffic-paths.js";
-import type { PacketFilter, RuleDrift } from "../../../../netns/packet-filter/rules.js";
+import type { PacketFilter, PacketRules, RuleDrift } from "../../../../netns/packet-filter/rules.js";
 import type { NodeWanted } from "../../../../overlay/wanted.js";
 import type { ObservedItem } from "../../../api/generated/tswarm/v1/link.js";
 import type { Encryption } from "../../../model/network-encryption.js";
@@ -15,7 +15,9 @@ import type {
 } from "../data-plane/data-plane-protocol.js";
 import type { Repairs } from "../data-plane/repairs.js";
 import type { TunnelNeeds } from "../encryption/tunnel-wanted.js";
+import type { LanSource } from "../rules/sandbox-rules.js";
 import type { HostReachReader } from "./host-reach.js";
+import type { SourceRouting } from "./source-routing.js";
 
 /** The part of the node's links that a pass reconciles. */
 export type OverlayScope =
@@ -134,6 +136,9 @@ export interface KernelPort {
   /** Returns the sockets of the host's programs on the loopback, except for those on 127.0.0.1. */
   loopbackPrograms?(protocol: "tcp" | "udp"): readonly { readonly address: string; readonly port: number }[];
   readonly hostReach?: Pick<HostReachReader, "read">;
+  readonly sourceRouting?: Pick<SourceRouting, "uplinks" | "follow" | "clear">;
+  /** Returns none for a sandbox that cannot be read, as before it exists. */
+  lanSources?(sandboxId: string): readonly LanSource[];
   readonly overlay: OverlayPort;
   /** The WireGuard device; absent where the kernel has no WireGuard. */
   readonly tunnel?: TunnelPort;
@@ -151,6 +156,8 @@ export interface KernelPort {
   inside<T>(place: TargetNamespace, work: () => T): T;
   /** Ends the UDP flows to these ports in the thread's namespace, so that a stale flow does not keep its old path. */
   forgetUdpFlows(destinationPorts: ReadonlySet<number>): void;
+  /** Ends the UDP flows in the thread's namespace that these rules would have translated. */
+  forgetMissedFlows?(rules: PacketRules): void;
   /** Closes the sockets and namespaces that are kept open. */
   close?(): void;
 }

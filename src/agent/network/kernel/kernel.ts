@@ -4,26 +4,31 @@ import { isDeepStrictEqual } from "node:util";
 import { guardDrift, IpsecTunnels, type IpsecWanted, markFrames } from "../../../../ipsec/index.js";
 import { AF, kernelFamilies } from "../../../../ipvs/family.js";
 import { ConntrackSocket } from "../../../../native-bindings/conntrack/index.js";
+import { RouteSocket } from "../../../../native-bindings/route/index.js";
 import { inNamespace, namespaceExists, openNamespace } from "../../../../netns/index.js";
 import { choosePacketFilter, type PacketFilterChoice } from "../../../../netns/packet-filter/choose.js";
 import { kernelHasIpv6 } from "../../../../netns/packet-filter/kernel-families.js";
-import { PacketFilterError } from "../../../../netns/packet-filter/rules.js";
+import { PacketFilterError, type PacketRules } from "../../../../netns/packet-filter/rules.js";
 import { droppedReceived } from "../../../../overlay/cleartext-drop.js";
 import { networkNamespace, sandboxNamespace, VXLAN_SENDER } from "../../../../overlay/names.js";
 import { bridgedFramesAreFiltered, hostRoutes } from "../../../../overlay/underlay.js";
+import { attempt } from "../../../async/attempt.js";
 import type { BalancerFacts, DataPlaneFacts, DataPlaneOptions } from "../data-plane/data-plane-protocol.js";
 import type { Repairs } from "../data-plane/repairs.js";
 import { encryptionSupport } from "../encryption/encryption-support.js";
 import { openTunnelPort } from "../encryption/tunnel-port.js";
 import { BRIDGE_SUBNETS, freeSubnet } from "../gateway-addresses.js";
+import { missedBy } from "../rules/untranslated-flows.js";
 import { DriftWatch } from "./drift-watch.js";
 import { hostFirewallPort } from "./host-firewall-port.js";
 import { HostReachReader } from "./host-reach.js";
 import type { IpsecPort, KernelPort } from "./kernel-port.js";
+import { readLanSources } from "./lan-sources.js";
 import { loopbackPrograms } from "./loopback-programs.js";
 import { NodeBalancer } from "./node-balancer.js";
 import { OpenNamespaces } from "./open-namespaces.js";
 import { overlayPort } from "./overlay-port.js";
+import { SourceRouting } from "./source-routing.js";
 
 const IPPROTO_UDP = 17;
 
@@ -46,6 +51,7 @@ export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"
   const hostReach = new HostReachReader(options.tunnelAddress);
   // From now on it remembers whether the host has had IPv4.
   hostReach.read(false);
+  const sourceRouting = new SourceRouting(options.bridgeName);
   const namespaces = new OpenNamespaces();
   const watch = new DriftWatch(nodeId, namespaces, () => hasNftables || current.loadBalancer === "nftables");
   return {
@@ -54,6 +60,8 @@ export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"
     },
     canIsolatePorts: () => !bridgedFramesAreFiltered(),
     hostReach,
+    sourceRouting,
+    lanSources: (id) => attempt(() => namespaces.get(sandboxNamespace(nodeId, id)).inside(readLanSources), Error) ?? [],
     loopbackPrograms: loopbackPrograms(),
     debug,
     repairs,
@@ -70,7 +78,11 @@ export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"
     inside: (place, work) =>
       place === "host" ? work() : namespaces.get(sandboxNamespace(nodeId, place.sandboxId)).inside(work),
     forgetUdpFlows,
-    close: () => watch.close(),
+    forgetMissedFlows,
+    close: () => {
+      watch.close();
+      sourceRouting.close();
+    },
   };
 }
 
@@ -137,5 +149,16 @@ export function forgetUdpFlows(destinationPorts: ReadonlySet<number>): void {
         destinationPorts.has(original.destinationPort),
       { family: AF[family] },
     );
+  }
+}
+
+function forgetMissedFlows(rules: PacketRules): void {
+  using routes = RouteSocket.open();
+  using socket = ConntrackSocket.open();
+  for (const family of kernelFamilies()) {
+    const own = new Set(routes.addresses({ family: AF[family] }).map(({ address }) => address));
+    const ofFamily = rules.filter((rule) => (rule.family ?? "ip") === family);
+    const isMissed = missedBy(ofFamily, (address) => own.has(address) || address.startsWith("127."));
+    socket.deleteMatching(isMissed, { family: AF[family], original: { protocol: IPPROTO_UDP } });
   }
 }

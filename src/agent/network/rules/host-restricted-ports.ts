@@ -55,11 +55,8 @@ export function restrictedPortRules(targets: readonly RestrictedTarget[], family
       if (protocol === "sctp" && RELAY.some((one) => one.name === name)) continue;
       add(`only/${to}${isMapped ? `:${targetPort}` : ""}/${name}`, hook, { ...match, protocol }, dnat, publishedPort);
     }
-    const inside = { destination: `${address}/32`, protocol };
-    const port = targetPort ?? publishedPort;
-    // This comes before the translation, so it meets only those who route to the sandbox's own address, whom the next rule would let pass.
-    add(`only/${to}/direct`, "prerouting", { ...inside, connectionState: ["new", "invalid"] }, { kind: "drop" }, port);
-    add(`only/${to}/forward`, "forward", inside, { kind: "accept" }, port);
+    const inside = { destination: `${address}/32`, protocol, isTranslated: true } as const;
+    add(`only/${to}/forward`, "forward", inside, { kind: "accept" }, targetPort ?? publishedPort);
   }
   return [...rules.values()].map(({ rule, ports }) => ({
     ...rule,

@@ -2,11 +2,15 @@
 
 import type { Family } from "../../../../ipvs/family.js";
 import type { PacketRule, PacketRules, TransportProtocol } from "../../../../netns/packet-filter/rules.js";
+import { isIpv6 } from "../../../../overlay/ipv6.js";
 import { groupBy } from "../../../async/get-or-add.js";
 import type { PublishedPort } from "../local-task.js";
+import { nodePortRules } from "./host-node-ports.js";
 import { relayRules } from "./host-relay-rules.js";
 import { PROXY_ADDRESS, RELAYED_IPV6, type RestrictedTarget, restrictedPortRules } from "./host-restricted-ports.js";
+import { type Uplink, uplinkRules } from "./host-uplinks.js";
 import { pairedRules } from "./paired-rules.js";
+import { hostSegmentRules } from "./segment-size.js";
 
 export interface HostRulesInput {
   readonly bridge: string;
@@ -28,6 +32,9 @@ export interface HostRulesInput {
   readonly loopbackPrograms?: (
     protocol: "tcp" | "udp",
   ) => readonly { readonly address: string; readonly port: number }[];
+  /** The addresses of the other nodes' tunnels. */
+  readonly nodes?: readonly string[];
+  readonly uplinks?: Readonly<Record<Family, readonly Uplink[]>>;
   /** Present while the bridge has IPv6. Its addresses are the IPv4 ones too. */
   readonly ipv6?: Pick<HostRulesInput, "meshPorts" | "hostPorts"> & {
     /** The sandboxes that have IPv6 only to answer on native ports. */
@@ -91,10 +98,21 @@ function sparingRelay(rule: PacketRule): PacketRule {
 }
 
 function bridgeRules(input: HostRulesInput, family: Family): PacketRule[] {
+  const nodes = input.nodes?.filter((address) => isIpv6(address) === (family === "ip6")) ?? [];
   return [
+    ...hostSegmentRules(input.bridge),
+    ...uplinkRules(input.bridge, input.uplinks?.[family] ?? []),
+    // Most packets end here.
+    {
+      key: "forward/answers",
+      hook: "forward",
+      match: { outInterface: input.bridge, connectionState: ["established", "related"] },
+      action: { kind: "accept" },
+    },
     ...hostPortGroups(input.hostPorts).flatMap(hostPort),
     ...(input.ingressAddress === undefined ? [] : meshPorts(input, input.ingressAddress)),
     ...restrictedPortRules(restrictedTargets(input), family),
+    ...nodePortRules(input.bridge, input.vxlanPort, nodes),
     ...forwarding(input),
     {
       key: "bridge/local-clients",
@@ -188,6 +206,7 @@ function hostPort(group: HostRulesInput["hostPorts"]): PacketRule[] {
         destination: `${port.address}/32`,
         protocol: port.protocol,
         destinationPorts: group.map((one) => one.targetPort),
+        isTranslated: true,
       },
       action: { kind: "accept" },
     },
@@ -209,7 +228,7 @@ function meshPorts(input: HostRulesInput, ingressAddress: string): PacketRule[] 
     rules.push({
       key: `mesh/forward/${protocol}`,
       hook: "forward",
-      match: { destination: `${ingressAddress}/32`, protocol, destinationPorts },
+      match: { destination: `${ingressAddress}/32`, protocol, destinationPorts, isTranslated: true },
       action: { kind: "accept" },
     });
   }
@@ -228,18 +247,12 @@ function restrictedTargets({ hostPorts, meshPorts, ingressAddress }: HostRulesIn
 function forwarding(input: HostRulesInput): PacketRule[] {
   return [
     {
-      key: "forward/answers",
-      hook: "forward",
-      match: { outInterface: input.bridge, connectionState: ["established", "related"] },
-      action: { kind: "accept" },
-    },
-    {
       key: "forward/out",
       hook: "forward",
       match: { inInterface: input.bridge, notOutInterface: input.bridge },
       action: { kind: "accept" },
     },
-    // A neighbour on the host's network could route packets to the bridge's subnet, where only published ports are open.
+    // A neighbour on the host's network could route packets to the bridge's subnet, past the host's allow lists.
     {
       key: "forward/closed",
       hook: "forward",

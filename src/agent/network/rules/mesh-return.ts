@@ -80,6 +80,16 @@ export const RESTORE_MARK: PacketRule = {
   action: { kind: "restore-mark" },
 };
 
+/** With these two, the kernel keeps the MTU of an ICMPv6 error for the return route, by which it fragments answers. */
+export const REFLECT_MARKS: Readonly<Record<string, string>> = { "net/ipv6/fwmark_reflect": "1" };
+export const MARK_IPV6_ERRORS: PacketRule = {
+  key: "ip6/return/errors",
+  family: "ip6",
+  hook: "input",
+  match: { ...HAS_RETURN_MARK, icmp6: "any" },
+  action: { kind: "restore-mark" },
+};
+
 export function returnRoutes(
   gateways: readonly Endpoint[],
   ingressSubnet: string,

@@ -1,14 +1,28 @@
 /** Computes the packet-filter rules of a task's sandbox, as a pure function. */
 
 import type { PacketMatch, PacketRule, PacketRules, RuleFamily } from "../../../../netns/packet-filter/rules.js";
+import { groupBy } from "../../../async/get-or-add.js";
 import type { Endpoint } from "../../cluster-view.js";
 import { DNS_PORT } from "../../dns/constants.js";
 import type { PublishedPort } from "../local-task.js";
 import type { HostReach } from "../wanted/ipv6-egress.js";
-import { gatewayMarkRule, HAS_RETURN_MARK, RESTORE_MARK, RETURN_NODES_MAX, returnMarkRules } from "./mesh-return.js";
+import {
+  gatewayMarkRule,
+  HAS_RETURN_MARK,
+  MARK_IPV6_ERRORS,
+  RESTORE_MARK,
+  RETURN_NODES_MAX,
+  returnMarkRules,
+} from "./mesh-return.js";
 import { pairedRules } from "./paired-rules.js";
 
 const RESOLVER = "127.0.0.11/32";
+
+/** A route through a macvlan or ipvlan link, and the address that it gives to answers. */
+export interface LanSource {
+  readonly clients: string;
+  readonly address: string;
+}
 
 export interface SandboxRulesInput {
   /** The interface and bare address on the ingress network; absent for a task that has neither published ports nor routes. */
@@ -32,13 +46,21 @@ export interface SandboxRulesInput {
   readonly gateways: readonly Endpoint[];
   /** Whether IPv6 clients reach the published ports through the kernel. */
   readonly hasNativePorts?: boolean;
+  readonly lanSources?: readonly LanSource[];
 }
 
 type TargetPort = Pick<PublishedPort, "protocol" | "targetPort">;
 
 export function sandboxRules(input: SandboxRulesInput): PacketRules {
-  const native = input.hasNativePorts ? nativePortRules(input) : [];
-  return [...resolverRules(), ...portRules(input), ...native, ...confinementRules(input), ...unreachableRules(input)];
+  const native = input.hasNativePorts ? [...nativePortRules(input), MARK_IPV6_ERRORS] : [];
+  return [
+    ...resolverRules(),
+    ...meshPortsToLanAddress(input),
+    ...portRules(input),
+    ...native,
+    ...confinementRules(input),
+    ...unreachableRules(input),
+  ];
 }
 
 /** The host's own programs are closed too, since a mail relay or a name server there would be a way out. */
@@ -168,6 +190,7 @@ function onlyPublished(interfaceName: string, address: string, input: SandboxRul
     },
   ];
   for (const protocol of ["tcp", "udp", "sctp"] as const) {
+    const isMoved = protocol === "udp" && input.lanSources?.length;
     const add = (name: string, ports: readonly TargetPort[], match: PacketMatch, kind: "accept" | "drop") => {
       const targets = new Set(ports.filter((port) => port.protocol === protocol).map((port) => port.targetPort));
       if (targets.size === 0) return;
@@ -175,7 +198,7 @@ function onlyPublished(interfaceName: string, address: string, input: SandboxRul
       rules.push({
         key: `ingress/${name}/${protocol}`,
         hook: "input",
-        match: { inInterface: interfaceName, destination, protocol, destinationPorts, ...match },
+        match: { inInterface: interfaceName, ...(!isMoved && { destination }), protocol, destinationPorts, ...match },
         action: { kind },
       });
     };
@@ -242,4 +265,29 @@ function hostPortsToIngressAddress(
       action: { kind: "dnat", address: ingressAddress },
     },
   ];
+}
+
+/** Does the same for the routing mesh in a task with a LAN, whose routes prefer its address there. */
+function meshPortsToLanAddress({ ingress, ingressPorts, lanSources = [] }: SandboxRulesInput): PacketRule[] {
+  if (!ingress || lanSources.length === 0) return [];
+  // The ports that keep their numbers share a rule.
+  const byTarget = groupBy(
+    ingressPorts.filter(({ protocol }) => protocol === "udp"),
+    ({ publishedPort, targetPort }) => (targetPort === publishedPort ? undefined : targetPort),
+  );
+  return lanSources.flatMap(({ clients, address }, index) =>
+    [...byTarget].map(
+      ([port, group]): PacketRule => ({
+        key: `lan/${index}/${port ?? "same"}`,
+        hook: "prerouting",
+        match: {
+          inInterface: ingress.interfaceName,
+          ...(clients === "0.0.0.0/0" ? { notSource: ingress.subnet } : { source: clients }),
+          protocol: "udp",
+          destinationPorts: group.map(({ publishedPort }) => publishedPort),
+        },
+        action: { kind: "dnat", address, port },
+      }),
+    ),
+  );
 }

@@ -23,7 +23,7 @@ import { SANDBOX_SYSCTLS, UNPRIVILEGED_PORT_START } from "../../../model/sandbox
 import type { LocalAttachment, LocalTask } from "../local-task.js";
 import type { NetworkFacts } from "../network-facts.js";
 import type { RowTable } from "../rows/row-table.js";
-import { gatewayReturnRoute, ingressGateways, returnRoutes } from "../rules/mesh-return.js";
+import { gatewayReturnRoute, ingressGateways, REFLECT_MARKS, returnRoutes } from "../rules/mesh-return.js";
 import { type HostReach, hasIpv6Egress } from "./ipv6-egress.js";
 import { carriesIpv6 } from "./ipv6-support.js";
 
@@ -133,7 +133,12 @@ export function overlayNetwork(facts: NetworkFacts, state: NodeNetworkState, row
 }
 
 /** Docker's nodes assume Ethernet's MTU on every path, and a link drops frames above its own. So beside them, this node assumes the same. */
-function overlayLinkMtu(facts: NetworkFacts, state: NodeNetworkState, rows: RowTable, hasIpv6: boolean): number {
+export function overlayLinkMtu(
+  facts: NetworkFacts,
+  state: Pick<NodeNetworkState, "nodeId" | "underlayMtu" | "tunnelAddress">,
+  rows: RowTable,
+  hasIpv6: boolean,
+): number {
   for (const { isDocker } of rows.endpointsOf(facts.id).values()) {
     if (isDocker) return linkMtu(facts, ETHERNET_MTU, [], hasIpv6);
   }
@@ -236,6 +241,7 @@ export function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowT
         ...(task.setsPortStart ? SANDBOX_SYSCTLS : TASK_SYSCTLS),
         ...(state.hasIpv6 && ipv6Settings(task, linksOfIpv4.flat(), isOnIpv6)),
         ...(ingress ? PUBLISHED_SYSCTLS : {}),
+        ...(hasGateway6 && task.hasNativePorts && REFLECT_MARKS),
       };
   return {
     id: task.id,

@@ -6,11 +6,11 @@
 import { isDeepStrictEqual } from "node:util";
 import type { IpsecWanted } from "../../../../ipsec/wanted.js";
 import type { ClientPort } from "../../../../netns/host-firewall/traffic-paths.js";
-import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
+import type { PacketRules, RuleFamily } from "../../../../netns/packet-filter/rules.js";
 import type { NodeWanted, Sandbox } from "../../../../overlay/wanted.js";
 import { EndpointKind } from "../../../api/generated/tswarm/v1/link.js";
 import { LastResult } from "../../../async/last-result.js";
-import { bareAddress } from "../../../model/address.js";
+import { bareAddress, canonicalIp } from "../../../model/address.js";
 import { gatewayCapacity } from "../../../model/gateway-subnet.js";
 import { portNumbers } from "../../../model/http-targets.js";
 import { portRanges } from "../../../model/port-ranges.js";
@@ -28,7 +28,8 @@ import type { HostRulesInput } from "../rules/host-rules.js";
 import { ingressRules } from "../rules/ingress-rules.js";
 import { ingressGateways, keepsClientAddress } from "../rules/mesh-return.js";
 import { pairedRules } from "../rules/paired-rules.js";
-import { sandboxRules } from "../rules/sandbox-rules.js";
+import { type LanSource, sandboxRules } from "../rules/sandbox-rules.js";
+import { meshSegmentRule } from "../rules/segment-size.js";
 import { HostRulesCache } from "./host-rules-cache.js";
 import { type HostReach, hasIpv6Egress } from "./ipv6-egress.js";
 import { carriesIpv6, ipv6Blocker } from "./ipv6-support.js";
@@ -42,6 +43,7 @@ import {
   interfaceNamesOf,
   type NodeNetworkState,
   nodeWanted,
+  overlayLinkMtu,
 } from "./node-wanted.js";
 import { taskConflicts } from "./task-conflicts.js";
 import { transportProtocol } from "./virtual-services.js";
@@ -52,6 +54,8 @@ export interface KernelTraits {
   canIsolatePorts(): boolean;
   readonly hostReach?: { read(evenWithIpv4: boolean): HostReach | undefined };
   loopbackPrograms?: HostRulesInput["loopbackPrograms"];
+  readonly sourceRouting?: Pick<HostRulesInput, "uplinks">;
+  lanSources?(sandboxId: string): readonly LanSource[];
 }
 
 /** These lists stay the same objects until a port changes. */
@@ -74,6 +78,8 @@ export class WantedState {
   readonly #changedTasks = new Map<string, LocalTask | undefined>();
   /** The parts of the node that have IPv6, as of the last call of {@link followIpv6}. */
   #ipv6 = { mesh: false, bridge: false };
+  /** What each task with a LAN had when it was set. */
+  readonly #lanSources = new WeakMap<LocalTask, readonly LanSource[] | undefined>();
   #hostReach: HostReach | undefined;
   readonly #hostRules = new HostRulesCache();
   readonly #allPorts = new PortLists();
@@ -84,6 +90,10 @@ export class WantedState {
     this.#traits = traits;
     this.#addresses = addresses;
     this.keys = keys;
+  }
+
+  get gatewaySubnet(): string {
+    return this.#addresses.subnet;
   }
 
   setIngress(ingress: IngressFacts): void {
@@ -97,6 +107,7 @@ export class WantedState {
     const { bySandbox, subnet } = this.#addresses;
     const hasRoom = bySandbox.size - Number(bySandbox.has(INGRESS_SANDBOX)) < gatewayCapacity(subnet);
     if (hasRoom && hasExternalAccess(task, this.networks)) this.#addresses.take(task.id);
+    if (task.lan) this.#lanSources.set(task, this.#traits.lanSources?.(task.id));
   }
 
   /** Releases the gateway addresses of sandboxes that were removed. */
@@ -177,6 +188,8 @@ export class WantedState {
       bridgeSubnet: this.#addresses.subnet,
       ingressAddress: this.ingress && bareAddress(this.#addresses.bySandbox.get(INGRESS_SANDBOX) ?? ""),
       meshPorts: this.#meshPorts(),
+      nodes: this.#otherNodes(),
+      uplinks: this.#traits.sourceRouting?.uplinks,
       loopbackPrograms: this.#traits.loopbackPrograms,
       hostPorts: this.#hostPorts([...this.tasks.values()]),
       ...(this.#ipv6.bridge && { ipv6: this.#hostIpv6() }),
@@ -209,10 +222,10 @@ export class WantedState {
     );
   }
 
-  /** Returns the addresses of all ingress sandboxes as text: when it changes, tasks of the mesh answer by other paths. */
+  /** Returns the ingress sandboxes and their MTU as text: when it changes, so do the rules of the mesh's sandboxes. */
   meshGateways(): string {
     if (!this.ingress) return "";
-    let text = this.#keepsClientAddress() ? "" : "source NAT;";
+    let text = `${this.#meshMtu()} ${this.#keepsClientAddress()};`;
     for (const endpoint of this.rows.endpointsOf(this.ingress.networkId).values()) {
       if (endpoint.kind === EndpointKind.ENDPOINT_INGRESS_GATEWAY) text += `${endpoint.address} ${endpoint.mac};`;
     }
@@ -322,6 +335,7 @@ export class WantedState {
       ingressPorts: task.ingressPorts,
       hostPorts: task.hostPorts,
       hasNativePorts: task.hasNativePorts,
+      lanSources: this.#lanSources.get(task),
       ...(task.http && { httpPort: task.http.port, otherHttpPorts: portNumbers(task.http).slice(1) }),
       gateways: ingress ? ingressGateways(this.rows.endpointsOf(ingress.facts.id).values()) : [],
     });
@@ -338,7 +352,22 @@ export class WantedState {
       keepClientAddress: this.#keepsClientAddress(),
       restrictedPorts: this.#meshPorts().filter(({ addresses }) => addresses),
     });
-    return this.#ipv6.mesh ? [...rules, ...pairedRules(rules)] : rules;
+    const mtu = this.#meshMtu();
+    const clamp = (family: RuleFamily) => (mtu === undefined ? [] : [meshSegmentRule(mtu, family)]);
+    return [...rules, ...clamp("ip"), ...(this.#ipv6.mesh ? [...pairedRules(rules), ...clamp("ip6")] : [])];
+  }
+
+  #meshMtu(): number | undefined {
+    const facts = this.ingress && this.networks.get(this.ingress.networkId);
+    return facts && overlayLinkMtu(facts, this.#options, this.rows, this.#ipv6.mesh);
+  }
+
+  #otherNodes(): readonly string[] {
+    const addresses = new Set<string>();
+    for (const { nodeId, tunnelAddress } of this.rows.endpoints.values()) {
+      if (nodeId !== this.#options.nodeId) addresses.add(tunnelAddress);
+    }
+    return [...new Set([...addresses].flatMap((address) => canonicalIp(address) || []))].sort();
   }
 
   #keepsClientAddress(): boolean {
