@@ -23,6 +23,7 @@ const cluster = await Cluster.start({
   tag: `b${process.pid % 100000}`,
   hosts: ["host1", "host2", "host3"],
   clients: ["client"],
+  isClientInLan: true,
 });
 removeOnSignal(cluster);
 try {

@@ -32,7 +32,13 @@ const replicas = (count: number) => ({ mode: { $case: "replicated", value: { rep
 const asked = process.argv.slice(2);
 const parts = asked.length > 0 ? ALL.filter((part) => asked.includes(part)) : ALL;
 const figures: Figure[] = [];
-const cluster = Cluster.prepare({ tag: `k${process.pid % 10000}`, hosts: HOSTS, clients: CLIENTS, engines: {} });
+const cluster = Cluster.prepare({
+  tag: `k${process.pid % 10000}`,
+  hosts: HOSTS,
+  clients: CLIENTS,
+  isClientInLan: true,
+  engines: {},
+});
 const releaseSignals = removeOnSignal(cluster);
 try {
   await cluster.begin();

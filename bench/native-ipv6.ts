@@ -8,7 +8,12 @@ const PAIRS = 12;
 const CONNECTION_PORT = "5202";
 const CONNECTIONS = join(import.meta.dirname, "new-connections.js");
 
-const cluster = await Cluster.start({ tag: "bn6", hosts: ["host1", "host2"], clients: ["client"] });
+const cluster = await Cluster.start({
+  tag: "bn6",
+  hosts: ["host1", "host2"],
+  clients: ["client"],
+  isClientInLan: true,
+});
 try {
   for (const [index, host] of ["host1", "client"].entries()) {
     cluster.run(host, ["ip", "address", "add", `2001:db8::${index + 1}/64`, "dev", "eth0", "nodad"]);

@@ -42,7 +42,12 @@ class Rules {
   }
 }
 
-const cluster = await Cluster.start({ tag: "bpp", hosts: ["host1", "host2"], clients: ["client"] });
+const cluster = await Cluster.start({
+  tag: "bpp",
+  hosts: ["host1", "host2"],
+  clients: ["client"],
+  isClientInLan: true,
+});
 try {
   const create = (name: string, port: string, ...command: readonly string[]) =>
     cluster.control([

@@ -9,6 +9,9 @@ const REQUEST_TIMEOUT_MS = 5000;
 /** The program gives up after this many failures, which are enough for the summary. */
 const MAX_FAILURES = 5;
 
+/** They make a request larger than one packet, as cookies do. */
+const headers = { padding: "x".repeat(2000) };
+
 function request() {
   const started = Date.now();
   return new Promise((done) => {
@@ -20,7 +23,7 @@ function request() {
       clearInterval(watch);
       done({ started, ended: Date.now(), ...result });
     };
-    const call = get(url, { agent: false }, (response) => {
+    const call = get(url, { agent: false, headers }, (response) => {
       let text = "";
       response.on("data", (chunk) => {
         text += chunk;

@@ -5,6 +5,8 @@ import { hostname } from "node:os";
 const { TASK_NAME: name = hostname(), VERSION: version } = process.env;
 createServer((request, response) => {
   response.setHeader("connection", "close");
+  // Real answers are larger than one packet.
+  response.setHeader("padding", "x".repeat(2000));
   const client = request.socket.remoteAddress?.replace(/^::ffff:/, "");
   response.end(`${[name, client, ...(version ? [version] : [])].join(" ")}\n`);
 }).listen(80, "0.0.0.0");

@@ -55,7 +55,7 @@ wait
 `;
 /** A CGI script for busybox httpd. It responds with the name of the container, the client's address and the version of the image. */
 const ANSWER = `#!/bin/sh
-printf 'Content-Type: text/plain\\r\\n\\r\\n%s\\n' "$TASK_NAME $REMOTE_ADDR $VERSION"
+printf 'Content-Type: text/plain\\r\\nPadding: %02000d\\r\\n\\r\\n%s\\n' 0 "$TASK_NAME $REMOTE_ADDR $VERSION"
 `;
 
 /** A CGI script that behaves as rows-server.mjs does. */

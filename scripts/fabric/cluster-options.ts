@@ -8,8 +8,10 @@ export interface ClusterOptions {
   readonly hosts: readonly string[];
   /** The names of the managers, beginning with the one that initializes the cluster. Default: the first host. */
   readonly managers?: readonly string[];
-  /** Further hosts that are not members of the cluster. */
+  /** Further hosts that are not members of the cluster. "client", "client2" and so on are behind a router. */
   readonly clients?: readonly string[];
+  /** Puts those into the hosts' LAN too, for a test that needs IPv6 or a neighbour. */
+  readonly isClientInLan?: boolean;
   readonly subnet?: string;
   /** An existing folder for the hosts' files, in place of a new temporary one. */
   readonly directory?: string;

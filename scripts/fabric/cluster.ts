@@ -74,6 +74,7 @@ export class Cluster {
     this.#fabric = HostFabric.create({
       tag: options.tag,
       hosts: [...options.hosts, ...(options.clients ?? [])],
+      routed: options.isClientInLan ? [] : options.clients?.filter((name) => /^client\d*$/.test(name)),
       ...(options.subnet ? { subnet: options.subnet } : {}),
     });
   }

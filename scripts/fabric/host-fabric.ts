@@ -15,6 +15,8 @@ export interface FabricOptions {
   /** A tag that makes the names unique on this machine; at most 6 characters of [a-z0-9]. */
   readonly tag: string;
   readonly hosts: readonly string[];
+  /** Those of the hosts that are behind a router which drops ICMP errors. They have only IPv4. */
+  readonly routed?: readonly string[];
   /** The first three bytes of the hosts' addresses. */
   readonly subnet?: string;
 }
@@ -35,16 +37,20 @@ export type Undo = () => void;
 export const VXLAN_PORT = 4789;
 
 const FIRST_HOST = 11;
+const LAST_ROUTER = 250;
 
 export class HostFabric {
   readonly hosts: readonly FabricHost[];
   readonly #bridgeNamespace: string;
+  /** The namespaces of the routers, by the name of the host behind each. */
+  readonly #routers: ReadonlyMap<string, string>;
   readonly #faults = new Set<Undo>();
   #tables = 0;
 
   private constructor(options: FabricOptions) {
     const subnet = options.subnet ?? "192.168.99";
     this.#bridgeNamespace = `tswx-${options.tag}-net`;
+    this.#routers = new Map(options.routed?.map((name) => [name, `tswx-${options.tag}-${name}-router`]));
     this.hosts = options.hosts.map((name, index) => ({
       name,
       namespace: `tswx-${options.tag}-${name}`,
@@ -57,7 +63,11 @@ export class HostFabric {
     const fabric = new HostFabric(options);
     fabric.remove();
     const bridge = fabric.#bridgeNamespace;
-    const { hosts } = fabric;
+    // A router takes the place of its host on the bridge.
+    const hosts = fabric.hosts.map((host, index) => {
+      const namespace = fabric.#routers.get(host.name);
+      return namespace ? { namespace, address: host.address.replace(/\d+$/, String(LAST_ROUTER - index)) } : host;
+    });
     const added = [bridge, ...hosts.map(({ namespace }) => namespace)].map((name) => `netns add ${name}`);
     const joined = hosts.map(
       ({ namespace }, index) => `link add eth0 netns ${namespace} type veth peer name h${index} netns ${bridge}`,
@@ -71,6 +81,7 @@ export class HostFabric {
     for (const { namespace, address } of hosts) {
       ip(["-n", namespace], "link set lo up", `addr add ${address}/24 dev eth0`, "link set eth0 up");
     }
+    for (const [name, router] of fabric.#routers) putBehind(router, fabric.host(name));
     return fabric;
   }
 
@@ -141,7 +152,11 @@ export class HostFabric {
 
   /** Removes the namespaces together with their links. */
   remove(): void {
-    for (const namespace of [...this.hosts.map((host) => host.namespace), this.#bridgeNamespace]) {
+    for (const namespace of [
+      ...this.hosts.map((host) => host.namespace),
+      ...this.#routers.values(),
+      this.#bridgeNamespace,
+    ]) {
       spawnSync("ip", ["netns", "del", namespace], { stdio: "ignore" });
     }
   }
@@ -150,6 +165,17 @@ export class HostFabric {
 /** Returns the command line that runs a command in a network namespace, but in the caller's mount namespace. */
 export function inNamespaceCommand(namespace: string, command: readonly string[]): readonly string[] {
   return ["nsenter", `--net=/run/netns/${namespace}`, "--", ...command];
+}
+
+/** Creates a host behind a router. That answers ARP for either side, so that nobody needs a route for the other. */
+function putBehind(router: string, { namespace, address }: FabricHost): void {
+  ip([], `netns add ${namespace}`, `link add eth0 netns ${namespace} type veth peer name eth1 netns ${router}`);
+  ip(["-n", namespace], "link set lo up", `addr add ${address}/24 dev eth0`, "link set eth0 up");
+  ip(["-n", router], "link set eth1 up", `route add ${address} dev eth1`);
+  const script = `cd /proc/sys/net/ipv4
+    echo 1 >ip_forward; echo 1 >conf/all/proxy_arp; echo 0 >neigh/eth0/proxy_delay; echo 0 >neigh/eth1/proxy_delay
+    iptables --wait -t mangle -A POSTROUTING -p icmp --icmp-type destination-unreachable -j DROP`;
+  runIn(router, ["sh", "-ec", script]);
 }
 
 function runIn(namespace: string, command: readonly string[], input?: string): void {

@@ -13,6 +13,8 @@ const urls = process.argv.slice(5).map((text) => new URL(text));
  * has a range of client ports of its own, below those that the kernel hands out.
  */
 const PORTS = { first: 10_000, perRange: 2500, ranges: 9 };
+/** Makes a request larger than one packet. */
+const PADDING = `padding: ${"x".repeat(2000)}\r\n`;
 let turn = 0;
 let lookUps = 0;
 
@@ -34,7 +36,7 @@ function request({ href, hostname, port, pathname }, index) {
     { host: hostname, port: Number(port || 80), localPort, lookup, autoSelectFamily: false },
     () => {
       result.connected = Date.now();
-      socket.write(`GET ${pathname} HTTP/1.0\r\n\r\n`);
+      socket.write(`GET ${pathname} HTTP/1.0\r\n${PADDING}\r\n`);
     },
   );
   const timer = setTimeout(() => socket.destroy(new Error("no answer")), timeoutMs);

@@ -144,7 +144,12 @@ kernelTest.serial(
   "Postfix relays for no outside client, and each IPv6 client has a source of its own",
   { needs: NEEDS },
   async (t) => {
-    const setting = { hosts: ["host1", "host2"], clients: ["client", "far"], daemonArguments: STEADY_LEADER };
+    const setting = {
+      hosts: ["host1", "host2"],
+      clients: ["client", "far"],
+      isClientInLan: true,
+      daemonArguments: STEADY_LEADER,
+    };
     await withCluster(t, "rl", setting, async (cluster) => {
       addAddresses(cluster);
       await checkPostfix(t, cluster);

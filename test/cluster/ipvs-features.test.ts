@@ -55,7 +55,7 @@ kernelTest.serial(
   "with IPVS a sidecar's container is reached by port, by name and over the IPv6 relay",
   { needs: ["ipvs", "vxlan", "ipv6"], long: true },
   (t) =>
-    withCluster(t, "if", { ...FRESH_HOSTS, hosts: [H1], engines: {} }, async (cluster) => {
+    withCluster(t, "if", { ...FRESH_HOSTS, isClientInLan: true, hosts: [H1], engines: {} }, async (cluster) => {
       await formIpvsCluster(cluster);
       await cluster.engines.load(makeImage({ tags: ["box:1"] }));
       cluster.control(["network", "create", "shop", ...PATIENT]);

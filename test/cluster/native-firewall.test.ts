@@ -36,7 +36,7 @@ kernelTest.serial(
     await withCluster(
       t,
       "nf",
-      { hosts: ["host1"], clients: ["client"], daemonArguments: STEADY_LEADER },
+      { hosts: ["host1"], clients: ["client"], isClientInLan: true, daemonArguments: STEADY_LEADER },
       async (cluster) => {
         const shell = (script: string) => cluster.run("host1", ["sh", "-ec", script]);
         for (const [host, address] of Object.entries(SIX)) {

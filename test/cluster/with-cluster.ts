@@ -50,10 +50,13 @@ export interface RequestOrigin {
   readonly command: readonly string[];
 }
 
+/** Makes a request larger than one packet. */
+const PADDING = "padding:$(printf %02000d 0)";
+
 /** Sends eight requests and returns the distinct responses and error messages, sorted. */
 export function answersTo(cluster: Cluster, url: string, { host, command }: RequestOrigin): readonly string[] {
   // The server closes each connection. curl stops at the first failed request.
-  const ask = `curl --silent --show-error --fail-early --max-time 15 "${url}?[1-8]" 2>&1 || true`;
+  const ask = `curl --silent --show-error --fail-early --max-time 15 -H ${PADDING} "${url}?[1-8]" 2>&1 || true`;
   const lines = cluster
     .run(host, [...command, "sh", "-c", ask])
     .trimEnd()

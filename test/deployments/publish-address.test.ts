@@ -8,7 +8,7 @@ import { SOURCE } from "../agent/mesh/web-mesh.js";
 import { running } from "../cluster/with-cluster.js";
 import { release, useRegistryCluster } from "./registry-bed.js";
 
-const bed = useRegistryCluster(test, "pa", { hosts: ["host1", "host2"], clients: ["client"] });
+const bed = useRegistryCluster(test, "pa", { hosts: ["host1", "host2"], clients: ["client"], isClientInLan: true });
 const SERVER = ["--", process.execPath, join(SOURCE, "echo-server.mjs"), "db", "80"];
 const QUICK = ["--quiet", "--update-monitor", "100ms"];
 

@@ -74,7 +74,13 @@ export class HttpsBed {
 
   /** Starts the cluster and pebble, but does not enable the ingress. On failure everything is removed. */
   static async start({ validitySeconds, root, ...options }: HttpsBedOptions): Promise<HttpsBed> {
-    const cluster = await Cluster.start({ timeoutMs: 120_000, ...options, clients: [CLIENT, CA], ownMounts: true });
+    const cluster = await Cluster.start({
+      timeoutMs: 120_000,
+      ...options,
+      clients: [CLIENT, CA],
+      isClientInLan: true,
+      ownMounts: true,
+    });
     let pebble: Pebble | undefined;
     try {
       const ca = cluster.host(CA);
