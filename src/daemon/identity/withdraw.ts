@@ -26,7 +26,7 @@ export async function withdrawAfter(
   for (const address of [...managers, ...managers]) {
     try {
       const client = openChannel(grpcTarget(address), new TlsIdentity(certificate).channelCredentials(), true);
-      const call = callUnary(client, NodeIdentityService.withdraw, {}, { timeoutMs: CALL_TIMEOUT_MS });
+      const call = callUnary(client, NodeIdentityService.withdraw, { nodeId }, { timeoutMs: CALL_TIMEOUT_MS });
       await call.finally(() => client.close());
       return failure;
     } catch (error) {

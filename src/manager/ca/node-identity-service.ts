@@ -11,6 +11,7 @@ import {
   NodeIdentityService,
   type RenewCertificateRequest,
   type RenewCertificateResponse,
+  type WithdrawNodeRequest,
   type WithdrawNodeResponse,
 } from "../../api/generated/tswarm/v1/identity.js";
 import { timestampMs } from "../../api/time.js";
@@ -58,7 +59,10 @@ export class NodeIdentityRpcs {
     const { log } = this.#options;
     const join = unary((request: JoinClusterRequest, context) => this.#join(request, context), log);
     const renew = unary((request: RenewCertificateRequest, context) => this.#renew(request, context), log);
-    const withdraw = unary((_, context) => writing(() => this.#withdraw(context)), log);
+    const withdraw = unary(
+      (request: WithdrawNodeRequest, context) => writing(() => this.#withdraw(request, context)),
+      log,
+    );
     return partialService(NodeIdentityService, { join, renew, withdraw }, log);
   }
 
@@ -95,9 +99,10 @@ export class NodeIdentityRpcs {
     };
   }
 
-  async #withdraw(context: CallContext): Promise<WithdrawNodeResponse> {
+  async #withdraw(request: WithdrawNodeRequest, context: CallContext): Promise<WithdrawNodeResponse> {
     const { store, identity, log } = this.#options;
     const { nodeId } = identity.identify(context);
+    if (request.nodeId !== nodeId) throw invalidArgument(`node ${nodeId} can withdraw only itself`);
     await store.update((tx) => {
       const node = existing(tx, "node", nodeId);
       const nowMs = store.clock.now();

@@ -229,10 +229,11 @@ test("the retry of a join whose answer was lost leaves one node", async (t) => {
 
 test("a node may take back its join, unless it is a member of Raft or has joined long ago", async (t) => {
   const bed = await AuthorityBed.start(t);
-  const withdraw = ({ identity }: { readonly identity: TlsIdentity }) =>
-    outcomeOf(bed.call(identity.channelCredentials(), NodeIdentityService.withdraw, {}));
+  const withdraw = ({ identity, nodeId }: { readonly identity: TlsIdentity; readonly nodeId: string }) =>
+    outcomeOf(bed.call(identity.channelCredentials(), NodeIdentityService.withdraw, { nodeId }));
   const join = () => bed.join(bed.tokens.manager);
   const [failed, member, old] = await Promise.all([join(), join(), join()]);
+  t.regex(await withdraw({ ...failed, nodeId: old.nodeId }), /^INVALID_ARGUMENT/);
   t.is(await withdraw(failed), "OK");
   t.is(bed.node(failed.nodeId), undefined);
   t.regex(await outcomeOf(bed.renew(failed.identity, WORKER)), /was removed from swarm/);
