@@ -178,7 +178,7 @@ async function change(t: ExecutionContext, cluster: Cluster): Promise<void> {
 
 test("hosts get a gateway subnet that fits them, and change it under running tasks", async (t) => {
   const engines = { "default-address-pools": [{ base: "10.99.0.0/16", size: 24 }] };
-  const hosts = { hosts: ["host1", "host2"], clients: ["client"], isFresh: true };
+  const hosts = { hosts: ["host1", "host2"], clients: ["client"], isClientInLan: true, isFresh: true };
   await withCluster(t, "gw", { ...hosts, engines, daemonArguments: STEADY_LEADER }, async (cluster) => {
     await enter(t, cluster);
     await change(t, cluster);
