@@ -30,7 +30,9 @@ function chainRules({ bridge, otherBridges }: BridgeTraffic): readonly ChainRule
   };
   return [
     // New connections are accepted only after DNAT, so the rules that translate published ports decide which may begin.
-    rule("in", "ACCEPT", "-o", bridge, "-m", "conntrack", "--ctstate", "RELATED,ESTABLISHED,DNAT"),
+    rule("in", "ACCEPT", "-o", bridge, "-m", "conntrack", "--ctstate", "DNAT"),
+    // As one rule with that, this would be lost in a ruleset that nft(8) has saved.
+    rule("back", "ACCEPT", "-o", bridge, "-m", "conntrack", "--ctstate", "RELATED,ESTABLISHED"),
     rule("answers", "ACCEPT", "-i", bridge, "-m", "conntrack", "--ctstate", "RELATED,ESTABLISHED"),
     // The engine's own rules decide which packets reach its containers.
     ...otherBridges.map((other) => rule(`not-to/${other}`, "RETURN", "-i", bridge, "-o", other)),

@@ -4,7 +4,8 @@ import { parseIptablesSave, type SavedTable } from "../../../netns/packet-filter
 
 const TRAFFIC = { bridge: "tswarm0", otherBridges: ["docker0"] };
 
-const ACCEPT = `-A TSWARM-ACCEPT -o tswarm0 -m conntrack --ctstate RELATED,ESTABLISHED,DNAT -m comment --comment "docker-user/in" -j ACCEPT
+const ACCEPT = `-A TSWARM-ACCEPT -o tswarm0 -m conntrack --ctstate DNAT -m comment --comment "docker-user/in" -j ACCEPT
+-A TSWARM-ACCEPT -o tswarm0 -m conntrack --ctstate RELATED,ESTABLISHED -m comment --comment "docker-user/back" -j ACCEPT
 -A TSWARM-ACCEPT -i tswarm0 -m conntrack --ctstate RELATED,ESTABLISHED -m comment --comment "docker-user/answers" -j ACCEPT
 -A TSWARM-ACCEPT -i tswarm0 -o docker0 -m comment --comment "docker-user/not-to/docker0" -j RETURN
 -A TSWARM-ACCEPT -i tswarm0 ! -o tswarm0 -m comment --comment "docker-user/out" -j ACCEPT`;
