@@ -1,5 +1,5 @@
 /** Chooses and judges the subnet of a node's gateway bridge. No machine in it can talk to the host. Pure. */
-import { formatRange, type IpRange, includes, overlaps, parseRange, rangeOf } from "./address.js";
+import { formatRange, type IpRange, includes, overlaps, parseRange, rangeAround, rangeOf } from "./address.js";
 
 /** Addresses that the host needs for something else. */
 export interface AddressUse {
@@ -54,7 +54,9 @@ export function isSpecificRoute(destination: string): boolean {
 /** Says why no host can have this subnet. */
 export function invalidGatewaySubnet(text: string): string | undefined {
   const range = parseRange(text);
-  if (range?.family !== 4) return `${JSON.stringify(text)} is not an IPv4 subnet, such as 192.168.240.0/20`;
+  const around = rangeAround(text);
+  const example = around?.family === 4 ? formatRange(around) : "192.168.240.0/20";
+  if (range?.family !== 4) return `${JSON.stringify(text)} is not an IPv4 subnet, such as ${example}`;
   if (range.length < MIN_LENGTH || range.length > MAX_LENGTH) {
     return `the prefix length of ${text} must be from ${MIN_LENGTH} to ${MAX_LENGTH}`;
   }

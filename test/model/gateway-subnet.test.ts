@@ -59,5 +59,6 @@ test("a gateway subnet has usable IPv4 addresses", (t) => {
   ]) {
     t.truthy(invalidGatewaySubnet(text), text);
   }
+  t.regex(invalidGatewaySubnet("172.30.0.1/16")!, /such as 172.30.0.0\/16/);
   t.is(invalidGatewaySubnet("100.64.0.0/29"), undefined);
 });

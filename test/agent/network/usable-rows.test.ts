@@ -192,6 +192,11 @@ test("a network has Docker's MTU while one of Docker's nodes is on it", (t) => {
 const OTHER = { id: "n2", name: "n2", vni: 4098, subnet: "10.0.2.0/24", gatewayPrefix: "10.0.2.1/24" };
 const CONFLICTS: readonly (readonly [Partial<NetworkFacts>, LocalTask, RegExp])[] = [
   [{ vni: 4097 }, task("new", ["n2", "10.0.2.4/24"]), /VNI 4097 is already used by network n1/],
+  [
+    { subnet: "172.18.0.0/16", gatewayPrefix: "172.18.0.1/16" },
+    task("new", ["n2", "172.18.9.4/16"]),
+    /has 172.18.0.0\/16, as does .*tsctl net gateway/,
+  ],
   [{}, task("new", ["n1", "10.0.1.4/24"]), /address 10.0.1.4 is already used by sandbox old/],
   [{}, task("new", ["n1", "10.0.1.7/24"], ["n2", "10.0.1.8/24"]), /subnet 10.0.1.0\/24 is already used/],
   [{ mtuOption: 10 }, task("new", ["n2", "10.0.2.4/24"]), /an underlay MTU of 10/],

@@ -2,8 +2,11 @@
  * Finds the new tasks that cannot exist beside a node's others, so that they alone fail. A Docker leader reuses VNIs and addresses at once, while their
  * earlier holders may still be stopping. Pure.
  */
+
 import { describeProblem } from "../../../../overlay/errors.js";
 import { wantedProblems } from "../../../../overlay/validation.js";
+import { formatRange, rangeAround } from "../../../model/address.js";
+import { CHOOSE_GATEWAY } from "../../../model/gateway-subnet.js";
 import type { LocalAttachment, LocalTask } from "../local-task.js";
 import { RowTable } from "../rows/row-table.js";
 import { type NodeNetworkState, nodeWanted } from "./node-wanted.js";
@@ -31,9 +34,16 @@ export function taskConflicts(
     const more = new Map(tasks).set(id, state.tasks.get(id)!);
     const problem = problemOf({ ...state, tasks: more });
     if (problem === undefined) tasks = more;
-    else refused.set(id, problem);
+    else refused.set(id, gatewayClash(state, id) ?? problem);
   }
   return refused;
+}
+
+function gatewayClash({ tasks, networks, bridge, gatewayAddresses }: NodeNetworkState, id: string): string | undefined {
+  const subnet = formatRange(rangeAround(bridge.addressPrefix)!);
+  const own = gatewayAddresses.has(id) ? tasks.get(id)!.attachments : [];
+  const clash = own.map(({ networkId }) => networks.get(networkId)).find((network) => network?.subnet === subnet);
+  return clash && `network ${clash.name} has ${subnet}, as does ${bridge.name} on this node: ${CHOOSE_GATEWAY}`;
 }
 
 /** Returns the changed tasks, and those that have one of their addresses, or one of their VNIs on another network. */
