@@ -48,7 +48,7 @@ export async function succeeds(namespaceName: string, exchange: Exchange, limitM
   request.writeUInt32BE(requestBytes, 0);
   request.writeUInt32BE(answerBytes, 4);
   if (protocol === "tcp") {
-    const connection = connectTcp(namespace, to, from);
+    const connection = connectTcp(namespace, to, from).on("error", () => {});
     // A reset keeps the server from retransmitting during later exchanges.
     connection.setTimeout(limitMs, () => (connection.connecting ? connection.destroy() : connection.resetAndDestroy()));
     const answer = once(connection, "connect", { signal: AbortSignal.timeout(limitMs) }).then(() => {
