@@ -2,6 +2,7 @@
  * Bounds the work that a replaced task causes, and that of an idle minute. Times are too noisy for a test, but these counts are not. When a change
  * exceeds a bound, remove the work that it has added, or say in its commit why the bound must rise.
  */
+
 import { mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,6 +11,7 @@ import test, { type ExecutionContext } from "ava";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { until } from "../../scripts/fabric/poll.js";
+import { RULE_PROTOCOL } from "../../src/agent/network/rules/host-uplinks.js";
 import { WatchActionKind, WatchRequest, WatchService } from "../../src/api/generated/docker/swarmkit/v1/watch.js";
 import { openConnection } from "../../src/client/connection.js";
 import { PROJECT } from "../sources.js";
@@ -32,7 +34,7 @@ const REPLACED = 4;
 const MINUTE_MS = 60_000;
 /** Like real tasks, the others always have a tracked connection, but none to the service that is updated. */
 const TALK = "while true; do echo >/dev/udp/127.0.0.1/9; sleep 20; done";
-/** Long enough for a resync, which reads the sandboxes that are new. */
+/** Longer than the interval of a quiet node's resyncs. */
 const SETTLED_MS = 7000;
 
 /** A backend that drains and one that comes are one transaction each in every sandbox. Nothing else may grow with the network. */
@@ -95,6 +97,11 @@ async function untilRunning(cluster: Cluster, service: string, count: number): P
 
 /** Waits until the work of earlier changes has ended. */
 async function untilSettled(cluster: Cluster, file: string): Promise<void> {
+  // A resync reads the new sandboxes, but may come long after a costly one. It removes this rule without reporting that.
+  const rule = (host: string, ...words: readonly string[]): string => cluster.run(host, ["ip", "rule", ...words]);
+  for (const { name } of cluster.hosts) rule(name, "add", "table", "777", "protocol", String(RULE_PROTOCOL));
+  const haveResynced = (): boolean => cluster.hosts.every(({ name }) => !rule(name).includes("lookup 777"));
+  await until("every node has resynced", haveResynced, { limitMs: 180_000, intervalMs: 500 });
   const isSettled = async (): Promise<boolean> => {
     const { transactions, connectionSearches, storeWrites } = await countDuring(cluster, file, () => pause(SETTLED_MS));
     return transactions + connectionSearches + storeWrites === 0;
