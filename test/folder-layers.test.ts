@@ -200,6 +200,11 @@ const MANAGER: readonly Folder[] = [
     imports: `${CORE} schedules ingress cluster-images`,
     reason: "backups and steps use pinned volumes, whose moves restart tasks and whose advice names backups",
   },
+  {
+    folder: "deployments",
+    imports: `${CORE} serving history volumes`,
+    reason: "a deployment has its author's rights, makes a release, and waits for pre-start steps",
+  },
   { folder: "budgets", imports: `${CORE} volumes`, reason: "the budget can be overridden for a volume's operation" },
   { folder: "one-off", imports: `${CORE} volumes`, reason: "a one-off task reads a pinned volume on its node" },
   { folder: "standalone", imports: `${CORE} volumes`, reason: "only a container on the pinned copy is in the way" },
@@ -207,7 +212,7 @@ const MANAGER: readonly Folder[] = [
   {
     folder: "features.ts",
     imports:
-      "feature.ts default-encryption failure-logs history holds cluster-images images internal-dns ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars one-off standalone successors",
+      "feature.ts default-encryption deployments failure-logs history holds cluster-images images internal-dns ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars one-off standalone successors",
     reason: "one list names the features",
   },
   {

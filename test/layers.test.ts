@@ -80,8 +80,16 @@ const LAYERS: readonly Layer[] = [
   {
     folder: "src/manager",
     imports: [...KERNEL, ...BASE, "src/model", "src/security", "src/raft", "src/store"],
-    // Notifications send what `tsctl why` finds.
     exceptions: {
+      // The leader runs the rollout that tsctl runs under an older leader.
+      "src/manager/deployments": [
+        "src/client/connection.ts",
+        "src/client/failure.ts",
+        ...["changed-services", "reports", "rollout", "run", "undo-plan"].map(
+          (name) => `src/stacks/rollout/${name}.ts`,
+        ),
+      ],
+      // Notifications send what `tsctl why` finds.
       "src/manager/notifications": [
         "src/client/cluster-snapshot.ts",
         "src/client/connection.ts",
@@ -110,7 +118,7 @@ const LAYERS: readonly Layer[] = [
   {
     folder: "src/stacks",
     imports: [...BASE, "src/model", "src/client"],
-    reason: "stacks exist only in clients: the cluster knows services, networks, secrets and configs",
+    reason: "stacks are planned and rolled out through the cluster's API, by a client or by the leader",
   },
   {
     folder: "src/engine-api",
@@ -193,6 +201,7 @@ const LAYERS: readonly Layer[] = [
       "src/cli",
       "src/raft",
       "src/engine-api",
+      "src/stacks",
     ],
     reason: "the adapters serve programs written against a release, so no layer lists them",
   },

@@ -45,7 +45,7 @@ export function withFailover(connection: Connection, options: PollOptions): Conn
   return Object.create(connection, { call: { value: call } }) as Connection;
 }
 
-function isTemporary(error: unknown): boolean {
+export function isTemporary(error: unknown): boolean {
   if (error instanceof RpcError) return TEMPORARY.has(error.code);
   return error instanceof ClientError && !(error instanceof DeniedError);
 }

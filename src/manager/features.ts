@@ -5,6 +5,7 @@ import { DUMP_LOADS, OFFLINE_LOADS } from "./backups/load-feature.js";
 import { BUDGETS } from "./budgets/feature.js";
 import { CLUSTER_IMAGES } from "./cluster-images/feature.js";
 import { DEFAULT_ENCRYPTION } from "./default-encryption/feature.js";
+import { STACK_DEPLOYMENTS } from "./deployments/feature.js";
 import { FAILURE_LOGS } from "./failure-logs/feature.js";
 import { combineFeatures, type Features } from "./feature.js";
 import { HISTORY } from "./history/feature.js";
@@ -77,6 +78,7 @@ export const FEATURES: Features = combineFeatures([
   IMAGES,
   CLUSTER_IMAGES,
   SUCCESSORS,
+  STACK_DEPLOYMENTS,
   SOCKETS,
   TMPFS_OWNERS,
   SECRET_VARIABLES,

@@ -12,6 +12,7 @@ import {
   type ServerWritableStream,
   status,
 } from "@grpc/grpc-js";
+import type { Author } from "../api/generated/tswarm/v1/history.js";
 import type { Log } from "../log/log.js";
 import { stackOf } from "../log/stack-trace.js";
 import { type CertificateSubject, subjectOf } from "./peer-certificate.js";
@@ -30,6 +31,8 @@ export interface CallContext {
   readonly isLocal?: true;
   /** The name of the client certificate, for a call that counts as local and came over the network. */
   readonly clientName?: string;
+  /** For whom this process makes the call to itself. No call over a connection has it. */
+  readonly author?: Author | undefined;
 }
 
 /** The parts of a grpc-js call from which its context is made. */

@@ -1,7 +1,7 @@
 /** Shows what a deployment does, and how far each service is. */
 
 import type { Change, DeployOptions } from "../../stacks/deploy/deploy.js";
-import type { ServiceState } from "../../stacks/deploy/rollout.js";
+import type { ServiceState } from "../../stacks/rollout/steps.js";
 import type { Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { Redraw } from "../render/redraw.js";
@@ -12,6 +12,8 @@ import { fitToScreen, progressText } from "../service/progress/display.js";
 export class StackDisplay {
   /** The changes that were applied so far, in order. */
   readonly changes: Change[] = [];
+  /** Whether the command has got as far as making changes, so that its output lists them. */
+  hasBegun = false;
   readonly #invocation: Invocation;
   readonly #isQuiet: boolean;
   readonly #screen: Redraw | undefined;

@@ -12,6 +12,7 @@ const UNNAMED: AuthorName = { kind: "user", name: "" };
 /** Returns a function that tells the cause of the changes that a call makes. @param selfId the id of this manager's node */
 export function causes(store: Store, selfId: string): (call: CallContext) => Cause {
   return (call) => {
+    if (call.author) return { author: call.author };
     const { kind, name } = call.isLocal ? directAuthor(call) : (decodeAuthor(forwardedAuthor(call)) ?? UNNAMED);
     const nodeId = call.isLocal ? selfId : managerOf(call);
     return { author: { name, kind, node: store.view((read) => hostOf(read, nodeId)) } };

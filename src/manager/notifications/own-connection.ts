@@ -1,16 +1,14 @@
 /** Lets the leader take the snapshot that `tsctl why` takes. The calls stay in this process, so no task is encoded or copied. */
-import { Metadata, status } from "@grpc/grpc-js";
+
+import { status } from "@grpc/grpc-js";
 import { ControlService as Control } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { type HistoryEventsRequest, HistoryService } from "../../api/generated/tswarm/v1/history.js";
 import { NodeReportsService } from "../../api/generated/tswarm/v1/node_reports.js";
 import { type Connection, RpcError } from "../../client/connection.js";
-import type { CallContextSource } from "../../rpc/server-call.js";
+import { type CallFailure, callHandler } from "../../rpc/own-handlers.js";
 import type { Kind } from "../../store/tables.js";
 import type { LeaderContext } from "../feature.js";
 import { keptEvents } from "../history/kept-events.js";
-
-type Answer = (error: { readonly code: number; readonly details: string } | null, response: unknown) => void;
-type Handler = (call: CallContextSource & { readonly request: unknown }, answer: Answer) => void;
 
 const LISTS = new Map<string, Kind>([
   [Control.listClusters.path, "cluster"],
@@ -29,14 +27,11 @@ export function ownConnection({ store, caller, handlerOf }: LeaderContext): Conn
     if (path === NodeReportsService.get.path) return caller.ask(NodeReportsService.get, request, timeoutMs);
     const kind = LISTS.get(path);
     if (kind) return { [`${kind}s`]: store.view((read) => read.all(kind)) };
-    const handler = (handlerOf(path) ?? refuse()) as unknown as Handler;
-    const source = { getPath: () => path, getPeer: () => "", getAuthContext: () => ({}), metadata: new Metadata() };
+    const handler = handlerOf(path) ?? refuse();
     await store.turns.next();
-    return new Promise((resolve, reject) =>
-      handler({ ...source, request }, (error, response) =>
-        error ? reject(new RpcError(error.details, error.code)) : resolve(response),
-      ),
-    );
+    return callHandler(handler, { path }, request).catch(({ details, code }: CallFailure) => {
+      throw new RpcError(details, code);
+    });
   };
   async function* stream({ path }: { readonly path: string }, request: HistoryEventsRequest): AsyncIterable<unknown> {
     if (path !== HistoryService.events.path || request.follow) refuse();

@@ -94,6 +94,7 @@ export const FEATURES = [
   "readiness",
   "single-primary",
   "rehearsal",
+  "deployments",
   "one-off-tasks",
   "route-conditions",
 ] as const;

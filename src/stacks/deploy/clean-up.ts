@@ -4,34 +4,42 @@ import { type Connection, RpcError } from "../../client/connection.js";
 import { releasesIfAny } from "../../client/history/releases.js";
 import { listConfigs, listNetworks, listSecrets, listServices } from "../../client/objects.js";
 import { Status } from "../../client/rpc/status.js";
-import { nameOf, stackOf } from "./live-stack.js";
+import { type LiveObjects, nameOf, stackOf } from "./live-stack.js";
 import { type Payload, payloadsInUse, versionsOf } from "./payload-versions.js";
 import type { Plan, StackObject } from "./plan.js";
 
 /**
- * Finds what no service uses any more after a deployment: secrets and configs with an earlier content. What a rollback of a service
- * or of the stack would need is still in use.
+ * Lists the secrets and configs with an earlier content.
  * @param isAll whether networks, secrets and configs that are not in the file any more count, too
  */
-export async function findUnused(connection: Connection, plan: Plan, isAll: boolean): Promise<readonly StackObject[]> {
-  if (plan.payloads.length === 0 && !isAll) return [];
-  const [services, secrets, configs] = await Promise.all([
-    listServices(connection),
-    listSecrets(connection),
-    listConfigs(connection),
-  ]);
+export function obsoleteObjects(
+  plan: Plan,
+  { secrets, configs }: Pick<LiveObjects, "secrets" | "configs">,
+  isAll: boolean,
+): readonly StackObject[] {
   const earlier = plan.payloads.flatMap(({ kind, name, spec, fileName }) => {
     const inFile = { ...spec, annotations: { name: fileName, labels: {}, indices: [] } };
     return versionsOf<Payload>(inFile, kind === "secret" ? secrets : configs, plan.stack)
       .filter((one) => nameOf(one) !== name)
       .map((one) => ({ kind, id: one.id, name: nameOf(one) }));
   });
-  const inUse = payloadsInUse(services.flatMap(({ spec, previousSpec }) => [spec, previousSpec]));
-  const extras = isAll ? plan.orphans.filter(({ kind }) => kind !== "service") : [];
+  return [...earlier, ...(isAll ? plan.orphans.filter(({ kind }) => kind !== "service") : [])];
+}
+
+/** Leaves out what a service uses, and what a rollback of a service or of the stack would need. */
+export async function withoutUsed(
+  connection: Connection,
+  stack: string,
+  objects: readonly StackObject[],
+): Promise<readonly StackObject[]> {
+  if (objects.length === 0) return objects;
+  const inUse = payloadsInUse(
+    (await listServices(connection)).flatMap(({ spec, previousSpec }) => [spec, previousSpec]),
+  );
   return withoutReleased(
     connection,
-    plan.stack,
-    [...earlier, ...extras].filter(({ id }) => !inUse.has(id)),
+    stack,
+    objects.filter(({ id }) => !inUse.has(id)),
   );
 }
 

@@ -1,8 +1,10 @@
 /**
- * Detects that another client changes the services of a stack during a deployment, as a second deployment of the same stack does. The result would be
+ * Detects that another client changes the services of a stack during a deployment, as `docker stack deploy` does. The result would be
  * a mixture of both, so the deployment that notices it stops and says so.
  */
+
 import { isDeepStrictEqual } from "node:util";
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ServiceView } from "../../client/convergence/view.js";
@@ -21,10 +23,14 @@ const ROLLBACKS: readonly UpdateState[] = [
   UpdateState.ROLLBACK_COMPLETED,
 ];
 
+/** Whether the last change of a service was a rollback, which may still be under way. */
+export function isRolledBack({ updateStatus }: Service): boolean {
+  return ROLLBACKS.includes(updateStatus?.state ?? UpdateState.UNKNOWN);
+}
+
 /** Checks a service that this deployment has made or found, while it is waited for. @throws ConcurrentChangeError */
 export function checkService(name: string, left: ServiceSpec, { service }: ServiceView, naming: Naming): void {
-  const isRolledBack = ROLLBACKS.includes(service.updateStatus?.state ?? UpdateState.UNKNOWN);
-  if (service.spec && !isRolledBack) checkSpec(name, left, service.spec, naming);
+  if (service.spec && !isRolledBack(service)) checkSpec(name, left, service.spec, naming);
 }
 
 /**

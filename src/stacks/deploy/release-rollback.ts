@@ -1,29 +1,24 @@
-/** Returns a stack to one of its releases. The leader plans and writes each service, since only it has the digests; the order is kept here. */
-import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
+/** Plans the return of a stack to one of its releases. The leader plans each service, since only it has the digests. */
+
 import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { DeploymentPlan } from "../../api/generated/tswarm/v1/deployments.js";
 import { CheckChangesRequest } from "../../api/generated/tswarm/v1/planner.js";
 import {
   ServiceRollback_Action as Action,
   type Release,
-  ReleasesService,
+  ReleaseOrigin,
   type ServiceRollback,
 } from "../../api/generated/tswarm/v1/releases.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { planRollback } from "../../client/history/releases.js";
 import { listServices } from "../../client/objects.js";
-import { retryOnConflict } from "../../client/retry-on-conflict.js";
 import { tryChanges } from "../../client/route-warnings.js";
 import type { Dependency } from "../stack.js";
-import { remove } from "./clean-up.js";
-import { checkSpec } from "./concurrent-changes.js";
-import { type DeployOptions, untilRemovedTasksStop } from "./deploy.js";
+import { type DeploymentSettings, deploymentOf } from "./deployment-plan.js";
 import { planHandovers, stoppedPredecessors } from "./handover-plan.js";
-import { Handovers } from "./handovers.js";
 import { nameOf } from "./live-stack.js";
 import type { Handover, ServicePlan } from "./plan.js";
-import { Rollout } from "./rollout.js";
-import type { Naming } from "./service-fields.js";
 
 export interface RollbackStep extends ServiceRollback {
   /** The service in the cluster; undefined when it was removed. */
@@ -35,8 +30,6 @@ export interface RollbackPlan {
   readonly steps: readonly RollbackStep[];
   readonly handovers?: readonly Handover[];
 }
-
-const BY_ID: Naming = { network: (id) => id, payload: (id) => id };
 
 /** @param number 0 for the release before the present one @throws ClientError when the release cannot be restored */
 export async function readRollbackPlan(connection: Connection, stack: string, number: number): Promise<RollbackPlan> {
@@ -72,46 +65,30 @@ export async function checkRollback(
   );
 }
 
-/** Writes the services in the release's order, and then removes those that were added since. @throws ClientError */
-export async function rollBackStack(connection: Connection, plan: RollbackPlan, options: DeployOptions): Promise<void> {
-  const { stack, number } = plan.release;
-  const restore = ({ name, live }: ServicePlan) =>
-    retryOnConflict(`service ${name}`, live ?? Service.fromPartial({}), {
-      async write({ meta, spec }) {
-        if (live?.spec && spec) checkSpec(name, live.spec, spec, BY_ID);
-        const request = { stack, number, name, serviceVersion: meta?.version };
-        return (await connection.call(ReleasesService.restoreService, request)).serviceId;
-      },
-      reread: async () =>
-        live &&
-        (await connection.call(ControlService.getService, { serviceId: live.id, insertDefaults: false })).service,
-    });
-  const references = { network: String, secret: missing, config: missing };
-  const order = { stack, services: servicePlans(plan), handovers: plan.handovers };
-  const writeOf = ({ name }: ServicePlan) => ({
-    $case: "restore" as const,
-    value: { stack, number, name, serviceVersion: undefined },
-  });
-  const handovers = new Handovers(connection, order, writeOf, options);
-  await new Rollout(
-    connection,
-    order,
-    { references, naming: BY_ID },
-    {
-      ...options,
-      restore,
-      makeWay: (next) => handovers.makeWayFor(next),
-      changed: (service, action) => options.did({ kind: "service", ...service, action }),
-    },
-  ).run();
-  const removals = removalsOf(plan.steps);
-  for (const service of removals) if (await remove(connection, service)) options.did({ ...service, action: "removed" });
-  if (removals.length > 0 && !options.detach) await untilRemovedTasksStop(connection, stack, options);
+/** Returns the deployment that writes the services in the release's order, and removes those that were added since. */
+export function deploymentOfRollback(
+  plan: RollbackPlan,
+  message: string,
+  settings: DeploymentSettings,
+): DeploymentPlan {
+  const { release, steps, handovers } = plan;
+  const order = { stack: release.stack, services: servicePlans(plan), handovers };
+  const liveOf = (wanted: Action): readonly Service[] =>
+    steps.flatMap(({ action, live }) => (action === wanted && live) || []);
+  return {
+    ...deploymentOf(order, ({ wanted }) => wanted.spec, { ...settings, prunes: true, origin: originOf(plan, message) }),
+    removals: liveOf(Action.REMOVE),
+    skipped: liveOf(Action.SKIP).map(nameOf),
+  };
 }
 
-/** A release has the ids of its secrets and configs, so none is looked up by its name. */
-function missing(name: string) {
-  return { id: "", name };
+/** The new release has the commit and the order of the one that it restores. */
+function originOf({ release, steps, handovers = [] }: RollbackPlan, message: string): ReleaseOrigin {
+  const scaled = steps
+    .filter(({ changes }) => changes.some(({ field }) => field === "replicas"))
+    .map(({ name }) => name)
+    .concat(handovers.map(({ predecessor }) => nameOf(predecessor)));
+  return ReleaseOrigin.fromPartial({ ...release.origin, message, restores: release.number, scaled });
 }
 
 function removalsOf(steps: readonly RollbackStep[]) {

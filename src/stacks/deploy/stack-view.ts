@@ -43,6 +43,10 @@ export async function readStackView(connection: Connection, stack: string): Prom
   };
 }
 
+export function leftOverText(stack: string, count: number): string {
+  return `${count === 1 ? "a task" : `${count} tasks`} of removed services of ${stack}`;
+}
+
 /** Tells whether something of a task may still run, as far as this can be seen: a lost node does not report. */
 function runs({ nodeId, status }: Task, readyNodes: ReadonlySet<string>): boolean {
   return readyNodes.has(nodeId) && (status?.state ?? TaskState.NEW) <= TaskState.RUNNING;

@@ -136,7 +136,7 @@ services:
     succeed(t, await stack(cluster, [...deploy, "shop"], { LEVEL: "two" }));
     const told = await first.outcome;
     t.is(told.status, 1);
-    t.regex(told.stderr, /service shop_web was changed concurrently \(env LEVEL\), possibly by another deployment/);
+    t.regex(told.stderr, /a newer deployment by \w+ on host1 has superseded this one/);
 
     // Removing the stack removes all its objects, and it can be deployed again at once.
     t.is((await stack(cluster, ["rm", "--detach", "shop"])).status, 0);

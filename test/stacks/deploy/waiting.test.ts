@@ -6,7 +6,7 @@ import { openConnection } from "../../../src/client/connection.js";
 import { FailedAttempts } from "../../../src/client/convergence/failed-attempts.js";
 import type { ServiceView } from "../../../src/client/convergence/view.js";
 import { pauseAfter } from "../../../src/client/poll.js";
-import { deploy } from "../../../src/stacks/deploy/deploy.js";
+import { deploy } from "../../../src/compat/stacks.js";
 import { id, processService, taskOf } from "../../cli/fixtures.js";
 import { Peer } from "../../cli/peer.js";
 import { EMPTY, plan, shop } from "./shop.js";

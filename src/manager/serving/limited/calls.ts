@@ -1,4 +1,5 @@
 /** The calls that a limited certificate may make: those of a push, of an update of images, and of waiting for that update. */
+
 import type { MethodDefinition } from "@grpc/grpc-js";
 import {
   ControlService as Control,
@@ -6,6 +7,7 @@ import {
 } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import { LogsService } from "../../../api/generated/docker/swarmkit/v1/logbroker.js";
 import { ClusterImagesService as Images } from "../../../api/generated/tswarm/v1/cluster_images.js";
+import { DeploymentsService } from "../../../api/generated/tswarm/v1/deployments.js";
 import { FailureLogsService } from "../../../api/generated/tswarm/v1/failure_logs.js";
 import { HistoryService } from "../../../api/generated/tswarm/v1/history.js";
 import { IngressService } from "../../../api/generated/tswarm/v1/ingress.js";
@@ -115,6 +117,9 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
     return { task: found.task && withoutDefaults(found.task) };
   }),
   checked(HistoryService.listRevisions, ({ serviceId }, scope) => scope.checkShown(serviceId)),
+  // The leader applies these rules to each call that it makes for the deployment.
+  checked(DeploymentsService.submit, ({ plan }, scope) => scope.checkStack(plan?.stack ?? "")),
+  checked(DeploymentsService.follow, ({ stack }, scope) => scope.checkStack(stack)),
   checked(Releases.begin, ({ stack }, scope) => scope.checkStack(stack)),
   checked(Releases.finish, ({ stack }, scope) => scope.checkStack(stack)),
   checked(Releases.list, ({ stack }, scope) => scope.checkStack(stack)),

@@ -1,0 +1,153 @@
+/** Has a deployment carried out, shows its progress, and turns its outcome into a message and an exit status. */
+import {
+  type Deployment,
+  type DeploymentFailure,
+  type DeploymentPlan,
+  Deployment_State as State,
+} from "../../api/generated/tswarm/v1/deployments.js";
+import type { Connection } from "../../client/connection.js";
+import { unlessFailed } from "../../client/failure.js";
+import { listServices, serviceName } from "../../client/objects.js";
+import { authorText } from "../../model/author.js";
+import { changesServices } from "../../model/deployments.js";
+import { PRE_START_MESSAGE } from "../../model/pre-start.js";
+import { isStopped } from "../../model/stopped-service.js";
+import type { Change } from "../../stacks/deploy/deploy.js";
+import type { DeploymentSettings } from "../../stacks/deploy/deployment-plan.js";
+import { lastLines, stepFailure } from "../../stacks/deploy/task-failure.js";
+import { driveDeployment } from "../../stacks/rollout/drive.js";
+import { followDeployment, submitDeployment, type Watcher } from "../../stacks/rollout/submit.js";
+import { CommandError, ExitCode } from "../failure.js";
+import { FlagReader } from "../flag-reader.js";
+import type { Invocation } from "../invocation.js";
+import { namesOf } from "../names.js";
+import { visible } from "../render/table.js";
+import { readWaitFlags } from "../service/progress/wait.js";
+import type { StackDisplay } from "./display.js";
+
+/** How often a plan is made while other clients change the stack. */
+const MAX_PLANS = 10;
+/** The number of log lines shown for a failed task: enough for its last error, without burying the message. */
+const LOG_LINES = 10;
+
+export type Outcome = typeof ExitCode.success | typeof ExitCode.interrupted | "outdated";
+
+/** Reads the flags that deployments and rollbacks share. @throws UsageError */
+export function readSettings({ flags, settings }: Invocation): DeploymentSettings {
+  const { detach, verifyMs } = readWaitFlags(flags);
+  return {
+    detach,
+    verifyMs,
+    timeoutMs: settings.waitTimeoutMs,
+    ignoresBudget: new FlagReader(flags).isSet("--ignore-budget"),
+  };
+}
+
+/** Repeats an attempt while its plan is outdated before its turn. @throws ClientError */
+export async function withCurrentPlan(
+  stack: string,
+  display: StackDisplay,
+  attempt: () => Promise<Outcome>,
+): Promise<Exclude<Outcome, "outdated">> {
+  try {
+    for (let plans = 1; ; plans++) {
+      const outcome = await attempt();
+      if (outcome !== "outdated") return outcome;
+      if (plans === MAX_PLANS)
+        throw new CommandError(
+          `other clients keep changing the stack ${stack}: try again when they have finished; ${leftovers(stack, display)}`,
+        );
+      display.tell(`the stack ${stack} has changed meanwhile: planning again`);
+    }
+  } finally {
+    if (display.hasBegun) display.end();
+  }
+}
+
+/** @throws ClientError unless the deployment has succeeded, was interrupted or is outdated */
+export async function carryOut(
+  invocation: Invocation,
+  connection: Connection,
+  plan: DeploymentPlan,
+  display: StackDisplay,
+): Promise<Outcome> {
+  const { terminal } = invocation;
+  const { stack, origin } = plan;
+  display.hasBegun = true;
+  if (origin?.message && !changesServices(plan))
+    display.tell("no service changes, so there is no release for --message");
+  const interrupt = new AbortController();
+  const restore = terminal.onInterrupt(() => interrupt.abort());
+  let reason = "";
+  const watcher: Watcher = {
+    ...display.reports(),
+    did: (change) => display.did(change as Change),
+    now: terminal.now,
+    signal: interrupt.signal,
+    async failed({ failure, state }) {
+      reason = (await unlessFailed(explain(invocation, connection, failure!))) ?? failure!.message;
+      if (state === State.ROLLING_BACK || state === State.ROLLED_BACK) display.tell(`rolling back the stack ${stack}`);
+    },
+  };
+  try {
+    const id = await submitDeployment(connection, plan, watcher);
+    const deployment = await (id
+      ? followDeployment(connection, plan, id, watcher)
+      : driveDeployment(connection, plan, watcher));
+    const { state, failure } = deployment;
+    if (state === State.SUCCEEDED) return ExitCode.success;
+    if (state === State.OUTDATED && !interrupt.signal.aborted) return "outdated";
+    const stopped = state === State.SUPERSEDED ? "" : await stoppedNote(connection, plan);
+    if (failure || !interrupt.signal.aborted)
+      throw new CommandError(`${reason && `${reason}; `}${endText(deployment, display)}${stopped}`);
+    display.conclude(`stopped waiting: changes made so far are kept, see "tsctl stack ps ${stack}"${stopped}`);
+    return ExitCode.interrupted;
+  } finally {
+    restore();
+  }
+}
+
+/** Says what is left of a deployment that has failed. */
+export function leftovers(stack: string, { changes }: StackDisplay): string {
+  return changes.length === 0 ? "nothing was changed" : `changes made so far are kept, see "tsctl stack ps ${stack}"`;
+}
+
+function endText(deployment: Deployment, display: StackDisplay): string {
+  const { stack, state, failure, undoFailure, undoNotes, supersededBy } = deployment;
+  if (state === State.SUPERSEDED)
+    return `a newer deployment by ${authorText(supersededBy)} has superseded this one: see "tsctl stack history ${stack}"`;
+  if (state === State.ROLLED_BACK) return ["the stack was rolled back", ...undoNotes].join("; ");
+  if (undoFailure) return `the stack could not be rolled back: ${undoFailure}`;
+  if (!failure) return `the deployment was interrupted; ${leftovers(stack, display)}`;
+  if (state === State.INTERRUPTED) return "stopped waiting for the rollback";
+  if (!failure.isOld) return leftovers(stack, display);
+  return `it did not run before this deployment either: "tsctl service update --force ${failure.service}" retries it`;
+}
+
+/** Names the predecessors that a rollout has left stopped, as the end of a message; empty when there are none. */
+async function stoppedNote(connection: Connection, { stack, origin, handovers }: DeploymentPlan): Promise<string> {
+  if (handovers.length === 0) return "";
+  const names = handovers.map(({ predecessor }) => serviceName(predecessor!));
+  const stopped = (await unlessFailed(listServices(connection, { names })))?.filter(({ spec }) => isStopped(spec));
+  if (!stopped?.length) return "";
+  const advice = origin?.restores
+    ? "repeat the rollback, or deploy with --prune"
+    : `deploy with --prune to go on, or go back with "tsctl stack rollback ${stack}"`;
+  return `; ${stopped.map(serviceName).join(", ")} ${stopped.length === 1 ? "stays" : "stay"} stopped: ${advice}`;
+}
+
+/** Shows what the failed task has written last. @returns the reason with the task and its node */
+async function explain(invocation: Invocation, connection: Connection, failure: DeploymentFailure): Promise<string> {
+  const { message, service } = failure;
+  const isStep = service !== "" && message.includes(PRE_START_MESSAGE);
+  const task = isStep ? await stepFailure(connection, service) : failure.task;
+  if (!task) return message;
+  const { terminal } = invocation;
+  const { id, name, nodeId, reason } = task;
+  const nodeOf = await namesOf(invocation, connection, "node", [nodeId]);
+  const where = nodeId === "" ? "" : ` on ${nodeOf(nodeId)}`;
+  const lines = await lastLines(connection, id, LOG_LINES, terminal.now);
+  if (lines.length > 0) terminal.writeError(`the last lines of task ${visible(name)}${where}:\n`);
+  for (const line of lines) terminal.writeError(`  ${visible(line)}\n`);
+  return isStep || message.includes(name) || reason === "" ? message : `${message}; task ${name}${where}: ${reason}`;
+}

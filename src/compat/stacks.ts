@@ -1,0 +1,149 @@
+/** The calls by which programs deployed stacks up to 0.4.0. They run today's rollout in the client. */
+import { ControlService } from "../api/generated/docker/swarmkit/v1/control.js";
+import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
+import { DeploymentPlan, PlannedService } from "../api/generated/tswarm/v1/deployments.js";
+import type { Connection } from "../client/connection.js";
+import { listConfigs, listSecrets, listServices, serviceName } from "../client/objects.js";
+import { type PollOptions, poll } from "../client/poll.js";
+import { obsoleteObjects, withoutUsed } from "../stacks/deploy/clean-up.js";
+import { type Change, createObjects, type DeployOptions } from "../stacks/deploy/deploy.js";
+import {
+  type DeploymentSettings,
+  deploymentOf,
+  deploymentOfFiles,
+  specWithIds,
+} from "../stacks/deploy/deployment-plan.js";
+import type { LiveObjects } from "../stacks/deploy/live-stack.js";
+import type { Handover, Plan, ServicePlan, StackObject } from "../stacks/deploy/plan.js";
+import type { References } from "../stacks/deploy/references.js";
+import type { Naming } from "../stacks/deploy/service-fields.js";
+import { readStackView } from "../stacks/deploy/stack-view.js";
+import { type RolloutHost, StackRollout } from "../stacks/rollout/rollout.js";
+import type { WriteStep } from "../stacks/rollout/steps.js";
+import { planUndo } from "../stacks/rollout/undo-plan.js";
+
+export interface RolloutOptions extends Omit<DeployOptions, "did"> {
+  /** Writes a service in place of its specification in the plan. @returns its id */
+  restore?(service: ServicePlan): Promise<string>;
+  changed(service: { readonly id: string; readonly name: string }, action: "created" | "updated"): void;
+}
+
+type Options = PollOptions & Partial<DeployOptions>;
+
+function settingsOf({ detach, ignoreOrder, ignoresBudget, verifyMs, waitTimeoutMs }: Options): DeploymentSettings {
+  return { detach, ignoreOrder, ignoresBudget, verifyMs, timeoutMs: waitTimeoutMs };
+}
+
+function hostOf(options: Options): RolloutHost {
+  return {
+    now: options.now,
+    did: (change) => options.did?.(change as Change),
+    progress: (states) => options.progress?.(states),
+    warn: (text) => options.warn?.(text),
+    tell: (text) => options.tell?.(text),
+  };
+}
+
+async function finish(rollout: StackRollout, { now, signal }: PollOptions): Promise<void> {
+  let dueMs = 0;
+  const attempt = async (): Promise<true | undefined> => {
+    const advance = await rollout.advance(signal);
+    dueMs = advance.dueMs;
+    return advance.isOver || undefined;
+  };
+  await poll({ now, signal }, attempt, () => dueMs);
+}
+
+export async function deploy(
+  connection: Connection,
+  plan: Plan,
+  live: LiveObjects,
+  options: DeployOptions,
+): Promise<void> {
+  const prepared: Change[] = [];
+  await createObjects(connection, plan, (change) => {
+    prepared.push(change);
+    options.did(change);
+  });
+  const deployment = { ...deploymentOfFiles(plan, live, prepared, settingsOf(options)), obsolete: [] };
+  await finish(new StackRollout(connection, deployment, hostOf(options)), options);
+}
+
+async function readObsolete(connection: Connection, plan: Plan, isAll: boolean): Promise<readonly StackObject[]> {
+  return obsoleteObjects(
+    plan,
+    { secrets: await listSecrets(connection), configs: await listConfigs(connection) },
+    isAll,
+  );
+}
+
+export async function findUnused(connection: Connection, plan: Plan, isAll: boolean): Promise<readonly StackObject[]> {
+  return withoutUsed(connection, plan.stack, await readObsolete(connection, plan, isAll));
+}
+
+export async function prune(connection: Connection, plan: Plan, isAll: boolean, options: Options): Promise<void> {
+  const services = isAll ? await listServices(connection) : [];
+  const deployment = {
+    ...DeploymentPlan.fromPartial({
+      stack: plan.stack,
+      prunes: isAll,
+      detach: options.detach,
+      timeoutMs: options.waitTimeoutMs,
+    }),
+    removals: services.filter(({ id }) => plan.orphans.some((one) => one.id === id)),
+    obsolete: (await readObsolete(connection, plan, isAll)).map((one) => ({ ...one, action: "removed" })),
+  };
+  await finish(new StackRollout(connection, deployment, { ...hostOf(options), progress() {} }), options);
+}
+
+export async function rollBack(
+  connection: Connection,
+  stack: string,
+  live: LiveObjects,
+  changes: readonly Change[],
+  options: Options,
+  handovers: readonly Handover[] = [],
+): Promise<readonly string[]> {
+  const view = await readStackView(connection, stack);
+  const failed = {
+    ...DeploymentPlan.fromPartial({ stack, timeoutMs: options.waitTimeoutMs }),
+    services: live.services.map((before) => ({
+      ...PlannedService.fromPartial({ name: serviceName(before) }),
+      before,
+      spec: view.services.get(before.id)?.service.spec,
+    })),
+    prepared: changes.filter(({ kind }) => kind !== "service"),
+    handovers,
+  };
+  const { plan, notes } = planUndo(failed, changes, view);
+  await finish(new StackRollout(connection, plan, { ...hostOf(options), did() {}, progress() {} }), options);
+  return notes;
+}
+
+export class Rollout {
+  constructor(
+    private readonly connection: Connection,
+    private readonly plan: Pick<Plan, "stack" | "services">,
+    private readonly objects: { readonly references: References; readonly naming: Naming },
+    private readonly options: RolloutOptions,
+  ) {}
+
+  run(): Promise<void> {
+    const { connection, plan, objects, options } = this;
+    class WithRestore extends StackRollout {
+      protected override async write(step: WriteStep): Promise<Service | undefined> {
+        if (!options.restore) return super.write(step);
+        const serviceId = await options.restore(plan.services.find(({ name }) => name === step.service.name)!);
+        return (await connection.call(ControlService.getService, { serviceId, insertDefaults: false })).service;
+      }
+    }
+    const deployment = deploymentOf(
+      plan,
+      (one) => specWithIds(one, objects.references, objects.naming),
+      settingsOf(options),
+    );
+    const did: RolloutHost["did"] = ({ id, name, action }) =>
+      options.changed({ id, name }, action as "created" | "updated");
+    return finish(new WithRestore(connection, deployment, { ...hostOf(options), did }), options);
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * Lets the leader make a deployment's calls in the name of its author. They pass the same handlers as a client's, and
+ * each is checked against the author's certificate as it is at that moment.
+ */
+import { status, type UntypedHandleCall } from "@grpc/grpc-js";
+import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
+import type { Author } from "../../api/generated/tswarm/v1/history.js";
+import { type Connection, RpcError } from "../../client/connection.js";
+import { type ClientCertificate, clientCertificates } from "../../model/labels/client-labels.js";
+import { type CallFailure, callHandler, streamOfHandler } from "../../rpc/own-handlers.js";
+import { permissionDenied, StatusError } from "../../rpc/status-error.js";
+import type { StoreReader } from "../../store/tables.js";
+import { controlService } from "../control/control-service.js";
+import type { LeaderContext } from "../feature.js";
+import { type CallRule, LIMITED_CALLS } from "../serving/limited/calls.js";
+import { Scope } from "../serving/limited/scope.js";
+
+interface Method {
+  readonly path: string;
+  requestSerialize(request: unknown): Buffer;
+  requestDeserialize(bytes: Buffer): unknown;
+}
+
+/** These say that the log is busy or the term is over, which is no failure of a deployment. */
+const TEMPORARY: readonly status[] = [
+  status.UNAVAILABLE,
+  status.ABORTED,
+  status.RESOURCE_EXHAUSTED,
+  status.DEADLINE_EXCEEDED,
+];
+
+/** @returns undefined for an author without a certificate @throws StatusError when it was revoked */
+export function certificateOf(
+  read: StoreReader,
+  author: Author | undefined,
+  id?: string,
+): ClientCertificate | undefined {
+  if (author?.kind !== "certificate") return undefined;
+  const found = clientCertificates(read.all("cluster")[0]?.spec?.annotations?.labels).find(
+    ({ name }) => name === author.name,
+  );
+  if (found && (id === undefined || found.id === id)) return found;
+  throw permissionDenied(`the client certificate ${author.name} was revoked`);
+}
+
+export function authorConnection(
+  context: LeaderContext,
+  author: Author | undefined,
+  certificateId: string,
+): Connection {
+  const { store, features } = context;
+  const control = controlService(context.control);
+  const ofControl = new Map<string, UntypedHandleCall | undefined>(
+    Object.entries(ControlService).map(([name, { path }]) => [path, control[name]]),
+  );
+  const handlerOf = (path: string): UntypedHandleCall => ofControl.get(path) ?? context.handlerOf(path)!;
+  const ifLimited = (path: string, apply: (rule: CallRule, scope: Scope) => unknown): unknown =>
+    store.view((read) => {
+      const limit = certificateOf(read, author, certificateId)?.limit;
+      if (!limit) return undefined;
+      const scope = new Scope(limit, read, features.all);
+      const rule = LIMITED_CALLS.get(path);
+      if (!rule) throw scope.refusal();
+      return apply(rule, scope);
+    });
+  const allowed = (method: Method, request: unknown): unknown =>
+    ifLimited(
+      method.path,
+      ({ checked }, scope) => checked && method.requestDeserialize(checked(method.requestSerialize(request), scope)),
+    ) ?? request;
+  async function call(method: Method, request: unknown): Promise<unknown> {
+    const { path } = method;
+    try {
+      const response = await callHandler(handlerOf(path), { path, author }, allowed(method, request));
+      return ifLimited(path, ({ shown }, scope) => shown?.(response, scope)) ?? response;
+    } catch (error) {
+      throw clientError(error);
+    }
+  }
+  async function* stream(method: Method, request: unknown, signal?: AbortSignal): AsyncIterable<unknown> {
+    const { path } = method;
+    try {
+      yield* streamOfHandler(handlerOf(path), { path, author }, allowed(method, request), signal);
+    } catch (error) {
+      throw clientError(error);
+    }
+  }
+  return { address: "this manager", call, stream } as unknown as Connection;
+}
+
+function clientError(error: unknown): unknown {
+  if (error instanceof Error && !(error instanceof StatusError)) return error;
+  const { code, details } =
+    error instanceof StatusError ? { code: error.code, details: error.message } : (error as CallFailure);
+  return TEMPORARY.includes(code) ? new StatusError(code, details) : new RpcError(details, code);
+}

@@ -1,0 +1,37 @@
+/** The leader carries out the deployments of stacks. See docs/design/deployments.md. */
+import { DeploymentsService, Deployment_State as State } from "../../api/generated/tswarm/v1/deployments.js";
+import type { Feature } from "../feature.js";
+import { unaryService } from "../unary-service.js";
+import { LeaderDeployments } from "./leader-deployments.js";
+import { DEPLOYMENT_KINDS, openDeployments, readPlan, saveDeployment } from "./records.js";
+
+export const STACK_DEPLOYMENTS: Feature<LeaderDeployments> = {
+  use: {
+    capability: "deployments",
+    byCluster: (read) =>
+      openDeployments(read).map(({ stack }) => ({
+        what: `the running deployment of ${stack}`,
+        underDocker: `a deployment of ${stack} is running: Docker would leave it half done`,
+      })),
+  },
+  hiddenKinds: DEPLOYMENT_KINDS,
+  // A backup may be months old, and its deployment must not migrate or remove anything today.
+  afterRestore(tx) {
+    for (const one of openDeployments(tx))
+      saveDeployment(tx, { ...one, state: State.INTERRUPTED }, readPlan(tx, one.id));
+  },
+  leader: (context) => new LeaderDeployments(context),
+  rpcs: [
+    {
+      definition: DeploymentsService,
+      callers: "users",
+      reads: ["list"],
+      onLeader: (deployments, context) =>
+        unaryService(DeploymentsService, context, {
+          submit: (request, cause) => deployments.submit(request, cause?.author).then(() => ({})),
+          follow: (request) => deployments.follow(request),
+          list: ({ stack }) => deployments.list(stack),
+        }),
+    },
+  ],
+};

@@ -1,0 +1,33 @@
+/** What one leader keeps in memory of a deployment: the reports for its client, and what that client has asked for. */
+import { isDeepStrictEqual } from "node:util";
+import type { DeployedService, DeploymentReport } from "../../api/generated/tswarm/v1/deployments.js";
+import { Wakeup } from "../../async/wakeup.js";
+
+/** The limit on the lines of all reports that a client has not fetched. The newest report is always kept. */
+const MAX_LINES = 2000;
+
+export class DeploymentSession {
+  readonly news = new Wakeup();
+  /** When this leader learned of the deployment, by the monotonic clock. */
+  readonly sinceMs = performance.now();
+  isInterrupted = false;
+  hasSeenFailure = false;
+  services: readonly DeployedService[] = [];
+  readonly #reports: { readonly count: number; readonly report: DeploymentReport }[] = [];
+  #lines = 0;
+
+  report(changes: number, { note = "", warning = "", services }: Partial<DeploymentReport>): void {
+    if (isDeepStrictEqual(services, this.services)) return;
+    this.services = services ?? this.services;
+    this.#reports.push({ count: this.news.count, report: { changes, note, warning, services: services ?? [] } });
+    this.#lines += services?.length || 1;
+    while (this.#lines > MAX_LINES && this.#reports.length > 1)
+      this.#lines -= this.#reports.shift()!.report.services.length || 1;
+    this.news.wake();
+  }
+
+  /** @param seen the count of news that the client has */
+  reportsAfter(seen: number): readonly DeploymentReport[] {
+    return this.#reports.flatMap(({ count, report }) => (count >= seen ? report : []));
+  }
+}

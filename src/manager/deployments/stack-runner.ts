@@ -1,0 +1,204 @@
+/** Carries out the deployments of one stack, one at a time, until none is left. See docs/design/deployments.md. */
+import {
+  type Deployment,
+  type DeploymentBlocker,
+  type DeploymentPlan,
+  type DeploymentReport,
+  DeploymentBlocker_Kind as Kind,
+  Deployment_State as State,
+} from "../../api/generated/tswarm/v1/deployments.js";
+import { getOrAdd } from "../../async/get-or-add.js";
+import { pause } from "../../async/timeout.js";
+import { Wakeup } from "../../async/wakeup.js";
+import { ClientError } from "../../client/failure.js";
+import { stackOf as traceOf } from "../../log/stack-trace.js";
+import { blockerText, changesServices, isOver } from "../../model/deployments.js";
+import { STACK_LABEL } from "../../model/labels/stack-labels.js";
+import { StatusError } from "../../rpc/status-error.js";
+import { isOutdated } from "../../stacks/rollout/changed-services.js";
+import { deployedService } from "../../stacks/rollout/reports.js";
+import type { Advance, RolloutHost } from "../../stacks/rollout/rollout.js";
+import { DeploymentRun, failureOf } from "../../stacks/rollout/run.js";
+import type { StoreEvent } from "../../store/change.js";
+import type { LeaderContext } from "../feature.js";
+import { servicesOf } from "../history/release-records.js";
+import { beginRelease } from "../history/releases.js";
+import { redactService } from "../registry-credentials.js";
+import { asStatus } from "../write-error.js";
+import { authorConnection } from "./author-connection.js";
+import { runningMigration } from "./migrations.js";
+import { DEPLOYMENTS, openDeployments, readPlan, saveDeployment } from "./records.js";
+import type { DeploymentSession } from "./session.js";
+
+/** How often a stack in which nothing changes is looked at, and the pause after an error. */
+const TICK_MS = 1000;
+/** A round that only observes is followed by a pause of so many times its duration, within these limits. */
+const PAUSE = { factor: 4, minMs: 20, maxMs: 1000 };
+/** How often a long series of changes is recorded, which also shows it to the client. */
+const CHECKPOINT_MS = 500;
+/** How long an undo waits for the client to read the logs of the failed task. */
+const LOG_READING_MS = 5000;
+/** So many errors of the manager in a row end a deployment. */
+const MAX_ERRORS = 30;
+
+export class StackRunner {
+  readonly #context: LeaderContext;
+  readonly #stack: string;
+  readonly #sessionOf: (id: string) => DeploymentSession;
+  readonly #changes = new Wakeup();
+  readonly #plans = new Map<string, DeploymentPlan>();
+  #round = new AbortController();
+  #run: DeploymentRun | undefined;
+  #savedAtMs = 0;
+  #undoAtMs: number | undefined;
+
+  constructor(context: LeaderContext, stack: string, sessionOf: (id: string) => DeploymentSession) {
+    this.#context = context;
+    this.#stack = stack;
+    this.#sessionOf = sessionOf;
+  }
+
+  /** The deployment that runs, with the changes that are not recorded yet. */
+  get running(): Pick<DeploymentRun, "deployment" | "plan"> | undefined {
+    return this.#run;
+  }
+
+  /** Ends the present round after its current change, because a client has asked for something or the term is over. */
+  wake(): void {
+    this.#round.abort();
+  }
+
+  /** Never rejects. */
+  async serve(term: AbortSignal): Promise<void> {
+    const { store, log } = this.#context;
+    const unwatch = store.watch([{ kind: "service" }, { kind: "task" }], (events) => {
+      if (events.some((event) => stackLabelOf(event) === this.#stack)) this.#changes.wake();
+    });
+    let errors = 0;
+    while (!term.aborted) {
+      const open = store.view((read) => openDeployments(read, this.#stack));
+      if (open.length === 0) break;
+      if (this.#round.signal.aborted) this.#round = new AbortController();
+      try {
+        await this.#step(open, this.#round.signal);
+        errors = 0;
+      } catch (error) {
+        // The outcome of the last write may be unknown, so the deployment is resumed as by a new leader.
+        this.#run = undefined;
+        if (++errors === 1 && !(asStatus(error) instanceof StatusError))
+          log(`deployment of ${this.#stack}: ${traceOf(error)}`, "warning");
+        const failed = { ...open[0]!, release: 0, state: State.FAILED, failure: failureOf(error as Error) };
+        if (errors >= MAX_ERRORS) await this.#save(failed).catch(() => undefined);
+        await pause(TICK_MS, term);
+      }
+    }
+    unwatch();
+  }
+
+  /** @param open oldest first */
+  async #step(open: readonly Deployment[], signal: AbortSignal): Promise<void> {
+    const interrupted = open.find(({ id }) => this.#sessionOf(id).isInterrupted);
+    if (interrupted) return this.#save({ ...interrupted, state: State.INTERRUPTED });
+    const [next, newer] = open.filter(({ state }) => state === State.WAITING);
+    if (newer) return this.#save({ ...next!, state: State.SUPERSEDED, supersededBy: newer.author });
+    const current = open.find(({ state }) => state !== State.WAITING);
+    if (!current) return this.#begin(next!);
+    const seen = this.#changes.count;
+    const beganMs = performance.now();
+    const { dueMs, handover } = await this.#advance(current, signal, next !== undefined);
+    if (dueMs === 0) return this.#context.store.turns.next();
+    if (next) {
+      const service = handover ?? this.#context.store.view((read) => runningMigration(read, this.#planOf(current)));
+      if (service === undefined) return this.#begin(next, this.#run!.deployment);
+      await this.#hold(next, { kind: handover ? Kind.HANDOVER : Kind.MIGRATION, service, author: current.author });
+    }
+    const pauseMs = Math.min(Math.max((performance.now() - beganMs) * PAUSE.factor, PAUSE.minMs), PAUSE.maxMs, dueMs);
+    await pause(Math.ceil(pauseMs), signal);
+    if (dueMs > pauseMs) await this.#changes.after(seen, signal, Math.ceil(Math.min(dueMs - pauseMs, TICK_MS)));
+  }
+
+  async #advance(current: Deployment, signal: AbortSignal, isHeld: boolean): Promise<Advance> {
+    const run = this.#run ?? this.#start(current, true);
+    const before = run.deployment;
+    if (before.failure?.service && !this.#sessionOf(before.id).hasSeenFailure) {
+      this.#undoAtMs ??= performance.now() + LOG_READING_MS;
+      const dueMs = this.#undoAtMs - performance.now();
+      if (dueMs > 0) return { dueMs };
+    }
+    const advance = await run.advance(signal, isHeld);
+    if (run.deployment !== before) await this.#save(run.deployment);
+    return advance;
+  }
+
+  /** A deployment that cannot begin leaves the running one alone. */
+  async #begin(next: Deployment, superseded?: Deployment): Promise<void> {
+    const plan = this.#planOf(next);
+    const { stack, origin } = plan;
+    let begun: Deployment | undefined;
+    try {
+      begun = await this.#context.store.update((tx) => {
+        if (isOutdated(plan, servicesOf(tx, stack).map(redactService))) return undefined;
+        if (superseded)
+          saveDeployment(
+            tx,
+            { ...superseded, state: State.SUPERSEDED, supersededBy: next.author },
+            this.#planOf(superseded),
+          );
+        const release = beginRelease(tx, { stack, origin, changesServices: changesServices(plan) }, next.author);
+        const running = { ...next, state: State.RUNNING, release, blocker: undefined };
+        DEPLOYMENTS.put(tx, running);
+        return running;
+      });
+    } catch (error) {
+      if (!(error instanceof ClientError || error instanceof StatusError)) throw error;
+      return this.#save({ ...next, state: State.FAILED, failure: failureOf(error) });
+    }
+    if (!begun) return this.#save({ ...next, state: State.OUTDATED });
+    if (superseded) this.#plans.delete(superseded.id);
+    this.#start(begun, false);
+  }
+
+  #hold(next: Deployment, blocker: DeploymentBlocker): Promise<void> {
+    const { timeoutMs = Number.POSITIVE_INFINITY } = this.#planOf(next);
+    if (performance.now() - this.#sessionOf(next.id).sinceMs < timeoutMs) return this.#save({ ...next, blocker });
+    const failure = failureOf(new Error(`${blockerText(blocker)} has not ended within ${timeoutMs / 1000} s`));
+    return this.#save({ ...next, state: State.FAILED, failure });
+  }
+
+  #start(deployment: Deployment, isResumed: boolean): DeploymentRun {
+    const plan = this.#planOf(deployment);
+    const session = this.#sessionOf(deployment.id);
+    const report = (what: Partial<DeploymentReport>): void => session.report(run.deployment.changes.length, what);
+    const host: RolloutHost = {
+      now: () => performance.now(),
+      did: () => (performance.now() - this.#savedAtMs < CHECKPOINT_MS ? undefined : this.#save(run.deployment)),
+      progress: (states) => report({ services: states.map(deployedService) }),
+      warn: (warning) => report({ warning }),
+      tell: (note) => report({ note }),
+    };
+    const connection = authorConnection(this.#context, deployment.author, plan.certificateId);
+    const run: DeploymentRun = new DeploymentRun(connection, plan, deployment, host, isResumed);
+    this.#run = run;
+    this.#savedAtMs = performance.now();
+    this.#undoAtMs = undefined;
+    return run;
+  }
+
+  async #save(deployment: Deployment): Promise<void> {
+    const plan = this.#planOf(deployment);
+    await this.#context.store.update((tx) => saveDeployment(tx, deployment, plan));
+    this.#savedAtMs = performance.now();
+    if (!isOver(deployment)) return;
+    this.#plans.delete(deployment.id);
+    if (this.#run?.deployment.id === deployment.id) this.#run = undefined;
+  }
+
+  #planOf({ id }: Deployment): DeploymentPlan {
+    return getOrAdd(this.#plans, id, () => this.#context.store.view((read) => readPlan(read, id)));
+  }
+}
+
+function stackLabelOf(event: StoreEvent): string | undefined {
+  if (event.kind === "task") return event.object.serviceAnnotations?.labels[STACK_LABEL];
+  return event.kind === "service" ? event.object.spec?.annotations?.labels[STACK_LABEL] : undefined;
+}

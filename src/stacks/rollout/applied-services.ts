@@ -1,0 +1,143 @@
+/** Judges the services that a rollout has written, or that need no write: how far they are, and which have failed. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { StopWatch } from "../../client/convergence/unstopped.js";
+import type { Progress, ServiceView } from "../../client/convergence/view.js";
+import { checkService, isRolledBack } from "../deploy/concurrent-changes.js";
+import { CrashLoops } from "../deploy/crash-loops.js";
+import { replacesTasks } from "../deploy/service-change.js";
+import { isConditionMet, progressOf } from "../deploy/service-progress.js";
+import type { StackView } from "../deploy/stack-view.js";
+import { taskFailure } from "../deploy/task-failure.js";
+import type { Dependency } from "../stack.js";
+import { BY_ID, differences, removedError } from "./changed-services.js";
+import { hasReleased } from "./handovers.js";
+import { RolloutError, type RolloutPlan, type RolloutService, type ServiceState } from "./steps.js";
+
+interface Applied {
+  /** The service as the rollout has left it. */
+  readonly left: Service;
+  /** Whether it is unchanged, and did not run when the rollout began. */
+  readonly isOld: boolean;
+  /** Whether a rollback in its status leads to what the plan asks for. */
+  rollbackWanted: boolean;
+  /** The version in which it was last compared with `left`, which is the costly part of a round. */
+  checkedVersion?: number | undefined;
+}
+
+interface Assessed {
+  readonly planned: RolloutService;
+  readonly view: ServiceView;
+  readonly progress: Progress;
+  readonly isOld: boolean;
+  /** Whether its update is being rolled back, so that its tasks are not those that dependents wait for. */
+  readonly isLost: boolean;
+}
+
+const GOALS: Readonly<Record<string, string>> = {
+  started: "start",
+  healthy: "be healthy",
+  completed: "complete",
+  released: "let go",
+};
+
+/** All maps have the keys of the plan's services. */
+export class AppliedServices {
+  /** The reasons of the services that have failed, and without which the rollout goes on. */
+  readonly givenUp = new Map<string, string>();
+  readonly #plan: RolloutPlan;
+  readonly #applied = new Map<string, Applied>();
+  readonly #crashLoops = new CrashLoops();
+  readonly #stops = new StopWatch();
+
+  constructor(plan: RolloutPlan) {
+    this.#plan = plan;
+  }
+
+  get isComplete(): boolean {
+    return this.#applied.size === this.#plan.services.length;
+  }
+
+  /** Whether a task has failed between the last two assessments. */
+  get hasNewFailure(): boolean {
+    return this.#crashLoops.hasNewFailure;
+  }
+
+  has({ key }: RolloutService): boolean {
+    return this.#applied.has(key);
+  }
+
+  add({ key }: RolloutService, left: Service, isOld = false): void {
+    this.#applied.set(key, { left, isOld, rollbackWanted: isRolledBack(left) });
+  }
+
+  /** @returns the states of all services of the plan @throws ClientError when one that matters has failed */
+  assess(view: StackView, nowMs: number): readonly ServiceState[] {
+    const { services } = this.#plan;
+    const assessed = new Map<string, Assessed | undefined>(services.map((one) => [one.key, this.#assess(one, view)]));
+    this.#checkFailures(
+      [...assessed.values()].filter((one) => one !== undefined),
+      nowMs,
+    );
+    const isUnmet = ({ service, condition }: RolloutService["dependsOn"][number]): boolean => {
+      const first = assessed.get(service);
+      if (!first) return assessed.has(service) || (condition === "released" && view.leftOver.length > 0);
+      if (this.givenUp.has(service)) return false;
+      if (condition === "released") return !hasReleased(first.view);
+      return first.isLost || !isConditionMet(condition as Dependency["condition"], first.view.service, first.progress);
+    };
+    return services.map(({ key, dependsOn }) => {
+      const progress = assessed.get(key)?.progress;
+      const unmet = progress ? [] : dependsOn.filter(isUnmet);
+      return {
+        name: key,
+        progress,
+        waitsFor: unmet.map(({ service, condition }) => `${service} to ${GOALS[condition]}`),
+      };
+    });
+  }
+
+  #assess(planned: RolloutService, { services }: StackView): Assessed | undefined {
+    const applied = this.#applied.get(planned.key);
+    if (!applied) return undefined;
+    const { left, isOld } = applied;
+    const view = services.get(left.id);
+    if (!view) throw removedError(planned.name);
+    const version = view.service.meta?.version?.index;
+    if (version === undefined || applied.checkedVersion !== version) {
+      checkService(planned.name, left.spec!, view, BY_ID);
+      applied.rollbackWanted &&= !replacesTasks(differences(left.spec!, view.service.spec!));
+      applied.checkedVersion = version;
+    }
+    const { rollbackWanted } = applied;
+    const progress = progressOf({ ...view, rollbackWanted });
+    const isLost = isRolledBack(view.service) && !rollbackWanted;
+    return { planned, view, isOld, progress, isLost };
+  }
+
+  #checkFailures(assessed: readonly Assessed[], nowMs: number): void {
+    const { services, detach } = this.#plan;
+    const waiting = services.filter((one) => !this.has(one));
+    const awaited = new Set(waiting.flatMap(({ dependsOn }) => dependsOn.map(({ service }) => service)));
+    // What did not run before must not keep others from being changed, perhaps to its benefit.
+    const counted = assessed.filter(
+      ({ planned, isOld }) => awaited.has(planned.key) || (!detach && (this.isComplete || !isOld)),
+    );
+    for (const one of counted) {
+      const failure = one.progress.failure ?? this.#stops.failure(one.view, nowMs);
+      if (failure !== undefined) this.#giveUp(one, failure);
+    }
+    const goesOn = ({ planned }: Assessed): boolean =>
+      !this.givenUp.has(planned.key) || (this.isComplete && !this.#plan.isUndo);
+    const loop = this.#crashLoops.find(counted.filter(goesOn));
+    if (loop) this.#giveUp(loop.service, `service ${loop.service.planned.name} failed to start: ${loop.reason}`);
+  }
+
+  /** @throws RolloutError unless others are still to be started, and all of them can do without the service */
+  #giveUp({ planned: { key, name }, view, isOld }: Assessed, reason: string): void {
+    const { services, isUndo } = this.#plan;
+    const dependencies = services.flatMap(({ dependsOn }) => dependsOn).filter(({ service }) => service === key);
+    const isOptional = dependencies.length > 0 && dependencies.every((one) => one.isOptional);
+    if (!isUndo && (this.isComplete || !isOptional)) throw new RolloutError(reason, name, taskFailure(view), isOld);
+    if (!this.givenUp.has(key)) this.givenUp.set(key, reason);
+  }
+}

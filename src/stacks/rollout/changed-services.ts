@@ -1,0 +1,82 @@
+/** Decides what follows when a service is no longer as the client saw it. The module is pure. */
+import { isDeepStrictEqual } from "node:util";
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { DeploymentPlan, PlannedService } from "../../api/generated/tswarm/v1/deployments.js";
+import { ClientError } from "../../client/failure.js";
+import { serviceName } from "../../client/objects.js";
+import { safeRollback } from "../../model/safe-rollback.js";
+import { checkSpec, isRolledBack } from "../deploy/concurrent-changes.js";
+import { changesBetween, type FieldChange, mergedSpec } from "../deploy/service-change.js";
+import type { Naming } from "../deploy/service-fields.js";
+
+export const BY_ID: Naming = { network: (id) => id, payload: (id) => id };
+
+/** Describing all fields is slow, and a stack may have a thousand services. */
+export function differences(one: ServiceSpec, other: ServiceSpec): readonly FieldChange[] {
+  return isDeepStrictEqual(one, other) ? [] : changesBetween(one, other, BY_ID);
+}
+
+/** Returns the specification to write. @throws ClientError when it would overwrite what another client has changed */
+export function specToWrite(planned: PlannedService, spec: ServiceSpec, present: Service | undefined): ServiceSpec {
+  const { name, before, hasReplicas } = planned;
+  if (!before) return spec;
+  if (present?.id !== before.id) throw removedError(name);
+  if (isDeepStrictEqual(before.spec, present.spec)) return spec;
+  checkNotWider(before, present, spec);
+  // The update that this one repairs may have been rolled back meanwhile.
+  if (!isRolledBack(present)) checkSpec(name, before.spec!, present.spec!, BY_ID);
+  return mergedSpec(present.spec!, spec, BY_ID, !hasReplicas);
+}
+
+export function removedError(name: string): ClientError {
+  return new ClientError(`the service ${name} was removed while waiting for it`);
+}
+
+/**
+ * Refuses to drop a protection that was added after the plan was shown, since nobody was warned of that.
+ * @param spec what the service is to become; undefined when it is to be stopped or removed
+ * @throws ClientError
+ */
+export function checkNotWider(before: Service, present: Service, spec?: ServiceSpec): void {
+  const isWider = (other: ServiceSpec): boolean => safeRollback(present.spec, other).note !== "";
+  if (!isWider(before.spec!) || (spec && !isWider(spec))) return;
+  throw new ClientError(
+    `access to service ${serviceName(present)} was restricted after this deployment was planned, and would open again: add that restriction to the files, and deploy again`,
+  );
+}
+
+/**
+ * Tells whether a plan has to be made again before it begins. Scaling is no reason, or autoscalers would prevent it.
+ * @param services those of the stack, as clients see them
+ * @throws ClientError when the plan has become wider
+ */
+export function isOutdated(plan: DeploymentPlan, services: readonly Service[]): boolean {
+  const unplanned = new Map(services.map((service) => [serviceName(service), service]));
+  const planned = [
+    ...plan.services.map(({ name, before, spec }) => ({ name, before, spec: spec ?? before?.spec })),
+    ...plan.removals.map((before) => ({ name: serviceName(before), before, spec: undefined })),
+  ];
+  const changed = planned.filter(({ name, before, spec }) => {
+    const present = unplanned.get(name);
+    unplanned.delete(name);
+    if (!before || !present || before.id !== present.id) return before !== present;
+    if (before.meta?.version?.index === present.meta?.version?.index) return false;
+    checkNotWider(before, present, spec);
+    return differences(before.spec!, present.spec!).some(({ field }) => field !== "replicas");
+  });
+  const isUnknown = (name: string): boolean => !plan.skipped.includes(name);
+  return changed.length > 0 || (plan.prunes && [...unplanned.keys()].some(isUnknown));
+}
+
+/** Tells whether a service has got the specification of the plan, by a write of which there is no record. */
+export function isWritten(
+  { before, spec, hasReplicas }: PlannedService,
+  present: Service,
+  isRollback: boolean,
+): boolean {
+  if (!spec || (before && before.specVersion?.index === present.specVersion?.index)) return false;
+  // A service that a rollback creates has digests where the plan has tags.
+  if (isRollback && !before) return true;
+  return differences(present.spec!, mergedSpec(present.spec!, spec, BY_ID, !hasReplicas)).length === 0;
+}

@@ -1,0 +1,80 @@
+/** Carries out a deployment in the client, where the managers cannot. It has no queue, and ends with the client. */
+import {
+  Deployment,
+  type DeploymentPlan,
+  Deployment_State as State,
+} from "../../api/generated/tswarm/v1/deployments.js";
+import { ReleasesService } from "../../api/generated/tswarm/v1/releases.js";
+import { type Connection, hasStatus } from "../../client/connection.js";
+import { ClientError } from "../../client/failure.js";
+import { lacksReleases, NO_RELEASES } from "../../client/history/releases.js";
+import { poll } from "../../client/poll.js";
+import { Status } from "../../client/rpc/status.js";
+import { changesServices, isOver, releaseState } from "../../model/deployments.js";
+import { DeploymentRun } from "./run.js";
+import type { Watcher } from "./submit.js";
+
+/** @returns the deployment at its end @throws ClientError when it cannot begin */
+export async function driveDeployment(
+  connection: Connection,
+  plan: DeploymentPlan,
+  watcher: Watcher,
+): Promise<Deployment> {
+  const release = await beginRelease(connection, plan, watcher);
+  const run = new DeploymentRun(
+    connection,
+    plan,
+    Deployment.fromPartial({ stack: plan.stack, release, state: State.RUNNING }),
+    watcher,
+  );
+  const outcome = await untilNextState(run, watcher);
+  await finishRelease(connection, plan, outcome, watcher);
+  if (outcome.failure) await watcher.failed(outcome);
+  return isOver(outcome) ? outcome : untilNextState(run, watcher);
+}
+
+async function untilNextState(run: DeploymentRun, { now, signal }: Watcher): Promise<Deployment> {
+  const { state } = run.deployment;
+  let dueMs = 0;
+  const attempt = async (): Promise<Deployment | undefined> => {
+    ({ dueMs } = await run.advance(signal));
+    return run.deployment.state === state ? undefined : run.deployment;
+  };
+  try {
+    return (await poll({ now, signal }, attempt, () => dueMs))!;
+  } catch (error) {
+    if (!signal.aborted) throw error;
+    return { ...run.deployment, state: State.INTERRUPTED };
+  }
+}
+
+/** Where the cluster keeps no releases, a deployment works without. */
+async function beginRelease(connection: Connection, plan: DeploymentPlan, { warn }: Watcher): Promise<number> {
+  const { stack, origin } = plan;
+  try {
+    return (await connection.call(ReleasesService.begin, { stack, origin, changesServices: changesServices(plan) }))
+      .number;
+  } catch (error) {
+    if (origin?.restores || !lacksReleases(error)) throw error;
+    const reason = hasStatus(error, Status.UNIMPLEMENTED) ? NO_RELEASES : (error as Error).message;
+    if (origin?.message && changesServices(plan)) warn(`--message has no effect: ${reason}`);
+    return 0;
+  }
+}
+
+/** What has happened to the services stays true when this fails, so it only warns then. */
+async function finishRelease(
+  connection: Connection,
+  plan: DeploymentPlan,
+  outcome: Deployment,
+  { warn }: Watcher,
+): Promise<void> {
+  const { stack, release: number } = outcome;
+  const state = releaseState(plan, outcome);
+  try {
+    if (state !== undefined) await connection.call(ReleasesService.finish, { stack, number, state });
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    warn(`release ${number} of ${stack} stays unfinished in the history: ${error.message}`);
+  }
+}

@@ -1,0 +1,116 @@
+/** Plans the steps of handovers: successors are prepared, and each predecessor stops when its turn comes. Pure. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { PlannedHandover, StackChange } from "../../api/generated/tswarm/v1/deployments.js";
+import { StopWatch } from "../../client/convergence/unstopped.js";
+import type { ServiceView } from "../../client/convergence/view.js";
+import { ClientError } from "../../client/failure.js";
+import { serviceName } from "../../client/objects.js";
+import { isStopped } from "../../model/stopped-service.js";
+import { isSameEndpoint } from "../../model/task-meaning.js";
+import { isWanted, stateOf } from "../../model/task-states.js";
+import { progressOf } from "../deploy/service-progress.js";
+import type { StackView } from "../deploy/stack-view.js";
+import { checkNotWider } from "./changed-services.js";
+import type { RolloutPlan, Round, Step } from "./steps.js";
+
+export class Handovers {
+  readonly #plan: RolloutPlan;
+  readonly #open: Set<PlannedHandover>;
+  readonly #prepared = new Set<string>();
+  readonly #stops = new StopWatch();
+
+  constructor(plan: RolloutPlan) {
+    this.#plan = plan;
+    this.#open = new Set(plan.handovers);
+  }
+
+  prepared(successor: string): void {
+    this.#prepared.add(successor);
+  }
+
+  /**
+   * All successors are prepared at the start, so that one which cannot run fails the rollout before any service has
+   * changed, and again just before their predecessor stops.
+   * @param hasTurn tells whether a service is written next, or needs no write
+   * @returns undefined when nothing is in the way of those services
+   * @throws ClientError
+   */
+  next(
+    view: StackView,
+    hasTurn: (name: string) => boolean,
+    changes: readonly StackChange[],
+    nowMs: number,
+  ): Round | undefined {
+    const preparations = new Map<string, Step>();
+    const stops: Step[] = [];
+    let ending: string | undefined;
+    for (const handover of this.#open) {
+      const predecessor = handover.predecessor!;
+      const name = serviceName(predecessor);
+      const successors = handover.successors.map((one) => one.name);
+      const present = view.services.get(predecessor.id);
+      const isDue = successors.some(hasTurn);
+      if (present && !isStopped(present.service.spec)) {
+        if (changes.some(({ id }) => id === predecessor.id))
+          throw new ClientError(`the service ${name} was started again concurrently`);
+        // A predecessor that does not run has nothing to lose, and must not hold back its repair.
+        const runs = present.tasks.some((task) => isWanted(task) && stateOf(task) === TaskState.RUNNING);
+        for (const service of this.#plan.services.filter((one) => runs && successors.includes(one.name))) {
+          if ((isDue || !this.#prepared.has(service.name)) && !preparations.has(service.name))
+            preparations.set(service.name, { kind: "prepare", service, predecessor: name });
+        }
+        if (!isDue || !needsStop(present)) continue;
+        checkNotWider(predecessor, present.service);
+        stops.push({ kind: "stop", present: present.service });
+      } else if (isDue) {
+        const isLeft = view.leftOver.some(({ serviceId }) => serviceId === predecessor.id);
+        if (present ? this.#isEnding(present, nowMs) : isLeft) ending ??= name;
+        else this.#open.delete(handover);
+      }
+    }
+    const steps = [...preparations.values(), ...stops];
+    if (steps.length > 0) return { steps };
+    if (ending === undefined) return undefined;
+    return {
+      steps,
+      notes: [endingNote(ending)],
+      timeoutText: (time) => `the tasks of ${ending} did not end within ${time}`,
+    };
+  }
+
+  /** @throws ClientError when a task does not stop */
+  #isEnding(view: ServiceView, nowMs: number): boolean {
+    // No deadline of an update covers tasks that are only removed.
+    const failure = this.#stops.failure({ ...view, service: { ...view.service, updateStatus: undefined } }, nowMs);
+    if (failure !== undefined) throw new ClientError(failure);
+    return hasPorts(view) || view.tasks.some((task) => mayRun(task, view));
+  }
+}
+
+export function endingNote(predecessor: string): string {
+  return `waiting for the tasks of ${predecessor} to end`;
+}
+
+/** Whether a successor that was given its earlier specification has let go of ports and volumes. */
+export function hasReleased(view: ServiceView): boolean {
+  const { service, tasks, upToDate } = view;
+  if (hasPorts(view) && !isSameEndpoint(service.endpoint?.spec, service.spec?.endpoint)) return false;
+  return !tasks.some((task) => mayRun(task, view) && !(isWanted(task) && upToDate.has(task.id)));
+}
+
+/** A service that has completed, such as a migration, is left alone: it would run again if the rollout were undone. */
+function needsStop(view: ServiceView): boolean {
+  const { completed = 0, wanted = 0 } = progressOf(view);
+  return completed === 0 || completed < wanted || hasPorts(view);
+}
+
+function hasPorts({ service }: ServiceView): boolean {
+  return (service.endpoint?.ports.length ?? 0) > 0;
+}
+
+/** A lost node does not report. A successor that needs a volume there waits for that node anyway. */
+function mayRun(task: Task, { downNodes }: ServiceView): boolean {
+  if (stateOf(task) > TaskState.RUNNING || downNodes?.has(task.nodeId)) return false;
+  return isWanted(task) || stateOf(task) >= TaskState.ASSIGNED;
+}

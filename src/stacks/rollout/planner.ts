@@ -1,0 +1,229 @@
+/**
+ * Decides the next steps of a deployment, of a rollback to a release, and of the undo of a failed deployment. It makes
+ * no call and reads no clock. It can begin at any point, from the plan, the recorded changes and the stack's state.
+ */
+import { isDeepStrictEqual } from "node:util";
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { StackChange } from "../../api/generated/tswarm/v1/deployments.js";
+import type { ServiceView } from "../../client/convergence/view.js";
+import { serviceName } from "../../client/objects.js";
+import { isStopped } from "../../model/stopped-service.js";
+import { isRolledBack } from "../deploy/concurrent-changes.js";
+import { progressOf } from "../deploy/service-progress.js";
+import { leftOverText, type StackView } from "../deploy/stack-view.js";
+import { taskFailure } from "../deploy/task-failure.js";
+import { AppliedServices } from "./applied-services.js";
+import { checkNotWider, isWritten, removedError, specToWrite } from "./changed-services.js";
+import { Handovers } from "./handovers.js";
+import type { RolloutPlan, RolloutService, Round, ServiceState, Step } from "./steps.js";
+
+export class RolloutPlanner {
+  /** What the rollout has done, in order. */
+  readonly changes: StackChange[];
+  readonly #plan: RolloutPlan;
+  readonly #applied: AppliedServices;
+  readonly #handovers: Handovers;
+  /** The services whose dependencies have been met, in the order in which they are to be written. */
+  readonly #ready = new Set<RolloutService>();
+  /** The specifications that give unchanged services another attempt. */
+  readonly #retries = new Map<RolloutService, ServiceSpec>();
+  /** The services that need no write, and whose budget is still to be overridden. */
+  readonly #budgeted = new Set<Service>();
+  #phase: "resuming" | "new" | "writing" | "pruning";
+  #hasWaited = false;
+  #leftOverNote: string | undefined;
+  #convergedAtMs: number | undefined;
+
+  /** @param recorded the changes so far, if another planner has begun */
+  constructor(plan: RolloutPlan, recorded?: readonly StackChange[]) {
+    this.#plan = plan;
+    this.changes = [...(recorded ?? [])];
+    this.#phase = recorded ? "resuming" : "new";
+    this.#applied = new AppliedServices(plan);
+    this.#handovers = new Handovers(plan);
+  }
+
+  /** The rollout is over after the step "clean-up". @throws ClientError when it has failed */
+  next(view: StackView, nowMs: number): Round {
+    const { services, isUndo } = this.#plan;
+    const named = new Map([...view.services.values()].map((one) => [serviceName(one.service), one]));
+    const unrecorded = this.#phase === "resuming" ? this.#unrecorded(named) : [];
+    if (unrecorded.length > 0) return { steps: unrecorded.map((change) => ({ kind: "record", change })) };
+    if (this.#phase === "resuming" || this.#phase === "new") {
+      const removals = isUndo ? this.#removals(view) : [];
+      if (removals.length > 0) return { steps: removals };
+      // Tasks of removed services hold their ports and volumes.
+      const creates = this.changes.length === 0 && services.some(({ before }) => !before);
+      if (creates && view.leftOver.length > 0) return this.#awaitLeftOver(view);
+      this.#begin(named);
+    }
+    return this.#phase === "writing" ? this.#write(view, named, nowMs) : this.#prune(view);
+  }
+
+  /** @param written the service as a write has left it */
+  did(step: Step, written?: Service): void {
+    if (step.kind === "prepare") this.#handovers.prepared(step.service.name);
+    if (step.kind === "override-budget") this.#budgeted.delete(step.present);
+    if (step.kind !== "write") return;
+    this.#ready.delete(step.service);
+    this.#applied.add(step.service, written!);
+  }
+
+  #unrecorded(named: ReadonlyMap<string, ServiceView>): readonly StackChange[] {
+    const { services, handovers, origin } = this.#plan;
+    const recorded = new Set(this.changes.map(({ id }) => id));
+    const found = (name: string, action: string, isDone: (present: Service) => boolean): StackChange[] => {
+      const present = named.get(name)?.service;
+      return present && !recorded.has(present.id) && isDone(present)
+        ? [{ kind: "service", id: present.id, name, action }]
+        : [];
+    };
+    return [
+      ...handovers.flatMap(({ predecessor }) =>
+        found(serviceName(predecessor!), "stopped", ({ spec }) => isStopped(spec) && !isStopped(predecessor!.spec)),
+      ),
+      ...services.flatMap((one) =>
+        found(one.name, one.before ? "updated" : "created", (present) => isWritten(one, present, !!origin?.restores)),
+      ),
+    ];
+  }
+
+  #begin(named: ReadonlyMap<string, ServiceView>): void {
+    const { services, retries, inherited, ignoresBudget, origin } = this.#plan;
+    const written = new Set(this.changes.map(({ id }) => id));
+    for (const planned of services) {
+      const { name, before, spec } = planned;
+      const view = named.get(name);
+      if (view && written.has(view.service.id)) {
+        this.#applied.add(planned, origin?.restores ? view.service : asLeft(planned, view.service));
+      } else if (spec) {
+        if (!view && this.changes.some((one) => one.kind === "service" && one.name === name)) throw removedError(name);
+        continue;
+      } else {
+        const retry = retries && view && retrySpec(view);
+        if (retry) {
+          this.#retries.set(planned, retry);
+          continue;
+        }
+        const runs = view && progressOf({ ...view, rollbackWanted: true }).converged;
+        this.#applied.add(planned, before!, !runs && !inherited.some((one) => one.name === name));
+      }
+      if (ignoresBudget && view) this.#budgeted.add(view.service);
+    }
+    this.#phase = this.changes.some(({ action }) => action === "removed") && !this.#plan.isUndo ? "pruning" : "writing";
+  }
+
+  #write(view: StackView, named: ReadonlyMap<string, ServiceView>, nowMs: number): Round {
+    const { stack, services, handovers, detach, isUndo } = this.#plan;
+    if (this.#budgeted.size > 0)
+      return { steps: [...this.#budgeted].map((present) => ({ kind: "override-budget", present })) };
+    const isDetached = detach && this.#applied.isComplete;
+    const states = isDetached ? [] : this.#applied.assess(view, nowMs);
+    for (const [at, { progress, waitsFor }] of states.entries()) {
+      if (!progress && waitsFor.length === 0) this.#ready.add(services[at]!);
+    }
+    const isReady = (name: string): boolean => [...this.#ready].some((one) => one.name === name);
+    const hasTurn = (name: string): boolean =>
+      isReady(name) || services.some((one) => one.name === name && this.#applied.has(one));
+    const handover = handovers.find(
+      ({ predecessor, successors }) =>
+        isStopped(view.services.get(predecessor!.id)?.service.spec) && successors.some(({ name }) => isReady(name)),
+    );
+    const shown = {
+      states: isDetached ? undefined : states,
+      warnings: [...this.#applied.givenUp.values()],
+      handover: handover && serviceName(handover.predecessor!),
+    };
+    // These come first, so that no predecessor stops for a write that cannot be made.
+    const steps = [...this.#ready].map((service): Step => {
+      const present = named.get(service.name)?.service;
+      const spec = specToWrite(service, service.spec ?? this.#retries.get(service)!, present);
+      return { kind: "write", service, present: service.before && present, spec };
+    });
+    const ofHandovers = this.#handovers.next(view, hasTurn, this.changes, nowMs);
+    if (ofHandovers) return { ...shown, ...ofHandovers };
+    const dueMs = isDetached ? 0 : this.#verifyLeftMs(states, nowMs);
+    if (dueMs > 0) {
+      const timeoutText = (time: string): string =>
+        isUndo
+          ? `the services of ${stack} were rolled back, but did not start within ${time}`
+          : `the stack ${stack} has not converged within ${time}: ${pendingText(states)}`;
+      return { ...shown, steps, dueMs, timeoutText };
+    }
+    this.#phase = "pruning";
+    const pruning = this.#prune(view);
+    return { ...shown, ...pruning, notes: states.flatMap(({ progress }) => progress?.warning ?? []) };
+  }
+
+  /** Returns how long the services still have to stay converged; Infinity while they have not converged. */
+  #verifyLeftMs(states: readonly ServiceState[], nowMs: number): number {
+    const { services, prepared, inherited, verifyMs, isUndo } = this.#plan;
+    // A predecessor that shared a port before may have to wait for it now.
+    const isExcused = ({ key, target }: RolloutService): boolean =>
+      !!isUndo && (this.#applied.givenUp.has(key) || target!.successors.some(({ isNew }) => !isNew));
+    const isDone = states.every(({ progress }, at) => progress && (progress.converged || isExcused(services[at]!)));
+    // A task may fail and be replaced between two rounds.
+    if (!isDone || this.#applied.hasNewFailure) this.#convergedAtMs = undefined;
+    this.#hasWaited ||= !isDone;
+    if (!isDone) return Number.POSITIVE_INFINITY;
+    this.#convergedAtMs ??= nowMs;
+    const isNew = this.#hasWaited || this.changes.length + prepared.length + inherited.length > 0;
+    return isNew ? this.#convergedAtMs + verifyMs - nowMs : 0;
+  }
+
+  #prune(view: StackView): Round {
+    const { removals, detach } = this.#plan;
+    const steps = this.#removals(view);
+    if (steps.length > 0) return { steps };
+    if (removals.length > 0 && !detach && view.leftOver.length > 0) return this.#awaitLeftOver(view);
+    return { steps: [{ kind: "clean-up" }] };
+  }
+
+  #removals({ services }: StackView): readonly Step[] {
+    return this.#plan.removals.flatMap((before): Step[] => {
+      const present = services.get(before.id)?.service;
+      if (!present) return [];
+      checkNotWider(before, present);
+      return [{ kind: "remove", present }];
+    });
+  }
+
+  #awaitLeftOver({ leftOver }: StackView): Round {
+    const tasks = leftOverText(this.#plan.stack, leftOver.length);
+    this.#leftOverNote ??= `waiting for ${tasks} to stop`;
+    return { steps: [], notes: [this.#leftOverNote], timeoutText: (time) => `${tasks} did not stop within ${time}` };
+  }
+}
+
+/** Returns a service as an earlier leader's write has left it. A rollback that has begun since is a failure. */
+function asLeft({ before, spec }: RolloutService, present: Service): Service {
+  const isEarlier =
+    before &&
+    isRolledBack(before) &&
+    (!spec || isDeepStrictEqual(before.updateStatus?.startedAt, present.updateStatus?.startedAt));
+  return { ...present, spec: spec ?? before!.spec, updateStatus: isEarlier ? before.updateStatus : undefined };
+}
+
+/** Returns what gives a service another attempt, if the cluster has given up on it. */
+function retrySpec(view: ServiceView): ServiceSpec | undefined {
+  const { spec, updateStatus } = view.service;
+  if (!spec?.task || progressOf({ ...view, rollbackWanted: true }).failure === undefined) return undefined;
+  if (updateStatus?.state === UpdateState.PAUSED || updateStatus?.state === UpdateState.ROLLBACK_PAUSED) return spec;
+  const hasFailed = taskFailure({ tasks: view.tasks.filter(({ id }) => view.upToDate.has(id)) });
+  return hasFailed && { ...spec, task: { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 } };
+}
+
+/** Describes which services have not converged, and why. */
+function pendingText(states: readonly ServiceState[]): string {
+  return states
+    .filter(({ progress }) => !progress?.converged)
+    .map(({ name, progress, waitsFor }) => {
+      if (!progress) return `${name} waits for ${waitsFor.join(" and ")}`;
+      const reason = progress.slots.find((slot) => slot.reason !== "")?.reason;
+      const done = progress.running + (progress.completed ?? 0);
+      return `${name} has ${done} of ${progress.wanted ?? "?"} tasks${reason ? `: ${reason}` : ""}`;
+    })
+    .join("; ");
+}

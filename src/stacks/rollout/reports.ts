@@ -1,0 +1,15 @@
+/** Converts the progress of services for the way from the leader to a client. The module is pure. */
+import type { DeployedService } from "../../api/generated/tswarm/v1/deployments.js";
+import type { ServiceState } from "./steps.js";
+
+export function deployedService({ name, progress, waitsFor }: ServiceState): DeployedService {
+  if (!progress) return { name, progress, waitsFor };
+  const { slots, failure: _, warning: __, ...counts } = progress;
+  return { name, waitsFor, progress: { ...counts, reason: slots.find(({ reason }) => reason !== "")?.reason ?? "" } };
+}
+
+export function serviceState({ name, progress, waitsFor }: DeployedService): ServiceState {
+  if (!progress) return { name, progress, waitsFor };
+  const slots = [{ key: "", slot: 0, nodeId: "", state: undefined, reason: progress.reason }];
+  return { name, waitsFor, progress: { ...progress, wanted: progress.wanted, slots, failure: undefined } };
+}

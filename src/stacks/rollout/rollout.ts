@@ -1,0 +1,177 @@
+/** Observes a stack, asks the planner, and makes its calls. The leader and tsctl differ only in their connections. */
+import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { StackChange } from "../../api/generated/tswarm/v1/deployments.js";
+import { ReleasesService } from "../../api/generated/tswarm/v1/releases.js";
+import { ResolveImages } from "../../api/generated/tswarm/v1/service_images.js";
+import { overrideBudget } from "../../client/budgets.js";
+import { type Connection, unlessStatus } from "../../client/connection.js";
+import { ClientError } from "../../client/failure.js";
+import { type ImageOptions, writeNewService, writeService } from "../../client/image/service-writes.js";
+import { serviceName } from "../../client/objects.js";
+import { withFailover } from "../../client/patient-connection.js";
+import { isVersionConflict } from "../../client/retry-on-conflict.js";
+import { Status } from "../../client/rpc/status.js";
+import { stoppedSpec } from "../../model/stopped-service.js";
+import { remove, withoutUsed } from "../deploy/clean-up.js";
+import type { StackObject } from "../deploy/plan.js";
+import { withSubject } from "../deploy/refusal.js";
+import { readStackView } from "../deploy/stack-view.js";
+import { endingNote } from "./handovers.js";
+import { RolloutPlanner } from "./planner.js";
+import { prepareSuccessor } from "./prepare-successor.js";
+import type { RolloutPlan, ServiceState, Step, WriteStep } from "./steps.js";
+
+export interface RolloutHost {
+  now(): number;
+  /** Reports each change once it is made. */
+  did(change: StackChange): void | Promise<void>;
+  progress(states: readonly ServiceState[]): void;
+  warn(text: string): void;
+  tell(text: string): void;
+}
+
+export interface Advance {
+  readonly isOver?: boolean;
+  /** The longest pause before the next round; 0 after a change. */
+  readonly dueMs: number;
+  /** The predecessor whose handover must not be cut short. */
+  readonly handover?: string | undefined;
+}
+
+/** The limit on version conflicts in a row, so that constant contention ends in an error. */
+const MAX_CONFLICTS = 10;
+
+export class StackRollout {
+  readonly #connection: Connection;
+  readonly #plan: RolloutPlan;
+  readonly #host: RolloutHost;
+  readonly #planner: RolloutPlanner;
+  readonly #shown = new Set<string>();
+  #sinceMs: number;
+  #conflicts = 0;
+
+  /** @param recorded the changes so far, if another leader has begun */
+  constructor(connection: Connection, plan: RolloutPlan, host: RolloutHost, recorded?: readonly StackChange[]) {
+    this.#connection = connection;
+    this.#plan = plan;
+    this.#host = host;
+    this.#planner = new RolloutPlanner(plan, recorded);
+    this.#sinceMs = host.now();
+  }
+
+  /**
+   * Runs one round.
+   * @param signal ends it between two changes, after which the rollout can go on
+   * @param isHeld whether nothing but a handover may go on, because a newer deployment waits
+   * @throws ClientError when the rollout has failed; the signal's reason
+   */
+  async advance(signal: AbortSignal, isHeld = false): Promise<Advance> {
+    const { stack, timeoutMs } = this.#plan;
+    const { now } = this.#host;
+    const view = await readStackView(withFailover(this.#connection, { now, signal, waitTimeoutMs: timeoutMs }), stack);
+    const round = this.#planner.next(view, now());
+    const { steps, handover, dueMs = Number.POSITIVE_INFINITY } = round;
+    for (const text of round.warnings ?? []) this.#once("warn", text);
+    if (round.states) this.#host.progress(round.states);
+    for (const text of round.notes ?? []) this.#once("tell", text);
+    if (steps.length === 0) {
+      const leftMs = this.#sinceMs + (timeoutMs ?? Number.POSITIVE_INFINITY) - now();
+      if (leftMs <= 0) throw new ClientError(round.timeoutText!(`${timeoutMs! / 1000} s`));
+      return { dueMs: Math.min(dueMs, leftMs), handover };
+    }
+    if (isHeld && !handover && steps[0]!.kind !== "record") return { dueMs };
+    for (const step of steps) {
+      signal.throwIfAborted();
+      try {
+        await this.#apply(step, signal);
+      } catch (error) {
+        if (!isVersionConflict(error) || ++this.#conflicts === MAX_CONFLICTS) throw error;
+        return { dueMs: 0, handover };
+      }
+      this.#conflicts = 0;
+    }
+    return { isOver: steps[0]!.kind === "clean-up", dueMs: 0, handover };
+  }
+
+  async #apply(step: Step, signal: AbortSignal): Promise<void> {
+    const connection = this.#connection;
+    switch (step.kind) {
+      case "record":
+        return this.#record(step.change);
+      case "prepare":
+        await prepareSuccessor(connection, this.#plan, step, signal, (text) => this.#host.tell(text));
+        return this.#planner.did(step);
+      case "override-budget":
+        await overrideBudget(connection, { $case: "serviceId", value: step.present.id });
+        return this.#planner.did(step);
+      case "write": {
+        const { name } = step.service;
+        const written = await withSubject(`service ${name}`, this.write(step));
+        if (!written) throw new ClientError(`the manager accepted the service ${name} but returned no ID`);
+        this.#planner.did(step, { ...written, spec: written.spec ?? step.spec });
+        await this.#record({ kind: "service", id: written.id, name, action: step.present ? "updated" : "created" });
+        if (this.#plan.ignoresBudget) await this.#apply({ kind: "override-budget", present: written }, signal);
+        return;
+      }
+      case "stop": {
+        const { id, meta, spec } = step.present;
+        const name = serviceName(step.present);
+        const change = { serviceId: id, serviceVersion: meta?.version, spec: stoppedSpec(spec!) };
+        const options = { resolve: ResolveImages.NEVER, takesOverRoutes: true };
+        await withSubject(`service ${name}`, writeService(connection, change, options));
+        await this.#record({ kind: "service", id, name, action: "stopped" });
+        return this.#once("tell", endingNote(name));
+      }
+      case "remove":
+        await this.#remove({ kind: "service", id: step.present.id, name: serviceName(step.present) });
+        // The wait for its tasks has a time limit of its own.
+        this.#sinceMs = this.#host.now();
+        return;
+      case "clean-up":
+        // A limited certificate leaves earlier contents to the next deployment that may remove them.
+        await (this.#plan.prunes ? this.#cleanUp() : unlessStatus(Status.PERMISSION_DENIED, this.#cleanUp()));
+    }
+  }
+
+  protected async write({ service, present, spec }: WriteStep): Promise<Service | undefined> {
+    const connection = this.#connection;
+    const { stack, origin } = this.#plan;
+    const serviceVersion = present?.meta?.version;
+    if (origin?.restores && service.spec) {
+      // Only the leader has the digests of a release.
+      const request = { stack, number: origin.restores, name: service.name, serviceVersion };
+      const { serviceId } = await connection.call(ReleasesService.restoreService, request);
+      return (await connection.call(ControlService.getService, { serviceId, insertDefaults: false })).service;
+    }
+    // The leader has checked who has each route when the deployment is over.
+    const options: ImageOptions = {
+      resolve: service.resolve,
+      restoredSpecVersion: service.target?.specVersion,
+      takesOverRoutes: true,
+    };
+    if (!present) return (await writeNewService(connection, spec, options)).service;
+    return (await writeService(connection, { serviceId: present.id, serviceVersion, spec }, options)).service;
+  }
+
+  async #cleanUp(): Promise<void> {
+    const { stack, isUndo } = this.#plan;
+    const obsolete = this.#plan.obsolete as readonly StackObject[];
+    for (const object of isUndo ? obsolete : await withoutUsed(this.#connection, stack, obsolete))
+      await this.#remove(object);
+  }
+
+  async #remove(object: StackObject): Promise<void> {
+    if (await remove(this.#connection, object)) await this.#record({ ...object, action: "removed" });
+  }
+
+  async #record(change: StackChange): Promise<void> {
+    this.#planner.changes.push(change);
+    await this.#host.did(change);
+  }
+
+  #once(kind: "warn" | "tell", text: string): void {
+    if (!this.#shown.has(text)) this.#host[kind](text);
+    this.#shown.add(text);
+  }
+}

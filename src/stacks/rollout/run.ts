@@ -1,0 +1,83 @@
+/** Takes a deployment from its rollout, through the undo after a failure, to its outcome. */
+import {
+  type Deployment,
+  DeploymentFailure,
+  type DeploymentPlan,
+  Deployment_State as State,
+} from "../../api/generated/tswarm/v1/deployments.js";
+import type { Connection } from "../../client/connection.js";
+import { ClientError } from "../../client/failure.js";
+import { ConcurrentChangeError } from "../deploy/concurrent-changes.js";
+import { readStackView } from "../deploy/stack-view.js";
+import { type Advance, type RolloutHost, StackRollout } from "./rollout.js";
+import { RolloutError } from "./steps.js";
+import { planUndo } from "./undo-plan.js";
+
+/** A message may name each service of a stack, and has to fit into a record. */
+const MAX_MESSAGE_LENGTH = 20_000;
+
+export class DeploymentRun {
+  /** It is replaced whenever something in it changes. */
+  deployment: Deployment;
+  readonly plan: DeploymentPlan;
+  readonly #connection: Connection;
+  readonly #host: RolloutHost;
+  readonly #forward: StackRollout;
+  #undo: StackRollout | undefined;
+
+  /** @param isResumed whether another run has begun the deployment */
+  constructor(
+    connection: Connection,
+    plan: DeploymentPlan,
+    deployment: Deployment,
+    host: RolloutHost,
+    isResumed = false,
+  ) {
+    this.deployment = deployment;
+    this.plan = plan;
+    this.#connection = connection;
+    this.#host = host;
+    const did: RolloutHost["did"] = (change) => {
+      this.#update({ changes: [...this.deployment.changes, change] });
+      return host.did(change);
+    };
+    this.#forward = new StackRollout(connection, plan, { ...host, did }, isResumed ? deployment.changes : undefined);
+  }
+
+  /** Runs one round, as {@link StackRollout.advance} does. A failure becomes the state of the deployment. */
+  async advance(signal: AbortSignal, isHeld = false): Promise<Advance> {
+    const isUndo = this.deployment.state === State.ROLLING_BACK;
+    try {
+      if (isUndo) this.#undo ??= await this.#beginUndo();
+      const advance = await (this.#undo ?? this.#forward).advance(signal, isHeld);
+      if (advance.isOver) this.#update({ state: isUndo ? State.ROLLED_BACK : State.SUCCEEDED });
+      return advance;
+    } catch (error) {
+      if (signal.aborted) return { dueMs: 0 };
+      if (!(error instanceof ClientError)) throw error;
+      const failure = failureOf(error);
+      const { rollsBack, prepared, inherited } = this.plan;
+      const hasChanges = this.deployment.changes.length + prepared.length + inherited.length > 0;
+      const undoes = rollsBack && hasChanges && !failure.isOld && !(error instanceof ConcurrentChangeError);
+      if (isUndo) this.#update({ state: State.FAILED, undoFailure: failure.message });
+      else this.#update({ state: undoes ? State.ROLLING_BACK : State.FAILED, failure });
+      return { dueMs: 0 };
+    }
+  }
+
+  async #beginUndo(): Promise<StackRollout> {
+    const view = await readStackView(this.#connection, this.plan.stack);
+    const { plan, notes } = planUndo(this.plan, this.deployment.changes, view);
+    this.#update({ undoNotes: notes });
+    return new StackRollout(this.#connection, plan, { ...this.#host, did() {}, progress() {} });
+  }
+
+  #update(change: Partial<Deployment>): void {
+    this.deployment = { ...this.deployment, ...change };
+  }
+}
+
+export function failureOf(error: Error): DeploymentFailure {
+  const { service, task, isOld } = error instanceof RolloutError ? error : ({} as Partial<RolloutError>);
+  return DeploymentFailure.fromPartial({ message: error.message.slice(0, MAX_MESSAGE_LENGTH), service, task, isOld });
+}

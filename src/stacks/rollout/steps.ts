@@ -1,0 +1,78 @@
+/** What the planner of a rollout decides, and how it fails. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type {
+  DeploymentPlan,
+  PlannedService,
+  StackChange,
+  UndoTarget,
+} from "../../api/generated/tswarm/v1/deployments.js";
+import type { Progress } from "../../client/convergence/view.js";
+import { ClientError } from "../../client/failure.js";
+import type { TaskFailure } from "../deploy/task-failure.js";
+
+export interface RolloutService extends PlannedService {
+  /** In an undo, what the service returns to. */
+  readonly target?: UndoTarget;
+}
+
+export interface RolloutPlan extends DeploymentPlan {
+  readonly services: readonly RolloutService[];
+  /** An undo removes services first, and goes on when one does not start. */
+  readonly isUndo?: boolean;
+}
+
+export interface WriteStep {
+  readonly kind: "write";
+  readonly service: RolloutService;
+  readonly present: Service | undefined;
+  readonly spec: ServiceSpec;
+}
+
+export type Step =
+  | WriteStep
+  | { readonly kind: "prepare"; readonly service: RolloutService; readonly predecessor: string }
+  | { readonly kind: "stop" | "remove" | "override-budget"; readonly present: Service }
+  | { readonly kind: "clean-up" }
+  /** A change that an earlier leader has made, and has not recorded any more. */
+  | { readonly kind: "record"; readonly change: StackChange };
+
+/** What is to be done in one state of the stack. */
+export interface Round {
+  readonly steps: readonly Step[];
+  readonly states?: readonly ServiceState[] | undefined;
+  /** Each of these lines is shown once, however many rounds have it. */
+  readonly notes?: readonly string[];
+  readonly warnings?: readonly string[];
+  /** The predecessor that is stopped while no successor is written yet. */
+  readonly handover?: string | undefined;
+  /** The time after which there is something to do even if nothing changes. */
+  readonly dueMs?: number;
+  /** Says what has not happened in time. @param time the limit, as "30 s" */
+  timeoutText?(time: string): string;
+}
+
+/** The progress of one service in a rollout. */
+export interface ServiceState {
+  readonly name: string;
+  /** The progress; undefined while the service waits for others. */
+  readonly progress: Progress | undefined;
+  /** The services that it waits for: `db to be healthy`. */
+  readonly waitsFor: readonly string[];
+}
+
+/** Reports that a service failed to start, and why. */
+export class RolloutError extends ClientError {
+  override readonly name = "RolloutError";
+  constructor(
+    message: string,
+    /** The name of the service. */
+    readonly service: string,
+    /** The task that shows the reason; undefined when none has begun. */
+    readonly task: TaskFailure | undefined,
+    /** Whether the service is unchanged, and did not run before the deployment either. */
+    readonly isOld: boolean,
+  ) {
+    super(message);
+  }
+}

@@ -1,0 +1,113 @@
+/** Gives a deployment to the leader, and follows it to its end. */
+import { randomUUID } from "node:crypto";
+import {
+  type Deployment,
+  type DeploymentPlan,
+  DeploymentsService,
+  type FollowDeploymentRequest,
+  type FollowDeploymentResponse,
+  type StackChange,
+} from "../../api/generated/tswarm/v1/deployments.js";
+import { abortable } from "../../async/timeout.js";
+import { type Connection, hasStatus } from "../../client/connection.js";
+import { ClientError } from "../../client/failure.js";
+import { isTemporary, patientConnection } from "../../client/patient-connection.js";
+import { Status } from "../../client/rpc/status.js";
+import { blockerText, isOver } from "../../model/deployments.js";
+import { serviceState } from "./reports.js";
+import type { RolloutHost } from "./rollout.js";
+
+export interface Watcher extends RolloutHost {
+  /** Interrupts the deployment. */
+  readonly signal: AbortSignal;
+  /** Is called once when the rollout has failed, before an undo removes the failed tasks. */
+  failed(deployment: Deployment): Promise<void>;
+}
+
+/** The leader answers within five seconds. */
+const ANSWER_MS = 20_000;
+/** How long an interruption tries to reach a leader. */
+const INTERRUPT_MS = 10_000;
+
+/** @returns the deployment's id; undefined when the managers cannot carry it out for this client @throws ClientError */
+export async function submitDeployment(
+  connection: Connection,
+  plan: DeploymentPlan,
+  { now, signal }: Pick<Watcher, "now" | "signal">,
+): Promise<string | undefined> {
+  const request = { id: randomUUID(), plan };
+  try {
+    await connection.call(DeploymentsService.submit, request);
+  } catch (error) {
+    // A certificate for single services has no say over their stack.
+    if (hasStatus(error, Status.UNIMPLEMENTED) || hasStatus(error, Status.PERMISSION_DENIED)) return undefined;
+    // gRPC refuses a message beyond the limit of a connection with this code too.
+    if (hasStatus(error, Status.RESOURCE_EXHAUSTED) && error.message.includes("larger than max")) return undefined;
+    if (!isTemporary(error) && !hasStatus(error, Status.RESOURCE_EXHAUSTED)) throw error;
+    const patient = patientConnection(connection, { now, signal, waitTimeoutMs: plan.timeoutMs });
+    await patient.call(DeploymentsService.submit, request).catch((last: unknown) => {
+      throw outOfSight(plan.stack, signal.aborted ? error : last);
+    });
+  }
+  return request.id;
+}
+
+/** @returns the deployment at its end @throws ClientError when no leader answers for long */
+export async function followDeployment(
+  connection: Connection,
+  plan: DeploymentPlan,
+  id: string,
+  watcher: Watcher,
+): Promise<Deployment> {
+  // A new leader may find the changes of the last one in another order.
+  const shown = new Set<string>();
+  const isNew = (key: string): boolean => !shown.has(key) && !!shown.add(key);
+  const show = (changes: readonly StackChange[]): void => {
+    for (const change of changes) if (isNew(`${change.action} ${change.id}`)) watcher.did(change);
+  };
+  let request = { id, stack: plan.stack, cursor: "", hasSeenFailure: false, interrupts: false };
+  for (;;) {
+    const answer = await ask(connection, request, plan.timeoutMs, watcher).catch((error: unknown) => {
+      throw outOfSight(plan.stack, error);
+    });
+    const deployment = answer.deployment!;
+    const { changes, blocker, failure } = deployment;
+    if (blocker && isNew(blockerText(blocker))) watcher.tell(`waiting for ${blockerText(blocker)}`);
+    for (const { changes: count, note, warning, services } of answer.reports) {
+      show(changes.slice(0, count));
+      if (note) watcher.tell(note);
+      else if (!warning) watcher.progress(services.map(serviceState));
+      else if (isNew(warning)) watcher.warn(warning);
+    }
+    show(changes);
+    if (failure && !request.hasSeenFailure) await watcher.failed(deployment);
+    if (isOver(deployment)) return deployment;
+    request = { ...request, cursor: answer.cursor, hasSeenFailure: failure !== undefined };
+  }
+}
+
+async function ask(
+  connection: Connection,
+  request: FollowDeploymentRequest,
+  waitTimeoutMs: number | undefined,
+  { now, signal }: Watcher,
+): Promise<FollowDeploymentResponse> {
+  try {
+    signal.throwIfAborted();
+    const patient = patientConnection(connection, { now, signal, waitTimeoutMs });
+    return await abortable(patient.call(DeploymentsService.follow, request, ANSWER_MS), signal);
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  }
+  const brief = patientConnection(connection, {
+    now,
+    signal: new AbortController().signal,
+    waitTimeoutMs: INTERRUPT_MS,
+  });
+  return brief.call(DeploymentsService.follow, { ...request, interrupts: true }, INTERRUPT_MS);
+}
+
+function outOfSight(stack: string, error: unknown): unknown {
+  if (!(error instanceof ClientError)) return error;
+  return new ClientError(`${error.message}; the deployment may go on without this command: see "tsctl why ${stack}"`);
+}

@@ -1,0 +1,88 @@
+/** Plans the rollout that takes back what a failed deployment has done. The module is pure. */
+import { isDeepStrictEqual } from "node:util";
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import {
+  DeploymentPlan,
+  PlannedService,
+  type StackChange,
+  UndoTarget,
+} from "../../api/generated/tswarm/v1/deployments.js";
+import { ClientError } from "../../client/failure.js";
+import { lastConverged } from "../../model/last-converged.js";
+import { safeRollback } from "../../model/safe-rollback.js";
+import { isStopped } from "../../model/stopped-service.js";
+import { isRolledBack } from "../deploy/concurrent-changes.js";
+import type { StackView } from "../deploy/stack-view.js";
+import { differences } from "./changed-services.js";
+import type { RolloutPlan, RolloutService } from "./steps.js";
+
+/** Lists what becomes of the services that a deployment, and those that it has superseded, have changed. */
+export function undoTargets(plan: DeploymentPlan, changes: readonly StackChange[]): readonly UndoTarget[] {
+  const own = changes.flatMap(({ kind, id, name, action }): UndoTarget[] => {
+    if (kind !== "service" || action === "removed" || plan.inherited.some((one) => one.id === id)) return [];
+    const target = UndoTarget.fromPartial({ id, name });
+    if (action === "created") return [target];
+    if (action === "stopped") {
+      const { predecessor, successors } = plan.handovers.find((one) => one.predecessor!.id === id)!;
+      // A second database server does not return.
+      if (successors.some((one) => !one.isNew && one.kind === "database")) return [];
+      return [{ ...target, ...goodVersion(predecessor!), hasReplicas: true, successors }];
+    }
+    const { before, spec, runsOnce } = plan.services.find((one) => one.name === name)!;
+    const hasReplicas = spec !== undefined && !isDeepStrictEqual(spec.mode, before!.spec!.mode);
+    // An old migration must not run against the present data.
+    return runsOnce ? [] : [{ ...target, ...goodVersion(before!), hasReplicas }];
+  });
+  return [...plan.inherited, ...own];
+}
+
+function goodVersion(service: Service): Pick<UndoTarget, "spec" | "specVersion"> {
+  const { spec, specVersion } = isStopped(service.spec) ? service : lastConverged(service);
+  return { spec: { ...spec!, mode: isStopped(spec) ? spec!.mode : service.spec!.mode }, specVersion };
+}
+
+/**
+ * Handovers are undone first, because the other services may need the predecessors in order to start.
+ * @returns the rollout, and a line for each service that keeps something of the deployment
+ * @throws ClientError when a predecessor is gone, or when the undo would open access
+ */
+export function planUndo(
+  failed: DeploymentPlan,
+  changes: readonly StackChange[],
+  view: StackView,
+): { readonly plan: RolloutPlan; readonly notes: readonly string[] } {
+  const targets = undoTargets(failed, changes);
+  const predecessors = targets.filter(({ successors }) => successors.length > 0);
+  const pruned = predecessors.find(({ id }) => !view.services.has(id));
+  if (pruned) throw new ClientError(`service ${pruned.name} is already removed`);
+  const takers = predecessors.flatMap(({ successors }) => successors.map(({ name }) => name));
+  const awaited = predecessors.filter(({ successors }) => successors.every(({ isNew }) => isNew));
+  const notes = failed.services
+    .filter(({ runsOnce, before, spec }) => runsOnce && spec && changes.some(({ id }) => id === before?.id))
+    .filter(({ name }) => !targets.some((one) => one.name === name))
+    .map(({ name }) => `service ${name} stays as it is, since migrations are not undone`);
+  const services = targets.flatMap((target): RolloutService[] => {
+    const { id, name, hasReplicas, successors } = target;
+    const before = view.services.get(id)?.service;
+    if (!target.spec || !before?.spec) return [];
+    const earlier = hasReplicas || isStopped(before.spec) ? target.spec : { ...target.spec, mode: before.spec.mode };
+    const isHandover = isStopped(before.spec) || isStopped(earlier);
+    const { spec, note } = isHandover ? { spec: earlier, note: "" } : safeRollback(before.spec, earlier);
+    const text = `service ${name}${note.replace(/^;/, ":")}`;
+    if (!spec) throw new ClientError(text);
+    if (note !== "") notes.push(text);
+    const [first, condition] =
+      successors.length > 0 ? [successors, "released"] : [takers.includes(name) ? [] : awaited, "healthy"];
+    const dependsOn = first.map((one) => ({ service: one.name, condition }));
+    const isBack = isRolledBack(before) && differences(before.spec, spec).length === 0;
+    const planned = PlannedService.fromPartial({ name, key: name, hasReplicas, dependsOn });
+    return [{ ...planned, before, spec: isBack ? undefined : spec, target }];
+  });
+  const { stack, timeoutMs, prepared } = failed;
+  const obsolete = prepared.filter(({ action }) => action === "created");
+  const removals = targets.flatMap(({ id, spec }) => (spec ? [] : (view.services.get(id)?.service ?? [])));
+  return {
+    plan: { ...DeploymentPlan.fromPartial({ stack, timeoutMs }), services, removals, obsolete, isUndo: true },
+    notes,
+  };
+}
