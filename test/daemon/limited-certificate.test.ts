@@ -84,6 +84,9 @@ test("a limited certificate changes the images of its stack, and sees and change
   t.regex(await pipeline("stack history shop"), /^3 .* certificate ci .* detached\s+exit 0$/m);
   t.is(await pipeline("stack history bank"), `tsctl: ${RULE}\nexit 1`);
   t.is(await pipeline("stack rollback --yes shop"), `tsctl: ${RULE}\nexit 1`);
+  // A rollback goes to a version that has converged, which without an engine only one without replicas does.
+  t.regex(await admin("service scale --verify 0s shop_web=0"), /exit 0$/);
+  await until("the follower has it", async () => /update completed/.test(await pipeline("service inspect shop_web")));
   t.regex(await update("--image web:3 shop_web"), /exit 0$/);
   t.regex(await pipeline("service rollback --detach shop_web"), /exit 0$/);
   t.is(await image(), "web:2\nexit 0");
@@ -112,6 +115,8 @@ test("a limited certificate changes the images of its stack, and sees and change
   t.regex(await admin("service update --detach --user nobody shop_web"), /exit 0$/);
   await until("the follower has it", async () => /nobody/.test(await pipeline("service inspect shop_web")));
   t.regex(await pipeline("service rollback --detach shop_web"), /would also change in user/);
+  t.regex(await admin("service scale --detach shop_web=1"), /exit 0$/);
+  await until("the follower has the task", async () => /shop_web\.1/.test(await pipeline("service ps shop_web")));
 
   const refused = [
     "service rm shop_web",

@@ -1,11 +1,12 @@
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { EndpointSpec_ResolutionMode as Mode } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Service } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
 import { findService, listTasks, serviceMode, serviceName } from "../../client/objects.js";
 import { serviceWithDefaults } from "../../engine-api/swarm/find.js";
 import { ALGORITHM_LABEL } from "../../model/load-balancing.js";
+import { openAddresses } from "../../model/open-addresses.js";
 import { portRanges } from "../../model/port-ranges.js";
 import { whyStepsAreSkipped } from "../../model/pre-start.js";
-import { restrictionOf } from "../../model/publish-label.js";
 import { counted } from "../../model/text/format.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { serviceShape } from "../docker-json.js";
@@ -45,7 +46,9 @@ export const inspectServices: Action = async (invocation) => {
       const networkOf = await namesOf(invocation, connection, "network", networkIds);
       const nodes = await nodesOf(invocation, connection, tasks);
       const schedule = await scheduleSections(connection, service);
-      return describe(service, networkOf, schedule) + renderTasks(invocation, tasks, { withNode: true, ...nodes });
+      return (
+        describe(service, tasks, networkOf, schedule) + renderTasks(invocation, tasks, { withNode: true, ...nodes })
+      );
     },
   });
 };
@@ -53,7 +56,7 @@ export const inspectServices: Action = async (invocation) => {
 /** Defines `tsctl service inspect` and its flags. */
 export const SERVICE_INSPECT_COMMAND: CommandDefinition = { configure: addPretty, run: inspectServices };
 
-function describe(service: Service, networkOf: NameOf, schedule: readonly Section[]): string {
+function describe(service: Service, tasks: readonly Task[], networkOf: NameOf, schedule: readonly Section[]): string {
   const { spec, endpoint } = service;
   const sections: Section[] = [
     ["ID", service.id],
@@ -70,7 +73,7 @@ function describe(service: Service, networkOf: NameOf, schedule: readonly Sectio
     ["Warning", whyStepsAreSkipped(spec) ?? ""],
     ["Endpoint mode", formatEnum(Mode, spec?.endpoint?.mode)],
     ["Algorithm", spec?.annotations?.labels[ALGORITHM_LABEL] ?? ""],
-    ["Ports", portLines(service)],
+    ["Ports", portLines(service, tasks)],
     ...routeSections(spec),
     ["Virtual addresses", (endpoint?.virtualIps ?? []).map(({ networkId, addr }) => `${networkOf(networkId)} ${addr}`)],
     ["Runs", runtimeSections(spec?.task)],
@@ -101,8 +104,8 @@ function jobRunText({ jobStatus }: Service): string {
   return `${jobStatus.jobIteration?.index ?? 0}, started ${timestampText(jobStatus.lastExecution)}`;
 }
 
-function portLines(service: Service): readonly string[] {
-  const { addressesOf } = restrictionOf(service.spec);
+function portLines(service: Service, tasks: readonly Task[]): readonly string[] {
+  const addressesOf = openAddresses(service, tasks);
   return portRanges(servicePorts(service), addressesOf).flatMap((port) =>
     formatRange(port, addressesOf).map((text) => `${text} ${publishModeName(port.publishMode)}`),
   );

@@ -8,9 +8,10 @@ import type { Connection } from "../../client/connection.js";
 import { SERVICE_FILTERS } from "../../client/filters.js";
 import { idleState } from "../../client/jobs/wording.js";
 import { tasksNotLost } from "../../client/leaderless.js";
-import { byName, listNodes, listServices, serviceMode, serviceName } from "../../client/objects.js";
+import { byName, listNodes, listServices, listTasks, serviceMode, serviceName } from "../../client/objects.js";
+import { openAddresses, pendingRestrictions } from "../../model/open-addresses.js";
 import { whyStepsAreSkipped } from "../../model/pre-start.js";
-import { restrictionOf } from "../../model/publish-label.js";
+import { type AddressesOf, restrictsPorts } from "../../model/publish-label.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
 import type { CommandDefinition } from "../command-maker.js";
@@ -62,7 +63,13 @@ export async function printServices(
   const rows = invocation.flags.quiet === true ? services.map(withoutCounts) : await countTasks(connection, services);
   const isList = invocation.flags.quiet !== true;
   const nodes = isList && services.some(publishes) ? await listNodes(connection) : [];
-  const portProblems = (service: Service) => portWarnings(servicePorts(service), service.spec, nodes);
+  const serviceIds = services.filter(({ spec }) => isList && restrictsPorts(spec)).map(({ id }) => id);
+  const tasks = serviceIds.length > 0 ? await listTasks(connection, { serviceIds }) : [];
+  const open = (service: Service) => openAddresses(service, tasks);
+  const portProblems = (service: Service) => [
+    ...portWarnings(servicePorts(service), service.spec, nodes),
+    ...pendingRestrictions(service, open(service)),
+  ];
   const hostsText = ({ service: { spec } }: Row) =>
     invocation.flags.trunc === false ? routedHosts(spec).join(", ") : hostsCell(spec);
   await printList(invocation, {
@@ -80,7 +87,7 @@ export async function printServices(
       },
       {
         title: "PORTS",
-        value: ({ service }) => formatPorts(servicePorts(service), restrictionOf(service.spec).addressesOf).join(", "),
+        value: ({ service }) => formatPorts(servicePorts(service), open(service)).join(", "),
       },
       ...(services.some(({ spec }) => routedHosts(spec).length > 0) ? [{ title: "HOSTS", value: hostsText }] : []),
     ],
@@ -99,7 +106,7 @@ export async function printServices(
       completed: counts.completedTasks,
       runtime: runtimeName(service.spec?.task),
       runs: runtimeText(service.spec?.task),
-      ports: portsJson(service),
+      ports: portsJson(service, open(service)),
       virtualIps: (service.endpoint?.virtualIps ?? []).map(({ networkId, addr }) => ({ networkId, address: addr })),
       update: updateState(service),
       labels: service.spec?.annotations?.labels ?? {},
@@ -114,8 +121,7 @@ export async function printServices(
   printRemarks(invocation, remarks, "tsctl service ls");
 }
 
-function portsJson(service: Service): readonly object[] {
-  const { addressesOf } = restrictionOf(service.spec);
+function portsJson(service: Service, addressesOf: AddressesOf): readonly object[] {
   return servicePorts(service).map((port) => ({
     published: port.publishedPort,
     target: port.targetPort,

@@ -1,9 +1,13 @@
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { changeService } from "../../client/change-service.js";
+import { isUpdating } from "../../client/convergence/assess.js";
 import { findService, serviceName } from "../../client/objects.js";
+import { isUnfinished } from "../../model/last-converged.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import type { Action } from "../invocation.js";
 import { printChanged } from "../render/list.js";
+import { printWarnings } from "../render/warnings.js";
 import { parseWhole } from "../values/amount.js";
 import { addWaitFlags, readWaitFlags, waitForService } from "./progress/wait.js";
 import { withReplicas } from "./spec/mode.js";
@@ -23,17 +27,26 @@ export const scaleServices: Action = async (invocation) => {
   }
   for (const [at, service] of found.entries()) {
     const { replicas, argument } = wanted[at]!;
+    // An unchanged specification would make another attempt at a paused update.
+    const mode = service.spec?.mode;
+    if (isUnfinished(service) && mode?.$case === "replicated" && mode.value.replicas === replicas) continue;
     await changeService(connection, service, (spec) => ({ ...spec, mode: withReplicas(spec, replicas, argument) }));
   }
   const changed = found.map((service) => ({ id: service.id, name: serviceName(service) }));
   printChanged(invocation, changed, "name");
+  printWarnings(invocation.terminal, found.flatMap(pauseWarnings));
   if (waiting.detach) return undefined;
   for (const service of changed) {
-    const status = await waitForService(invocation, connection, service, waiting);
+    const status = await waitForService(invocation, connection, { ...service, rollbackWanted: true }, waiting);
     if (status !== ExitCode.success) return status;
   }
   return undefined;
 };
+
+function pauseWarnings(service: Service): readonly string[] {
+  if (!isUnfinished(service) || isUpdating(service)) return [];
+  return [`service ${serviceName(service)} is scaled, but scaling does not resume its paused update`];
+}
 
 /** Defines `tsctl service scale` and its flags. */
 export const SERVICE_SCALE_COMMAND: CommandDefinition = {

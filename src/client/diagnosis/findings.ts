@@ -15,9 +15,9 @@ import { addressesPrefix } from "../../model/host-address.js";
 import { shortReference } from "../../model/image-reference.js";
 import { ENGINE_LABEL } from "../../model/labels/node-labels.js";
 import { EVICTED_LABEL } from "../../model/labels/task-label.js";
+import { openAddresses } from "../../model/open-addresses.js";
 import { pathNotesOf } from "../../model/path-notes.js";
 import { portRanges, publishedText, targetText } from "../../model/port-ranges.js";
-import { restrictionOf } from "../../model/publish-label.js";
 import { readinessOf } from "../../model/readiness.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
@@ -55,7 +55,7 @@ export function serviceFindings(serviceCase: ServiceCase, slots: readonly Slot[]
     const network = snapshot.networks.get(networkId);
     return network && !network.spec?.ingress ? `virtual IP ${bareAddress(addr)} on ${networkName(network)}` : [];
   });
-  const { addressesOf } = restrictionOf(service.spec);
+  const addressesOf = openAddresses(service, wanted);
   const ports = portRanges(service.endpoint?.ports ?? [], addressesOf).map(
     (port) =>
       `${addressesPrefix(addressesOf(port))}${publishedText(port) || "*"}:${targetText(port)}/${formatEnum(Protocol, port.protocol)}`,

@@ -78,7 +78,8 @@ export async function previewImages(
 }
 
 /** Returns whether a write needs more than the Control API has. */
-function needsOptions(spec: ServiceSpec, { takesOverRoutes }: ImageOptions): boolean {
+function needsOptions(spec: ServiceSpec, { takesOverRoutes, restoredSpecVersion }: ImageOptions): boolean {
+  if (restoredSpecVersion !== undefined) return true;
   return hasTags(spec) || (takesOverRoutes === true && serviceRouting(spec) !== undefined);
 }
 

@@ -20,9 +20,9 @@ import { idleState } from "../../client/jobs/wording.js";
 import type { SeenState } from "../../client/leaderless.js";
 import { createdMs, serviceMode } from "../../client/objects.js";
 import { addressesPrefix } from "../../model/host-address.js";
+import { openAddresses } from "../../model/open-addresses.js";
 import { portRanges, publishedText, targetText } from "../../model/port-ranges.js";
 import { awaitedStep } from "../../model/pre-start.js";
-import { restrictionOf } from "../../model/publish-label.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { hasEnded, isWanted } from "../../model/task-states.js";
@@ -85,7 +85,7 @@ export function serviceRow({ snapshot, problemsById }: Assessment, service: Serv
     mode: serviceMode(service),
     isJob: hasRuns(service),
     runs: runsText(service.spec?.task),
-    ports: portTexts(service),
+    ports: portTexts(service, tasks),
     rollout: rolloutOf(snapshot, service, counts.wanted),
   };
   if (isLeaderless(snapshot)) return { ...row, status: seenStatus([...tasksAsSeen(snapshot, tasks).keys()]) };
@@ -199,8 +199,9 @@ export function outdatedTest({
   };
 }
 
-function portTexts({ endpoint, spec }: Service): readonly string[] {
-  const { addressesOf } = restrictionOf(spec);
+function portTexts(service: Service, tasks: readonly Task[]): readonly string[] {
+  const { endpoint, spec } = service;
+  const addressesOf = openAddresses(service, tasks);
   const ports = portRanges(endpoint?.ports.length ? endpoint.ports : (spec?.endpoint?.ports ?? []), addressesOf);
   const texts = ports.slice(0, MAX_PORTS).map((port) => {
     const { protocol, publishMode } = port;

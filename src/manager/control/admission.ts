@@ -11,6 +11,7 @@ import { redactService, withStoredCredentials } from "../registry-credentials.js
 import { atVersion, findService } from "./context.js";
 import type { AdmissionStep, ControlFeature, ServiceWrite } from "./hooks.js";
 import { WITH_ROLLBACK, WRITTEN } from "./hooks.js";
+import { beginTrials, withDueUpdate } from "./unfinished-update.js";
 import { checkRemoteLogin, SSH_PORT_TAKEN_LABEL } from "./validation/endpoint-spec.js";
 import { checkReferences } from "./validation/service-references.js";
 import { checkServiceSpec } from "./validation/service-spec.js";
@@ -98,7 +99,10 @@ export async function writeService(
     const write = resolveWrite({ ...prepared, stored }, tx);
     verifyWrite(write, tx);
     const nowMs = store.clock.now();
-    let service: Service = { ...revise(write, nowMs), jobStatus: nextJobStatus(write, stored, nowMs) };
+    const before = stored && withDueUpdate(tx, stored, features, nowMs);
+    let service = revise({ ...write, stored: before }, nowMs);
+    if (before) service = beginTrials(tx, before, service, features, nowMs);
+    service = { ...service, jobStatus: nextJobStatus(write, stored, nowMs) };
     if (stored) {
       // A look-up may take seconds. What the cluster itself has written meanwhile, such as the status of an update, is no conflict.
       const isCurrent = write.report?.isLookedUp && stored.spec === asked.stored?.spec;

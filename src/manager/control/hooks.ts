@@ -4,6 +4,7 @@ import type { Network, Secret, Service } from "../../api/generated/docker/swarmk
 import type { ClusterSpec, ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Version } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ImageReport, ServiceWrite as WriteRequest } from "../../api/generated/tswarm/v1/service_images.js";
+import type { ServiceVersion } from "../../model/last-converged.js";
 import type { Cause } from "../../store/cause.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
@@ -64,6 +65,8 @@ export interface ServiceWrite
   readonly serviceVersion?: Version | undefined;
   /** The version that the specification had as a revision, on the path "rollback-to". */
   readonly revisionVersion?: Version | undefined;
+  /** The specification that the service had as `restoredSpecVersion`, if that is still known. */
+  readonly restoredSpec?: ServiceSpec | undefined;
   /** What was found out about the images. */
   readonly report?: ImageReport | undefined;
 }
@@ -111,6 +114,8 @@ export interface ControlFeature<Leader = unknown> extends SpecRules {
     leader: Leader,
     refuse: (service: string, reason: string) => void,
   ): Promise<readonly string[]>;
+  /** Lists the earlier versions of a service that the feature keeps. */
+  keptVersions?(read: StoreReader, service: Service): readonly ServiceVersion[];
   /** Removes the feature's records of a service. */
   removeService?(tx: Transaction, service: Service): void;
   checkCluster?(read: StoreReader, spec: ClusterSpec, before: ClusterSpec | undefined, selfId?: string): void;

@@ -1,31 +1,87 @@
 /** What becomes of a service's versions and of its update status when a client changes it. The module is pure. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
   UpdateStatus_UpdateState as UpdateState,
   type UpdateStatus,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { timestampOf } from "../../api/time.js";
+import { timestampMs, timestampOf } from "../../api/time.js";
+import { isUnfinished, lastConverged, type ServiceVersion } from "../../model/last-converged.js";
 import { RELEASE_ROLLBACK } from "../../model/releases.js";
+import { isStopped } from "../../model/stopped-service.js";
+import { specVersionOf } from "../orchestrator/new-task.js";
+import { DEPLOYMENT_ROLLBACK } from "../orchestrator/update-settings.js";
+import { updatingSince } from "../orchestrator/updater.js";
+import { differInCredentialsOnly } from "../registry-credentials.js";
+import { isSameVersion, isScaling } from "./write-meaning.js";
 
+const REQUESTED = "manually requested rollback";
+
+/** Applies a specification that a client has written. @param hasCredentials whether the client has sent any */
+export function rewritten(service: Service, spec: ServiceSpec, nowMs: number, hasCredentials: boolean): Service {
+  if (isUnfinished(service) && isSameVersion(service, spec)) return continued(service, spec, nowMs);
+  const isRefresh = hasCredentials && differInCredentialsOnly(spec, service.spec!);
+  return isRefresh ? refreshed(service, spec, nowMs) : updated(service, spec);
+}
+
+/** Gives the service a new version. One that has not converged never becomes the target of a rollback. */
 export function updated(service: Service, spec: ServiceSpec): Service {
+  const previous = lastConverged(service);
   return {
     ...service,
     spec,
     specVersion: service.meta?.version,
-    previousSpec: service.spec,
-    previousSpecVersion: service.specVersion,
+    previousSpec: previous.spec,
+    previousSpecVersion: previous.specVersion,
     updateStatus: undefined,
   };
 }
 
+/**
+ * Applies a write that asks for the version of an unfinished update. Scaling leaves the update as it is, and outlasts
+ * its rollback. Any other write lets a running update go on, and otherwise makes another attempt.
+ */
+function continued(service: Service, spec: ServiceSpec, nowMs: number): Service {
+  const { previousSpec: previous, updateStatus } = service;
+  if (isScaling(service.spec!, spec)) {
+    const previousSpec = previous && !isStopped(previous) ? { ...previous, mode: spec.mode } : previous;
+    return { ...service, spec, previousSpec };
+  }
+  if (updateStatus?.state === UpdateState.UPDATING) return { ...service, spec };
+  return { ...service, spec, updateStatus: updatingSince(nextAttemptMs(service, nowMs)) };
+}
+
 /** @param spec the previous specification */
 export function rolledBack(service: Service, spec: ServiceSpec, nowMs: number): Service {
-  return {
-    ...updated(service, spec),
-    specVersion: service.previousSpecVersion,
-    updateStatus: rollbackStatus("manually requested rollback", nowMs),
-  };
+  return wentBack(service, { spec, specVersion: service.previousSpecVersion }, rollbackStatus(REQUESTED, nowMs));
+}
+
+/** Lets a rollback go on, or makes another attempt at it. */
+export function rolledBackAgain(service: Service, spec: ServiceSpec, nowMs: number, message = REQUESTED): Service {
+  if (service.updateStatus?.state === UpdateState.ROLLBACK_STARTED) return { ...service, spec };
+  return { ...service, spec, updateStatus: rollbackStatus(message, nextAttemptMs(service, nowMs)) };
+}
+
+/** Returns to the version from before a deployment that has failed. The service may have done so by itself. */
+export function undone(service: Service, target: ServiceVersion, nowMs: number): Service {
+  if (specVersionOf(target) !== specVersionOf(service)) {
+    return wentBack(service, target, rollbackStatus(DEPLOYMENT_ROLLBACK, nowMs));
+  }
+  // Without a rollback to resume, there is no earlier version, and another attempt would repeat a failed migration.
+  return service.updateStatus?.state === UpdateState.ROLLBACK_PAUSED
+    ? rolledBackAgain(service, target.spec!, nowMs, DEPLOYMENT_ROLLBACK)
+    : { ...service, spec: target.spec };
+}
+
+/** The version gets its old number, by which its tasks are recognized and its pre-start steps count as passed. */
+function wentBack(service: Service, target: ServiceVersion, updateStatus: UpdateStatus): Service {
+  return { ...service, ...target, previousSpec: service.spec, previousSpecVersion: service.specVersion, updateStatus };
+}
+
+/** The attempts at one version are told apart by when they began. */
+function nextAttemptMs({ updateStatus }: Service, nowMs: number): number {
+  return Math.max(nowMs, timestampMs(updateStatus?.startedAt) + 1);
 }
 
 /** Rolls back to a revision of the history. It gets a new version, because what does not roll back makes it another specification. */
@@ -42,13 +98,13 @@ export function returnedTo(
 
 /**
  * Gives a service new registry credentials, and keeps its previous specification. A creation, update or rollback that may have failed for lack of them
- * is tried again under a new version. Otherwise the version stays, so that no update begins, whose failure could roll back a revision that has long run.
+ * is tried again. Otherwise the version stays, so that no update begins, whose failure could roll back a revision that has long run.
  */
-export function refreshed(service: Service, spec: ServiceSpec, nowMs: number): Service {
+function refreshed(service: Service, spec: ServiceSpec, nowMs: number): Service {
   const state = service.updateStatus?.state;
   const retried = { ...service, spec, specVersion: service.meta?.version };
   if (state === UpdateState.ROLLBACK_PAUSED) {
-    return { ...retried, updateStatus: rollbackStatus("rollback resumed with new registry credentials", nowMs) };
+    return rolledBackAgain(service, spec, nowMs, "rollback resumed with new registry credentials");
   }
   const isFirst = service.previousSpec === undefined && state !== UpdateState.ROLLBACK_STARTED;
   return state === UpdateState.PAUSED || isFirst ? { ...retried, updateStatus: undefined } : { ...service, spec };

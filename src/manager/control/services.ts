@@ -13,11 +13,11 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { Version } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ServiceWriteResponse } from "../../api/generated/tswarm/v1/service_images.js";
-import { isPausedByPreStop } from "../../model/early-pre-stop.js";
+import { previousVersion } from "../../model/last-converged.js";
 import { DEFAULT_RESTART, DEFAULT_STOP_GRACE, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { asWritten } from "../../model/service-images.js";
-import { specChanges } from "../../model/spec-changes.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
 import { failedPrecondition, StatusError, unimplemented } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
@@ -25,14 +25,16 @@ import { endpointWithoutChoice } from "../allocator/wanted-endpoint.js";
 import { serviceName } from "../names.js";
 import { isJob } from "../orchestrator/new-task.js";
 import { givenSpec } from "../refusals.js";
-import { differInCredentialsOnly, redactService, withCredentialsOf } from "../registry-credentials.js";
+import { redactService, withCredentialsOf } from "../registry-credentials.js";
 import { missingObjects } from "../task-references.js";
 import { writeService } from "./admission.js";
 import { type ControlContext, controlMethods, findService, type Methods } from "./context.js";
 import { anyOf, fitsFilters, namedBySpec } from "./filter.js";
 import type { ServiceWrite } from "./hooks.js";
-import { refreshed, rolledBack, updated } from "./service-revision.js";
+import { rewritten, rolledBack, rolledBackAgain, undone } from "./service-revision.js";
 import { serviceStatus } from "./service-status.js";
+import { isLeavingFailure } from "./unfinished-update.js";
+import { restores } from "./write-meaning.js";
 
 type WriteOptions = Pick<ServiceWrite, "resolve" | "restoredSpecVersion" | "takesOverRoutes">;
 
@@ -81,21 +83,27 @@ export async function updateService(
   const name = serviceName(stored);
   const isRollback = request.rollback === Rollback.PREVIOUS;
   if (isRollback && !stored.previousSpec) throw failedPrecondition(`service ${name} does not have a previous spec`);
+  const isRepeated = isRollback && context.store.view((read) => isLeavingFailure(read, stored));
   // A rollback gets the newest credentials that are known for the registry of its image.
   const asked = isRollback
-    ? [stored.spec, request.spec].reduce<ServiceSpec>(withCredentialsOf, stored.previousSpec!)
+    ? [stored.spec, request.spec].reduce<ServiceSpec>(
+        withCredentialsOf,
+        isRepeated ? stored.spec! : stored.previousSpec!,
+      )
     : writtenSpec(request);
   if (asked.annotations?.name !== name) throw unimplemented("renaming services is not supported");
   if (asked.mode?.$case !== stored.spec?.mode?.$case) throw unimplemented("service mode change is not allowed");
   const hasCredentials = containerOf(asked.task)?.pullOptions !== undefined;
   const path = isRollback ? "rollback" : "update";
+  const { restoredSpecVersion: specVersion } = options;
+  const restoredSpec = specVersion && earlierSpec(context, stored, specVersion);
   const written = writeService(
-    { ...options, context, path, serviceId, serviceVersion, spec: asked, stored },
-    (write, nowMs) => {
-      const isRefresh = hasCredentials && differInCredentialsOnly(write.spec, write.stored!.spec!);
-      // Another attempt at a handover must not cost the version to which a rollback returns.
-      const isRetry = isPausedByPreStop(write.stored!) && specChanges(write.stored!.spec!, write.spec).length === 0;
-      return (isRollback ? rolledBack : isRefresh || isRetry ? refreshed : updated)(write.stored!, write.spec, nowMs);
+    { ...options, context, path, serviceId, serviceVersion, spec: asked, stored, restoredSpec },
+    ({ stored: before, spec }, nowMs) => {
+      if (isRollback) return (isRepeated ? rolledBackAgain : rolledBack)(before!, spec, nowMs);
+      // The client's word is not enough, because a rollback skips the pre-start steps.
+      const isUndo = restoredSpec && !isJob(stored) && restores({ ...stored, spec: restoredSpec }, spec);
+      return isUndo ? undone(before!, { spec, specVersion }, nowMs) : rewritten(before!, spec, nowMs, hasCredentials);
     },
   );
   return written.catch((error: unknown) => {
@@ -104,6 +112,16 @@ export async function updateService(
     const text = `cannot roll back service ${name}: its previous version's ${missing} was removed; update the service instead`;
     throw new StatusError(error.code, text);
   });
+}
+
+/** Finds the specification that a service has had under a version. */
+function earlierSpec(
+  { store, features }: ControlContext,
+  service: Service,
+  { index }: Version,
+): ServiceSpec | undefined {
+  const kept = store.view((read) => features.all.flatMap((feature) => feature.keptVersions?.(read, service) ?? []));
+  return [service, previousVersion(service), ...kept].find(({ specVersion }) => specVersion?.index === index)?.spec;
 }
 
 /** Returns the specification of a request without what managers add to it. @throws StatusError (INVALID_ARGUMENT) */

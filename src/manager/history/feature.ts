@@ -21,6 +21,8 @@ interface Member extends MemberPart {
 export const HISTORY: Feature<ControlLoop, Member> = {
   hiddenKinds: HISTORY_KINDS,
   earlierSpecs: (read, service) => revisionsOf(read, service).map(({ revision }) => revision?.spec),
+  keptVersions: (read, service) =>
+    revisionsOf(read, service).map(({ revision, specVersion }) => ({ spec: revision.spec, specVersion })),
   member({ store, raft, features, control, log }) {
     store.record(historyRecorder(log, features));
     const eventLog = new EventLog(store, raft.status().machine.lastIndex, log);

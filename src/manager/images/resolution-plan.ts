@@ -10,7 +10,9 @@ import { asWritten, type ImageRecord, type ImageRecords, namedImages, recordsOf 
 import { containerMeaning } from "../../model/task-meaning.js";
 import { containerOf } from "../../model/workload.js";
 
-export type ResolveOptions = Pick<ServiceWrite, "resolve" | "restoredSpecVersion">;
+export type ResolveOptions = Pick<ServiceWrite, "resolve" | "restoredSpecVersion"> & {
+  readonly restoredSpec?: ServiceSpec | undefined;
+};
 
 export const DEFAULT_RESOLVE: ResolveOptions = { resolve: ResolveImages.WHEN_NEW };
 
@@ -55,7 +57,7 @@ export function planResolution(
   const restored = options.restoredSpecVersion;
   if (restored) {
     const isPrevious = restored.index === stored?.previousSpecVersion?.index;
-    return { kept: recordsOf(isPrevious ? stored.previousSpec : stored?.spec), lookUps };
+    return { kept: recordsOf(options.restoredSpec ?? (isPrevious ? stored.previousSpec : stored?.spec)), lookUps };
   }
   const records = recordsOf(stored?.spec);
   const before = stored?.spec && containerOf(asWritten(stored.spec).task);

@@ -5,7 +5,7 @@ import { isOver, isWanted, stateOf } from "../task-life.js";
 import { volumeDonor } from "../task-succession.js";
 import { restartRules, restarts } from "./restart.js";
 import { newestTask, type Slot } from "./slot.js";
-import { hasFailedIn, isMadeBy } from "./task-marks.js";
+import { hasFailedIn, isMadeBy, isOnTrialIn } from "./task-marks.js";
 
 const NONE: readonly string[] = [];
 
@@ -40,7 +40,7 @@ function surplusHistory(slot: Slot, historyLimit: number, update: string | undef
     .slice(0, slot.tasks.length - Math.max(limit, least))
     .filter((task) => isOver(task) && isPast(task) && task.desiredState !== TaskState.REMOVE && !counted.has(task))
     .filter((task) => update === undefined || !(isMadeBy(task, update) || hasFailedIn(task, update)))
-    .filter((task) => task !== donor && !completesSlot(task, newest))
+    .filter((task) => task !== donor && !isOnTrialIn(task, update) && !completesSlot(task, newest))
     .map(({ id }) => id);
 }
 

@@ -1,7 +1,7 @@
 /** Keeps one slot occupied: replaces tasks that ended, starts tasks that wait, and stops surplus ones. The functions are pure. */
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { preStopRequest } from "../../model/early-pre-stop.js";
 import { seriesLabels } from "../../model/failure-series.js";
 import { EVICTED_LABEL, NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
@@ -235,6 +235,12 @@ function keepsVersion(task: Task, rules: SlotRules, context: ClusterContext): bo
   return rules.settings.isPaused === true && !rules.isClean(task) && !context.isObsolete?.(task);
 }
 
+/** Whether a task that has to leave its node keeps its version, because the update has yet to reach its slot. */
+function awaitsTurn(task: Task, rules: SlotRules, context: ClusterContext): boolean {
+  const isUpdating = rules.service?.updateStatus?.state === UpdateState.UPDATING;
+  return isUpdating && stateOf(task) === TaskState.RUNNING && !rules.isClean(task) && !context.isObsolete?.(task);
+}
+
 type DesiredAtFirst = TaskState.READY | TaskState.RUNNING | TaskState.COMPLETE;
 
 /** Creates a task in the place of another one, outside of an update. */
@@ -247,7 +253,8 @@ export function replacementOf(
   labels?: Labels,
 ): Action {
   const action = replacement(slot, desiredState, labels);
-  return keepsVersion(task, rules, context) ? ({ ...action, like: task } as Action) : action;
+  const isLike = keepsVersion(task, rules, context) || awaitsTurn(task, rules, context);
+  return isLike ? ({ ...action, like: task } as Action) : action;
 }
 
 export function replacement(

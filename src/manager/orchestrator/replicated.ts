@@ -1,13 +1,19 @@
 /** Pure functions that add slots to a replicated service or job, or remove them. */
-import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { isUnfinished } from "../../model/last-converged.js";
+import { ownerName } from "../../model/sidecars.js";
 import { isOver } from "../task-life.js";
 import type { Step } from "./action.js";
 import { jobSize } from "./job.js";
 import type { JobTally } from "./job-tally.js";
+import { specVersionOf } from "./new-task.js";
+import { isAvailable } from "./node-condition.js";
 import { removeSlot, replacement } from "./reconcile-slot.js";
 import { surplusSlots } from "./scale-down.js";
 import type { ServiceRules } from "./service-rules.js";
-import { type ClusterContext, isOpen, type Slot } from "./slot.js";
+import { type ClusterContext, isOpen, type Slot, wantedTasks } from "./slot.js";
 import type { SlotTable } from "./slot-table.js";
 
 export interface ScalePlan {
@@ -35,13 +41,32 @@ export function* scaleReplicas(
   const missing = replicas - table.open;
   if (missing > 0) {
     const numbers = table.lowestFree(Math.min(missing, limit));
-    return { ...NO_CHANGE, steps: createSlots(numbers, table, rules), isPartial: missing > limit };
+    const like = modelWhilePaused(rules, table, context);
+    return { ...NO_CHANGE, steps: createSlots(numbers, table, rules, like), isPartial: missing > limit };
   }
   if (missing === 0) return NO_CHANGE;
   const surplus = Math.min(-missing, limit);
   const open = openSlots(table);
-  const removed = replicas === 0 ? firstOf(open, surplus) : yield* surplusSlots(open, surplus, context);
+  const isProven = (slot: Slot) => provenTask(slot, rules, context) !== undefined;
+  const removed = replicas === 0 ? firstOf(open, surplus) : yield* surplusSlots(open, surplus, context, isProven);
   return { steps: removed.flatMap((slot) => removeSlot(slot).steps), removed, isPartial: -missing > limit };
+}
+
+/** Finds a task that serves in the version from before an unfinished update, to which a rollback returns. */
+function provenTask(slot: Slot, rules: ServiceRules, context: ClusterContext): Task | undefined {
+  if (!isUnfinished(rules.service)) return undefined;
+  const isRollback = rules.service.updateStatus!.state >= UpdateState.ROLLBACK_STARTED;
+  return wantedTasks(slot).find((task) => isAvailable(task, context) && rules.isClean(task) === isRollback);
+}
+
+/** Finds the task whose version new replicas get instead of one that has failed. None may bypass a sidecar's owner. */
+function modelWhilePaused(rules: ServiceRules, table: SlotTable, context: ClusterContext): Task | undefined {
+  const { spec, updateStatus } = rules.service;
+  if (updateStatus?.state !== UpdateState.PAUSED) return undefined;
+  return [...table.slots()]
+    .flatMap((slot) => provenTask(slot, rules, context) ?? [])
+    .sort((a, b) => specVersionOf(a) - specVersionOf(b))
+    .find((task) => ownerName(task.spec) === ownerName(spec?.task) && !context.isObsolete?.(task));
 }
 
 /** Starts the slots of a replicated job whose turn it is, the lowest numbers first. */
@@ -53,10 +78,15 @@ export function scaleJob(rules: ServiceRules, table: SlotTable, tally: JobTally,
 }
 
 /** Creates a task for each slot. While an old task of the slot is stopping, the new one waits for it, so that no slot runs twice. */
-function createSlots(numbers: readonly number[], table: SlotTable, { goal }: ServiceRules): readonly Step[] {
+function createSlots(
+  numbers: readonly number[],
+  table: SlotTable,
+  { goal }: ServiceRules,
+  like?: Task,
+): readonly Step[] {
   return numbers.map((number) => {
     const isFree = table.get(number)?.tasks.every(isOver) ?? true;
-    return [replacement({ number, nodeId: "" }, isFree ? goal : TaskState.READY)];
+    return [{ ...replacement({ number, nodeId: "" }, isFree ? goal : TaskState.READY), ...(like && { like }) }];
   });
 }
 

@@ -61,8 +61,7 @@ const MIN_EXPLAINED_MS = 1000;
 
 /** Why a task that ended or lost its node gets no replacement, in words that are shown to people; undefined when it gets one. */
 export function whyNoRestart(slot: Slot, task: Task): string | undefined {
-  // A sidecar that was stopped with its owner has not ended by itself.
-  if (stateOf(task) === TaskState.SHUTDOWN && ownerTaskId(task) !== undefined) return undefined;
+  if (endedWithOwner(task)) return undefined;
   const { condition } = restartRules(task.spec);
   // Replacing a task that never started is not a restart. As in Docker, a rejected one counts as started, unless it is a pre-start step.
   const isRejectedStep = stateOf(task) === TaskState.REJECTED && task.serviceAnnotations?.labels[PRE_START_OF_LABEL];
@@ -184,7 +183,12 @@ function startDelayMs(slot: Slot, task: Task, context: ClusterContext): number {
 
 /** Whether the task's end says nothing about its program: it was ended from outside, or its node was lost. */
 export function wasInterrupted(task: Task): boolean {
-  return stateOf(task) === TaskState.ORPHANED || endedFromOutside(task);
+  return stateOf(task) === TaskState.ORPHANED || endedFromOutside(task) || endedWithOwner(task);
+}
+
+/** A sidecar that was stopped with its owner has not ended by itself. */
+function endedWithOwner(task: Task): boolean {
+  return stateOf(task) === TaskState.SHUTDOWN && ownerTaskId(task) !== undefined;
 }
 
 /** Whether the task was placed on the strength of an old one's ports or reservations, which the node cannot give to both. */

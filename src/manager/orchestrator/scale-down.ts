@@ -10,21 +10,25 @@ import { type ClusterContext, currentTask, type Slot } from "./slot.js";
 /** How many slots are examined before the function yields. Ranking a slot is cheap, so yielding after each would cost more than the work. */
 const STRIDE = 200;
 
+type Ranks = readonly [useless: Slot[], waiting: Slot[], starting: Slot[], running: Slot[], proven: Slot[]];
+
 /**
  * Selects the slots to remove. Slots whose task does not run come first, then those on the nodes that have the most tasks, so that the rest is
  * spread evenly. Among equals, the highest number is removed. Slots with volumes of their own are removed by number alone, and one on the holder of
  * the service's volume stays.
  * @param slots the open slots of the service
  * @param surplus how many slots to remove
+ * @param isProven whether a slot serves in a version that is known to work while others may not, so that it goes last
  */
 export function* surplusSlots(
   slots: Iterable<Slot>,
   surplus: number,
   context: ClusterContext,
+  isProven: (slot: Slot) => boolean = () => false,
 ): Generator<undefined, readonly Slot[]> {
   const { isOrdered, holder } = context.volumes ?? {};
   if (isOrdered) return highest([...slots], surplus);
-  const ranks: readonly [useless: Slot[], waiting: Slot[], starting: Slot[], running: Slot[]] = [[], [], [], []];
+  const ranks: Ranks = [[], [], [], [], []];
   const load = new Map<string, number>();
   let examined = 0;
   let kept: Slot | undefined;
@@ -33,14 +37,14 @@ export function* surplusSlots(
       kept = slot;
       continue;
     }
-    const rank = rankOf(slot, context);
+    const rank = isProven(slot) ? 4 : rankOf(slot, context);
     ranks[rank].push(slot);
     if (rank >= 2) count(load, nodeOf(slot), 1);
     if (++examined % STRIDE === 0) yield;
   }
   const chosen: Slot[] = [];
   for (const rank of [0, 1] as const) chosen.push(...highest(ranks[rank], surplus - chosen.length));
-  for (const rank of [2, 3] as const) {
+  for (const rank of [2, 3, 4] as const) {
     if (chosen.length < surplus) yield* takeFromFullestNodes(ranks[rank], surplus - chosen.length, load, chosen);
   }
   return chosen;

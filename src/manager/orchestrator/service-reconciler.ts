@@ -107,6 +107,8 @@ export class ServiceReconciler {
     // Each update decides anew which slots take part in it, and when one is over, the history that it needed may be deleted.
     else if (lastUpdate(service) !== lastUpdate(before)) this.#needsResync = true;
     else if (updateInProgress(service) !== updateInProgress(before)) this.#needsResync = true;
+    // An update may go on with other settings.
+    else if (service.spec !== before.spec && updateInProgress(service) !== undefined) this.#needsResync = true;
   }
 
   /**
@@ -259,8 +261,12 @@ export class ServiceReconciler {
     for (const slot of handled) this.#update.forget(slot);
     const decision = decideUpdate(rules.service, rules.settings, this.#update, view.nowMs, this.#budget(rules, view));
     if (decision.wakeAtMs !== undefined) timers.push({ key: undefined, atMs: decision.wakeAtMs });
-    if (decision.change) return [[decision.change]];
     const { update } = rules;
+    // Slots without a running task wait for the update to begin. A restart would give them the new version unwatched.
+    if (decision.change && update === undefined) {
+      for (const slot of this.#update.next(this.#update.idle, () => false)) handled.add(slot);
+    }
+    if (decision.change) return [[decision.change]];
     if (update === undefined || decision.start === 0) return [];
     if (decision.start > MAX_STEPS) this.#isDue = true;
     const next = this.#update.next(Math.min(decision.start, MAX_STEPS), (slot) => handled.has(slot));

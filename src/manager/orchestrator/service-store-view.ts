@@ -60,7 +60,7 @@ export function serviceStoreView(store: Pick<Store, "view">, nowMs: number, feat
   };
 }
 
-function isObsolete({ spec }: Task, read: StoreReader): boolean {
+export function isObsolete({ spec }: Task, read: StoreReader): boolean {
   if (!spec) return true;
   return (
     specDependencies(spec).some(({ kind, id }) => !read.get(kind, id)) ||

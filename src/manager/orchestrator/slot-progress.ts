@@ -1,5 +1,5 @@
 /** Determines how far one slot is in an update. The functions are pure: the result follows from the slot's tasks and their marks. */
-import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { pausesOnPreStop } from "../../model/early-pre-stop.js";
 import { readinessOf } from "../../model/readiness.js";
@@ -16,7 +16,7 @@ import {
   upSinceMs,
   wantedTasks,
 } from "./slot.js";
-import { hasFailedIn, isMadeBy, isMadeByUpdate } from "./task-marks.js";
+import { hasFailedIn, isMadeBy, isMadeByUpdate, isOnTrialIn, isResuming } from "./task-marks.js";
 import type { UpdateSettings } from "./update-settings.js";
 
 export interface SlotProgress {
@@ -32,6 +32,8 @@ export interface SlotProgress {
   readonly isRunning: boolean;
   /** Whether that task passes its primary check. */
   readonly isPrimary?: boolean;
+  /** Whether an earlier attempt has left the slot with this version, which has yet to show that it works. */
+  readonly isOnTrial?: boolean;
   /** The task that was to replace the slot's old one and failed. */
   readonly failedTaskId: string | undefined;
   /** The task that the update waits for. */
@@ -45,6 +47,7 @@ export interface SlotProgress {
 }
 
 export interface ProgressRules {
+  readonly service?: Service;
   isClean(task: Task): boolean;
   /** The update that is in progress, or else the last one. */
   readonly lastUpdate: string | undefined;
@@ -69,7 +72,26 @@ const OLD_PRIMARY: SlotProgress = { ...OLD_RUNNING, isPrimary: true };
 export function progressOf(slot: Slot, rules: ProgressRules, context: ClusterContext): SlotProgress {
   const { lastUpdate } = rules;
   const made = lastUpdate && slot.tasks.findLast((task) => isMadeBy(task, lastUpdate));
-  return made ? progressOfUpdated(slot, made, lastUpdate, rules, context) : progressOfOther(slot, rules, context);
+  const isOnTrial = rules.update !== undefined && slot.tasks.some((task) => isOnTrialIn(task, rules.update));
+  const progress = made
+    ? progressOfUpdated(slot, made, lastUpdate, rules, context)
+    : (isOnTrial ? progressOfInherited : progressOfOther)(slot, rules, context);
+  if (!isOnTrial) return progress;
+  const { watchedFromMs, failedTaskId, busyUntilMs = 0 } = progress;
+  if (watchedFromMs === undefined || failedTaskId !== undefined) return { ...progress, isOnTrial };
+  const provenMs = watchedFromMs + rules.settings.monitorMs;
+  return settled({ ...progress, isOnTrial, busyUntilMs: Math.max(busyUntilMs, provenMs) }, context);
+}
+
+/** The task of an earlier attempt may go on. Its failure does not count, because the cause may be gone by now. */
+function progressOfInherited(slot: Slot, rules: ProgressRules, context: ClusterContext): SlotProgress {
+  const task = currentTask(slot);
+  if (task && !rules.isClean(task)) return progressOfOther(slot, rules, context);
+  if (!task || hasEnded(task) || !isOnTrialIn(task, rules.update)) return OLD_IDLE;
+  const changed = changedMs(task);
+  if (isAvailable(task, context)) return settled({ watchedFromMs: changed, progressMs: changed }, context);
+  const waitsForRestart = task.desiredState === TaskState.READY && !isMadeByUpdate(task);
+  return waitsForRestart ? OLD_IDLE : { ...CURRENT, phase: "under way", awaited: task };
 }
 
 function progressOfOther(slot: Slot, rules: ProgressRules, context: ClusterContext): SlotProgress {
@@ -80,6 +102,9 @@ function progressOfOther(slot: Slot, rules: ProgressRules, context: ClusterConte
     const isAwaited = rules.update !== undefined && isWanted(task) && isSilent(task, context);
     if (isAwaited && isMadeByUpdate(task)) return { ...CURRENT, phase: "under way", awaited: task };
     return isRetriedBesideOld(slot, task, rules, context) ? OLD_RUNNING : CURRENT;
+  }
+  if (rules.update !== undefined && rules.service && isResuming(task, rules.service)) {
+    return { ...CURRENT, phase: "under way", awaited: task, progressMs: createdMs(task) };
   }
   if (slot.tasks.length === 1) return isWanted(task) && isAvailable(task, context) ? serving([task]) : OLD_IDLE;
   const up = slot.tasks.filter((one) => isWanted(one) && isAvailable(one, context));

@@ -2,13 +2,19 @@
  * Marks that the updater sets on tasks, so that they are still known after a change of leader: which update created a task, and whether the task
  * failed in the time in which that counts. Everything else follows from states and times.
  */
+
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
+import { isWanted, stateOf } from "../task-life.js";
 import type { Labels } from "./action.js";
 
 const MADE_BY = "tswarm.update";
 const FAILED_IN = "tswarm.update.failed";
+/** Holds the update in which the task's slot has to show that it works, before any slot that serves is replaced. */
+export const ON_TRIAL_IN = "tswarm.update.trial";
+/** Marks a task that brings back an interrupted one. It holds the version whose update waits for it. */
+const RESUMES_BEFORE = "tswarm.update.resumes-before";
 
 /** Identifies the service's last update, whether it is over or not, by the time when it started and the version that it brings. */
 export function lastUpdate({ updateStatus, specVersion }: Service): string | undefined {
@@ -42,4 +48,22 @@ export function hasFailedIn(task: Task, update: string): boolean {
 /** Whether any update created the task. The restarts of such a task are counted anew. */
 export function isMadeByUpdate(task: Task): boolean {
   return task.annotations?.labels[MADE_BY] !== undefined;
+}
+
+export function hasFailedInUpdate(task: Task): boolean {
+  return task.annotations?.labels[FAILED_IN] !== undefined;
+}
+
+export function isOnTrialIn(task: Task, update: string | undefined): boolean {
+  return update !== undefined && task.annotations?.labels[ON_TRIAL_IN] === update;
+}
+
+export function resuming({ specVersion }: Service): Labels {
+  return { [RESUMES_BEFORE]: String(specVersion?.index ?? 0) };
+}
+
+/** Whether the task is on its way to serve again. A later version does not wait for it, since it may be the repair. */
+export function isResuming(task: Task, { specVersion }: Service): boolean {
+  const isMarked = task.annotations?.labels[RESUMES_BEFORE] === String(specVersion?.index ?? 0);
+  return isMarked && isWanted(task) && stateOf(task) < TaskState.RUNNING;
 }

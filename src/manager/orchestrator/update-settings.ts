@@ -10,6 +10,8 @@ import { DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { RELEASE_ROLLBACK } from "../../model/releases.js";
 import { progressDeadlineMs } from "./progress-deadline.js";
 
+export const DEPLOYMENT_ROLLBACK = "manually requested rollback after a failed deployment";
+
 export interface UpdateSettings {
   /** How many slots are updated at a time; infinite for all at once. */
   readonly parallelism: number;
@@ -32,7 +34,8 @@ export function updateSettings(service: Service): UpdateSettings {
   const isRollback =
     updateStatus?.state === UpdateState.ROLLBACK_STARTED || updateStatus?.state === UpdateState.ROLLBACK_PAUSED;
   // Few files have a rollback_config, and the return to a release should fail no more requests than its deployment did.
-  const ofRollback = spec?.rollback ?? (updateStatus?.message.startsWith(RELEASE_ROLLBACK) ? spec?.update : undefined);
+  const isOfStack = [RELEASE_ROLLBACK, DEPLOYMENT_ROLLBACK].some((text) => updateStatus?.message.startsWith(text));
+  const ofRollback = spec?.rollback ?? (isOfStack ? spec?.update : undefined);
   const config = (isRollback ? ofRollback : spec?.update) ?? DEFAULT_UPDATE;
   return {
     parallelism: config.parallelism === 0 ? Number.POSITIVE_INFINITY : config.parallelism,

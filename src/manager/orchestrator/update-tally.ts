@@ -12,6 +12,7 @@ export class UpdateTally {
   /** The slots under way, with the task that each waits for, or undefined while only the delay passes. */
   readonly #inProgress = new Map<Slot, Task | undefined>();
   readonly #tried = new Set<Slot>();
+  readonly #onTrial = new Set<Slot>();
   readonly #failed = new Map<Slot, string>();
   #lastProgressMs = 0;
   #watchedFromMs = 0;
@@ -23,6 +24,7 @@ export class UpdateTally {
     put(this.#running, slot, phase === "old" && progress.isRunning && !progress.isPrimary);
     put(this.#primaries, slot, phase === "old" && progress.isPrimary === true);
     put(this.#tried, slot, phase === "under way" || phase === "done");
+    put(this.#onTrial, slot, progress.isOnTrial === true && (phase === "under way" || this.#idle.has(slot)));
     if (phase === "under way") this.#inProgress.set(slot, progress.awaited);
     else this.#inProgress.delete(slot);
     if (progress.failedTaskId === undefined) {
@@ -36,14 +38,14 @@ export class UpdateTally {
 
   /** Removes a slot that no longer takes part in the update. */
   forget(slot: Slot): void {
-    for (const set of [this.#idle, this.#running, this.#primaries, this.#tried]) set.delete(slot);
+    for (const set of [this.#idle, this.#running, this.#primaries, this.#tried, this.#onTrial]) set.delete(slot);
     this.#inProgress.delete(slot);
     this.#failed.delete(slot);
   }
 
   /** Resets the tally, as when another update begins. */
   clear(): void {
-    for (const set of [this.#idle, this.#running, this.#primaries, this.#tried]) set.clear();
+    for (const set of [this.#idle, this.#running, this.#primaries, this.#tried, this.#onTrial]) set.clear();
     this.#inProgress.clear();
     this.#failed.clear();
     this.#lastProgressMs = 0;
@@ -62,6 +64,7 @@ export class UpdateTally {
 
   /** The number of those whose turn can be now. A primary's comes when all others are done, so that it has to hand over only once. */
   get due(): number {
+    if (this.#onTrial.size > 0) return this.#idle.size;
     const others = this.#idle.size + this.#running.size;
     return others > 0 || this.#inProgress.size > 0 ? others : this.#primaries.size;
   }

@@ -15,6 +15,7 @@ import {
 import { timestampMs, timestampOf } from "../../api/time.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { serviceRouting } from "../../model/http-routes.js";
+import { hasLeftPrevious } from "../../model/last-converged.js";
 import { keptNoteIn } from "../../model/safe-rollback.js";
 import { PHRASE } from "../../model/sentences.js";
 import { silentRouteText, withRouteWait } from "../../model/silent-routes.js";
@@ -67,17 +68,17 @@ export function decideUpdate(
     case UpdateState.ROLLBACK_STARTED:
       return continueUpdate(service, settings, tally, nowMs, budget);
     default:
-      return tally.old === 0 ? IDLE : { start: 0, change: begin(service, nowMs) };
+      return tally.old === 0 ? IDLE : { start: 0, change: setStatus(service, updatingSince(nowMs)) };
   }
 }
 
-function begin(service: Service, nowMs: number): Action {
-  return setStatus(service, {
+export function updatingSince(nowMs: number): UpdateStatus {
+  return {
     state: UpdateState.UPDATING,
     startedAt: timestampOf(nowMs),
     completedAt: undefined,
     message: "update in progress",
-  });
+  };
 }
 
 function continueUpdate(
@@ -145,7 +146,7 @@ export function failUpdate(service: Service, { failureAction }: UpdateSettings, 
     return setStatus(service, { ...status, state: UpdateState.ROLLBACK_PAUSED, message });
   }
   const paused = { ...status, state: UpdateState.PAUSED, message: `update paused ${reason}` };
-  if (failureAction !== FailureAction.ROLLBACK) return setStatus(service, paused);
+  if (failureAction !== FailureAction.ROLLBACK || hasLeftPrevious(service)) return setStatus(service, paused);
   if (!service.previousSpec) {
     return setStatus(service, { ...paused, message: `${paused.message}; there is no previous spec to roll back to` });
   }

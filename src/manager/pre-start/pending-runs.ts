@@ -62,7 +62,8 @@ export function deferUntilStepsRan(
   before: Service | undefined,
   nowMs: number,
 ): Service {
-  if (before && specVersionOf(before) === specVersionOf(sent)) return sent;
+  const isRollback = sent.updateStatus?.state === UpdateState.ROLLBACK_STARTED;
+  if (isRollback || (before && specVersionOf(before) === specVersionOf(sent))) return sent;
   const earlier = before && pendingRun(tx, before);
   // A rollback should lead to the version that runs, not to one that never did.
   const service = earlier

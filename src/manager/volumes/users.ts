@@ -10,13 +10,13 @@ import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import { type StoreReader, slotKey } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import { evict } from "../eviction.js";
+import { planResumption } from "../orchestrator/interruption.js";
 import { defaultLogDriver, inVersionOf, newTask } from "../orchestrator/new-task.js";
-import { updateSettings } from "../orchestrator/update-settings.js";
 import { taskSource } from "../pre-start/task-source.js";
 import { hasRuns } from "../schedules/records.js";
 import { newRunTask } from "../schedules/run-task.js";
 import { replicasOf, sandboxServices, sidecarTasks } from "../shared-sandboxes.js";
-import { isOnNode, isWanted, stateOf } from "../task-life.js";
+import { isOnNode, isWanted } from "../task-life.js";
 import { PASSES_VOLUMES } from "../task-succession.js";
 import { PINS } from "./records.js";
 import { isUnpinned } from "./slot-rules.js";
@@ -136,17 +136,15 @@ export function restartElsewhere(
   const service = task && tx.get("service", task.serviceId);
   if (!task || !isWanted(task)) return;
   evict(tx, task, reason, passesVolumes ? { [PASSES_VOLUMES]: "true" } : {});
-  if (!service || tx.find("task", "service", service.id).some((other) => other.slot === task.slot && isWanted(other))) {
-    return;
-  }
+  const next = service && planResumption(tx, service, task, nowMs);
+  if (!next) return;
+  for (const successor of next.cancelled) evict(tx, successor, reason);
   const place = { id: newObjectId(random), slot: task.slot, nodeId: "", desiredState: TaskState.READY };
   if (task.jobIteration && hasRuns(tx, service.id)) {
     const options = { ...place, nodeId: task.slot > 0 ? "" : task.nodeId, logDriver: defaultLogDriver(tx) };
     tx.create("task", newRunTask(inVersionOf(service, task), task.jobIteration.index, options, nowMs));
     return;
   }
-  const isServing = (other: Task) => other.slot === task.slot && stateOf(other) === TaskState.RUNNING;
-  const serving = updateSettings(service).isPaused ? tx.find("task", "service", service.id).find(isServing) : undefined;
-  const source = serving ? inVersionOf(service, serving) : taskSource(tx, service, task)!;
-  tx.create("task", newTask(source, { ...place, logDriver: defaultLogDriver(tx) }, nowMs));
+  const source = next.like ? inVersionOf(service, next.like) : taskSource(tx, service, task)!;
+  tx.create("task", newTask(source, { ...place, labels: next.labels, logDriver: defaultLogDriver(tx) }, nowMs));
 }

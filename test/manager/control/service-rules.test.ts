@@ -193,7 +193,7 @@ test("a job cannot become a service, nor a service a job", async (t) => {
   t.is(error?.details, "service mode change is not allowed");
 });
 
-test("a rollback swaps specifications and versions; any update takes the status away", async (t) => {
+test("a rollback swaps specifications and versions; the same specification again ends a pause, and keeps both", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   const made = await cluster.createService(processService("web", 0));
   await cluster.manager.idle();
@@ -212,8 +212,11 @@ test("a rollback swaps specifications and versions; any update takes the status 
     tx.update("service", { ...service, updateStatus: { ...back.updateStatus!, state: UpdateState.PAUSED } });
   });
   const resumed = await cluster.updateService(made.id, (spec) => spec);
-  t.is(resumed.updateStatus, undefined);
-  t.deepEqual(resumed.previousSpec, resumed.spec, "an update to the same is an update");
+  t.not(resumed.updateStatus?.state, UpdateState.PAUSED);
+  t.deepEqual(resumed.previousSpec, back.previousSpec);
+  const again = await cluster.updateService(made.id, (spec) => spec);
+  t.is(again.updateStatus, undefined);
+  t.deepEqual(again.previousSpec, again.spec, "after its end, an update to the same is an update");
 });
 
 const countsOf = async (cluster: TestCluster, id: string) => {

@@ -11,6 +11,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { HistoryService } from "../../../src/api/generated/tswarm/v1/history.js";
+import { ServiceImagesService } from "../../../src/api/generated/tswarm/v1/service_images.js";
 import { OUTSIDE_ENDS } from "../../../src/model/outside-ends.js";
 import { PRE_START_LABEL, writePreStart } from "../../../src/model/pre-start.js";
 import { containerOf } from "../../../src/model/workload.js";
@@ -150,6 +151,7 @@ test("steps run once for a version: not for scaling, placement, restarts or a ro
   await one.cluster.pass(5000);
   await one.untilAllRun("v2", 3);
   t.deepEqual(one.steps, ["v2 migrate"]);
+  await one.cluster.pass(5000);
 
   await one.update(app("v3", ["migrate"]));
   await one.end("v3 migrate", TaskState.COMPLETE);
@@ -315,6 +317,7 @@ test("removing the job fails the step, and removing the service or its steps rem
   t.is(one.status, "PAUSED: update paused because the job of pre-start step 1 of 1 was removed");
   await one.update(app("v2", ["migrate"]));
   await one.end("v2 migrate", TaskState.COMPLETE);
+  await one.untilAllRun("v2");
   await one.update(app("v2", []));
   await one.untilAllRun("v2");
   t.is(one.job, undefined);
@@ -369,4 +372,37 @@ test("a rollback to an older revision skips its steps, unless it never passed th
   t.false(one.versions.includes("v2"));
   await one.end("v2 migrate", TaskState.COMPLETE);
   await one.untilAllRun("v2");
+});
+
+test("scaling after a failed step keeps the pause, and does not run the step again", async (t) => {
+  const one = await App.updating(t);
+  await one.end("v2 migrate", TaskState.FAILED);
+  for (const count of [3, 1]) {
+    await one.update(app("v2", ["migrate"], replicas(count)));
+    await one.untilAllRun("v1", count);
+    t.regex(one.status, /^PAUSED/);
+  }
+  t.deepEqual(one.steps, ["v2 migrate"]);
+});
+
+test("the undoing of a deployment skips the steps, but only for the version that it names", async (t) => {
+  const one = await App.create(t, app("v1", ["migrate"]));
+  const undo = (spec: ServiceSpec) => {
+    const write = { serviceId: one.id, serviceVersion: one.cluster.service(one.id)!.meta?.version, spec, resolve: 0 };
+    return one.cluster.call(ServiceImagesService.update, { ...write, restoredSpecVersion: { index: 0 } });
+  };
+  await one.end("v1 migrate", TaskState.COMPLETE);
+  await one.untilAllRun("v1");
+  await one.update(app("v2", ["migrate"]));
+  await one.end("v2 migrate", TaskState.COMPLETE);
+  await one.untilAllRun("v2");
+  await one.cluster.pass(6000);
+  await one.update(app("v2", ["migrate"], replicas(3)));
+  await one.untilAllRun("v2", 3);
+  await undo(app("v1", ["migrate"]));
+  await one.untilAllRun("v1");
+  t.regex(one.status, /^ROLLBACK_STARTED/);
+  await undo(app("v3", ["migrate"]));
+  await one.step("v3 migrate");
+  t.deepEqual(one.steps, ["v1 migrate", "v2 migrate", "v3 migrate"]);
 });

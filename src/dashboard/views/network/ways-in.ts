@@ -5,8 +5,8 @@ import { PortConfig_PublishMode as PublishMode } from "../../../api/generated/do
 import type { PathKind } from "../../../api/generated/tswarm/v1/link.js";
 import { nameList } from "../../../client/name-list.js";
 import { addressesPrefix } from "../../../model/host-address.js";
+import { openAddresses } from "../../../model/open-addresses.js";
 import { portRanges, publishedText } from "../../../model/port-ranges.js";
-import { restrictionOf } from "../../../model/publish-label.js";
 import { rowPorts } from "../../../model/publish-rows.js";
 import { serviceRow } from "../../../model/service-row.js";
 import { type NetworkState, pathKindOf } from "./network-state.js";
@@ -44,7 +44,7 @@ export function waysIn(state: NetworkState, service: Service): readonly WayIn[] 
   } else if (row) ways.push({ key: "dns", title: row.name, detail: "DNS round robin" });
   const hostPorts = (service.endpoint?.ports ?? []).filter(({ publishMode }) => publishMode === PublishMode.HOST);
   if (hostPorts.length > 0) {
-    const { addressesOf } = restrictionOf(service.spec);
+    const addressesOf = openAddresses(service, state.snapshot.tasksByService.get(service.id) ?? []);
     const title = nameList(
       portRanges(hostPorts, addressesOf).map((port) => `${on(addressesOf(port))}${publishedText(port) || "any"}`),
     );

@@ -138,9 +138,13 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
   checked(ServiceImagesService.preview, ({ writes }, scope) => {
     for (const { serviceId } of writes) scope.checkShown(serviceId);
   }),
-  checked(ServiceImagesService.update, ({ serviceId, spec, serviceVersion }, scope) =>
-    scope.checkChange(serviceId, spec, serviceVersion),
-  ),
+  replaced(ServiceImagesService.update, (write, scope) => {
+    scope.checkChange(write.serviceId, write.spec, write.serviceVersion);
+    // These certificates may roll back, but not to an older revision.
+    const { specVersion, previousSpecVersion } = scope.read.get("service", write.serviceId)!;
+    const isRecent = [specVersion, previousSpecVersion].some((one) => one?.index === write.restoredSpecVersion?.index);
+    return isRecent ? write : { ...write, restoredSpecVersion: undefined };
+  }),
   checked(Control.updateService, ({ serviceId, spec, serviceVersion, rollback }, scope) => {
     const wanted = rollback === Rollback.PREVIOUS ? scope.read.get("service", serviceId)?.previousSpec : spec;
     scope.checkChange(serviceId, wanted, serviceVersion);
