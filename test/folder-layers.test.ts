@@ -166,6 +166,7 @@ const MANAGER: readonly Folder[] = [
     "load-balancing",
     "local-view",
     "native-ipv6",
+    "protections",
     "publish-addresses",
     "readiness",
     "schedules",
@@ -212,7 +213,7 @@ const MANAGER: readonly Folder[] = [
   {
     folder: "features.ts",
     imports:
-      "feature.ts default-encryption deployments failure-logs history holds cluster-images images internal-dns ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars one-off standalone successors",
+      "feature.ts default-encryption deployments failure-logs history holds cluster-images images internal-dns ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 protections publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars one-off standalone successors",
     reason: "one list names the features",
   },
   {

@@ -6,7 +6,7 @@ import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { Connection } from "./connection.js";
 import { ClientError } from "./failure.js";
-import { type ImageOptions, type Written, writeService } from "./image/service-writes.js";
+import { asOwnClient, type ImageOptions, type Written, writeService } from "./image/service-writes.js";
 import { serviceName } from "./objects.js";
 import { retryOnConflict } from "./retry-on-conflict.js";
 
@@ -25,7 +25,8 @@ export function changeService(
     async write(current) {
       if (current.spec === undefined) throw new ClientError(`service ${current.id} has no specification to change`);
       const spec = change(current.spec);
-      return writeService(connection, { serviceId: current.id, serviceVersion: current.meta?.version, spec }, images);
+      const write = { serviceId: current.id, serviceVersion: current.meta?.version, spec };
+      return writeService(connection, write, { ...asOwnClient(current.spec, spec), ...images });
     },
     async reread() {
       const request = { serviceId: service.id, insertDefaults: false };

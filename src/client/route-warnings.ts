@@ -1,9 +1,11 @@
-/** Finds what users should know about HTTP routes, ports and shared volumes before a service is created or changed. */
+/** Finds what users should know about HTTP routes, protections, ports and shared volumes before a service is created or changed. */
 import { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { CheckChangesRequest, CheckChangesResponse, PlannerService } from "../api/generated/tswarm/v1/planner.js";
+import { Writer } from "../api/generated/tswarm/v1/service_images.js";
 import { HTTP_HOST_LABEL, hasSameHttpLabels } from "../model/http-routes.js";
 import { newNativePorts } from "../model/native-ports.js";
+import { mayLoseProtection } from "../model/protections.js";
 import { openedRoute } from "../model/route-opening.js";
 import { newlyPublished, newlyWritten } from "../model/standalone-containers.js";
 import { type Connection, RpcError } from "./connection.js";
@@ -12,13 +14,14 @@ import { Status } from "./rpc/status.js";
 import type { ServiceChange } from "./volumes/check-service.js";
 
 /**
- * Returns the warnings about a change; none when it is going to be refused. The leader is asked only about routes, new ports and new volumes.
+ * Returns the warnings about a change; none when it is going to be refused. The leader is asked only about routes, protections, new ports and new volumes.
  * @throws RpcError, also when the leader would ignore new routes
  */
 export async function routeWarnings(connection: Connection, change: ServiceChange): Promise<readonly string[]> {
   if (
     !hasHost(change.spec) &&
     !hasHost(change.current?.spec) &&
+    !mayLoseProtection(change.current?.spec, change.spec) &&
     [newNativePorts, newlyPublished, newlyWritten].every(
       (added) => added(change.spec, change.current?.spec).length === 0,
     )
@@ -76,7 +79,7 @@ export async function tryChanges(
 ): Promise<CheckChangesResponse> {
   let answer = CheckChangesResponse.fromPartial({});
   try {
-    answer = await connection.call(PlannerService.checkChanges, request);
+    answer = await connection.call(PlannerService.checkChanges, { ...request, writer: Writer.OWN_CLIENT });
   } catch (error) {
     const code = error instanceof RpcError ? error.code : undefined;
     if (code === Status.PERMISSION_DENIED) return answer;

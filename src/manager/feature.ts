@@ -105,6 +105,8 @@ export interface Feature<Leader extends LeaderPart = LeaderPart, Member extends 
   earlierSpecs?(read: StoreReader, service: Service): readonly (ServiceSpec | undefined)[];
   /** Returns the history's events for a change of the feature's records. */
   events?(change: RecordChange, tx: Transaction): NewEvent | readonly NewEvent[] | undefined;
+  /** Returns a warning event for each widening of access. It runs for every transaction that changes more than tasks. */
+  openings?(changes: readonly StoreEvent[], tx: Transaction): readonly NewEvent[];
   /** Adds the feature's series to a manager's metrics. */
   metrics?(page: Exposition, store: Store, leader: Leader | undefined): void;
 }

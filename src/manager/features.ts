@@ -26,6 +26,7 @@ import { NOTIFICATIONS } from "./notifications/feature.js";
 import { SILENCING } from "./notifications/silences.js";
 import { ONE_OFF_TASKS } from "./one-off/feature.js";
 import { PRE_START } from "./pre-start/feature.js";
+import { PROTECTIONS } from "./protections/feature.js";
 import { PUBLISH_ADDRESSES } from "./publish-addresses/feature.js";
 import { READINESS } from "./readiness/feature.js";
 import { SINGLE_PRIMARY } from "./readiness/single-primary.js";
@@ -71,6 +72,7 @@ export const FEATURES: Features = combineFeatures([
   READINESS,
   SINGLE_PRIMARY,
   SIDECARS,
+  PROTECTIONS,
   ONE_OFF_TASKS,
   SCHEDULED_JOBS,
   RUN_TIMEOUTS,

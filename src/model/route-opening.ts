@@ -2,7 +2,7 @@
 import { getOrAdd } from "../async/get-or-add.js";
 import { HTTP_LABEL_PREFIX, type HttpRoute, httpRoutingOf, policiesOf, routeLabel } from "./http-routes.js";
 import { NONE } from "./http-settings.js";
-import { routeOfRequest, sampleRequests } from "./route-paths.js";
+import { hostAndWildcard, routeOfRequest, sampleRequests } from "./route-paths.js";
 
 type Labels = Readonly<Record<string, string>>;
 interface Site {
@@ -101,7 +101,7 @@ function routesOf(labels: Labels): Routes {
 }
 
 function sitesOfHost(routes: Routes, host: string): readonly Site[] {
-  return [host, host.replace(/^[^.]+/, "*")].flatMap((name) => routes.get(name) ?? []);
+  return hostAndWildcard(host).flatMap((name) => routes.get(name) ?? []);
 }
 
 function routeOf(routes: Routes, host: string, path: string): HttpRoute | undefined {

@@ -30,6 +30,11 @@ export function matchesPath(marked: string, path: string): boolean {
   return matchOf(marked) === "starts-with" || bare === "/" ? path.startsWith(bare) : `${path}/`.startsWith(`${bare}/`);
 }
 
+/** Lists the names whose routes can get the requests for a host. */
+export function hostAndWildcard(host: string): readonly string[] {
+  return [host, host.replace(/^[^.]+/, "*")];
+}
+
 /** Chooses the route of a request as the proxies do: the host's own before its wildcard's, an exact one first, and then that with the longest path. */
 export function routeOfRequest<Route extends { readonly host: string; readonly path: string }>(
   routes: readonly Route[],
@@ -40,7 +45,7 @@ export function routeOfRequest<Route extends { readonly host: string; readonly p
     matchOf(marked) === "exact"
       ? Number.MAX_SAFE_INTEGER
       : 2 * barePath(marked).length + Number(marked === barePath(marked));
-  return [host, host.replace(/^[^.]+/, "*")].flatMap((name) =>
+  return hostAndWildcard(host).flatMap((name) =>
     routes.filter((route) => route.host === name && matchesPath(route.path, path)).sort((a, b) => rank(b) - rank(a)),
   )[0];
 }

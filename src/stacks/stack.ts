@@ -80,10 +80,7 @@ export interface NewKey {
 /** Where `shm_size` mounts a tmpfs. */
 export const SHM_PATH = "/dev/shm";
 
-/** Returns the name of the internal network that stands for `network_mode: none`, and that no other service joins. */
-export function isolatedNetwork(service: string): string {
-  return `${service}-none`;
-}
+export { isolatedNetwork } from "../model/labels/stack-labels.js";
 
 /** The keys of a service that change what its containers may do on their host, and that `docker stack deploy` does not apply. */
 export type RightsKey = "privileged" | "devices" | "gpus" | "security_opt";

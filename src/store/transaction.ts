@@ -17,7 +17,8 @@ interface Pending<K extends Kind> {
 }
 
 export class Transaction implements StoreReader {
-  readonly #base: StoreReader;
+  /** The state without the changes of this transaction. */
+  readonly base: StoreReader;
   readonly #own: Overlay;
   /** The time that the changed objects get. */
   readonly now: Timestamp;
@@ -30,7 +31,7 @@ export class Transaction implements StoreReader {
 
   /** Begins a transaction on top of `base`. @param sizeOf returns the approximate size of an object in the log */
   constructor(base: StoreReader, nowMs: number, sizeOf: <K extends Kind>(kind: K, object: ObjectTypes[K]) => number) {
-    this.#base = base;
+    this.base = base;
     this.#own = new Overlay(base);
     this.now = timestampOf(nowMs);
     this.#sizeOf = sizeOf;
@@ -98,14 +99,14 @@ export class Transaction implements StoreReader {
       this.#own.forget(kind, id);
       return;
     }
-    this.#put(kind, "remove", this.#base.get(kind, id) ?? current);
+    this.#put(kind, "remove", this.base.get(kind, id) ?? current);
   }
 
   /** Returns the changes so far, each with the object as it was before the transaction. */
   changes(): readonly StoreEvent[] {
     const events: StoreEvent[] = [];
     for (const { kind, action, object } of this.#order) {
-      const previous = action === "create" ? undefined : this.#base.get(kind, object.id);
+      const previous = action === "create" ? undefined : this.base.get(kind, object.id);
       events.push({ kind, action, object, previous } as StoreEvent);
     }
     return events;

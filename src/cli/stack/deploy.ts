@@ -43,9 +43,10 @@ const deployStack: Action = async (given) => {
   const [prunes, isImagesOnly] = [flags.isSet("--prune"), flags.isSet("--images-only")];
   const own = { ...settings, rollsBack, prunes, retries: !isImagesOnly, ignoreOrder: flags.isFalse("--wait-order") };
   return withCurrentPlan(stack.name, display, async () => {
-    const { plan, live } = await planStack(invocation, connection, stack, built);
+    const { plan, live } = await planStack(invocation, connection, stack, built, undefined, (...planned) => {
+      if (!flags.isSet("--allow-privileges")) refusePrivileges(newRights(...planned));
+    });
     const rights = newRights(plan, live);
-    if (!flags.isSet("--allow-privileges")) refusePrivileges(rights);
     const ambiguities = ambiguityLines(
       stack.services.map(({ spec }) => spec),
       live,

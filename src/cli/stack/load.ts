@@ -15,13 +15,14 @@ import { MAX_FILE_BYTES, TOO_LARGE } from "../../stacks/compose/parse-yaml.js";
 import { checkChanges } from "../../stacks/deploy/check-changes.js";
 import { checkVolumes } from "../../stacks/deploy/check-volumes.js";
 import { withHandovers } from "../../stacks/deploy/handover-plan.js";
-import { checkNewKeys, ignoredKeys } from "../../stacks/deploy/ignored-keys.js";
+import { checkNewKeys } from "../../stacks/deploy/ignored-keys.js";
 import { type Resolve, resolveImages, withRebuilds } from "../../stacks/deploy/images.js";
-import { type LiveObjects, readLiveObjects, readMigrated } from "../../stacks/deploy/live-stack.js";
+import { type LiveObjects, readLiveObjects } from "../../stacks/deploy/live-stack.js";
 import { withNewImages } from "../../stacks/deploy/new-images.js";
 import { chooseOwnImages, imageNames } from "../../stacks/deploy/own-images.js";
 import { type Plan, planDeployment } from "../../stacks/deploy/plan.js";
 import { checkConflicts } from "../../stacks/deploy/preconditions.js";
+import { readIgnoredKeys } from "../../stacks/deploy/read-ignored-keys.js";
 import { unsetChanges, unsetText } from "../../stacks/deploy/unset-variables.js";
 import type { Stack } from "../../stacks/stack.js";
 import { repeated } from "../command-maker.js";
@@ -175,13 +176,19 @@ export function readResolve(flags: FlagReader): Resolve {
   return flags.value("--resolve-image", oneOf("always", "changed", "never")) ?? "always";
 }
 
-/** Compares the stack with the cluster. @param built the images that were just built, by their full names @throws CommandError when a conflict prevents the deployment */
+/**
+ * Compares the stack with the cluster.
+ * @param built the images that were just built, by their full names
+ * @param checkPlan may refuse the plan before its consequences are printed
+ * @throws CommandError when a conflict prevents the deployment
+ */
 export async function planStack(
   invocation: Invocation,
   connection: Connection,
   given: LoadedStack,
   built: ReadonlyMap<string, ClusterImage> = new Map(),
   checkUnset: (stack: LoadedStack, live: LiveObjects) => void = refuseUnset,
+  checkPlan?: (plan: Plan, live: LiveObjects) => void,
 ): Promise<PlannedStack> {
   const { terminal, settings } = invocation;
   const flags = new FlagReader(invocation.flags);
@@ -190,7 +197,7 @@ export async function planStack(
   const kept = await findByNames(connection, imageNames(loaded));
   const { request } = loaded;
   const keepsIgnoring = request && !flags.isSet(APPLY_FLAG) && loaded.services.some(({ newKeys }) => newKeys);
-  const ignored = keepsIgnoring ? ignoredKeys(loaded, live, await readMigrated(connection)) : [];
+  const ignored = keepsIgnoring ? await readIgnoredKeys(connection, loaded, live) : [];
   const stack =
     request && ignored.length > 0 ? readOrRefuse(() => loadStack({ ...request, ignoredKeys: ignored })) : loaded;
   checkNewKeys(stack);
@@ -221,6 +228,7 @@ export async function planStack(
       ofClashes,
     ])
   ).flat();
+  checkPlan?.(plan, live);
   printWarnings(terminal, warnings);
   return { plan, live, warnings: [...ofKeys, ...warnings] };
 }

@@ -12,15 +12,19 @@ import {
   ResolveImages,
   ServiceImagesService,
   type ServiceWrite,
+  Writer,
 } from "../../api/generated/tswarm/v1/service_images.js";
 import { serviceRouting } from "../../model/http-routes.js";
+import { lostProtections } from "../../model/protections.js";
 import { namedImages } from "../../model/service-images.js";
 import { containerOf } from "../../model/workload.js";
 import { type Connection, hasStatus } from "../connection.js";
 import { checkScheduleSupport } from "../jobs/calls.js";
 import { Status } from "../rpc/status.js";
 
-export type ImageOptions = Partial<Pick<ServiceWrite, "resolve" | "restoredSpecVersion" | "takesOverRoutes">>;
+export type ImageOptions = Partial<
+  Pick<ServiceWrite, "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer">
+>;
 
 export interface Written {
   readonly service: Service | undefined;
@@ -32,6 +36,11 @@ export interface Written {
 export function hasTags(spec: ServiceSpec): boolean {
   const container = containerOf(spec.task);
   return container !== undefined && namedImages(container).some((image) => !image.includes("@"));
+}
+
+/** Returns the options which tell the leader that the loss of a protection is meant; none for other changes. */
+export function asOwnClient(before: ServiceSpec | undefined, spec: ServiceSpec): ImageOptions {
+  return lostProtections(before, spec).length > 0 ? { writer: Writer.OWN_CLIENT } : {};
 }
 
 /** @throws RpcError */
@@ -78,8 +87,8 @@ export async function previewImages(
 }
 
 /** Returns whether a write needs more than the Control API has. */
-function needsOptions(spec: ServiceSpec, { takesOverRoutes, restoredSpecVersion }: ImageOptions): boolean {
-  if (restoredSpecVersion !== undefined) return true;
+function needsOptions(spec: ServiceSpec, { takesOverRoutes, restoredSpecVersion, writer }: ImageOptions): boolean {
+  if (restoredSpecVersion !== undefined || writer !== undefined) return true;
   return hasTags(spec) || (takesOverRoutes === true && serviceRouting(spec) !== undefined);
 }
 

@@ -22,7 +22,7 @@ type Kind = "network" | "secret" | "config" | "service";
 
 /** Returns the first error of each object that would be refused. */
 export function checkChanges(
-  { networks, secrets, configs, services, removed, isRollback }: CheckChangesRequest,
+  { networks, secrets, configs, services, removed, isRollback, writer }: CheckChangesRequest,
   store: StoreReader,
   context: WriteContext,
 ): CheckChangesResponse {
@@ -46,7 +46,14 @@ export function checkChanges(
   for (const service of services) {
     attempt("service", service, () => {
       const stored = read.get("service", service.id);
-      const asked: ServiceWrite = { context, path: "dry-run", serviceId: service.id, spec: service.spec!, stored };
+      const asked: ServiceWrite = {
+        context,
+        path: "dry-run",
+        serviceId: service.id,
+        spec: service.spec!,
+        stored,
+        writer,
+      };
       if (!isRollback) checkWrite(asked, read);
       const write = isRollback ? asked : resolveWrite(asked, read);
       // It has the ports that it asks for in place of those that it has.

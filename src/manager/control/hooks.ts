@@ -53,7 +53,7 @@ export interface WriteContext {
 }
 
 export interface ServiceWrite
-  extends Partial<Pick<WriteRequest, "resolve" | "restoredSpecVersion" | "takesOverRoutes">> {
+  extends Partial<Pick<WriteRequest, "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer">> {
   readonly context: WriteContext;
   readonly path: WritePath;
   /** Empty for a new service that another manager will give its id. */
@@ -122,6 +122,8 @@ export interface ControlFeature<Leader = unknown> extends SpecRules {
   checkNetworkRemoval?(read: StoreReader, network: Network): void;
   /** Checks a secret in the transaction that has created it. */
   checkNewSecret?(read: StoreReader, name: string, nowMs: number): void;
+  /** Checks an update of a secret that has data, by which a client makes sure that this data is in effect. */
+  checkResentSecret?(read: StoreReader, name: string): void;
   /** Lists the services that use a secret through the feature, so that it cannot be removed. It may refuse that for another reason too. */
   secretUsers?(read: StoreReader, name: string): readonly string[];
 }

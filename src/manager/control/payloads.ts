@@ -27,6 +27,8 @@ export interface PayloadKind<K extends "secret" | "config"> {
   readonly check: (spec: Spec<K>) => void;
   /** Validates a new object against the cluster, in the transaction that has created it. @throws StatusError */
   readonly checkCreated?: (read: StoreReader, name: string) => void;
+  /** Validates an update that has data. @throws StatusError */
+  readonly checkResent?: (read: StoreReader, name: string) => void;
   readonly make: (id: string, spec: Spec<K>) => ObjectTypes[K];
 }
 
@@ -85,6 +87,7 @@ export class Payloads<K extends "secret" | "config"> {
     await this.#context.store.update((tx) => {
       const before = this.#find(tx, id);
       const spec = before.spec!;
+      if (data.length > 0) this.#kind.checkResent?.(tx, spec.annotations!.name);
       const isOther = data.length > 0 && !isSameData(data, spec.data);
       if (isOther || annotations?.name !== spec.annotations?.name) {
         throw invalidArgument("only updates to Labels are allowed");

@@ -11,6 +11,9 @@ export function secretMethods(context: ControlContext): Methods {
     checkCreated: (read, name) => {
       for (const feature of context.features.all) feature.checkNewSecret?.(read, name, context.store.clock.now());
     },
+    checkResent: (read, name) => {
+      for (const feature of context.features.all) feature.checkResentSecret?.(read, name);
+    },
     make: (id, spec) => Secret.fromPartial({ id, spec }),
   });
   return controlMethods(

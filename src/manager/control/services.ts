@@ -21,6 +21,7 @@ import { asWritten } from "../../model/service-images.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
 import { failedPrecondition, StatusError, unimplemented } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
+import type { Transaction } from "../../store/transaction.js";
 import { endpointWithoutChoice } from "../allocator/wanted-endpoint.js";
 import { serviceName } from "../names.js";
 import { isJob } from "../orchestrator/new-task.js";
@@ -30,13 +31,13 @@ import { missingObjects } from "../task-references.js";
 import { writeService } from "./admission.js";
 import { type ControlContext, controlMethods, findService, type Methods } from "./context.js";
 import { anyOf, fitsFilters, namedBySpec } from "./filter.js";
-import type { ServiceWrite } from "./hooks.js";
+import type { ControlHooks, ServiceWrite } from "./hooks.js";
 import { rewritten, rolledBack, rolledBackAgain, undone } from "./service-revision.js";
 import { serviceStatus } from "./service-status.js";
 import { isLeavingFailure } from "./unfinished-update.js";
 import { restores } from "./write-meaning.js";
 
-type WriteOptions = Pick<ServiceWrite, "resolve" | "restoredSpecVersion" | "takesOverRoutes">;
+type WriteOptions = Pick<ServiceWrite, "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer">;
 
 export function serviceMethods(context: ControlContext): Methods {
   return controlMethods(
@@ -134,12 +135,16 @@ async function removeService(
   { store, features, cause }: ControlContext,
   { serviceId }: RemoveServiceRequest,
 ): Promise<RemoveServiceResponse> {
-  await store.update((tx) => {
-    const service = findService(tx, serviceId);
-    for (const feature of features.all) feature.removeService?.(tx, service);
-    tx.remove("service", serviceId);
-  }, cause);
+  await store.update((tx) => removeWithRecords(tx, serviceId, features), cause);
   return {};
+}
+
+/** @returns the removed service @throws StatusError */
+export function removeWithRecords(tx: Transaction, serviceId: string, features: ControlHooks): Service {
+  const service = findService(tx, serviceId);
+  for (const feature of features.all) feature.removeService?.(tx, service);
+  tx.remove("service", serviceId);
+  return service;
 }
 
 function listServiceStatuses(

@@ -1,5 +1,6 @@
 /** Derives the event of a service from its change. The module is pure. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
 import { changedFacts, serviceFacts } from "../../model/event-attributes.js";
@@ -9,6 +10,7 @@ import { asWritten } from "../../model/service-images.js";
 import { specChanges } from "../../model/spec-changes.js";
 import { containerOf } from "../../model/workload.js";
 import type { NewEvent } from "../../store/cause.js";
+import type { StoreEvent } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
 import { taskError, taskText } from "./task-events.js";
 import { changesText, clippedChanges, scrubbed } from "./wording.js";
@@ -45,6 +47,22 @@ export function serviceCreation(service: Service): NewEvent {
 
 export function serviceRemoval(service: Service): NewEvent {
   return event(service, "remove", " removed");
+}
+
+/** Returns a warning event for each text that `compare` has about a changed specification. */
+export function serviceOpenings(
+  changes: readonly StoreEvent[],
+  compare: (before: ServiceSpec, after: ServiceSpec) => readonly string[],
+): readonly NewEvent[] {
+  return changes.flatMap((change) => {
+    if (change.kind !== "service") return [];
+    const { object, previous } = change;
+    if (!object.spec || !previous?.spec || object.spec === previous.spec) return [];
+    return compare(previous.spec, object.spec).map((text) => ({
+      ...event(object, "open", `: ${text}`),
+      warning: true,
+    }));
+  });
 }
 
 export function serviceRebalance(service: Service, moves: number): NewEvent {

@@ -47,6 +47,8 @@ function record(tx: Transaction, version: number, { author, events: given = [] }
     if (change.kind !== "task") own.push(...eventsOf(change, changes, tx, author, features));
     else if (change.action !== "remove") tasks.push(change);
   }
+  const objects = changes.filter(({ kind }) => kind !== "task");
+  if (objects.length > 0) own.push(...features.all.flatMap((feature) => feature.openings?.(objects, tx) ?? []));
   const lanes = new Map<Lane, HistoryEvent[]>();
   let position = 0;
   const add = (event: NewEvent, by: Author | undefined) => {

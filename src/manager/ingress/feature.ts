@@ -10,13 +10,16 @@ import { hostnameOf } from "../names.js";
 import { CERTIFICATE_KINDS } from "./certificates/records.js";
 import { withoutSealingKey } from "./certificates/sealed-keys.js";
 import { checkNewSecret, routesUsing } from "./certificates/secret-use.js";
-import { ingressEvent } from "./ingress-events.js";
+import { ingressEvent, openingEvents } from "./ingress-events.js";
 import { addIngress } from "./ingress-series.js";
 import { LeaderIngress } from "./leader-ingress.js";
+import { releaseLeftRoutes } from "./left-routes.js";
+import { openedRoutes } from "./opened-routes.js";
 import { isProxied, PROXY_NODES } from "./proxy-nodes.js";
 import { checkProxyPorts } from "./proxy-ports.js";
 import { checkHttpLabels, checkNetworkRemoval, checkRoutes, reviewRoutes } from "./route-checks.js";
 import { forgetClaims, queueClaims, replacesForRoutes } from "./route-claims.js";
+import { refuseReplacedSecret } from "./route-secrets.js";
 import { ingressSettings, SETTINGS, withoutGuard } from "./settings.js";
 
 const ENABLED = `its HTTPS proxy is enabled, and Docker's managers renew no certificates: run "tsctl ingress disable" first`;
@@ -53,9 +56,14 @@ export const INGRESS: Feature<LeaderIngress> = {
     },
   ],
   reviewDryRun: reviewRoutes,
-  removeService: (tx, { id }) => forgetClaims(tx, id),
+  openings: (changes, tx) => openingEvents(openedRoutes(changes, tx)),
+  removeService(tx, { id, spec }) {
+    forgetClaims(tx, id);
+    if (serviceRouting(spec)) releaseLeftRoutes(tx, id);
+  },
   checkNetworkRemoval,
   checkNewSecret,
+  checkResentSecret: refuseReplacedSecret,
   secretUsers: routesUsing,
   hiddenKinds: CERTIFICATE_KINDS,
   shownCluster: withoutSealingKey,

@@ -10,15 +10,17 @@ import { invalidArgument } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import type { Clock } from "../../store/clock.js";
 import { StoreError } from "../../store/errors.js";
+import type { ControlHooks } from "../control/hooks.js";
+import { removeWithRecords } from "../control/services.js";
 import type { Dependencies } from "../dependencies.js";
-import { recordEvent } from "../events/record-event.js";
+import { serviceName } from "../names.js";
 import type { RecordWriter } from "../resource-records.js";
 import { unaryService } from "../unary-service.js";
 import { LeaderCertificates } from "./certificates/leader-certificates.js";
-import { openingEvents } from "./ingress-events.js";
+import { addLeftRoutes } from "./left-routes.js";
+import { openedRoutes } from "./opened-routes.js";
 import { policyStatuses, removePolicy, setPolicy } from "./policies.js";
 import { ProxyFeed } from "./proxy-feed.js";
-import { openings } from "./route-openings.js";
 import { nameOf, routeStatuses } from "./route-status.js";
 import { policyWarnings } from "./route-warnings.js";
 import { ingressSettings, SETTINGS, storeSettings } from "./settings.js";
@@ -27,6 +29,7 @@ import { checkAgainstCluster, checkedSettings, unnamedSettings } from "./setting
 export interface LeaderIngressOptions extends Dependencies<"store" | "nodeId" | "causeOf" | "log"> {
   /** The clock of this host, which decides the validity of certificates. */
   readonly clock: Clock;
+  readonly features: ControlHooks;
 }
 
 export class LeaderIngress {
@@ -36,12 +39,7 @@ export class LeaderIngress {
 
   constructor(options: LeaderIngressOptions) {
     this.#options = options;
-    const { store, log } = options;
-    // Docker's protocol has no warnings for a removal, and an automatic rollback has nobody to tell.
-    this.proxies = new ProxyFeed(store, (before, after) => {
-      const events = openingEvents(openings(before, after));
-      if (events.length > 0) void recordEvent(store, () => events, log);
-    });
+    this.proxies = new ProxyFeed(options.store);
     this.#certificates = new LeaderCertificates({ ...options, proxies: this.proxies });
   }
 
@@ -69,8 +67,18 @@ export class LeaderIngress {
       setPolicy: (request, cause) => changePolicy((tx) => setPolicy(tx, request, nodeId), cause),
       removePolicy: ({ name }, cause) => changePolicy((tx) => removePolicy(tx, name), cause),
       configure: (request, cause) => this.#configure(request, cause).then(() => ({})),
+      removeRoutedService: ({ serviceId }, cause) => this.#removeService(serviceId, cause).then(() => ({})),
       getIngress: () => this.status(),
     });
+  }
+
+  #removeService(serviceId: string, cause: Cause | undefined): Promise<void> {
+    const { store, features } = this.#options;
+    return store.update((tx) => {
+      const leftBy = serviceName(removeWithRecords(tx, serviceId, features));
+      const left = openedRoutes(tx.changes(), tx).map(({ from: { host, path } }) => ({ host, path, leftBy }));
+      addLeftRoutes(tx, left);
+    }, cause);
   }
 
   async #configure({ settings: asked, previous }: ConfigureIngressRequest, cause: Cause | undefined): Promise<void> {

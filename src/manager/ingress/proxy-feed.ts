@@ -25,12 +25,10 @@ const FLUSH_DELAY_MS = 30;
 export const CHALLENGE_TIMEOUT_MS = 5000;
 
 export type FeedStream = Pick<ResponseStream<ManagerMessage>, "send" | "blocked">;
-type RoutesListener = (before: RouteTable["routes"], after: RouteTable["routes"]) => void;
 type CertificateFeed = Pick<Certificates, "served" | "challenges" | "onChange">;
 
 export class ProxyFeed implements Proxies {
   readonly #store: Store;
-  readonly #onRoutes: RoutesListener;
   readonly #machine = new FeedMachine();
   readonly #streams = new Map<string, FeedStream>();
   readonly #flush = new Coalescer(FLUSH_DELAY_MS, () => this.#feedAll());
@@ -44,15 +42,11 @@ export class ProxyFeed implements Proxies {
   #certificates: CertificateFeed | undefined;
   /** Undefined while it must be read again. */
   #table: Omit<RouteTable, "sources"> | undefined;
-  /** The routes of the latest table. */
-  #routes: RouteTable["routes"] = [];
   #isStale = true;
   #endWatch: () => void = () => {};
 
-  /** @param onRoutes is called whenever the table has been computed again */
-  constructor(store: Store, onRoutes: RoutesListener = () => {}) {
+  constructor(store: Store) {
     this.#store = store;
-    this.#onRoutes = onRoutes;
   }
 
   /** @param certificates must have read the store, because a config without a certificate makes the proxies drop it */
@@ -131,11 +125,7 @@ export class ProxyFeed implements Proxies {
   }
 
   table(): Omit<RouteTable, "sources"> {
-    if (this.#table) return this.#table;
-    const before = this.#routes;
-    this.#table = this.#store.view(routeTable);
-    this.#routes = this.#table.routes;
-    this.#onRoutes(before, this.#routes);
+    this.#table ??= this.#store.view(routeTable);
     return this.#table;
   }
 

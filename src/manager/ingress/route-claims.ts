@@ -15,6 +15,7 @@ import {
 import { isSameTarget } from "../../model/http-targets.js";
 import type { StoreReader } from "../../store/tables.js";
 import { addExtension, jsonCodec, Records, type RecordWriter } from "../resource-records.js";
+import { releaseLeftRoutes } from "./left-routes.js";
 
 interface LaterClaims {
   readonly serviceId: string;
@@ -38,9 +39,9 @@ export interface RoutedService {
 }
 
 /** Lists the routed services, oldest first. That order decides between claims which an earlier release has stored. */
-export function routedServices(read: StoreReader): readonly RoutedService[] {
+export function routedServices(read: StoreReader, services = read.all("service")): readonly RoutedService[] {
   const routed: RoutedService[] = [];
-  for (const service of read.all("service")) {
+  for (const service of services) {
     const routing = serviceRouting(service.spec);
     if (!routing) continue;
     const record = LATER_CLAIMS.get(read, service.id);
@@ -82,6 +83,7 @@ export function queueClaims(
     if (isDeepStrictEqual(sourceOfHost(routing, host), sourceOfHost(earlier, host))) kept.add(host);
   }
   const claims = new Set(claimsOf(routing));
+  releaseLeftRoutes(tx, service.id, claims);
   const known = LATER_CLAIMS.get(tx, service.id)?.places ?? [];
   const places = new Map(known.filter(([claim]) => claims.has(claim) && kept.has(claim)));
   const added = new Set([...claims].filter((claim) => !kept.has(claim)));

@@ -5,7 +5,7 @@ import { RouteRules } from "../../api/generated/tswarm/v1/route_rules.js";
 import { groupBy } from "../../async/get-or-add.js";
 import { includes, rangeOf } from "../../model/address.js";
 import { isProtected } from "../../model/released-proxy.js";
-import { routeOfRequest, sampleRequests } from "../../model/route-paths.js";
+import { hostAndWildcard, routeOfRequest, sampleRequests } from "../../model/route-paths.js";
 
 export interface Opening {
   /** The host and path. */
@@ -13,6 +13,8 @@ export interface Opening {
   /** The service that gets its requests afterwards. */
   readonly serviceId: string;
   readonly text: string;
+  /** The route that has had the requests so far. */
+  readonly from: ProxyRoute;
 }
 
 const ALL = ["0.0.0.0/0", "::/0"];
@@ -52,7 +54,7 @@ export function openings(before: readonly ProxyRoute[], after: readonly ProxyRou
       if (!loss) continue;
       // The narrower of the two routes tells which requests are meant.
       const name = host + (was!.path.length > is!.path.length ? was : is)!.path;
-      found.set(name, { name, serviceId: loss.serviceId, text: `route ${name} opens: it ${loss.text}` });
+      found.set(name, { name, from: was!, serviceId: loss.serviceId, text: `route ${name} opens: it ${loss.text}` });
     }
   }
   return [...found.values()];
@@ -80,5 +82,5 @@ function hasMore(before: readonly string[], after: readonly string[]): boolean {
 
 /** Lists the routes that can get a host's requests: its own, and those of its wildcard. */
 function routesOfHost(routes: ReadonlyMap<string, readonly ProxyRoute[]>, host: string): readonly ProxyRoute[] {
-  return [...new Set([host, host.replace(/^[^.]+/, "*")])].flatMap((name) => routes.get(name) ?? []);
+  return [...new Set(hostAndWildcard(host))].flatMap((name) => routes.get(name) ?? []);
 }

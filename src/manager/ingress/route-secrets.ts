@@ -1,8 +1,10 @@
 /** Finds the secrets that routes and policies mean by `secret:NAME`. The module is pure. */
 import type { Secret } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { groupBy } from "../../async/get-or-add.js";
 import { type CertificateSource, secretsOfRouting, serviceRouting } from "../../model/http-routes.js";
-import { STACK_LABEL, VERSION_LABEL, versionNumber } from "../../model/labels/stack-labels.js";
+import { inVersionOrder, STACK_LABEL, VERSION_LABEL } from "../../model/labels/stack-labels.js";
+import { failedPrecondition } from "../../rpc/status-error.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 
 /** The newest version of each secret that a deployment has replaced, by its first name, for one list of secrets. */
@@ -34,12 +36,27 @@ export function routeSecrets(read: StoreReader, spec: ServiceSpec | undefined): 
 /** `tsctl stack deploy` stores a renewed certificate under another name, and leaves the label as it is. */
 function newestOf(read: StoreReader, name: string): Secret | undefined {
   const secrets = read.all("secret");
-  if (!NEWEST.has(secrets)) NEWEST.set(secrets, newestVersions(secrets));
+  if (!NEWEST.has(secrets)) NEWEST.set(secrets, newestVersions(read, secrets));
   return NEWEST.get(secrets)!.get(nameKey(name)) ?? read.find("secret", "name", nameKey(name))[0];
 }
 
-function newestVersions(secrets: readonly Secret[]): ReadonlyMap<string, Secret> {
+function newestVersions(read: StoreReader, secrets: readonly Secret[]): ReadonlyMap<string, Secret> {
   const firstName = ({ spec }: Secret) => spec?.annotations?.labels[VERSION_LABEL];
-  const versions = secrets.filter(firstName).sort((a, b) => versionNumber(a) - versionNumber(b));
-  return new Map(versions.map((secret) => [nameKey(firstName(secret)!), secret]));
+  const groups = [...groupBy(secrets.filter(firstName), (secret) => nameKey(firstName(secret)!))];
+  return new Map(
+    groups.map(([key, later]) => [key, inVersionOrder([...read.find("secret", "name", key), ...later]).at(-1)!]),
+  );
+}
+
+/**
+ * Refuses data for a secret that routes have replaced. `docker stack deploy` sends a password or a certificate there
+ * for as long as the first version exists, and it would not take effect.
+ * @throws StatusError (FAILED_PRECONDITION)
+ */
+export function refuseReplacedSecret(read: StoreReader, name: string): void {
+  const newest = newestOf(read, name)?.spec?.annotations?.name ?? name;
+  if (newest === name || !read.all("service").some(({ spec }) => routeSecrets(read, spec).includes(newest))) return;
+  throw failedPrecondition(
+    `routes use ${newest}, which has replaced secret ${name}: deploy with tsctl, or remove secret ${name} and deploy again`,
+  );
 }

@@ -19,8 +19,10 @@ import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { ALGORITHM_LABEL } from "../../model/load-balancing.js";
 import { ALLOW_LABEL } from "../../model/rehearsal.js";
 import { isProtected } from "../../model/released-proxy.js";
+import { barePath, hostAndWildcard, routeOfRequest } from "../../model/route-paths.js";
 import { isStopped } from "../../model/stopped-service.js";
 import type { StoreReader } from "../../store/tables.js";
+import { type LeftRoute, leftRoutes } from "./left-routes.js";
 import { ownLoginAdvice } from "./own-login.js";
 import { loopingRoutes } from "./redirect-checks.js";
 import { namesOf, type RoutedService, routedServices, routeNames } from "./route-claims.js";
@@ -54,12 +56,13 @@ export interface UnmetClaim {
 /** One route of a service. */
 type Claimant = RoutedService & ResolvedRoute;
 
-export function routeTable(read: StoreReader): RouteTable {
+/** @param services by default all; the routes of a host are right if all that claim it are among them */
+export function routeTable(read: StoreReader, services?: readonly Service[]): RouteTable {
   const unmet: UnmetClaim[] = [];
   const routes: ProxyRoute[] = [];
   const sources = new Map<string, CertificateSource>();
   const sourceOf = ({ service, route }: Claimant) => resolvedSource(read, service.spec, route.certificate);
-  const all = claimantsOf(read, unmet);
+  const all = claimantsOf(read, routedServices(read, services), unmet);
   const byHost = new Map<string, Claimant[]>();
   for (const one of all) for (const host of one.route.hosts) getOrAdd(byHost, host, () => []).push(one);
   for (const [host, claimants] of sortedByKey(byHost)) {
@@ -80,6 +83,7 @@ export function routeTable(read: StoreReader): RouteTable {
       routes.push({ host, path, shares, isPlain: source.kind === "none" });
     }
   }
+  for (const left of leftRoutes(read)) denyLeftRoute(routes, left, unmet);
   unmet.push(...loopingRoutes(routes));
   const passwordFiles = new Map(
     all.flatMap(({ passwordFile: file }) => (file ? [[file.secretId, file] as const] : [])),
@@ -102,13 +106,13 @@ export function changesRoutes(service: Service | undefined, previous: Service | 
 }
 
 /** Lists the routes of all services. Services that would exceed the cluster's limits are left out. */
-function claimantsOf(read: StoreReader, unmet: UnmetClaim[]): readonly Claimant[] {
+function claimantsOf(read: StoreReader, routed: readonly RoutedService[], unmet: UnmetClaim[]): readonly Claimant[] {
   const claimants: Claimant[] = [];
   const hosts = new Set<string>();
   const secretIds = new Set<string>();
   let routeCount = 0;
   let bytes = 0;
-  for (const one of routedServices(read)) {
+  for (const one of routed) {
     const { service, routing } = one;
     const count = routeNames(routing).length;
     const hostCount = hosts.size + routing.hosts.filter((host) => !hosts.has(host)).length;
@@ -136,6 +140,21 @@ function claimantsOf(read: StoreReader, unmet: UnmetClaim[]): readonly Claimant[
     }
   }
   return claimants;
+}
+
+/** Puts a route that denies in its place among the sorted ones, in the name of the service that would get its requests. */
+function denyLeftRoute(routes: ProxyRoute[], { host, path, leftBy }: LeftRoute, unmet: UnmetClaim[]): void {
+  const names = hostAndWildcard(host);
+  const near = routes.filter((route) => names.includes(route.host));
+  const shared = near.find((route) => route.host === host && route.path === path);
+  const heir = shared ?? routeOfRequest(near, host, barePath(path)) ?? near[0];
+  if (!heir) return;
+  const shares = heir.shares.map((share) => ({ ...share, rules: RouteRules.fromPartial({ denies: true }) }));
+  const at = routes.findLastIndex((route) => route.host < host || (route.host === host && route.path < path)) + 1;
+  routes.splice(at, shared ? 1 : 0, { ...heir, host, path, shares });
+  const remedy = shared ? "change a label of the route" : "name it in the routes of a service";
+  const text = `route ${host}${path} answers 403, because service ${leftBy} was removed with its access rules: to serve it, ${remedy}`;
+  unmet.push(...shares.map(({ serviceId }) => ({ serviceId, text })));
 }
 
 function sharesOf(name: string, queue: readonly Claimant[], unmet: UnmetClaim[]): ProxyRoute["shares"] {

@@ -172,7 +172,7 @@ function planRollback(read: StoreReader, service: Service, previous: ServiceSpec
   const isOnNodeNetwork = serviceNetworks(previous).some(({ target }) =>
     predefinedNetwork(read.get("network", target)),
   );
-  return safeRollback(service.spec, previous, isOnNodeNetwork);
+  return safeRollback(service.spec, previous, isOnNodeNetwork, (id) => read.get("network", id)?.spec);
 }
 
 function rollBack(tx: Transaction, serviceId: string, updateStatus: UpdateStatus, features: TaskHooks): void {

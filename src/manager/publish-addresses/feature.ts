@@ -4,8 +4,10 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import { PortConfig_PublishMode as PublishMode } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { RESTRICTED_PORTS } from "../../model/docker-limits.js";
 import { PUBLISH_LABEL, PUBLISH_LABELS, restrictionOf, restrictsPorts } from "../../model/publish-label.js";
+import { openingWarnings } from "../../model/publish-opening.js";
 import { isSameEndpoint } from "../../model/task-meaning.js";
 import { WITH_ROLLBACK } from "../control/hooks.js";
+import { serviceOpenings } from "../events/service-events.js";
 import type { Feature } from "../feature.js";
 import { serviceName } from "../names.js";
 import { checkPublishAddresses } from "./checks.js";
@@ -27,6 +29,7 @@ export const PUBLISH_ADDRESSES: Feature = {
       })),
   },
   admission: [{ paths: WITH_ROLLBACK, check: checkPublishAddresses }],
+  openings: (changes) => serviceOpenings(changes, openingWarnings),
 };
 
 function restrictsMeshPort({ spec }: Service): boolean {

@@ -18,6 +18,7 @@ import { doubtPins } from "./leftovers.js";
 import { tasksAfter } from "./move-run.js";
 import { isUnderWay } from "./move-steps.js";
 import { MOVES, PINS } from "./records.js";
+import { refuseSecondServer } from "./second-server.js";
 import { checkDefinitions, checkUnderDockerLeader } from "./service-checks.js";
 import { isExclusive, slotVolumes } from "./slot-rules.js";
 import type { Surveyor } from "./survey.js";
@@ -61,7 +62,10 @@ export const VOLUMES: Feature<LeaderVolumes> = {
           underDocker: `volume ${first?.name} is moving`,
         })),
   },
-  admission: [{ paths: CHOSEN, prepare: (write, leader) => checkDefinitions(write, leader?.surveyor ?? NO_SURVEYOR) }],
+  admission: [
+    { paths: CHOSEN, prepare: (write, leader) => checkDefinitions(write, leader?.surveyor ?? NO_SURVEYOR) },
+    { paths: ["create"], verify: refuseSecondServer },
+  ],
   tasks: { isExclusive, slotVolumes, replaceTask: (...stop) => restartElsewhere(...stop, false), binding: BINDING },
   expectedTasks: (read, nodeId) =>
     MOVES.all(read)

@@ -21,21 +21,25 @@ export interface IgnoredKey {
 }
 
 /**
- * Lists the keys that existing services do not have yet.
+ * Lists the keys that existing services have never had. One that another client has dropped applies again.
  * @param isMigrated tells whether a service was created under Docker
+ * @param revisions the earlier specifications of services, by their ids
  */
 export function ignoredKeys(
   stack: Stack,
   live: LiveObjects,
   isMigrated: (service: Service) => boolean,
+  revisions: ReadonlyMap<string, readonly Service["spec"][]> = new Map(),
 ): readonly IgnoredKey[] {
   return stack.services.flatMap((wanted) => {
     const name = nameOf(wanted);
     const present = live.services.find((one) => nameOf(one) === name);
     if (!present) return [];
+    const earlier = [present.previousSpec, ...(revisions.get(present.id) ?? [])].filter((spec) => spec !== undefined);
     return (wanted.newKeys ?? [])
       .filter(({ key }) => !DOCKER_ONLY.includes(key) || isMigrated(present))
       .filter((one) => !hasKey(one, present, wanted, live))
+      .filter((one) => one.refusal || !earlier.some((spec) => hasKey(one, { ...present, spec }, wanted, live)))
       .map(({ key, refusal }) => ({
         service: wanted.name,
         key,

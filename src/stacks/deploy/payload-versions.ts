@@ -5,7 +5,7 @@
 
 import type { Config, Secret } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ConfigSpec, SecretSpec, ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { VERSION_LABEL, versionNumber } from "../../model/labels/stack-labels.js";
+import { inVersionOrder, VERSION_LABEL, versionNumber } from "../../model/labels/stack-labels.js";
 import { readWorkload } from "../../model/workload.js";
 import { STACK_LABEL } from "../stack.js";
 
@@ -37,12 +37,11 @@ export interface PayloadPlan {
 /** Finds the objects that were made for a secret or config of a stack, the newest last. */
 export function versionsOf<T extends Payload>(spec: PayloadSpec, payloads: readonly T[], stack: string): readonly T[] {
   const name = spec.annotations?.name ?? "";
-  return payloads
-    .filter(({ spec: live }) => {
-      const { name: liveName, labels = {} } = live?.annotations ?? {};
-      return labels[STACK_LABEL] === stack && (labels[VERSION_LABEL] ?? liveName) === name;
-    })
-    .sort((a, b) => versionNumber(a) - versionNumber(b));
+  const versions = payloads.filter(({ spec: live }) => {
+    const { name: liveName, labels = {} } = live?.annotations ?? {};
+    return labels[STACK_LABEL] === stack && (labels[VERSION_LABEL] ?? liveName) === name;
+  });
+  return inVersionOrder(versions);
 }
 
 /**
@@ -79,9 +78,8 @@ export function planPayload(
 }
 
 function nextName(fileName: string, versions: readonly Payload[]): string {
-  const newest = versions.at(-1);
-  if (newest === undefined) return fileName;
-  const suffix = `.${versionNumber(newest) + 1}`;
+  if (versions.length === 0) return fileName;
+  const suffix = `.${Math.max(...versions.map(versionNumber)) + 1}`;
   return fileName.slice(0, MAX_NAME - suffix.length) + suffix;
 }
 

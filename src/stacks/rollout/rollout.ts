@@ -7,7 +7,7 @@ import { ResolveImages } from "../../api/generated/tswarm/v1/service_images.js";
 import { overrideBudget } from "../../client/budgets.js";
 import { type Connection, unlessStatus } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
-import { type ImageOptions, writeNewService, writeService } from "../../client/image/service-writes.js";
+import { asOwnClient, type ImageOptions, writeNewService, writeService } from "../../client/image/service-writes.js";
 import { serviceName } from "../../client/objects.js";
 import { withFailover } from "../../client/patient-connection.js";
 import { isVersionConflict } from "../../client/retry-on-conflict.js";
@@ -146,6 +146,7 @@ export class StackRollout {
     }
     // The leader has checked who has each route when the deployment is over.
     const options: ImageOptions = {
+      ...asOwnClient(present?.spec, spec),
       resolve: service.resolve,
       restoredSpecVersion: service.target?.specVersion,
       takesOverRoutes: true,

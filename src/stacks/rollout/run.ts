@@ -7,6 +7,7 @@ import {
 } from "../../api/generated/tswarm/v1/deployments.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
+import { listNetworks } from "../../client/objects.js";
 import { ConcurrentChangeError } from "../deploy/concurrent-changes.js";
 import { readStackView } from "../deploy/stack-view.js";
 import { type Advance, type RolloutHost, StackRollout } from "./rollout.js";
@@ -66,8 +67,9 @@ export class DeploymentRun {
   }
 
   async #beginUndo(): Promise<StackRollout> {
+    const networks = await listNetworks(this.#connection);
     const view = await readStackView(this.#connection, this.plan.stack);
-    const { plan, notes } = planUndo(this.plan, this.deployment.changes, view);
+    const { plan, notes } = planUndo(this.plan, this.deployment.changes, view, networks);
     this.#update({ undoNotes: notes });
     return new StackRollout(this.#connection, plan, { ...this.#host, did() {}, progress() {} });
   }

@@ -1,6 +1,6 @@
 /** Plans the rollout that takes back what a failed deployment has done. The module is pure. */
 import { isDeepStrictEqual } from "node:util";
-import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Network, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   DeploymentPlan,
   PlannedService,
@@ -50,6 +50,7 @@ export function planUndo(
   failed: DeploymentPlan,
   changes: readonly StackChange[],
   view: StackView,
+  networks: readonly Network[] = [],
 ): { readonly plan: RolloutPlan; readonly notes: readonly string[] } {
   const targets = undoTargets(failed, changes);
   const predecessors = targets.filter(({ successors }) => successors.length > 0);
@@ -61,13 +62,16 @@ export function planUndo(
     .filter(({ runsOnce, before, spec }) => runsOnce && spec && changes.some(({ id }) => id === before?.id))
     .filter(({ name }) => !targets.some((one) => one.name === name))
     .map(({ name }) => `service ${name} stays as it is, since migrations are not undone`);
+  const networkOf = (target: string) => networks.find(({ id }) => id === target)?.spec;
   const services = targets.flatMap((target): RolloutService[] => {
     const { id, name, hasReplicas, successors } = target;
     const before = view.services.get(id)?.service;
     if (!target.spec || !before?.spec) return [];
     const earlier = hasReplicas || isStopped(before.spec) ? target.spec : { ...target.spec, mode: before.spec.mode };
     const isHandover = isStopped(before.spec) || isStopped(earlier);
-    const { spec, note } = isHandover ? { spec: earlier, note: "" } : safeRollback(before.spec, earlier);
+    const { spec, note } = isHandover
+      ? { spec: earlier, note: "" }
+      : safeRollback(before.spec, earlier, false, networkOf);
     const text = `service ${name}${note.replace(/^;/, ":")}`;
     if (!spec) throw new ClientError(text);
     if (note !== "") notes.push(text);

@@ -4,13 +4,17 @@ import {
   UpdateServiceRequest_Rollback as Rollback,
 } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
-import { ResolveImages } from "../../../api/generated/tswarm/v1/service_images.js";
+import { IngressService } from "../../../api/generated/tswarm/v1/ingress.js";
+import { ResolveImages, Writer } from "../../../api/generated/tswarm/v1/service_images.js";
 import { type Connection, hasStatus, RpcError } from "../../../client/connection.js";
 import { SERVICE_FILTERS } from "../../../client/filters.js";
 import { type Written, writeNewService, writeService } from "../../../client/image/service-writes.js";
 import { serviceName, servicesRequest } from "../../../client/objects.js";
 import { Status } from "../../../client/rpc/status.js";
+import { serviceRouting } from "../../../model/http-routes.js";
+import { mayLoseProtection } from "../../../model/protections.js";
 import { unaskedOpening } from "../../../model/publish-opening.js";
+import { serverMounts } from "../../../model/server-mounts.js";
 import { runtimeName } from "../../../model/workload.js";
 import { jsonText } from "../../json.js";
 import { ApiError } from "../../route.js";
@@ -36,6 +40,9 @@ const ROLLBACKS: Readonly<Record<string, Rollback>> = {
   none: Rollback.NONE,
   previous: Rollback.PREVIOUS,
 };
+
+/** Sent only with the writes that a guard may refuse, because it costs a call more under a leader of Docker's. */
+const AS_DOCKER = { writer: Writer.ENGINE_API } as const;
 
 interface ShownService {
   readonly id: string;
@@ -81,7 +88,8 @@ export const serviceHandlers: Handlers = {
     const spec = await sentService(call, cluster);
     const warnings = await warningsOf(cluster, call, { current: undefined, spec }).catch(asNameConflict);
     const resolve = resolveOf(call, spec);
-    const written = await writeNewService(connection, spec, { resolve }).catch(asNameConflict);
+    const named = isDockerCli(call) && serverMounts(spec.task, spec.annotations).length > 0 && AS_DOCKER;
+    const written = await writeNewService(connection, spec, { resolve, ...named }).catch(asNameConflict);
     const service = written.service!;
     if (service.endpoint === undefined) await untilAllocated(connection, service.id);
     // docker creates a service without a look-up when it is told not to resolve, and its user then expects no word about registries.
@@ -110,24 +118,37 @@ export const serviceHandlers: Handlers = {
     const current = await findService(connection, call.params.id!);
     const spec = await sentService(call, cluster, current.spec);
     const isRollback = rollback === Rollback.PREVIOUS;
+    // This guard is checked here, so that it holds under the leaders of earlier releases too.
     const opening = isRollback ? undefined : unaskedOpening(current.spec, spec);
     if (opening !== undefined) throw new ApiError(400, opening);
     const next = isRollback ? current.previousSpec : spec;
     const warnings = next ? await warningsOf(cluster, call, { current, spec: next, isRollback }) : null;
     const change = { serviceId: current.id, serviceVersion, spec };
+    const named = mayLoseProtection(current.spec, spec) && AS_DOCKER;
     const written = isRollback
       ? await connection.call(ControlService.updateService, { ...change, rollback })
-      : await writeService(connection, change, { resolve: resolveOf(call, spec) });
+      : await writeService(connection, change, { resolve: resolveOf(call, spec), ...named });
     return { status: 200, body: { Warnings: allWarnings(warnings, written) } };
   },
 
   "DELETE /services/{id}": async (cluster, call) => {
     const connection = cluster.manager();
-    const { id: serviceId } = await findService(connection, call.params.id!);
-    await connection.call(ControlService.removeService, { serviceId });
+    await removeUnwarned(connection, await findService(connection, call.params.id!));
     return { status: 200 };
   },
 };
+
+/** The answer to a removal has no place for a warning, so the leader keeps the service's protected routes from opening. */
+async function removeUnwarned(connection: Connection, { id: serviceId, spec }: Service): Promise<void> {
+  const ifOtherLeader = (error: unknown): undefined => {
+    // A leader of an earlier release, or one of Docker's.
+    if (![Status.UNIMPLEMENTED, Status.FAILED_PRECONDITION].some((code) => hasStatus(error, code))) throw error;
+  };
+  const removed =
+    serviceRouting(spec) &&
+    (await connection.call(IngressService.removeRoutedService, { serviceId }).catch(ifOtherLeader));
+  if (!removed) await connection.call(ControlService.removeService, { serviceId });
+}
 
 /** Returns the warnings about volumes and about images; null for none, as Docker's daemon does. */
 function allWarnings(ofVolumes: readonly string[] | null, { report }: Written): readonly string[] | null {

@@ -1,0 +1,193 @@
+/** Tests that no client widens access in silence, with the real docker and tsctl against a manager in this process. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test, { type ExecutionContext } from "ava";
+import { CheckChangesRequest, PlannerService } from "../../src/api/generated/tswarm/v1/planner.js";
+import { ServiceImagesService, ServiceWrite } from "../../src/api/generated/tswarm/v1/service_images.js";
+import { openConnection } from "../../src/client/connection.js";
+import { swarmRoutes } from "../../src/engine-api/swarm/routes.js";
+import { CHANGES } from "../../src/manager/history/lanes.js";
+import { routeTable } from "../../src/manager/ingress/route-table.js";
+import { routeOfRequest } from "../../src/model/route-paths.js";
+import { ownerName } from "../../src/model/sidecars.js";
+import { execute } from "../cli/run.js";
+import { TestCluster } from "../manager/test-cluster.js";
+import { hasDockerClient } from "../stacks/docker-client.js";
+import { DockerCliUser } from "./docker-cli-user.js";
+import { serve } from "./server/served.js";
+
+const withDocker = (await hasDockerClient()) ? test.serial : test.skip;
+
+/** With a digest, only a guard makes a client use more than the Control API. */
+const image = `app@sha256:${"0".repeat(64)}`;
+const passwords = (user: string) => `${user}:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=\n`;
+
+async function start(t: ExecutionContext, nodes = 0) {
+  const cluster = await TestCluster.start(t, nodes);
+  const { store } = cluster.manager;
+  const manager = openConnection({ kind: "unix", path: cluster.socket }, { timeoutMs: 60_000 });
+  t.teardown(() => manager.close());
+  const info = { status: 200, body: { Swarm: { LocalNodeState: "active", ControlAvailable: true } } };
+  const routes = swarmRoutes({ manager: () => manager, node: () => manager });
+  const { socketPath } = await serve(
+    t,
+    routes.map((one) => (one.path === "/info" ? { ...one, handle: async () => info } : one)),
+  );
+  const env = { PATH: process.env.PATH, DOCKER_CONFIG: cluster.dir, DOCKER_HOST: `unix://${socketPath}` };
+  const file = join(cluster.dir, "compose.yaml");
+  return {
+    cluster,
+    docker: new DockerCliUser(t, env),
+    /** Returns the command of docker. docker does not repeat a write that meets one of the leader's. */
+    async deploy(services: object, user = "anna"): Promise<string> {
+      await cluster.manager.idle();
+      writeFileSync(join(cluster.dir, "users"), passwords(user));
+      writeFileSync(file, JSON.stringify({ version: "3.8", services, secrets: { users: { file: "./users" } } }));
+      return `stack deploy --resolve-image never -c ${file} shop`;
+    },
+    async tsctl(line: string): Promise<string> {
+      const flags = line.startsWith("stack deploy") ? ["--detach", "--no-wait-order"] : ["--detach"];
+      const { status, stderr } = await execute(["-s", cluster.socket, ...line.split(" "), ...flags]);
+      t.is(status, 0, stderr);
+      await cluster.manager.idle();
+      return stderr;
+    },
+    service: (name: string) => store.view((read) => read.find("service", "name", `shop_${name}`))[0]!,
+    secret: (name: string) => store.view((read) => read.find("secret", "name", name))[0],
+    table: () => store.view(routeTable),
+    /** The lane has only events with an author. */
+    openings: () =>
+      store
+        .view((read) => CHANGES.pages.all(read))
+        .flatMap(({ events }) => events.filter(({ action, warning }) => action === "open" && warning))
+        .map(({ message }) => message),
+  };
+}
+
+const stack = (keys: object = {}) => ({ vpn: { image }, app: { image, ...keys } });
+const SIDECAR = { network_mode: "service:vpn" };
+
+for (const [keys, what] of [
+  [SIDECAR, "its confinement to the network of shop_vpn"],
+  [{ network_mode: "none" }, "its isolation from all networks"],
+  [{ security_opt: ["no-new-privileges"] }, "no-new-privileges"],
+] as const) {
+  withDocker(`docker takes ${what} only when that is meant, and tsctl brings it back`, async (t) => {
+    const { docker, deploy, tsctl, service, openings } = await start(t);
+    const [key] = Object.keys(keys);
+    const warning = `service shop_app: it loses ${what}`;
+    const count = (text: string) => text.split(warning).length - 1;
+    await tsctl(await deploy(stack(keys)));
+    const { spec } = service("app");
+    await docker.fails(await deploy(stack(keys)), new RegExp(`would lose ${what}, .* tswarm.may-drop=${key} `));
+    t.is(service("app").spec, spec);
+    await docker.docker("service scale --detach shop_app=0");
+    t.deepEqual(openings(), []);
+
+    const meant = stack({ ...keys, deploy: { labels: { "tswarm.may-drop": key } } });
+    t.is(count(await docker.warnings(await deploy(meant))), 1);
+    t.deepEqual(openings(), [warning]);
+    t.is(count(await docker.warnings(await deploy(stack(keys)))), 0);
+
+    t.notRegex(await tsctl(await deploy(stack(keys))), /up to date|goes on without/);
+    t.is(count(await tsctl(await deploy(stack()))), 1, "tsctl needs no label");
+    t.deepEqual(openings(), [warning, warning]);
+  });
+}
+
+test.serial(
+  "an older tsctl cannot take a sidecar out of its VPN, except by a rollback or its own undoing",
+  async (t) => {
+    const { cluster, deploy, tsctl, service, openings } = await start(t);
+    await tsctl(await deploy(stack()));
+    const { id, spec, specVersion: restoredSpecVersion } = service("app");
+    await tsctl(`${await deploy(stack(SIDECAR))} --apply-ignored-keys`);
+    const message = /an older client may ignore network_mode/;
+    const dryRun = CheckChangesRequest.fromPartial({ services: [{ id, spec }] });
+    t.regex((await cluster.call(PlannerService.checkChanges, dryRun)).refusals[0]?.reason ?? "", message);
+    await t.throwsAsync(
+      cluster.updateService(id, () => spec!),
+      { message },
+    );
+
+    t.regex(await tsctl("service rollback shop_app"), /it loses its confinement/);
+    await tsctl(await deploy(stack(SIDECAR)));
+    const undo = { serviceId: id, serviceVersion: service("app").meta?.version, spec, restoredSpecVersion };
+    await cluster.call(ServiceImagesService.update, ServiceWrite.fromPartial(undo));
+    t.is(ownerName(service("app").spec?.task), undefined);
+    t.is(openings().length, 2);
+  },
+);
+
+function routed(keys: Readonly<Record<string, string>> = {}): object {
+  const labels = Object.entries({ host: "a.test", port: "80", certificate: "none", ...keys });
+  return { image, deploy: { replicas: 0, labels: labels.map(([key, value]) => `tswarm.http.${key}=${value}`) } };
+}
+const PASSWORD = { "basic-auth": "secret:users" };
+
+withDocker("a route has the password of the latest deployment, whichever client has made it", async (t) => {
+  const { docker, deploy, tsctl, secret, table } = await start(t);
+  const site = { web: routed(PASSWORD) };
+  const admits = (user: string) =>
+    t.deepEqual(
+      table().passwordFiles.map(({ text }) => text),
+      [passwords(user)],
+    );
+  await tsctl(await deploy(site, "anna"));
+  // This keeps the first version from the clean-up.
+  await tsctl("service create --name keeper --replicas 0 --secret shop_users --no-resolve-image --image app");
+  await tsctl(await deploy(site, "bob"));
+  await docker.fails(await deploy(site, "anna"), /routes use shop_users.2, which has replaced secret shop_users/);
+  admits("bob");
+  await docker.docker("service rm keeper");
+  await docker.docker("secret rm shop_users");
+  await docker.docker(await deploy(site, "carol"));
+  admits("carol");
+  await tsctl(await deploy(site, "carol"));
+  t.is(secret("shop_users.3"), undefined);
+  await tsctl(await deploy(site, "bob"));
+  admits("bob");
+});
+
+/** The route with the password, the other one, and the change of the latter by which it gets the requests. */
+for (const [name, admin, site, claim] of [
+  ["path", { path: "/admin" }, {}, { path: "/,/admin" }],
+  ["host", {}, { host: "*.test" }, { host: "*.test,a.test" }],
+  ["share", { weight: "1" }, { weight: "1" }, {}],
+] as const) {
+  withDocker(`a protected ${name} is denied after docker service rm, until a service claims it`, async (t) => {
+    const { docker, deploy, table, openings } = await start(t);
+    const denies = () => routeOfRequest(table().routes, "a.test", "/admin/x")!.shares[0]!.rules?.denies === true;
+    const both = { site: routed(site), admin: routed({ ...admin, ...PASSWORD }) };
+    await docker.docker(await deploy(both));
+    await docker.docker("service rm shop_admin");
+    t.true(denies());
+    t.regex(await docker.warnings(await deploy({ site: both.site })), /403, because service shop_admin was removed/);
+    t.true(denies());
+    t.deepEqual(openings(), []);
+    t.regex(await docker.warnings(await deploy({ site: routed(claim) })), /opens: it is no longer denied/);
+    t.false(denies());
+    t.is(openings().length, 1);
+
+    await docker.docker(await deploy({ site: both.site }));
+    await docker.docker(await deploy(both));
+    await docker.docker("service rm shop_admin shop_site");
+    await docker.docker(await deploy({ site: both.site }));
+    t.false(denies(), "nothing outlasts the last service of a host");
+  });
+}
+
+test.serial("a port that opens on all addresses is an event", async (t) => {
+  const { deploy, tsctl, openings } = await start(t);
+  for (const port of ["127.0.0.1:81:80", "81:80"]) await tsctl(await deploy({ app: { image, ports: [port] } }));
+  t.deepEqual(openings(), ["service shop_app: port 81/tcp, so far only on 127.0.0.1, opens on all addresses"]);
+});
+
+withDocker("docker deploys a renamed database only with --prune", async (t) => {
+  const { cluster, docker, deploy, service } = await start(t, 1);
+  const db = { image: image.replace("app", "postgres:17"), volumes: ["/srv/db:/var/lib/postgresql/data"] };
+  await docker.docker(await deploy({ db }));
+  await cluster.untilRunning(service("db").id, 1);
+  await docker.fails(await deploy({ pg: db }), /shop_pg would be a second database server on .* shop_db: add --prune/);
+  await docker.docker(`${await deploy({ pg: db })} --prune`);
+});
