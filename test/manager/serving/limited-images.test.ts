@@ -1,8 +1,11 @@
 /** Tests which images a limited certificate may run and push. */
+
 import test from "ava";
 import { Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { ServiceImagesService, ServiceWrite } from "../../../src/api/generated/tswarm/v1/service_images.js";
+import { LIMITED_CALLS } from "../../../src/manager/serving/limited/calls.js";
 import { Scope } from "../../../src/manager/serving/limited/scope.js";
 import type { ClientLimit } from "../../../src/model/labels/client-labels.js";
 import { IMAGE_VOLUME_DRIVER } from "../../../src/model/labels/spec-labels.js";
@@ -39,7 +42,7 @@ const SERVICES = [
   spec("bank_api", `registry.test/bank/api:1@${digest(7)}`, { registryAuth: "e30=" }),
   spec("bank_cache", `redis:7@${digest(8)}`),
   spec("bank_proxy", `traefik:3@${digest(9)}`),
-].map((one) => Service.fromPartial({ id: one.annotations!.name, spec: one }));
+].map((one) => Service.fromPartial({ id: one.annotations!.name, spec: one, previousSpecVersion: { index: 5 } }));
 const NAMES = [
   { name: `${IN}/bank_web:next`, digest: digest(4), isLimited: true },
   { name: `${IN}/shop_web:twin`, digest: digest(5), isLimited: true },
@@ -119,4 +122,18 @@ test("a certificate for one service of a stack pushes no build of the others", (
   const push = (name: string) => () => scope({ kind: "service", names: ["shop_web"] }).checkImageName(`${IN}/${name}`);
   t.notThrows(push("shop_web:2"));
   t.throws(push("shop_worker:2"), { message: /service shop_worker, which is not covered/ });
+});
+
+test("a limited certificate may restore the previous version, but no older revision", (t) => {
+  const { path, requestSerialize, requestDeserialize } = ServiceImagesService.update;
+  const passedOn = (index: number): number | undefined => {
+    const write = ServiceWrite.fromPartial({
+      serviceId: "shop_web",
+      spec: SERVICES[0]!.spec,
+      restoredSpecVersion: { index },
+    });
+    return requestDeserialize(LIMITED_CALLS.get(path)!.checked!(requestSerialize(write), scope())).restoredSpecVersion
+      ?.index;
+  };
+  t.deepEqual([5, 4].map(passedOn), [5, undefined]);
 });
