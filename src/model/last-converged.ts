@@ -17,6 +17,10 @@ export function isUnfinished({ spec, updateStatus }: Service): boolean {
   return UNFINISHED.includes(updateStatus?.state) && !isJob(spec);
 }
 
+export function isPaused({ updateStatus }: Service): boolean {
+  return updateStatus?.state === UpdateState.PAUSED || updateStatus?.state === UpdateState.ROLLBACK_PAUSED;
+}
+
 /** Whether the previous specification is one that a rollback has left. Only a rollback lowers the version. */
 export function hasLeftPrevious({ specVersion, previousSpecVersion }: Service): boolean {
   return (previousSpecVersion?.index ?? 0) > (specVersion?.index ?? 0);

@@ -196,9 +196,14 @@ test("a route gets an earlier content of a secret that a release has kept", asyn
 });
 
 test("five releases keep their revisions, images and secrets", async (t) => {
-  const { cluster, deploy, tsctl, succeed, images } = await startShop(t);
-  for (let version = 1; version <= 7; version++)
+  const { cluster, deploy, tsctl, succeed, images, service } = await startShop(t);
+  for (let version = 1; version <= 7; version++) {
     await deploy(pair(version, { secrets: ["key"] }), "-d --prune", `key ${version}`);
+    // Until an update has completed, the version before it keeps its secret.
+    const runs = () => cluster.running(service("web").id).map(({ specVersion }) => specVersion?.index);
+    await cluster.until("the version runs", () => runs().includes(service("web").specVersion?.index));
+    await cluster.pass(6000);
+  }
   for (let count = 0; count < 21; count++)
     await succeed(`service update -d --no-resolve-image --env-add N=${count} shop_web`);
   const keys = new Set(["web:2", "web:3"].map(imageKey));

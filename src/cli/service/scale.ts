@@ -1,8 +1,7 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { changeService } from "../../client/change-service.js";
-import { isUpdating } from "../../client/convergence/assess.js";
 import { findService, serviceName } from "../../client/objects.js";
-import { isUnfinished } from "../../model/last-converged.js";
+import { isPaused, isUnfinished } from "../../model/last-converged.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import type { Action } from "../invocation.js";
@@ -44,7 +43,7 @@ export const scaleServices: Action = async (invocation) => {
 };
 
 function pauseWarnings(service: Service): readonly string[] {
-  if (!isUnfinished(service) || isUpdating(service)) return [];
+  if (!isPaused(service)) return [];
   return [`service ${serviceName(service)} is scaled, but scaling does not resume its paused update`];
 }
 

@@ -1,4 +1,5 @@
 /** Reads the settings of a service's update, or of the rollback that is in progress. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   type UpdateConfig_FailureAction as FailureAction,
@@ -6,6 +7,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { durationMs } from "../../api/time.js";
+import { isPaused } from "../../model/last-converged.js";
 import { DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { RELEASE_ROLLBACK } from "../../model/releases.js";
 import { progressDeadlineMs } from "./progress-deadline.js";
@@ -45,6 +47,6 @@ export function updateSettings(service: Service): UpdateSettings {
     maxFailureRatio: config.maxFailureRatio,
     order: config.order,
     deadlineMs: progressDeadlineMs(service),
-    isPaused: updateStatus?.state === UpdateState.PAUSED || updateStatus?.state === UpdateState.ROLLBACK_PAUSED,
+    isPaused: isPaused(service),
   };
 }

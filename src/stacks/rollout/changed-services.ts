@@ -75,7 +75,9 @@ export function isWritten(
   present: Service,
   isRollback: boolean,
 ): boolean {
-  if (!spec || (before && before.specVersion?.index === present.specVersion?.index)) return false;
+  // During an update, a change of the labels or the replicas keeps the version.
+  const isSameVersion = before && before.specVersion?.index === present.specVersion?.index;
+  if (!spec || (isSameVersion && differences(before.spec!, present.spec!).length === 0)) return false;
   // A service that a rollback creates has digests where the plan has tags.
   if (isRollback && !before) return true;
   return differences(present.spec!, mergedSpec(present.spec!, spec, BY_ID, !hasReplicas)).length === 0;

@@ -1,4 +1,5 @@
 /** Observes a stack, asks the planner, and makes its calls. The leader and tsctl differ only in their connections. */
+
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { StackChange } from "../../api/generated/tswarm/v1/deployments.js";
@@ -12,6 +13,7 @@ import { serviceName } from "../../client/objects.js";
 import { withFailover } from "../../client/patient-connection.js";
 import { isVersionConflict } from "../../client/retry-on-conflict.js";
 import { Status } from "../../client/rpc/status.js";
+import { isPaused } from "../../model/last-converged.js";
 import { stoppedSpec } from "../../model/stopped-service.js";
 import { remove, withoutUsed } from "../deploy/clean-up.js";
 import type { StackObject } from "../deploy/plan.js";
@@ -152,7 +154,11 @@ export class StackRollout {
       takesOverRoutes: true,
     };
     if (!present) return (await writeNewService(connection, spec, options)).service;
-    return (await writeService(connection, { serviceId: present.id, serviceVersion, spec }, options)).service;
+    const update = async ({ id, meta }: Service): Promise<Service | undefined> =>
+      (await writeService(connection, { serviceId: id, serviceVersion: meta?.version, spec }, options)).service;
+    const written = await update(present);
+    // A change of the replicas alone keeps a pause, which the same specification once more ends.
+    return written && isPaused(present) && isPaused(written) ? update(written) : written;
   }
 
   async #cleanUp(): Promise<void> {

@@ -218,6 +218,7 @@ test("tasks are replaced only for a port that they lack, and stay off the ingres
   await cluster.until("the task is replaced", () => cluster.running(id).some(taskTarget));
   const task = cluster.running(id).find(taskTarget);
   t.is(taskTarget(task!)?.others?.routes.api?.port, 81);
+  await cluster.pass(2000);
   for (const values of [route("renamed", "81"), { port: "81", allow: "10.0.0.0/8", "header.X-A": "b" }, {}]) {
     await relabel(cluster, id, values);
     await cluster.manager.idle();
