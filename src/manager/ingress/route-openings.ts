@@ -5,7 +5,7 @@ import { RouteRules } from "../../api/generated/tswarm/v1/route_rules.js";
 import { groupBy } from "../../async/get-or-add.js";
 import { includes, rangeOf } from "../../model/address.js";
 import { isProtected } from "../../model/released-proxy.js";
-import { hostAndWildcard, routeOfRequest, sampleRequests } from "../../model/route-paths.js";
+import { hostAndWildcard, matchesPath, routeOfRequest, sampleRequests } from "../../model/route-paths.js";
 
 export interface Opening {
   /** The host and path. */
@@ -45,9 +45,10 @@ export function openings(before: readonly ProxyRoute[], after: readonly ProxyRou
   for (const host of new Set([...known.keys(), ...wanted.keys()])) {
     const old = routesOfHost(known, host);
     const next = routesOfHost(wanted, host);
-    if (!old.some(({ shares }) => shares.some(({ rules }) => isProtected(rules))) || isDeepStrictEqual(old, next))
-      continue;
+    if (!old.some(({ shares }) => shares.some(({ rules }) => isProtected(rules)))) continue;
+    const changed = changedPaths(old, next);
     for (const path of new Set([...old, ...next].flatMap((route) => sampleRequests(route.path)))) {
+      if (!changed.some((marked) => matchesPath(marked, path))) continue;
       const was = routeOfRequest(old, host, path);
       const is = routeOfRequest(next, host, path);
       const loss = lossOf(was, is);
@@ -58,6 +59,12 @@ export function openings(before: readonly ProxyRoute[], after: readonly ProxyRou
     }
   }
   return [...found.values()];
+}
+
+/** Lists the paths of the routes that differ. A host may have thousands, and only requests for these can open. */
+function changedPaths(before: readonly ProxyRoute[], after: readonly ProxyRoute[]): readonly string[] {
+  const pairs = groupBy([...before, ...after], ({ host, path }) => host + path);
+  return [...pairs.values()].flatMap(([one, other]) => (isDeepStrictEqual(one, other) ? [] : one!.path));
 }
 
 function lossOf(before: ProxyRoute | undefined, after: ProxyRoute | undefined) {
