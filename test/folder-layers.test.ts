@@ -156,7 +156,6 @@ const MANAGER: readonly Folder[] = [
   ...[
     "default-encryption",
     "failure-logs",
-    "history",
     "holds",
     "restarts",
     "ipv6-egress",
@@ -179,6 +178,8 @@ const MANAGER: readonly Folder[] = [
   })),
   { folder: "rehearsal", imports: `${CORE} ca`, reason: "a rehearsal gets a root of its own" },
   { folder: "tmpfs-owners", imports: CORE, reason: "this feature needs no other" },
+  { folder: "ingress", imports: `${CORE} metrics`, reason: "this feature needs no other" },
+  { folder: "history", imports: `${CORE} ingress`, reason: "a release needs the secrets of its routes" },
   { folder: "cluster-images", imports: `${CORE} history`, reason: "an image is kept while a revision names it" },
   {
     folder: "images",
@@ -190,7 +191,6 @@ const MANAGER: readonly Folder[] = [
     imports: `${CORE} images history`,
     reason: "a successor's image is that of a tag or of a release",
   },
-  { folder: "ingress", imports: `${CORE} metrics`, reason: "this feature needs no other" },
   {
     folder: "notifications",
     imports: `${CORE} ingress history`,
@@ -198,7 +198,7 @@ const MANAGER: readonly Folder[] = [
   },
   {
     folder: "volumes backups pre-start",
-    imports: `${CORE} schedules ingress cluster-images`,
+    imports: `${CORE} schedules ingress cluster-images history`,
     reason: "backups and steps use pinned volumes, whose moves restart tasks and whose advice names backups",
   },
   {

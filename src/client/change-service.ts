@@ -4,6 +4,7 @@ import {
 } from "../api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import { EMPTY_VOLUMES_MARK } from "../model/releases.js";
 import type { Connection } from "./connection.js";
 import { ClientError } from "./failure.js";
 import { asOwnClient, type ImageOptions, type Written, writeService } from "./image/service-writes.js";
@@ -36,11 +37,17 @@ export function changeService(
 }
 
 /** Returns the service to the specification before the last update. */
-export async function rollBackService(connection: Connection, service: Service): Promise<void> {
+export async function rollBackService(
+  connection: Connection,
+  service: Service,
+  allowsEmptyVolumes = false,
+): Promise<void> {
+  const { spec } = service;
+  const labels = { ...spec?.annotations?.labels, [EMPTY_VOLUMES_MARK]: "true" };
   await connection.call(ControlService.updateService, {
     serviceId: service.id,
     serviceVersion: service.meta?.version,
-    spec: service.spec,
+    spec: allowsEmptyVolumes && spec ? { ...spec, annotations: { ...spec.annotations!, labels } } : spec,
     rollback: Rollback.PREVIOUS,
   });
 }

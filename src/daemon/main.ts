@@ -15,7 +15,7 @@ import { localMigrationService } from "./local-api/local-migration-service.js";
 import { localInfoService, localNodeService } from "./local-api/local-node-service.js";
 import { type LocalServer, serveGroup, serveLocally } from "./local-api/local-server.js";
 import { localTasksServices } from "./local-api/local-tasks-service.js";
-import { localVolumeNeedsService } from "./local-api/local-volume-needs-service.js";
+import { localImageNeedsService, localVolumeNeedsService } from "./local-api/local-volume-needs-service.js";
 import { stopPackagedManager } from "./manager/manager-unit.js";
 import { findManagerUser } from "./manager/manager-user.js";
 import type { NodeContext } from "./manager/node-manager.js";
@@ -104,6 +104,7 @@ async function run(flags: RunFlags, state: StateDirectory): Promise<void> {
       localNodeService(node, log),
       localMigrationService(node, log),
       localContainersService(() => node.attachments, log),
+      localImageNeedsService(node, log),
       localVolumeNeedsService(node, log),
       ...localTasksServices(() => node.tasks, log),
     ];

@@ -1,62 +1,19 @@
 /** Tests `stack history` and `stack rollback` against a real manager. */
 import { execFileSync } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import test, { type ExecutionContext } from "ava";
+import test from "ava";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { RELEASES, servicesOf } from "../../src/manager/history/release-records.js";
+import { RELEASES } from "../../src/manager/history/release-records.js";
 import { keptSpecs } from "../../src/manager/history/releases.js";
 import { REVISIONS } from "../../src/manager/history/revision-records.js";
 import { namedImages } from "../../src/manager/images/image-needs.js";
 import { imageKey } from "../../src/model/image-key.js";
-import { containerOf } from "../../src/model/workload.js";
-import { TestCluster } from "../manager/test-cluster.js";
 import { Peer } from "./peer.js";
+import { pair, startShop } from "./released-shop.js";
 import { execute, start } from "./run.js";
 
 const DATA = "Volumes and their data stay as they are: migrations are not undone.\n";
-
-async function startShop(t: ExecutionContext) {
-  const cluster = await TestCluster.start(t, 1);
-  const folder = join(cluster.dir, "project");
-  mkdirSync(folder);
-  const tsctl = (line: string) => execute(["-s", cluster.socket, ...line.split(" ")], { PATH: process.env.PATH! });
-  const succeed = async (line: string) => {
-    const outcome = await tsctl(line);
-    t.is(outcome.status, 0, `${line}: ${outcome.stderr}`);
-    return outcome;
-  };
-  const deployLine = (services: object, flags: string, key = "one") => {
-    writeFileSync(join(folder, "key"), key);
-    const text = JSON.stringify(services);
-    const secrets = text.includes('"secrets"') ? { key: { file: "key" } } : {};
-    writeFileSync(join(folder, "compose.yaml"), JSON.stringify({ services, secrets }));
-    return `stack deploy --resolve-image never ${flags} -c ${folder}/compose.yaml shop`;
-  };
-  const all = () => cluster.manager.store.view((read) => servicesOf(read, "shop"));
-  return {
-    cluster,
-    folder,
-    tsctl,
-    succeed,
-    deployLine,
-    deploy: (services: object, flags = "-d", key?: string) => succeed(deployLine(services, flags, key)),
-    service: (name: string) => all().find(({ spec }) => spec?.annotations?.name === `shop_${name}`)!,
-    images: () =>
-      all()
-        .map(({ spec }) => containerOf(spec?.task)!.image)
-        .sort(),
-    history: async (template: string) =>
-      (await succeed(`stack history --format ${template} shop`)).stdout.trim().split("\n"),
-  };
-}
-
-const pair = (version: number, web: object = {}) => ({
-  web: { image: `web:${version}`, ...web },
-  worker: { image: `worker:${version}` },
-});
 
 test("a rollback shows its plan, needs consent, returns all services, and is a release", async (t) => {
   const { deploy, tsctl, succeed, images, history } = await startShop(t);

@@ -1,4 +1,5 @@
 /** Tests volumes on real nodes: a node's tasks share them, and any manager can reach them. */
+import { writeFileSync } from "node:fs";
 import test, { type ExecutionContext } from "ava";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { makeImage } from "../../scripts/fabric/image.js";
@@ -77,6 +78,28 @@ async function sparesNamedVolumes(t: ExecutionContext, cluster: Cluster): Promis
   t.is(await worker.docker("volume rm --force rows"), "rows");
   t.notRegex(cluster.control(["volume", "ls"]), /rows/, "the pin is forgotten, and not reported as missing");
   await recordsAccess(t, cluster, manager);
+  await sparesReleases(t, cluster, worker);
+}
+
+/** Prunes spare the volume and the local image of an earlier release, and a removal by name does not. */
+async function sparesReleases(t: ExecutionContext, cluster: Cluster, worker: DockerCliUser): Promise<void> {
+  await worker.docker("volume create shop_rows");
+  await worker.docker(`create --name model --network none ${IMAGE} true`);
+  for (const name of ["old", "junk"]) await worker.docker(`commit --message ${name} model ${name}:1`);
+  await worker.docker("rm --volumes model");
+  const file = `${cluster.directory}/compose.yaml`;
+  for (const [name, image, volumes] of [
+    ["old", "old:1", ["rows:/rows"]],
+    ["new", IMAGE, []],
+  ] as const) {
+    const services = { [name]: { image, volumes, deploy: { replicas: 0 } } };
+    writeFileSync(file, JSON.stringify({ services, volumes: { rows: {} } }));
+    cluster.control(["stack", "deploy", "--detach", "--prune", "--resolve-image", "never", "-c", file, "shop"]);
+  }
+  t.notRegex(await worker.inVersion("1.41").docker("volume prune --force"), /shop_rows/);
+  t.regex(await worker.docker("image prune --all --force"), /untagged: \S*junk:1/);
+  t.regex(await worker.docker("image rm old:1"), /Untagged: old:1/);
+  t.is(await worker.docker("volume rm shop_rows"), "shop_rows");
 }
 
 /** What docker does on a manager is in the history, without its arguments. */

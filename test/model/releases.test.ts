@@ -1,6 +1,6 @@
 /** Tests which releases are kept, and which one a rollback returns to. */
 import test from "ava";
-import { Release, Release_State as State } from "../../src/api/generated/tswarm/v1/releases.js";
+import { Release_Doubt as Doubt, Release, Release_State as State } from "../../src/api/generated/tswarm/v1/releases.js";
 import { expiredReleases, keptReleases, previousRelease } from "../../src/model/releases.js";
 
 const STATES = { ok: State.DEPLOYED, found: State.FOUND, failed: State.FAILED, lost: State.UNFINISHED };
@@ -37,4 +37,15 @@ test("failed releases push no good one out", (t) => {
   const numbers = (some: readonly Release[]) => some.map(({ number }) => number);
   t.deepEqual(numbers(keptReleases(all)), [2, 3, 4, 5, 6]);
   t.deepEqual(numbers(expiredReleases(all)), [1, 7]);
+});
+
+test("releases that do not converge push out neither the one to return to nor the target of a rollback", (t) => {
+  const all = releases("ok ok ok ok ok ok ok ok lost:2").map((one) =>
+    [1, 8].includes(one.number) ? one : { ...one, doubt: Doubt.BROKEN },
+  );
+  t.deepEqual(
+    keptReleases(all).map(({ number }) => number),
+    [1, 2, 4, 5, 6, 7, 8],
+  );
+  t.is(previousRelease(all.slice(0, -1)), 1);
 });

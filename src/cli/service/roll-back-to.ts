@@ -9,6 +9,7 @@ import { findRevision, listRevisions, rollBackTo } from "../../client/history/re
 import { resumedText, resumes } from "../../client/jobs/pause-label.js";
 import { serviceName } from "../../client/objects.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
+import { allowsEmptyVolumes } from "../empty-volumes-flag.js";
 import type { Invocation } from "../invocation.js";
 import { warnOfUpdate } from "../member-warnings.js";
 import { printWarnings } from "../render/warnings.js";
@@ -37,7 +38,7 @@ export async function rollBackToRevision(
   const { spec } = revision;
   if (spec) await warnOfVolumes(invocation, connection, { current: service, spec, isRollback: true });
   if (spec) await warnOfUpdate(invocation, connection, service, spec, "rollback");
-  await rollBackTo(connection, service, number);
+  await rollBackTo(connection, service, number, allowsEmptyVolumes(invocation));
   if (spec && resumes(service.spec, spec)) printWarnings(terminal, [resumedText(serviceName(service))]);
   // Those who go back to an earlier image rarely think of the scale that the service had then.
   const before = replicasOf(service.spec);

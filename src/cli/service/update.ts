@@ -7,6 +7,7 @@ import { findService, serviceName } from "../../client/objects.js";
 import { addBudgetFlag, applyBudgetFlag } from "../budget-flag.js";
 import { checkAlgorithmSupport } from "../cluster/load-balancer.js";
 import type { CommandDefinition } from "../command-maker.js";
+import { addEmptyVolumesFlag, allowsEmptyVolumes } from "../empty-volumes-flag.js";
 import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
@@ -101,7 +102,7 @@ async function rollBack(invocation: Invocation, connection: Connection, service:
   const spec = service.previousSpec;
   if (spec) await warnOfVolumes(invocation, connection, { current: service, spec, isRollback: true });
   if (spec) await warnOfUpdate(invocation, connection, service, spec, "rollback");
-  await rollBackService(connection, service);
+  await rollBackService(connection, service, allowsEmptyVolumes(invocation));
   if (spec && resumes(service.spec, spec)) printWarnings(invocation.terminal, [resumedText(serviceName(service))]);
 }
 
@@ -109,6 +110,7 @@ async function rollBack(invocation: Invocation, connection: Connection, service:
 export const SERVICE_ROLLBACK_COMMAND: CommandDefinition = {
   configure(command) {
     command.option("--to <revision>", "Revision to return to (default: the previous specification)");
+    addEmptyVolumesFlag(command);
     addBudgetFlag(command);
     addWaitFlags(command);
   },

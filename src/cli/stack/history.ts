@@ -1,10 +1,15 @@
-import { type Release, ReleaseOrigin, Release_State as State } from "../../api/generated/tswarm/v1/releases.js";
+import {
+  Release_Doubt as Doubt,
+  type Release,
+  ReleaseOrigin,
+  Release_State as State,
+} from "../../api/generated/tswarm/v1/releases.js";
 import { NotFoundError } from "../../client/failure.js";
 import { listReleases } from "../../client/history/releases.js";
 import { listServices } from "../../client/objects.js";
 import { authorText } from "../../model/author.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
-import { isGood, KEPT_RELEASES, keptReleases } from "../../model/releases.js";
+import { hasConverged, isGood, keptReleases } from "../../model/releases.js";
 import { formatEnum } from "../../model/text/format.js";
 import type { CommandDefinition } from "../command-maker.js";
 import type { Action } from "../invocation.js";
@@ -41,12 +46,8 @@ const showHistory: Action = async (invocation) => {
     ...(releases.length === 0
       ? ['no release yet: the next "tsctl stack deploy" that changes a service makes one']
       : []),
-    ...(releases.filter(isGood).length > KEPT_RELEASES
-      ? [`releases before ${kept[0]!.number} cannot be restored any more`]
-      : []),
-    ...kept.flatMap(({ number }) =>
-      obstacles[number] ? `release ${number} cannot be restored: ${obstacles[number]}` : [],
-    ),
+    ...(releases.find(isGood) !== kept[0] ? [`releases before ${kept[0]!.number} cannot be restored any more`] : []),
+    ...kept.flatMap((release) => remarksOn(release, obstacles[release.number])),
   ];
   printRemarks(invocation, remarks, `tsctl stack history ${stack}`);
 };
@@ -65,6 +66,17 @@ Example:
   tsctl stack history shop`,
   run: showHistory,
 };
+
+function remarksOn(release: Release, obstacle: string | undefined): readonly string[] {
+  const { number, doubt, lostVolumes, origin } = release;
+  return [
+    obstacle && `cannot be restored: ${obstacle}`,
+    lostVolumes.length > 0 && `has lost its data: volume ${lostVolumes.join(", ")} was removed`,
+    doubt === Doubt.BROKEN && "did not converge",
+    origin?.filesCommit &&
+      `was deployed from commit ${origin.filesCommit.slice(0, SHORT_COMMIT)} without --build, and has earlier images`,
+  ].flatMap((text) => (text ? `release ${number} ${text}` : []));
+}
 
 export function commitText({ origin }: Release): string {
   return origin ? origin.commit.slice(0, SHORT_COMMIT) + (origin.isModified ? "+" : "") : "";
@@ -91,6 +103,9 @@ function releaseJson(release: Release, obstacle: string | undefined): Record<str
     message: origin.message,
     rollbackTo: origin.restores || null,
     obstacle: obstacle ?? null,
+    converged: hasConverged(release),
+    lostVolumes: release.lostVolumes,
+    filesCommit: origin.filesCommit ?? origin.commit,
     services: services.map(({ name, revision }) => ({ name, revision })),
   };
 }

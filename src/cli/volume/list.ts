@@ -1,7 +1,7 @@
 import { statusOfCopy, volumeStatuses } from "../../client/backups/wording.js";
 import { findKnownVolumes } from "../../client/volumes/find-volumes.js";
 import type { KnownVolume } from "../../client/volumes/volume-states.js";
-import { volumeNeeds } from "../../model/volume-needs.js";
+import { pruneNeeds } from "../../model/volume-needs.js";
 import { backupCell, backupProblemLines } from "../backup-target/status-text.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
@@ -31,7 +31,7 @@ const listVolumes: Action = async (invocation) => {
   ]);
   const backups = volumeStatuses(asked?.overview);
   const backupOf = (volume: KnownVolume) => statusOfCopy(backups, volume);
-  const whyNeeded = volumeNeeds(pins);
+  const whyNeeded = pruneNeeds(pins);
   const isDangling = ({ users, name, nodeId }: KnownVolume) => users.length === 0 && !whyNeeded(name, nodeId);
   // Bare names are passed on to commands that act on volumes, so only those that exist are printed.
   const rows = volumes.filter((volume) => fits(volume, isDangling(volume)) && (volume.isListed || !isQuiet));

@@ -17,8 +17,13 @@ export function listReleases(connection: Connection, stack: string): Promise<Lis
 }
 
 /** @param number 0 for the release before the present one @throws NoHistoryError; RpcError when the release cannot be restored */
-export function planRollback(connection: Connection, stack: string, number: number): Promise<PlanRollbackResponse> {
-  return connection.call(ReleasesService.planRollback, { stack, number }).catch(explainOutdated);
+export function planRollback(
+  connection: Connection,
+  stack: string,
+  number: number,
+  allowsEmptyVolumes?: boolean,
+): Promise<PlanRollbackResponse> {
+  return connection.call(ReleasesService.planRollback, { stack, number, allowsEmptyVolumes }).catch(explainOutdated);
 }
 
 /** Returns whether the managers know no releases, or do not show them to this certificate. */

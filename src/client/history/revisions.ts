@@ -29,12 +29,22 @@ export function findRevision(service: Service, revisions: readonly Revision[], n
  * Returns a service to a revision, with the image digests that it ran, and as a rollback proceeds. Registry credentials and a migration's hold stay.
  * @throws NoHistoryError; RpcError when the revision is not kept, or needs a secret, config or network that is gone
  */
-export async function rollBackTo(connection: Connection, service: Service, revision: number): Promise<void> {
+export async function rollBackTo(
+  connection: Connection,
+  service: Service,
+  revision: number,
+  allowsEmptyVolumes?: boolean,
+): Promise<void> {
   const serviceId = service.id;
   try {
     await retryOnConflict(`service ${serviceName(service)}`, service, {
       write: ({ meta }) =>
-        connection.call(HistoryService.rollBack, { serviceId, serviceVersion: meta?.version, revision }),
+        connection.call(HistoryService.rollBack, {
+          serviceId,
+          serviceVersion: meta?.version,
+          revision,
+          allowsEmptyVolumes,
+        }),
       reread: async () =>
         (await connection.call(ControlService.getService, { serviceId, insertDefaults: false })).service,
     });

@@ -1,5 +1,6 @@
-/** Passes questions about this node's volumes from the daemon's socket on to the leader, because a worker has no control socket. */
+/** Passes questions about this node's volumes and images from the daemon's socket on to the leader, because a worker has no control socket. */
 import { type Client, type ServiceError, status } from "@grpc/grpc-js";
+import { ImageNeedsService, LocalImageNeedsService } from "../../api/generated/tswarm/v1/images.js";
 import { LocalNodeState } from "../../api/generated/tswarm/v1/node.js";
 import { LocalVolumeNeedsService, VolumeNeedsService } from "../../api/generated/tswarm/v1/volume_needs.js";
 import type { Log } from "../../log/log.js";
@@ -19,27 +20,39 @@ export interface AskingNode {
 }
 
 export function localVolumeNeedsService(node: AskingNode, log: Log): LocalService {
-  /** @param withoutPins the answer in no cluster, and under a leader of an earlier release */
-  const relay = <Request, Response>(method: UnaryMethod<Request, Response>, withoutPins: Response) =>
-    unary(async (request: Request) => {
-      let manager: ReturnType<AskingNode["connectManager"]>;
-      try {
-        manager = node.connectManager();
-        if (manager) return await callUnary(manager.client, method, request, { timeoutMs: TIMEOUT_MS });
-      } catch (error) {
-        const { code = status.UNAVAILABLE, details, message } = error as Partial<ServiceError> & Error;
-        if (code === status.UNIMPLEMENTED) return withoutPins;
-        const isSilent = code === status.UNAVAILABLE || code === status.DEADLINE_EXCEEDED;
-        throw isSilent ? unavailable("this node cannot reach the leader") : new StatusError(code, details || message);
-      } finally {
-        manager?.release();
-      }
-      if ((await node.info()).state === LocalNodeState.NODE_INACTIVE) return withoutPins;
-      throw unavailable("this node has no connection to the cluster yet");
-    }, log);
   const handlers = {
-    listNeeded: relay(VolumeNeedsService.listNeeded, { reasons: {} }),
-    forgetCopies: relay(VolumeNeedsService.forgetCopies, {}),
+    listNeeded: relay(node, log, VolumeNeedsService.listNeeded, { reasons: {} }),
+    forgetCopies: relay(node, log, VolumeNeedsService.forgetCopies, {}),
   };
   return localService(LocalVolumeNeedsService, handlers, log);
+}
+
+export function localImageNeedsService(node: AskingNode, log: Log): LocalService {
+  const listNamed = relay(node, log, ImageNeedsService.listNamed, { images: [] });
+  return localService(LocalImageNeedsService, { listNamed }, log);
+}
+
+/** @param nothing the answer in no cluster, and under a leader of an earlier release */
+function relay<Request, Response>(
+  node: AskingNode,
+  log: Log,
+  method: UnaryMethod<Request, Response>,
+  nothing: Response,
+) {
+  return unary(async (request: Request) => {
+    let manager: ReturnType<AskingNode["connectManager"]>;
+    try {
+      manager = node.connectManager();
+      if (manager) return await callUnary(manager.client, method, request, { timeoutMs: TIMEOUT_MS });
+    } catch (error) {
+      const { code = status.UNAVAILABLE, details, message } = error as Partial<ServiceError> & Error;
+      if (code === status.UNIMPLEMENTED) return nothing;
+      const isSilent = code === status.UNAVAILABLE || code === status.DEADLINE_EXCEEDED;
+      throw isSilent ? unavailable("this node cannot reach the leader") : new StatusError(code, details || message);
+    } finally {
+      manager?.release();
+    }
+    if ((await node.info()).state === LocalNodeState.NODE_INACTIVE) return nothing;
+    throw unavailable("this node has no connection to the cluster yet");
+  }, log);
 }

@@ -13,6 +13,7 @@ import type { Backends } from "./backends.js";
 import { ClientAuthenticator, type ClientAuthenticatorOptions } from "./client-authenticator.js";
 import { EngineProxy } from "./engine-proxy.js";
 import { eventRoutes } from "./event-routes.js";
+import { imagePruneRoute } from "./image-prune.js";
 import { networkRoutes } from "./network-routes.js";
 import { NodeInfoCache } from "./node-info-cache.js";
 import { Ping } from "./ping.js";
@@ -75,6 +76,7 @@ export function openEngineApi({ controlSocket, nodeSocket, engineSocket, log }: 
       ...cluster
         .filter((route) => !isMerged(route))
         .map((route) => (MEMBERSHIP.test(route.path) ? facts.changedBy(route) : route)),
+      imagePruneRoute(engine, () => node),
       ...volumeRoutes(engine, () => node, log, reports),
       reports.execRoute((id) => inspectContainer(engine, id)),
       ...containerRoutes(

@@ -69,6 +69,12 @@ export interface ServiceWrite
   readonly restoredSpec?: ServiceSpec | undefined;
   /** What was found out about the images. */
   readonly report?: ImageReport | undefined;
+  /** Set for a rollback: whether it may start on an empty volume in place of a removed one. */
+  readonly emptyVolumes?: "allowed" | "refused";
+}
+
+export function asRollback(allowsEmptyVolumes: boolean | undefined): Pick<ServiceWrite, "emptyVolumes"> {
+  return { emptyVolumes: allowsEmptyVolumes ? "allowed" : "refused" };
 }
 
 /** A step has one or more of four stages, which run in this order. Each may throw a StatusError. */
@@ -116,6 +122,12 @@ export interface ControlFeature<Leader = unknown> extends SpecRules {
   ): Promise<readonly string[]>;
   /** Lists the earlier versions of a service that the feature keeps. */
   keptVersions?(read: StoreReader, service: Service): readonly ServiceVersion[];
+  /** Refuses the rollback of a stack whose services would not find their data. It may ask nodes. */
+  checkDataExists?(
+    store: Store,
+    returns: readonly Pick<ServiceWrite, "spec" | "stored">[],
+    leader: Leader,
+  ): Promise<void>;
   /** Removes the feature's records of a service. */
   removeService?(tx: Transaction, service: Service): void;
   checkCluster?(read: StoreReader, spec: ClusterSpec, before: ClusterSpec | undefined, selfId?: string): void;

@@ -6,6 +6,7 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState, type Version } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { RollBackRequest } from "../../api/generated/tswarm/v1/history.js";
 import { heldNode, withHold } from "../../model/volume-hold.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -16,7 +17,7 @@ import { missingObjects } from "../task-references.js";
 import { writeService } from "./admission.js";
 import type { ControlContext } from "./context.js";
 import { findService } from "./context.js";
-import type { ServiceWrite } from "./hooks.js";
+import { asRollback, type ServiceWrite } from "./hooks.js";
 import { returnedTo } from "./service-revision.js";
 
 export interface KeptRevision {
@@ -32,7 +33,7 @@ export interface KeptRevision {
 /** @throws StatusError, FAILED_PRECONDITION when the revision needs an object that is gone */
 export async function rollBackToSpec(
   context: ControlContext,
-  { serviceId, serviceVersion }: { readonly serviceId: string; readonly serviceVersion: Version | undefined },
+  { serviceId, serviceVersion, allowsEmptyVolumes }: Omit<RollBackRequest, "revision">,
   revision: KeptRevision,
 ): Promise<void> {
   const write = context.store.view((read): ServiceWrite => {
@@ -46,6 +47,7 @@ export async function rollBackToSpec(
       serviceVersion,
       revisionVersion: revision.specVersion,
       takesOverRoutes: revision.isRelease === true,
+      ...asRollback(allowsEmptyVolumes),
       spec,
       stored,
     };

@@ -17,6 +17,7 @@ import type { Version } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ServiceWriteResponse } from "../../api/generated/tswarm/v1/service_images.js";
 import { previousVersion } from "../../model/last-converged.js";
 import { DEFAULT_RESTART, DEFAULT_STOP_GRACE, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
+import { EMPTY_VOLUMES_MARK } from "../../model/releases.js";
 import { asWritten } from "../../model/service-images.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
 import { failedPrecondition, StatusError, unimplemented } from "../../rpc/status-error.js";
@@ -31,13 +32,13 @@ import { missingObjects } from "../task-references.js";
 import { writeService } from "./admission.js";
 import { type ControlContext, controlMethods, findService, type Methods } from "./context.js";
 import { anyOf, fitsFilters, namedBySpec } from "./filter.js";
-import type { ControlHooks, ServiceWrite } from "./hooks.js";
+import { asRollback, type ControlHooks, type ServiceWrite } from "./hooks.js";
 import { rewritten, rolledBack, rolledBackAgain, undone } from "./service-revision.js";
 import { serviceStatus } from "./service-status.js";
 import { isLeavingFailure } from "./unfinished-update.js";
 import { restores } from "./write-meaning.js";
 
-type WriteOptions = Pick<ServiceWrite, "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer">;
+type WriteOptions = Pick<ServiceWrite, "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer" | "emptyVolumes">;
 
 export function serviceMethods(context: ControlContext): Methods {
   return controlMethods(
@@ -98,8 +99,9 @@ export async function updateService(
   const path = isRollback ? "rollback" : "update";
   const { restoredSpecVersion: specVersion } = options;
   const restoredSpec = specVersion && earlierSpec(context, stored, specVersion);
+  const consent = isRollback && asRollback(request.spec?.annotations?.labels[EMPTY_VOLUMES_MARK] === "true");
   const written = writeService(
-    { ...options, context, path, serviceId, serviceVersion, spec: asked, stored, restoredSpec },
+    { ...options, ...consent, context, path, serviceId, serviceVersion, spec: asked, stored, restoredSpec },
     ({ stored: before, spec }, nowMs) => {
       if (isRollback) return (isRepeated ? rolledBackAgain : rolledBack)(before!, spec, nowMs);
       // The client's word is not enough, because a rollback skips the pre-start steps.

@@ -23,6 +23,8 @@ import { clipped } from "../events/wording.js";
 import type { Features } from "../feature.js";
 import { addExtension } from "../resource-records.js";
 import { EVENTS_PER_VERSION, type Lane, laneOf } from "./lanes.js";
+import { judgeReplaced } from "./release-convergence.js";
+import { withEndedReleases } from "./release-needs.js";
 import { forgetService } from "./releases.js";
 import { recordRevision } from "./revision-records.js";
 
@@ -85,7 +87,9 @@ function eventsOf(
     case "network":
     case "secret":
     case "config":
-      return listed(objectEvent(change));
+      return listed(objectEvent(change)).map((event) =>
+        change.action === "remove" ? withEndedReleases(event, change, tx) : event,
+      );
     case "resource":
       return features.all.flatMap((feature) => feature.events?.({ ...change, all, author }, tx) ?? []);
     default:
@@ -101,13 +105,16 @@ function recordService(
 ): NewEvent | undefined {
   const time = tx.now;
   if (action === "remove") {
+    judgeReplaced(tx, service, undefined);
     forgetService(tx, service);
     return serviceRemoval(service);
   }
   if (!previous) return serviceCreation(service);
   const changes = serviceChanges(previous, service, tx);
   if (service.spec !== previous.spec) {
-    recordRevision(tx, previous, service, { time, author, changes, note: rollbackNote(previous, service) });
+    const note = rollbackNote(previous, service);
+    judgeReplaced(tx, previous, service, note !== "" && !service.previousSpec);
+    recordRevision(tx, previous, service, { time, author, changes, note });
   }
   return serviceUpdate(previous, service, { changes, isRequested: author !== undefined }, tx);
 }

@@ -18,11 +18,14 @@ function keyOf({ stack, number }: Release): string {
 
 /** Returns the releases of a stack, oldest first. */
 export function releasesOf(read: StoreReader, stack: string): readonly Release[] {
-  return allReleases(read).filter((release) => release.stack === stack);
+  return RELEASES.all(read)
+    .filter((release) => release.stack === stack)
+    .sort((a, b) => a.number - b.number);
 }
 
-function allReleases(read: StoreReader): readonly Release[] {
-  return RELEASES.all(read).toSorted((a, b) => a.number - b.number);
+export function allKeptReleases(read: StoreReader): readonly Release[] {
+  const all = RELEASES.all(read).toSorted((a, b) => a.number - b.number);
+  return [...groupBy(all, ({ stack }) => stack).values()].flatMap(keptReleases);
 }
 
 export function removeReleases(tx: RecordWriter, releases: readonly Release[]): void {
@@ -31,8 +34,7 @@ export function removeReleases(tx: RecordWriter, releases: readonly Release[]): 
 
 /** Returns the revisions that the kept releases of all stacks name. */
 export function keptServices(read: StoreReader): readonly ReleasedService[] {
-  const ofStacks = [...groupBy(allReleases(read), ({ stack }) => stack).values()];
-  return ofStacks.flatMap((releases) => keptReleases(releases)).flatMap(({ services }) => services);
+  return allKeptReleases(read).flatMap(({ services }) => services);
 }
 
 /** The jobs that run pre-start steps belong to their service, and to no stack. */

@@ -7,44 +7,95 @@ import {
   type ReleasedService,
   type RestoreServiceRequest,
   type ServiceRollback,
+  Release_State as State,
 } from "../../api/generated/tswarm/v1/releases.js";
-import { isGood, KEPT_RELEASES, keptReleases, previousRelease } from "../../model/releases.js";
-import { hasSchedule, PAUSED_LABEL } from "../../model/schedules/labels.js";
+import {
+  hasConverged,
+  isGood,
+  KEPT_RELEASES,
+  keptReleases,
+  lastWorking,
+  previousRelease,
+} from "../../model/releases.js";
 import { asWritten } from "../../model/service-images.js";
-import { isJob } from "../../model/service-spec.js";
-import { heldNode, withHold } from "../../model/volume-hold.js";
 import { failedPrecondition, notFound } from "../../rpc/status-error.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { serviceChanges } from "../events/service-events.js";
+import { routeSecrets } from "../ingress/route-secrets.js";
 import { serviceName } from "../names.js";
 import { withoutCredentials } from "../registry-credentials.js";
 import { missingObjects } from "../task-references.js";
+import { judgedReleases } from "./release-convergence.js";
 import { releasesOf, servicesOf, stackOf } from "./release-records.js";
+import { isMixOf, runsOnce, withPresentState } from "./release-versions.js";
 import { findRevision } from "./revision-records.js";
 
-/** @param number 0 for the release before the present one @throws StatusError unless the release can be restored */
-export function restorableRelease(read: StoreReader, stack: string, number: number): Release {
+/** Returns the release that a rollback without a target returns to. */
+function defaultTarget(read: StoreReader, stack: string): number | undefined {
+  const releases = judgedReleases(read, stack);
+  return isChangedSince(read, releases) ? lastWorking(releases) : previousRelease(releases);
+}
+
+/** Whether another client has made a new version of a good release. One that has taken a part of it back has not. */
+function isChangedSince(read: StoreReader, releases: readonly Release[]): boolean {
+  const newest = releases.at(-1);
+  if (!newest || !isGood(newest)) return false;
+  const previous = previousRelease(releases);
+  const both = releases.filter((one) => one === newest || one.number === previous);
+  return !isMixOf(read, servicesOf(read, newest.stack), both);
+}
+
+/** Says what a rollback undoes or passes over, beyond the newest release. */
+export function rollbackNotes(read: StoreReader, { stack, number }: Release): readonly string[] {
+  const releases = judgedReleases(read, stack);
+  const newest = releases.at(-1)!;
+  const isChanged = isChangedSince(read, releases);
+  return [
+    ...releases
+      .filter((one) => one.number >= number && !hasConverged(one) && (one !== newest || isChanged))
+      .map((one) => `release ${one.number} did not converge${one.number === number ? "" : ", and is skipped"}`),
+    ...(isChanged
+      ? [`the services were changed after release ${newest.number}: that is undone, and kept as a release`]
+      : []),
+  ];
+}
+
+/**
+ * @param number 0 for the release before the present one
+ * @param name the only service to check
+ * @throws StatusError unless the release can be restored
+ */
+export function restorableRelease(read: StoreReader, stack: string, number: number, name?: string): Release {
   const releases = releasesOf(read, stack);
-  const wanted = number || previousRelease(releases);
+  const wanted = number || defaultTarget(read, stack);
   const release = releases.find((one) => one.number === wanted);
   if (!release) {
     if (servicesOf(read, stack).length === 0) throw notFound(`no such stack: ${stack}`);
-    const what = wanted ? `release ${wanted}` : "earlier release";
+    const what = wanted
+      ? `release ${wanted}`
+      : `earlier release${releases.some(({ doubt }) => doubt) ? " that converged" : ""}`;
     throw notFound(`the stack ${stack} has no ${what}: see "tsctl stack history ${stack}"`);
   }
-  const obstacle = obstacleOf(read, release, releases);
+  const obstacle = obstacleOf(read, release, releases, name);
   if (obstacle) throw failedPrecondition(`release ${wanted} of ${stack} cannot be restored: ${obstacle}`);
   return release;
 }
 
 /** Says why a release cannot be restored. @param releases all of its stack */
-export function obstacleOf(read: StoreReader, release: Release, releases: readonly Release[]): string | undefined {
+export function obstacleOf(
+  read: StoreReader,
+  release: Release,
+  releases: readonly Release[],
+  only?: string,
+): string | undefined {
   if (!isGood(release)) return "its deployment did not succeed";
   if (!keptReleases(releases).includes(release)) return `only the last ${KEPT_RELEASES} releases are kept`;
   for (const { name, id, revision } of release.services) {
+    if (only !== undefined && name !== only) continue;
     const spec = findRevision(read, id, revision)?.revision.spec;
     if (!spec) return `the history lacks the settings of service ${name}`;
-    const [missing] = missingObjects(read, spec);
+    const ofRoutes = routeSecrets(read, spec).filter((one) => read.find("secret", "name", nameKey(one)).length === 0);
+    const [missing] = [...missingObjects(read, spec), ...ofRoutes.map((one) => `secret ${one}`)];
     if (missing) return `the ${missing} of service ${name} was removed`;
     const present = serviceNamed(read, name);
     if (present && stackOf(present) !== release.stack) return `the service ${name} is not part of the stack any more`;
@@ -74,7 +125,7 @@ interface ServicePlan extends Pick<ServiceRollback, "action" | "changes"> {
 
 /** Plans the service that a request names. @throws StatusError */
 export function planRestore(read: StoreReader, { stack, number, name }: RestoreServiceRequest): ServicePlan {
-  const release = restorableRelease(read, stack, number);
+  const release = restorableRelease(read, stack, number, name);
   const released = release.services.find((one) => one.name === name);
   if (!released) throw notFound(`release ${number} of ${stack} has no service ${name}`);
   return planService(read, release, released);
@@ -84,35 +135,18 @@ export function planRestore(read: StoreReader, { stack, number, name }: RestoreS
 export function planService(read: StoreReader, release: Release, { name, id, revision }: ReleasedService): ServicePlan {
   const kept = findRevision(read, id, revision)!;
   const present = serviceNamed(read, name);
-  const isScaledSince = releasesOf(read, release.stack).some(
-    ({ number, origin }) => number > release.number && origin?.scaled.includes(name),
-  );
+  const later = releasesOf(read, release.stack).filter(({ number }) => number > release.number);
+  const isScaledSince = later.some(({ origin }) => origin?.scaled.includes(name));
   const old = kept.revision.spec!;
   const spec = present ? withPresentState(old, present.spec!, isScaledSince) : old;
   const changes = present ? serviceChanges({ spec: withoutCredentials(present.spec!) }, { spec }, read) : [];
-  const isAwaited = release.origin?.dependencies.some((one) => one.needs === name && one.condition === "completed");
-  // An old migration must not run against the present data.
-  const runsOnce = isAwaited || (isJob(spec) && !hasSchedule(spec));
+  // An old migration must not run against the present data. What was found has no file that tells which services are.
+  const isSkipped = runsOnce(spec, release.state === State.FOUND ? [release, ...later] : [release]);
   const write = present ? Action.UPDATE : Action.CREATE;
-  const action = present && changes.length === 0 ? Action.KEEP : runsOnce ? Action.SKIP : write;
+  const action = present && changes.length === 0 ? Action.KEEP : isSkipped ? Action.SKIP : write;
   return { action, spec, changes, present, specVersion: present?.id === id ? kept.specVersion : undefined };
 }
 
-/** Keeps what belongs to no release: replicas that no deployment has set, the pause of a schedule, a migration's hold and the count of restarts. */
-function withPresentState(old: ServiceSpec, present: ServiceSpec, isScaledSince: boolean): ServiceSpec {
-  const { [PAUSED_LABEL]: _, ...labels } = old.annotations!.labels;
-  const paused = hasSchedule(present)
-    ? present.annotations?.labels[PAUSED_LABEL]
-    : old.annotations!.labels[PAUSED_LABEL];
-  const spec = {
-    ...old,
-    annotations: { ...old.annotations!, labels: paused === undefined ? labels : { ...labels, [PAUSED_LABEL]: paused } },
-    mode: old.mode?.$case === "replicated" && !isScaledSince ? present.mode : old.mode,
-    task: old.task && { ...old.task, forceUpdate: present.task?.forceUpdate ?? 0 },
-  };
-  return withHold(spec, heldNode(present));
-}
-
-function serviceNamed(read: StoreReader, name: string): Service | undefined {
+export function serviceNamed(read: StoreReader, name: string): Service | undefined {
   return read.find("service", "name", nameKey(name))[0];
 }

@@ -8,22 +8,30 @@ import {
   type ListReleasesRequest,
   type ListReleasesResponse,
   type PlanRollbackRequest,
+  type PlanRollbackResponse,
   type RestoreServiceRequest,
   type RestoreServiceResponse,
 } from "../../api/generated/tswarm/v1/releases.js";
 import { ResolveImages } from "../../api/generated/tswarm/v1/service_images.js";
-import { keptReleases } from "../../model/releases.js";
 import { RESOLVED_IMAGES_LABEL } from "../../model/service-images.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { type ControlContext, control, controlWrite } from "../control/context.js";
+import { asRollback } from "../control/hooks.js";
 import { rollBackToSpec } from "../control/roll-back-to.js";
 import { createService } from "../control/services.js";
-import { specDependencies } from "../task-references.js";
+import { judgedReleases } from "./release-convergence.js";
+import { neededIds } from "./release-needs.js";
 import { releasesOf } from "./release-records.js";
-import { obstacleOf, planRestore, planRollback, restorableRelease } from "./release-rollback.js";
+import {
+  obstacleOf,
+  planRestore,
+  planRollback,
+  restorableRelease,
+  rollbackNotes,
+  serviceNamed,
+} from "./release-rollback.js";
 import { beginRelease, finishRelease } from "./releases.js";
-import { findRevision } from "./revision-records.js";
 
 export function releasesService(context: ControlContext): UntypedServiceImplementation {
   const { store } = context;
@@ -36,12 +44,7 @@ export function releasesService(context: ControlContext): UntypedServiceImplemen
       return {};
     }),
     list: control(context, ({ stack }: ListReleasesRequest) => store.view((read) => listReleases(read, stack))),
-    planRollback: control(context, ({ stack, number }: PlanRollbackRequest) =>
-      store.view((read) => {
-        const release = restorableRelease(read, stack, number);
-        return { release, services: planRollback(read, release) };
-      }),
-    ),
+    planRollback: control(context, (request: PlanRollbackRequest) => checkedPlan(context, request)),
     restoreService: controlWrite(context, restoreService),
   };
 }
@@ -49,11 +52,31 @@ export function releasesService(context: ControlContext): UntypedServiceImplemen
 function listReleases(read: StoreReader, stack: string): ListReleasesResponse {
   const releases = releasesOf(read, stack);
   const obstacles = releases.map((one) => [one.number, obstacleOf(read, one, releases)]).filter(([, text]) => text);
-  const payloadIds = keptReleases(releases)
-    .flatMap(({ services }) => services)
-    .flatMap(({ id, revision }) => findRevision(read, id, revision)?.revision.spec?.task ?? [])
-    .flatMap((task) => specDependencies(task).map(({ id }) => id));
-  return { releases, obstacles: Object.fromEntries(obstacles), payloadIds: [...new Set(payloadIds)] };
+  return {
+    releases: judgedReleases(read, stack),
+    obstacles: Object.fromEntries(obstacles),
+    payloadIds: neededIds(read, stack),
+  };
+}
+
+/** Refuses beforehand what would stop the rollback halfway. @throws StatusError */
+async function checkedPlan(
+  { store, features, leaderPart }: ControlContext,
+  { stack, number, allowsEmptyVolumes }: PlanRollbackRequest,
+): Promise<PlanRollbackResponse> {
+  const { returns, ...plan } = store.view((read) => {
+    const release = restorableRelease(read, stack, number);
+    const services = planRollback(read, release);
+    const returns = services
+      .filter(({ action }) => action === Action.UPDATE || action === Action.CREATE)
+      .map(({ name, spec }) => ({ spec: spec!, stored: serviceNamed(read, name) }));
+    return { release, services, notes: rollbackNotes(read, release), returns };
+  });
+  for (const feature of allowsEmptyVolumes ? [] : features.all) {
+    const leader = leaderPart?.(feature);
+    if (leader) await feature.checkDataExists?.(store, returns, leader);
+  }
+  return plan;
 }
 
 async function restoreService(
@@ -63,13 +86,15 @@ async function restoreService(
   const { number, name, serviceVersion } = request;
   const { action, spec, present, specVersion } = context.store.view((read) => planRestore(read, request));
   if (action === Action.SKIP) throw failedPrecondition(`a rollback does not run the job ${name}`);
+  const origin = context.store.view((read) => releasesOf(read, request.stack).at(-1)?.origin);
+  const allowsEmptyVolumes = origin?.restores === number && origin.allowsEmptyVolumes;
   if (!present) {
-    const options = { resolve: ResolveImages.NEVER, takesOverRoutes: true };
+    const options = { resolve: ResolveImages.NEVER, takesOverRoutes: true, ...asRollback(allowsEmptyVolumes) };
     const { service } = await createService(context, { spec: withDigests(spec) }, options);
     return { serviceId: service?.id ?? "" };
   }
   if (action === Action.UPDATE) {
-    const service = { serviceId: present.id, serviceVersion };
+    const service = { serviceId: present.id, serviceVersion, allowsEmptyVolumes };
     await rollBackToSpec(context, service, { number, spec, specVersion, isRelease: true });
   }
   return { serviceId: present.id };

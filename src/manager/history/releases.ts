@@ -16,11 +16,14 @@ import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import { serviceName } from "../names.js";
 import { addExtension, type RecordWriter } from "../resource-records.js";
-import { keptServices, RELEASES, releasesOf, removeReleases, servicesOf, stackOf } from "./release-records.js";
-import { findRevision, orphanedRevisions, removeRevisions, storePresentRevision } from "./revision-records.js";
+import { withImageCommit } from "./release-commit.js";
+import { judgedReleases, unrecorded } from "./release-convergence.js";
+import { releasedSpecs } from "./release-needs.js";
+import { allKeptReleases, RELEASES, releasesOf, removeReleases, servicesOf, stackOf } from "./release-records.js";
+import { orphanedRevisions, removeRevisions, storePresentRevision } from "./revision-records.js";
 
 /** Enough for a stack of a thousand services. */
-const MAX_RELEASE_BYTES = 256 * 1024;
+const MAX_RELEASE_BYTES = 384 * 1024;
 const STACK_NAME = /^[\w-]{1,63}$/;
 const COMMIT = /^[0-9a-f]{0,64}$/;
 const ENDS: readonly State[] = [State.DEPLOYED, State.DETACHED, State.FAILED, State.INTERRUPTED];
@@ -37,15 +40,28 @@ export function beginRelease(tx: Transaction, request: BeginReleaseRequest, auth
       ? newest.number
       : 0;
   }
-  // A stack that Docker or an earlier tsctl has deployed can be rolled back from its first release on.
-  const found = newest ? [] : presentServices(tx, stack);
-  if (found.length > 0) {
-    save(tx, Release.fromPartial({ stack, number: 1, time: tx.now, state: State.FOUND, services: found }));
-  }
-  const number = (newest?.number ?? Math.min(1, found.length)) + 1;
-  save(tx, { stack, number, time: tx.now, author, origin, state: State.UNFINISHED, services: [] });
+  const number = recordPresent(tx, stack) + 1;
+  save(tx, Release.fromPartial({ stack, number, time: tx.now, author, origin, state: State.UNFINISHED }));
   removeReleases(tx, expiredReleases(releasesOf(tx, stack)));
   return number;
+}
+
+/** Makes a release of what the stack runs, whoever has written it. @returns the number of the newest release */
+function recordPresent(tx: Transaction, stack: string): number {
+  const releases = judgedReleases(tx, stack);
+  const newest = releases.at(-1);
+  const last = newest?.number ?? 0;
+  if (newest?.doubt) save(tx, newest);
+  const found = unrecorded(tx, servicesOf(tx, stack), releases);
+  if (!found) return last;
+  // Other clients know no order, and a rollback needs one.
+  const origin = newest?.origin && { dependencies: newest.origin.dependencies };
+  const services = presentServices(tx, stack);
+  save(
+    tx,
+    Release.fromPartial({ ...found, stack, number: last + 1, time: tx.now, state: State.FOUND, origin, services }),
+  );
+  return last + 1;
 }
 
 /** @throws StatusError */
@@ -56,7 +72,9 @@ export function finishRelease(tx: Transaction, { stack, number, state }: FinishR
   // A client repeats a call whose answer was lost.
   if (isGood(release)) return;
   const services = presentServices(tx, stack);
-  if (services.length > 0) save(tx, { ...release, state, services });
+  const finished = { ...release, state, services };
+  const earlier = releasesOf(tx, stack).filter((one) => one.number < number);
+  if (services.length > 0) save(tx, { ...finished, origin: withImageCommit(tx, finished, earlier) });
   else removeReleases(tx, releasesOf(tx, stack));
   removeOrphans(tx);
 }
@@ -100,5 +118,5 @@ export function orphanedReleases(read: StoreReader): readonly string[] {
 
 /** Returns the specifications of the kept releases of all stacks. */
 export function keptSpecs(read: StoreReader): readonly ServiceSpec[] {
-  return keptServices(read).flatMap(({ id, revision }) => findRevision(read, id, revision)?.revision.spec ?? []);
+  return allKeptReleases(read).flatMap((release) => releasedSpecs(read, release).map(({ spec }) => spec));
 }

@@ -8,7 +8,7 @@ import { AT_MOST_ONE_LABEL, atMostOneSetting, VOLUME_LABELS } from "../../model/
 import type { StoreEvent } from "../../store/change.js";
 import { RUNS } from "../backups/records.js";
 import { RESTORES } from "../backups/restore-records.js";
-import { CHOSEN } from "../control/hooks.js";
+import { CHOSEN, WITH_ROLLBACK } from "../control/hooks.js";
 import type { Feature, FeatureContext } from "../feature.js";
 import type { VolumeBinding } from "../scheduler/volume-binding.js";
 import { unaryService } from "../unary-service.js";
@@ -19,6 +19,7 @@ import { tasksAfter } from "./move-run.js";
 import { isUnderWay } from "./move-steps.js";
 import { MOVES, PINS } from "./records.js";
 import { refuseSecondServer } from "./second-server.js";
+import { admitRollback, recordLoss, refuseEmpty } from "./rollback-volumes.js";
 import { checkDefinitions, checkUnderDockerLeader } from "./service-checks.js";
 import { isExclusive, slotVolumes } from "./slot-rules.js";
 import type { Surveyor } from "./survey.js";
@@ -65,7 +66,9 @@ export const VOLUMES: Feature<LeaderVolumes> = {
   admission: [
     { paths: CHOSEN, prepare: (write, leader) => checkDefinitions(write, leader?.surveyor ?? NO_SURVEYOR) },
     { paths: ["create"], verify: refuseSecondServer },
+    { paths: WITH_ROLLBACK, prepare: async (write, leader) => leader && admitRollback(write, leader.surveyor) },
   ],
+  checkDataExists: (store, returns, { surveyor }) => refuseEmpty(store, returns, surveyor),
   tasks: { isExclusive, slotVolumes, replaceTask: (...stop) => restartElsewhere(...stop, false), binding: BINDING },
   expectedTasks: (read, nodeId) =>
     MOVES.all(read)
@@ -99,16 +102,14 @@ export const VOLUMES: Feature<LeaderVolumes> = {
       underDocker: (context) => ({ listNeeded: storedPins(context).needs().listNeeded! }),
     },
   ],
-  events({ action, object, previous, all, author }) {
+  events({ action, object, previous, all, author }, tx) {
     if (object.kind === MOVES.kind && action !== "remove")
       return moveEvents(previous && MOVES.of(previous), MOVES.of(object));
     // The events of an operation tell what it does to pins.
     if (object.kind !== PINS.kind || all.some(isOperation)) return undefined;
-    return pinEvent(
-      previous && PINS.of(previous),
-      action === "remove" ? undefined : PINS.of(object),
-      author !== undefined,
-    );
+    const before = previous && PINS.of(previous);
+    const pin = action === "remove" ? undefined : PINS.of(object);
+    return [pinEvent(before, pin, author !== undefined), recordLoss(tx, before, pin)].flatMap((event) => event ?? []);
   },
 };
 

@@ -13,7 +13,7 @@ import {
   VolumePinsService,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { volumeNameProblem } from "../../model/volume-name.js";
-import { volumeNeeds } from "../../model/volume-needs.js";
+import { pruneNeeds, volumeNeeds } from "../../model/volume-needs.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import { newObjectId } from "../../store/object-id.js";
@@ -30,6 +30,7 @@ import { writeMove } from "./move-writes.js";
 import { forgetCopy, type PinChange, pinTo, release } from "./pin-changes.js";
 import { planPin } from "./pin-plan.js";
 import { MOVES, PINS } from "./records.js";
+import { keptVolumes } from "./rollback-volumes.js";
 import { checkService } from "./service-checks.js";
 import { keepsStartFirst, writtenPins } from "./slot-rules.js";
 import type { Surveyor } from "./survey.js";
@@ -72,9 +73,9 @@ export class VolumePins {
   needs(): UntypedServiceImplementation {
     const { identity } = this.#options;
     return unaryService(VolumeNeedsService, this.#options, {
-      listNeeded: ({ names }, _, call) => {
+      listNeeded: ({ names, isByName }, _, call) => {
         const { nodeId } = identity.identify(call);
-        const reasonFor = volumeNeeds(this.listPins());
+        const reasonFor = (isByName ? volumeNeeds : pruneNeeds)(this.listPins());
         return { reasons: Object.fromEntries(names.flatMap((name) => entryOf(name, reasonFor(name, nodeId)))) };
       },
       forgetCopies: ({ names }, _, call) => this.forgetCopies(names, identity.identify(call).nodeId),
@@ -94,6 +95,7 @@ export class VolumePins {
         })),
       ),
       moves: MOVES.all(read),
+      kept: { names: [...keptVolumes(read)] },
       startFirstServices: overlappingServices(read),
       outdatedManagers: outdatedManagers(read, nodeId, "volume-pins"),
     }));

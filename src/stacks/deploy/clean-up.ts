@@ -43,13 +43,13 @@ export async function withoutUsed(
   );
 }
 
-/** Leaves out the secrets and configs that the kept releases of a stack need. */
+/** Leaves out those of a stack's secrets, configs and networks that a kept release needs. */
 export async function withoutReleased(
   connection: Connection,
   stack: string,
   objects: readonly StackObject[],
 ): Promise<readonly StackObject[]> {
-  if (!objects.some(({ kind }) => kind === "secret" || kind === "config")) return objects;
+  if (objects.every(({ kind }) => kind === "service")) return objects;
   const { payloadIds } = await releasesIfAny(connection, stack);
   return objects.filter(({ id }) => !payloadIds.includes(id));
 }

@@ -72,7 +72,9 @@ class GuardedVolumes {
     if (!isOn(call, "force")) {
       // A volume that does not exist is reported as that, whoever names it.
       bodyOf(await this.engine.request({ method: "GET", url: this.#urlOf(call, name), signal: call.signal }));
-      const reason = (await this.#needed([{ Name: name }], `remove ${name}: not removed without --force`)).get(name);
+      const reason = (await this.#needed([{ Name: name }], `remove ${name}: not removed without --force`, true)).get(
+        name,
+      );
       if (reason !== undefined) {
         throw new ApiError(409, `remove ${name}: volume is in use - ${reason}; --force removes it with its data`);
       }
@@ -141,11 +143,17 @@ class GuardedVolumes {
    * @param refusal begins the error message
    * @throws ApiError when the cluster does not answer: any of the volumes may be needed then
    */
-  async #needed(volumes: readonly { readonly Name: string }[], refusal: string): Promise<ReadonlyMap<string, string>> {
+  async #needed(
+    volumes: readonly { readonly Name: string }[],
+    refusal: string,
+    isByName = false,
+  ): Promise<ReadonlyMap<string, string>> {
     const names = volumes.map(({ Name }) => Name);
     if (names.length === 0) return new Map();
     try {
-      return new Map(Object.entries((await this.node().call(LocalVolumeNeedsService.listNeeded, { names })).reasons));
+      return new Map(
+        Object.entries((await this.node().call(LocalVolumeNeedsService.listNeeded, { names, isByName })).reasons),
+      );
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       throw new ApiError(503, `${refusal}: cannot determine which volumes services need: ${error.message}`);

@@ -2,6 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { ControlService } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import { type Connection, hasStatus, RpcError, UnreachableError } from "../../../client/connection.js";
+import { releasesIfAny } from "../../../client/history/releases.js";
 import { listNetworks, listServices, listTasks, networkName } from "../../../client/objects.js";
 import { Status } from "../../../client/rpc/status.js";
 import { labelWarnings } from "../../../model/labels/label-faults.js";
@@ -66,9 +67,11 @@ export const networkHandlers: Handlers = {
   "POST /networks/prune": async (cluster, call) => {
     const isWanted = networkPruneRule(call, Date.now());
     const connection = cluster.manager();
+    const released = new Set((await releasesIfAny(connection, "")).payloadIds);
     const deleted: string[] = [];
     for (const network of (await listNetworks(connection)).filter(isWanted)) {
       if (call.signal.aborted) break;
+      if (released.has(network.id)) continue;
       try {
         await connection.call(ControlService.removeNetwork, { networkId: network.id, name: "" });
         deleted.push(networkName(network));

@@ -1,0 +1,12 @@
+/** The flag by which the rollback of a service or of a stack may start on empty volumes. */
+import type { Command } from "commander";
+import { EMPTY_VOLUMES_FLAG } from "../model/releases.js";
+import type { Invocation } from "./invocation.js";
+
+export function addEmptyVolumesFlag(command: Command): void {
+  command.option(EMPTY_VOLUMES_FLAG, "Start on empty volumes in place of those that were removed");
+}
+
+export function allowsEmptyVolumes({ flags }: Invocation): true | undefined {
+  return flags.allowEmptyVolumes === true || undefined;
+}

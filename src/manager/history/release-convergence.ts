@@ -1,0 +1,103 @@
+/** Judges the releases that no deployment has waited for: those of --detach, and what other clients have written. */
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import {
+  Release_Doubt as Doubt,
+  type Release,
+  Release_State as State,
+} from "../../api/generated/tswarm/v1/releases.js";
+import { hasConverged, isGood } from "../../model/releases.js";
+import { hasSchedule } from "../../model/schedules/labels.js";
+import { tasksAtOnce } from "../../model/volume-use.js";
+import type { StoreReader } from "../../store/tables.js";
+import { serviceName } from "../names.js";
+import { DirtyCheck } from "../orchestrator/dirty.js";
+import type { RecordWriter } from "../resource-records.js";
+import { isWanted, stateOf } from "../task-life.js";
+import { RELEASES, releasesOf, servicesOf, stackOf } from "./release-records.js";
+import { isAsIn, isMixOf, runsOnce } from "./release-versions.js";
+
+/** Returns the releases of a stack, oldest first, with what the tasks say of the newest one. */
+export function judgedReleases(read: StoreReader, stack: string): readonly Release[] {
+  const releases = releasesOf(read, stack);
+  const newest = releases.at(-1);
+  if (newest?.state !== State.DETACHED) return releases;
+  const own = servicesOf(read, stack).filter((service) => isAsIn(read, service, newest));
+  return releases.with(-1, doubted(newest, doubtAbout(read, own, releases.slice(0, -1))));
+}
+
+/**
+ * Judges a service's version when it leaves a detached release, since nothing tells later how it ran.
+ * @param after undefined when the service is removed
+ * @param hasFailed whether the change is an automatic rollback
+ */
+export function judgeReplaced(tx: RecordWriter, before: Service, after: Service | undefined, hasFailed = false): void {
+  const stack = stackOf(before);
+  const releases = stack === undefined ? [] : releasesOf(tx, stack);
+  const newest = releases.at(-1);
+  if (newest?.state !== State.DETACHED || !isAsIn(tx, before, newest) || (after && isAsIn(tx, after, newest))) return;
+  const judged = doubted(newest, hasFailed ? Doubt.BROKEN : doubtAbout(tx, [before], releases.slice(0, -1)));
+  if (judged !== newest) RELEASES.put(tx, judged);
+}
+
+/** Describes what a stack runs; undefined when that needs no release of its own. @param releases as judged */
+export function unrecorded(
+  read: StoreReader,
+  services: readonly Service[],
+  releases: readonly Release[],
+): Pick<Release, "doubt"> | undefined {
+  // What failed deployments and their undoing leave behind is a mix of them and of the release before.
+  const base = releases.findLastIndex((one) => isGood(one) && one.doubt !== Doubt.BROKEN);
+  const known = releases.slice(Math.max(0, base)).filter(({ state }) => state !== State.UNFINISHED);
+  if (services.length === 0) return undefined;
+  if (isMixOf(read, services, known)) return hasRecovered(read, services, known) ? {} : undefined;
+  // The client of an unfinished release may have written only some of its services.
+  const least = releases.at(-1)?.state === State.UNFINISHED ? Doubt.UNPROVEN : Doubt.NONE;
+  return { doubt: Math.max(least, doubtAbout(read, services, releases)) || undefined };
+}
+
+/** Whether the newest deployment wrote all its services before it gave up, and they have converged since. */
+function hasRecovered(read: StoreReader, services: readonly Service[], releases: readonly Release[]): boolean {
+  const newest = releases.at(-1)!;
+  const names = new Set(newest.origin?.written);
+  if (isGood(newest) || newest.origin?.restores || names.size === 0) return false;
+  const done = services.filter(
+    (service) =>
+      names.has(serviceName(service)) &&
+      (service.updateStatus?.state ?? UpdateState.COMPLETED) === UpdateState.COMPLETED &&
+      !releases.some((one) => one !== newest && isAsIn(read, service, one)),
+  );
+  return done.length === names.size && !doubtAbout(read, done, []);
+}
+
+function doubted(release: Release, doubt: Doubt): Release {
+  return doubt > (release.doubt ?? Doubt.NONE) ? { ...release, doubt } : release;
+}
+
+/** Leaves out what a rollback would not help: services as in the last converged release, and earlier migrations. */
+function doubtAbout(read: StoreReader, services: readonly Service[], earlier: readonly Release[]): Doubt {
+  const proven = earlier.findLast(hasConverged);
+  const last = earlier.at(-1);
+  const hasRunBefore = (one: Service) => runsOnce(one.spec!, earlier.slice(-1)) && isAsIn(read, one, last);
+  const changed = services.filter((one) => !isAsIn(read, one, proven) && !hasRunBefore(one));
+  return Math.max(Doubt.NONE, ...changed.map((one) => doubtOf(read, one)));
+}
+
+function doubtOf(read: StoreReader, service: Service): Doubt {
+  if (hasSchedule(service.spec) || tasksAtOnce(service.spec) === 0) return Doubt.NONE;
+  const check = new DirtyCheck(service);
+  const all = read.find("task", "service", service.id);
+  const own = new Set(all.filter((task) => !check.isDirty(task, read.get("node", task.nodeId))));
+  const has = (...states: TaskState[]) => [...own].some((task) => states.includes(stateOf(task)));
+  const isLive = (task: Task) => isWanted(task) && stateOf(task) <= TaskState.RUNNING;
+  const live = all.filter(isLive);
+  // A task that completes, as a migration does, may pause its update.
+  if (live.length === 0 && has(TaskState.COMPLETE)) return Doubt.NONE;
+  const state = service.updateStatus?.state;
+  if (state === UpdateState.PAUSED || state === UpdateState.ROLLBACK_PAUSED) return Doubt.BROKEN;
+  const runs = (task: Task) => own.has(task) && stateOf(task) === TaskState.RUNNING;
+  if (live.some(runs)) return live.every((task) => own.has(task)) ? Doubt.NONE : Doubt.UNPROVEN;
+  if (has(TaskState.FAILED, TaskState.REJECTED)) return Doubt.BROKEN;
+  // A global service may have no node to run on.
+  return all.length === 0 && tasksAtOnce(service.spec) === undefined ? Doubt.NONE : Doubt.UNPROVEN;
+}

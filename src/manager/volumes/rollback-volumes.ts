@@ -1,0 +1,119 @@
+/** Keeps the volumes that rollbacks need, and refuses a rollback that would start on an empty one unasked. */
+import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { Release } from "../../api/generated/tswarm/v1/releases.js";
+import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { EMPTY_VOLUMES_FLAG } from "../../model/releases.js";
+import { PER_NODE, tasksAtOnce, VOLUME_SCOPE_LABEL, type VolumeUse, volumeBinding } from "../../model/volume-use.js";
+import { failedPrecondition } from "../../rpc/status-error.js";
+import type { NewEvent } from "../../store/cause.js";
+import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
+import { restorable } from "../backups/restorable.js";
+import type { ServiceWrite } from "../control/hooks.js";
+import { naming, releasedSpecs } from "../history/release-needs.js";
+import { allKeptReleases, RELEASES } from "../history/release-records.js";
+import type { RecordWriter } from "../resource-records.js";
+import { forgetCopy } from "./pin-changes.js";
+import { including, PINS } from "./records.js";
+import type { Surveyor } from "./survey.js";
+import { slotsOf } from "./users.js";
+
+type Return = Pick<ServiceWrite, "spec" | "stored">;
+
+interface ReturningVolume {
+  readonly name: string;
+  readonly service: string | undefined;
+  readonly isPinned: boolean;
+}
+
+const NO_SERVICE = Service.fromPartial({});
+/** The limit on volumes that a refusal names, which keeps it on one line. */
+const MAX_NAMED = 5;
+
+function usesOf(read: StoreReader, { id, spec }: Pick<Service, "id" | "spec">): readonly VolumeUse[] {
+  return slotsOf({ ...NO_SERVICE, id, spec }, read).flatMap(({ uses }) => uses);
+}
+
+function volumesOf(read: StoreReader, release: Release): readonly string[] {
+  return releasedSpecs(read, release).flatMap((one) => usesOf(read, one).map(({ name }) => name));
+}
+
+/** Lists the volumes of the kept releases, and of the versions to which unfinished updates may return. */
+export function keptVolumes(read: StoreReader): ReadonlySet<string> {
+  const ofUpdates = read
+    .all("service")
+    .filter(
+      ({ updateStatus: status }) => status?.state === UpdateState.UPDATING || status?.state === UpdateState.PAUSED,
+    )
+    .flatMap(({ id, previousSpec }) => usesOf(read, { id, spec: previousSpec }).map(({ name }) => name));
+  return new Set([...ofUpdates, ...allKeptReleases(read).flatMap((release) => volumesOf(read, release))]);
+}
+
+/** Marks the releases whose data a change of a pin gives up. @returns the event that names them */
+export function recordLoss(tx: RecordWriter, before?: VolumePin, pin?: VolumePin): NewEvent | undefined {
+  if (!before?.hasData || pin?.hasData || pin?.copies.length) return undefined;
+  const { name, nodeId } = before;
+  const ended = allKeptReleases(tx).filter((release) => volumesOf(tx, release).includes(name));
+  if (ended.length === 0) return undefined;
+  for (const release of ended) RELEASES.put(tx, { ...release, lostVolumes: including(release.lostVolumes, name) });
+  const message = `the data of volume ${name} is gone`;
+  return naming({ type: "volume", id: name, action: "update", attributes: { name }, message, nodeId }, ended);
+}
+
+/** The step of admission. Nodes are asked only when a rollback brings a volume back. @throws StatusError */
+export async function admitRollback(write: ServiceWrite, surveyor: Pick<Surveyor, "survey">): Promise<undefined> {
+  const { store, cause } = write.context;
+  if (write.emptyVolumes === "allowed") {
+    // The holder would refuse the tasks of a volume that was removed behind the cluster's back.
+    const lost = await lostVolumes(store, [write], surveyor);
+    const held = store.view((read) => lost.flatMap(({ name }) => PINS.get(read, name) ?? []));
+    await store.batch(held, (tx, { name, nodeId }) => forgetCopy(tx, name, nodeId), cause);
+  } else if (write.emptyVolumes === "refused" || write.restoredSpecVersion) await refuseEmpty(store, [write], surveyor);
+}
+
+/** @throws StatusError (FAILED_PRECONDITION) */
+export async function refuseEmpty(
+  store: Store,
+  returns: readonly Return[],
+  surveyor: Pick<Surveyor, "survey">,
+): Promise<void> {
+  const lost = await lostVolumes(store, returns, surveyor);
+  if (lost.length === 0) return;
+  const named = lost.slice(0, MAX_NAMED).map(({ name, service }) => `volume ${name} of service ${service}`);
+  const more = lost.length > MAX_NAMED ? ` and ${lost.length - MAX_NAMED} more` : "";
+  const backup = store.view((read) => restorable(read, lost[0]!.name));
+  throw failedPrecondition(
+    `the rollback would start on an empty volume, because no node has ${named.join(", ")}${more}: restore the data${backup ? ` with "${backup.command}"` : ""}, or roll back with tsctl and ${EMPTY_VOLUMES_FLAG}`,
+  );
+}
+
+async function lostVolumes(
+  store: Store,
+  returns: readonly Return[],
+  surveyor: Pick<Surveyor, "survey">,
+): Promise<readonly ReturningVolume[]> {
+  const volumes = store.view((read) => returns.flatMap((one) => returningVolumes(read, one)));
+  const survey = await surveyor.survey([...new Set(volumes.map(({ name }) => name))]);
+  return volumes.filter(({ name, isPinned }) => {
+    const { found, silent } = survey(name);
+    const pin = store.view((read) => PINS.get(read, name));
+    // To release a volume is to ask for an empty one.
+    if (found.size > 0 || pin?.isReleased) return false;
+    // Tasks wait for a holder that does not answer. The copies of other volumes may be on any node.
+    const holders = pin ? [pin, ...pin.copies] : [];
+    return isPinned ? !holders.some(({ nodeId }) => silent.has(nodeId)) : silent.size === 0;
+  });
+}
+
+function returningVolumes(read: StoreReader, { spec, stored }: Return): readonly ReturningVolume[] {
+  if (tasksAtOnce(spec) === 0 || spec.annotations?.labels[VOLUME_SCOPE_LABEL] === PER_NODE) return [];
+  const mounted = new Set(stored && tasksAtOnce(stored.spec) !== 0 ? usesOf(read, stored).map(({ name }) => name) : []);
+  return usesOf(read, { id: stored?.id ?? "removed service", spec })
+    .filter(({ name, kind }) => kind === "local" && !mounted.has(name))
+    .map((use) => ({
+      name: use.name,
+      service: spec.annotations?.name,
+      isPinned: volumeBinding(use, spec) === "pinned",
+    }));
+}
