@@ -2,7 +2,9 @@
 import test, { type ExecutionContext } from "ava";
 import { unaryHandler } from "../../src/agent/calls/call-handler.js";
 import { CallServer } from "../../src/agent/calls/call-server.js";
+import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { AgentLinkService, type ManagerMessage } from "../../src/api/generated/tswarm/v1/link.js";
+import { ReleasesService } from "../../src/api/generated/tswarm/v1/releases.js";
 import { NodeVolume, VolumeAccessService } from "../../src/api/generated/tswarm/v1/volumes.js";
 import { isOnNode } from "../../src/manager/task-life.js";
 import { PINS } from "../../src/manager/volumes/records.js";
@@ -54,7 +56,7 @@ async function withDroppedVolume(t: ExecutionContext, next: object = pair(2)) {
 }
 
 test("the volume of a release is not dangling, and its removal by name is in the history", async (t) => {
-  const { succeed, tsctl, images } = await withDroppedVolume(t, { worker: pair(2).worker });
+  const { cluster, succeed, tsctl, images } = await withDroppedVolume(t, { worker: pair(2).worker });
   t.is((await succeed("volume ls -q -f dangling=true")).stdout, "");
   await succeed("stack rollback --dry-run shop");
   await succeed("volume rm shop_data");
@@ -62,9 +64,29 @@ test("the volume of a release is not dangling, and its removal by name is in the
   t.is((await succeed("stack history shop")).stderr, "release 1 has lost its data: volume shop_data was removed\n");
   t.regex((await tsctl("stack rollback -d --yes shop")).stderr, REFUSAL);
   t.deepEqual(images(), ["worker:2"]);
+  // A client that has not asked for the plan is refused too.
+  const request = { stack: "shop", number: 1, name: "shop_web", serviceVersion: undefined };
+  await t.throwsAsync(cluster.call(ReleasesService.restoreService, request), { message: /an empty volume/ });
+  await succeed("stack rollback -d --yes --allow-empty-volumes shop");
+  t.deepEqual(images(), ["web:1", "worker:1"]);
 });
 
-for (const command of ["service rollback -d shop_web", "service rollback -d --to 1 shop_web"]) {
+test("a failed update pauses instead of rolling back to a volume that was removed", async (t) => {
+  const deploy = { update_config: { failure_action: "rollback", monitor: "1m" } };
+  const { cluster, succeed, service } = await withDroppedVolume(t, pair(2, { deploy }));
+  const [task] = await cluster.untilRunning(service("web").id, 1);
+  await succeed("volume rm shop_data");
+  await cluster.agents[0]!.report(task!.id, TaskState.FAILED);
+  const message = () => service("web").updateStatus?.message ?? "";
+  await cluster.until("the update ends", () => /paused|roll/.test(message()));
+  t.regex(message(), /it is not rolled back, because the previous version's volume shop_data was removed/);
+});
+
+for (const command of [
+  "stack rollback -d --yes shop",
+  "service rollback -d shop_web",
+  "service rollback -d --to 1 shop_web",
+]) {
   test(`after a prune at the engine's own socket, "${command}" starts empty only when asked to`, async (t) => {
     const { cluster, succeed, tsctl, images, disk, users } = await withDroppedVolume(t);
     disk.clear();

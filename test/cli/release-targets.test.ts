@@ -3,16 +3,20 @@ import test, { type ExecutionContext } from "ava";
 import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { containerOf } from "../../src/model/workload.js";
-import { startShop } from "./released-shop.js";
+import { systemClock } from "../../src/store/clock.js";
+import { WITHOUT_HEARTBEATS } from "../manager/manager-group.js";
+import { TestCluster } from "../manager/test-cluster.js";
+import { pair, startShop } from "./released-shop.js";
+import { start } from "./run.js";
 
 const OUTCOMES: Readonly<Record<string, TaskState>> = { "web:bad": TaskState.FAILED, "web:slow": TaskState.STARTING };
 const imageOf = ({ spec }: Task): string => containerOf(spec)!.image;
+const outcome = (task: Task): TaskState => OUTCOMES[imageOf(task)] ?? TaskState.RUNNING;
 
 /** Runs steps such as "deploy 1, update bad", and waits for the tasks of each. */
 async function after(t: ExecutionContext, steps: string) {
   const shop = await startShop(t);
   const { cluster, deploy, succeed, service, images } = shop;
-  const outcome = (task: Task): TaskState => OUTCOMES[imageOf(task)] ?? TaskState.RUNNING;
   cluster.agents[0]!.outcome = outcome;
   const file = (tag: string, failure_action: string) => ({
     web: { image: `web:${tag}`, deploy: { update_config: { failure_action }, restart_policy: { condition: "none" } } },
@@ -78,3 +82,54 @@ test("a release whose tasks failed is restored only by its number", async (t) =>
   t.is((await succeed("stack history shop")).stderr, "release 1 did not converge\n");
   await succeed("stack rollback --dry-run --to 1 shop");
 });
+
+test("the plan says what it skips and what it undoes", async (t) => {
+  const { succeed } = await after(t, "deploy 1, deploy bad, update 3");
+  t.regex(
+    (await succeed("stack rollback --dry-run shop")).stdout,
+    /^release 2 did not converge, and is skipped\nthe services were changed after release 2: that is undone/m,
+  );
+});
+
+test("what --rollback-on-failure has restored is no new release", async (t) => {
+  const cluster = await TestCluster.start(t, 1, { clock: systemClock, ...WITHOUT_HEARTBEATS });
+  cluster.agents[0]!.outcome = outcome;
+  const { tsctl, succeed, deploy, deployLine, history } = await startShop(t, cluster);
+  const quick = { deploy: { update_config: { monitor: "1ms" }, restart_policy: { delay: "1ms" } } };
+  const file = (tag: string) => ({
+    web: { image: `web:${tag}`, ...quick },
+    worker: { image: `worker:${tag}`, ...quick },
+  });
+  await deploy(file("1"), "--verify 0s");
+  const line = deployLine(file("bad"), "--rollback-on-failure --verify 0s --timeout 60s");
+  t.regex((await tsctl(line)).stderr, /the stack was rolled back/);
+  await deploy(pair(3));
+  t.deepEqual(await history("{{.State}}"), ["deployed", "failed", "detached"]);
+  t.regex((await succeed("stack rollback --dry-run shop")).stdout, /^roll back shop to release 1\n/);
+});
+
+for (const [part, needs, target] of [
+  ["all", [], 3],
+  ["half", ["web"], 1],
+] as const) {
+  test(`after ${part} of an interrupted deployment has converged, a later rollback goes to ${target}`, async (t) => {
+    const { cluster, succeed, deploy, deployLine, service } = await after(t, "deploy 1");
+    const file = { web: { image: "web:slow" }, worker: { image: "worker:2", depends_on: needs } };
+    const running = start(["-s", cluster.socket, ...deployLine(file, "--verify 0s").split(" ")]);
+    const has = (name: string, image: string, state: TaskState) =>
+      cluster.tasks(service(name).id).find((task) => imageOf(task) === image && task.status!.state === state);
+    const starting = () => has("web", "web:slow", TaskState.STARTING);
+    await running.untilError("web: 0 of 1");
+    await cluster.until(
+      "the tasks start",
+      () => !!starting() && (part === "half" || !!has("worker", "worker:2", TaskState.RUNNING)),
+    );
+    running.signal("SIGINT");
+    await running.outcome;
+    await cluster.agents[0]!.report(starting()!.id, TaskState.RUNNING);
+    await cluster.untilRunning(service("web").id, 1);
+    await cluster.pass(40_000);
+    await deploy(pair(4));
+    t.like(JSON.parse((await succeed("stack rollback --dry-run --format json shop")).stdout), { release: target });
+  });
+}

@@ -15,6 +15,11 @@ import { execute, start } from "./run.js";
 
 const DATA = "Volumes and their data stay as they are: migrations are not undone.\n";
 
+const gitIn = (folder: string) => (line: string) =>
+  execFileSync("git", ["-C", folder, "-c", "user.name=a", "-c", "user.email=a@b.test", ...line.split(" ")], {
+    env: { PATH: process.env.PATH },
+  }).toString();
+
 test("a rollback shows its plan, needs consent, returns all services, and is a release", async (t) => {
   const { deploy, tsctl, succeed, images, history } = await startShop(t);
   const routed = { "tswarm.http.host": "shop.test", "tswarm.http.port": "80" };
@@ -54,10 +59,7 @@ test("a rollback shows its plan, needs consent, returns all services, and is a r
 
 test("a release has the commit and changes no service, and no change makes no release", async (t) => {
   const { deploy, deployLine, succeed, folder, history, service } = await startShop(t);
-  const git = (line: string) =>
-    execFileSync("git", ["-C", folder, "-c", "user.name=a", "-c", "user.email=a@b.test", ...line.split(" ")], {
-      env: { PATH: process.env.PATH },
-    }).toString();
+  const git = gitIn(folder);
   deployLine(pair(1), "");
   for (const line of ["init -q -b main", "add .", "commit -q -m one"]) git(line);
   const commit = git("rev-parse HEAD").slice(0, 7);
@@ -69,6 +71,26 @@ test("a release has the commit and changes no service, and no change makes no re
   t.regex((await deploy({ ...pair(1), web: { image: "web:2" } }, "-d -m again")).stderr, /no release for --message/);
   t.deepEqual(await history("{{.Commit}}"), [commit, `${commit}+`]);
   t.regex((await history("{{.Author}}"))[0]!, /^\S+ on host1$/);
+});
+
+test("a deployment without --build has the commit of the images that it keeps", async (t) => {
+  const { deploy, deployLine, succeed, folder, history } = await startShop(t);
+  const git = gitIn(folder);
+  git("init -q -b main");
+  const commitAndDeploy = async (digit: string, environment = {}) => {
+    const file = { web: { build: ".", image: `web@sha256:${digit.repeat(64)}`, environment } };
+    deployLine(file, "");
+    for (const line of ["add .", "commit -q -m next"]) git(line);
+    await deploy(file);
+    return git("rev-parse HEAD").slice(0, 7);
+  };
+  const [first, second] = [await commitAndDeploy("1"), await commitAndDeploy("2")];
+  await succeed("stack rollback -d --yes shop");
+  const third = await commitAndDeploy("1", { A: "a" });
+  t.deepEqual(await history("{{.Commit}}"), [first, second, first, first]);
+  t.true(
+    (await succeed("stack history shop")).stderr.startsWith(`release 4 was deployed from commit ${third} without`),
+  );
 });
 
 test("services that were removed return, added ones go, and jobs do not run again", async (t) => {

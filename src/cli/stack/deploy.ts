@@ -58,7 +58,7 @@ const deployStack: Action = async (given) => {
     await warnOfDeployment(given, connection, plan);
     printWarnings(given.terminal, await renamedStackWarnings(connection, plan, live));
     await prepare(connection, plan, display, rollsBack);
-    const origin = originOf(plan, source);
+    const origin = originOf(plan, source, built !== undefined);
     const deployment = deploymentOfFiles(plan, live, [...display.changes], { ...own, origin });
     const outcome = await carryOut(invocation, connection, deployment, display);
     if (outcome !== ExitCode.success) return outcome;

@@ -40,7 +40,7 @@ export async function readSource({ flags: values, terminal }: Invocation): Promi
 }
 
 /** Describes a deployment as a release. */
-export function originOf({ services, handovers = [] }: Plan, source: Source): ReleaseOrigin {
+export function originOf({ services, handovers = [] }: Plan, source: Source, isBuilt = false): ReleaseOrigin {
   const names = new Map(services.map(({ name, wanted }) => [wanted.name, name]));
   const dependencies = services.flatMap(({ name, wanted }) =>
     wanted.dependsOn.map(({ service, ...rest }) => ({ ...rest, service: name, needs: names.get(service) })),
@@ -50,5 +50,7 @@ export function originOf({ services, handovers = [] }: Plan, source: Source): Re
   );
   // If the deployment ends halfway, a rollback has to give the stopped services their replicas again.
   scaled.push(...handovers.map(({ predecessor }) => nameOf(predecessor)));
-  return ReleaseOrigin.fromPartial({ ...source, dependencies, scaled });
+  const written = services.flatMap(({ name, action }) => (action === "keep" ? [] : name));
+  const unbuilt = services.flatMap(({ name, wanted }) => (wanted.buildKey && !isBuilt ? name : []));
+  return ReleaseOrigin.fromPartial({ ...source, dependencies, scaled, written, unbuilt });
 }

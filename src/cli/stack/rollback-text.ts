@@ -17,18 +17,19 @@ import { commitText, messageText } from "./history.js";
 
 const DATA = "Volumes and their data stay as they are: migrations are not undone.";
 
-export function rollbackLines({ release, steps, handovers = [] }: RollbackPlan): readonly string[] {
+export function rollbackLines({ release, steps, handovers = [], notes = [] }: RollbackPlan): readonly string[] {
   const about = [commitText(release), messageText(release)].filter(Boolean).join(", ");
   return [
     `roll back ${release.stack} to release ${release.number}${about && ` (${about})`}`,
     ...handovers.map(handoverText),
     ...steps.flatMap(stepLines),
+    ...notes,
     ...cautions(steps),
     DATA,
   ];
 }
 
-export function rollbackJson({ release, steps }: RollbackPlan): Record<string, unknown> {
+export function rollbackJson({ release, steps, notes = [] }: RollbackPlan): Record<string, unknown> {
   const changes = steps
     .filter(({ action }) => action !== Action.KEEP)
     .map(({ name, action, changes: fields }) => ({
@@ -37,7 +38,7 @@ export function rollbackJson({ release, steps }: RollbackPlan): Record<string, u
       action: formatEnum(Action, action),
       fields,
     }));
-  return { stack: release.stack, release: release.number, changes, warnings: cautions(steps) };
+  return { stack: release.stack, release: release.number, changes, notes, warnings: cautions(steps) };
 }
 
 function stepLines({ name, action, spec, changes }: RollbackStep): readonly string[] {

@@ -9,6 +9,7 @@ import {
 } from "../../stacks/deploy/release-rollback.js";
 import { addBudgetFlag } from "../budget-flag.js";
 import type { CommandDefinition } from "../command-maker.js";
+import { addEmptyVolumesFlag, allowsEmptyVolumes } from "../empty-volumes-flag.js";
 import { ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
@@ -34,7 +35,7 @@ const rollBack: Action = async (invocation) => {
   const connection = await invocation.connect();
   const display = new StackDisplay(invocation, flags.isSet("--quiet"));
   return withCurrentPlan(stack, display, async () => {
-    const plan = await readRollbackPlan(connection, stack, wanted);
+    const plan = await readRollbackPlan(connection, stack, wanted, allowsEmptyVolumes(invocation));
     // A second plan has the target that the first has shown.
     wanted = plan.release.number;
     const deployment = deploymentOfRollback(plan, message, settings);
@@ -59,10 +60,11 @@ const rollBack: Action = async (invocation) => {
 export const STACK_ROLLBACK_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--to <release>", "Release to return to (default: the last good one before the present one)")
+      .option("--to <release>", "Release to return to (default: the last one that converged before what runs now)")
       .option("--dry-run", "Show the plan, and change nothing")
       .option("-y, --yes", "Do not ask for confirmation");
     addMessageFlag(command);
+    addEmptyVolumesFlag(command);
     addBudgetFlag(command);
     addWaitFlags(command);
   },

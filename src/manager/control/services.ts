@@ -38,7 +38,10 @@ import { serviceStatus } from "./service-status.js";
 import { isLeavingFailure } from "./unfinished-update.js";
 import { restores } from "./write-meaning.js";
 
-type WriteOptions = Pick<ServiceWrite, "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer" | "emptyVolumes">;
+type WriteOptions = Pick<
+  ServiceWrite,
+  "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer" | "emptyVolumes"
+>;
 
 export function serviceMethods(context: ControlContext): Methods {
   return controlMethods(

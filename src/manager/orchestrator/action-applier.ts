@@ -166,8 +166,9 @@ function rollbackObstacle(read: StoreReader, service: Service, previous: Service
   return conflict && `port ${conflict.port.publishedPort} is now published by service ${serviceName(conflict.service)}`;
 }
 
-function planRollback(read: StoreReader, service: Service, previous: ServiceSpec): SafeRollback {
-  const obstacle = rollbackObstacle(read, service, previous);
+function planRollback(read: StoreReader, service: Service, previous: ServiceSpec, features: TaskHooks): SafeRollback {
+  const volume = features.removedVolume(read, service);
+  const obstacle = volume ? `volume ${volume} was removed` : rollbackObstacle(read, service, previous);
   if (obstacle) return { spec: undefined, note: `; it is not rolled back, because the previous version's ${obstacle}` };
   const isOnNodeNetwork = serviceNetworks(previous).some(({ target }) =>
     predefinedNetwork(read.get("network", target)),
@@ -178,7 +179,7 @@ function planRollback(read: StoreReader, service: Service, previous: ServiceSpec
 function rollBack(tx: Transaction, serviceId: string, updateStatus: UpdateStatus, features: TaskHooks): void {
   const service = tx.get("service", serviceId);
   if (!service?.previousSpec) return;
-  const { spec, note } = planRollback(tx, service, service.previousSpec);
+  const { spec, note } = planRollback(tx, service, service.previousSpec, features);
   if (!spec) {
     const message = updateStatus.message.replace("rolled back", "paused") + note;
     tx.update("service", {

@@ -34,6 +34,8 @@ export interface TaskHooks {
   replacesForRoutes(read: StoreReader, service: Service): boolean;
   /** Whether a proxy serves a route of the service. The answer is costly. */
   isProxied(read: StoreReader, serviceId: string): boolean;
+  /** Names a volume of the previous specification that was removed, so that an automatic rollback would start empty. */
+  removedVolume(read: StoreReader, service: Service): string | undefined;
   /** Runs in the transaction of an automatic rollback, which nothing may refuse. The previous specification is the one that it restores. */
   beforeRollback(tx: RecordWriter, service: Service): void;
   /** Whether a task of the slot may start only when all others are known to have ended. */
@@ -54,6 +56,7 @@ export const NO_TASK_HOOKS: TaskHooks = {
   taskSource: (_read, service) => service,
   replacesForRoutes: () => false,
   isProxied: () => false,
+  removedVolume: () => undefined,
   beforeRollback: () => undefined,
   isExclusive: () => false,
   slotVolumes: () => undefined,

@@ -18,8 +18,8 @@ import { doubtPins } from "./leftovers.js";
 import { tasksAfter } from "./move-run.js";
 import { isUnderWay } from "./move-steps.js";
 import { MOVES, PINS } from "./records.js";
+import { admitRollback, recordLoss, refuseEmpty, removedVolume } from "./rollback-volumes.js";
 import { refuseSecondServer } from "./second-server.js";
-import { admitRollback, recordLoss, refuseEmpty } from "./rollback-volumes.js";
 import { checkDefinitions, checkUnderDockerLeader } from "./service-checks.js";
 import { isExclusive, slotVolumes } from "./slot-rules.js";
 import type { Surveyor } from "./survey.js";
@@ -69,7 +69,13 @@ export const VOLUMES: Feature<LeaderVolumes> = {
     { paths: WITH_ROLLBACK, prepare: async (write, leader) => leader && admitRollback(write, leader.surveyor) },
   ],
   checkDataExists: (store, returns, { surveyor }) => refuseEmpty(store, returns, surveyor),
-  tasks: { isExclusive, slotVolumes, replaceTask: (...stop) => restartElsewhere(...stop, false), binding: BINDING },
+  tasks: {
+    isExclusive,
+    slotVolumes,
+    replaceTask: (...stop) => restartElsewhere(...stop, false),
+    removedVolume,
+    binding: BINDING,
+  },
   expectedTasks: (read, nodeId) =>
     MOVES.all(read)
       .filter((move) => move.toNodeId === nodeId && isUnderWay(move))

@@ -61,6 +61,12 @@ export function recordLoss(tx: RecordWriter, before?: VolumePin, pin?: VolumePin
   return naming({ type: "volume", id: name, action: "update", attributes: { name }, message, nodeId }, ended);
 }
 
+/** An automatic rollback cannot ask nodes. While a pin is left, its holder refuses the tasks of a missing volume. */
+export function removedVolume(read: StoreReader, stored: Service): string | undefined {
+  const volumes = returningVolumes(read, { spec: stored.previousSpec!, stored });
+  return volumes.find(({ name, isPinned }) => isPinned && !PINS.get(read, name))?.name;
+}
+
 /** The step of admission. Nodes are asked only when a rollback brings a volume back. @throws StatusError */
 export async function admitRollback(write: ServiceWrite, surveyor: Pick<Surveyor, "survey">): Promise<undefined> {
   const { store, cause } = write.context;

@@ -29,15 +29,23 @@ export interface RollbackPlan {
   readonly release: Release;
   readonly steps: readonly RollbackStep[];
   readonly handovers?: readonly Handover[];
+  /** What the leader says about the choice of the release. */
+  readonly notes?: readonly string[];
+  readonly allowsEmptyVolumes?: boolean | undefined;
 }
 
 /** @param number 0 for the release before the present one @throws ClientError when the release cannot be restored */
-export async function readRollbackPlan(connection: Connection, stack: string, number: number): Promise<RollbackPlan> {
+export async function readRollbackPlan(
+  connection: Connection,
+  stack: string,
+  number: number,
+  allowsEmptyVolumes?: boolean,
+): Promise<RollbackPlan> {
   const live = new Map((await listServices(connection)).map((service) => [nameOf(service), service]));
-  const { release, services } = await planRollback(connection, stack, number);
+  const { release, services, notes } = await planRollback(connection, stack, number, allowsEmptyVolumes);
   const plan = { release: release!, steps: services.map((step) => ({ ...step, live: live.get(step.name) })) };
   const leaving = removalsOf(plan.steps).map(({ name }) => live.get(name)!);
-  return { ...plan, handovers: planHandovers(servicePlans(plan), leaving) };
+  return { ...plan, notes, allowsEmptyVolumes, handovers: planHandovers(servicePlans(plan), leaving) };
 }
 
 export function isWritten({ action }: RollbackStep): boolean {
@@ -83,12 +91,21 @@ export function deploymentOfRollback(
 }
 
 /** The new release has the commit and the order of the one that it restores. */
-function originOf({ release, steps, handovers = [] }: RollbackPlan, message: string): ReleaseOrigin {
+function originOf(
+  { release, steps, handovers = [], allowsEmptyVolumes }: RollbackPlan,
+  message: string,
+): ReleaseOrigin {
   const scaled = steps
     .filter(({ changes }) => changes.some(({ field }) => field === "replicas"))
     .map(({ name }) => name)
     .concat(handovers.map(({ predecessor }) => nameOf(predecessor)));
-  return ReleaseOrigin.fromPartial({ ...release.origin, message, restores: release.number, scaled });
+  return ReleaseOrigin.fromPartial({
+    ...release.origin,
+    message,
+    restores: release.number,
+    scaled,
+    allowsEmptyVolumes,
+  });
 }
 
 function removalsOf(steps: readonly RollbackStep[]) {
