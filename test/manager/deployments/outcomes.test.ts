@@ -1,0 +1,133 @@
+/** Tests that a deployment reaches its end: without its client, under another leader, and beside an older manager. */
+import { randomBytes } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test from "ava";
+import { NodeDescription, NodeRole, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { STACK_DEPLOYMENTS } from "../../../src/manager/deployments/feature.js";
+import { PLAN_PARTS } from "../../../src/manager/deployments/records.js";
+import { releasesOf } from "../../../src/manager/history/release-records.js";
+import { FEATURES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
+import { start } from "../../cli/run.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
+import { admit } from "../admitted-nodes.js";
+import { ManagerGroup, WITHOUT_HEARTBEATS } from "../manager-group.js";
+import { nodeId } from "../test-cluster.js";
+import { AFTER_MIGRATION, app, startShop } from "./shop.js";
+
+for (const [fate, state, images, releases] of [
+  [TaskState.RUNNING, "SUCCEEDED", ["api:slow", "db:2", "web:2"], "deployed\ndeployed\n"],
+  [TaskState.FAILED, "ROLLED_BACK", ["api:1", "db:1", "old:1"], "deployed\nfailed\n"],
+] as const) {
+  test.serial(`a deployment whose terminal is closed ends as ${state}`, async (t) => {
+    const shop = await startShop(t);
+    await shop.run(shop.deploy({ db: app("db:1"), api: app("api:1"), old: app("old:1") }));
+    const next = {
+      db: app("db:2"),
+      api: app("api:slow", { depends_on: ["db"] }),
+      web: app("web:2", { depends_on: ["api"] }),
+    };
+    const client = shop.begin(shop.deploy(next, "--prune --rollback-on-failure"));
+    await client.untilError("web: waits for api to start");
+    client.signal("SIGHUP");
+    await client.outcome;
+    await shop.settle("api:slow", fate);
+    await shop.untilState(state);
+    t.deepEqual(shop.images(), [...images]);
+    t.is((await shop.run("stack history --format {{.State}} shop")).stdout, releases);
+  });
+}
+
+for (const driver of ["the leader", "tsctl"]) {
+  const startFor: typeof startShop = async (t) => {
+    const shop = await startShop(t);
+    if (driver === "tsctl") await admit(shop.cluster.manager.store, nodeId(2), NodeRole.MANAGER);
+    return shop;
+  };
+  const file = (migration: string, web: string) => ({
+    migrate: { image: `migrate:${migration}` },
+    web: app(`web:${web}`, AFTER_MIGRATION),
+  });
+
+  test.serial(`an undo by ${driver} runs no earlier migration`, async (t) => {
+    const { run, deploy, images, migrations, states } = await startFor(t);
+    await run(deploy(file("1", "1")));
+    const { stderr } = await run(deploy(file("2", "bad"), "--rollback-on-failure"), 1);
+    t.regex(
+      stderr,
+      /the stack was rolled back; service shop_migrate stays as it is, since migrations are not undone\n$/,
+    );
+    t.deepEqual(images(), ["migrate:2", "web:1"]);
+    await run(deploy(file("2", "2")));
+    t.deepEqual(migrations(), ["migrate:1", "migrate:2"]);
+    t.deepEqual(states(), driver === "tsctl" ? [] : ["SUCCEEDED", "ROLLED_BACK", "SUCCEEDED"]);
+  });
+
+  test.serial(`${driver} retries a failed migration when the same file is deployed again`, async (t) => {
+    const { run, deploy, images, migrations, fates } = await startFor(t);
+    await run(deploy(file("1", "1")));
+    await run(deploy(file("bad", "2"), "--rollback-on-failure"), 1);
+    fates.set("migrate:bad", TaskState.COMPLETE);
+    await run(deploy(file("bad", "2")));
+    t.deepEqual(
+      [images(), migrations()],
+      [
+        ["migrate:bad", "web:2"],
+        ["migrate:1", "migrate:bad", "migrate:bad"],
+      ],
+    );
+  });
+
+  test.serial(`Ctrl-C ends a deployment by ${driver}, and keeps its changes`, async (t) => {
+    const { run, deploy, begin, images, states } = await startFor(t);
+    const client = begin(deploy(file("slow", "1"), "--rollback-on-failure"));
+    await client.untilError("migrate: 1 of 1");
+    client.signal("SIGINT");
+    t.like(await client.outcome, { status: 130 });
+    t.deepEqual([images(), states()], [["migrate:slow"], driver === "tsctl" ? [] : ["INTERRUPTED"]]);
+    t.is((await run("stack history --format {{.State}} shop")).stdout, "interrupted\n");
+  });
+}
+
+test.serial("a deployment in a restored backup does not go on", async (t) => {
+  const { cluster, deploy, begin, untilBegun, states } = await startShop(t);
+  const client = begin(deploy({ web: app("web:slow") }));
+  await untilBegun("web:slow");
+  await client.untilError("web: 0 of 1");
+  await cluster.manager.store.update((tx) =>
+    STACK_DEPLOYMENTS.afterRestore!(tx, { id: "a", timeMs: 0, isRehearsal: false }),
+  );
+  t.like(await client.outcome, { status: 1 });
+  t.deepEqual(states(), ["INTERRUPTED"]);
+});
+
+test.serial("the next leader writes the rest of a plan that is larger than an entry of the log", async (t) => {
+  t.timeout(300_000);
+  const group = await ManagerGroup.start(t, 3, WITHOUT_HEARTBEATS);
+  const { store } = (await group.leader()).manager;
+  const [next, door] = await group.followers();
+  const description = NodeDescription.fromPartial({ engine: { labels: { [FEATURES_LABEL]: FEATURES.join() } } });
+  await store.update((tx) => {
+    for (const node of tx.all("node")) tx.update("node", { ...node, description });
+  });
+  const names = Array.from({ length: 200 }, (_, at) => `web${at}`);
+  const folder = temporaryDirectory(t);
+  writeFileSync(join(folder, "variables"), `FILLER=${randomBytes(5000).toString("hex")}`);
+  const service = { image: "web:1", env_file: "variables", deploy: { replicas: 0 } };
+  const file = join(folder, "compose.yaml");
+  writeFileSync(file, JSON.stringify({ services: Object.fromEntries(names.map((name) => [name, service])) }));
+  const begun = new Promise((resolve) => store.watch([{ kind: "service" }], resolve));
+  const client = start(["-s", door!.socket, ...`stack deploy --resolve-image never -c ${file} shop`.split(" ")]);
+  await Promise.race([begun, client.outcome]);
+  t.true(store.view((read) => PLAN_PARTS.all(read)).length > 6);
+  await group.transferLeadership(next!);
+  const { status, stdout, stderr } = await client.outcome;
+  t.is(status, 0, stderr);
+  t.deepEqual(stdout.match(/^service .*/gm)!.sort(), names.map((name) => `service shop_${name} created`).sort());
+  const after = next!.manager.store;
+  await group.until("the plan is removed", () => after.view((read) => PLAN_PARTS.all(read)).length === 0);
+  t.deepEqual(
+    after.view((read) => releasesOf(read, "shop")).map(({ services }) => services.length),
+    [200],
+  );
+});
