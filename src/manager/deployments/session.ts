@@ -12,6 +12,8 @@ export class DeploymentSession {
   readonly sinceMs = performance.now();
   isInterrupted = false;
   hasSeenFailure = false;
+  /** The errors of the manager that it has met, such as a busy log. */
+  errors = 0;
   services: readonly DeployedService[] = [];
   readonly #reports: { readonly count: number; readonly report: DeploymentReport }[] = [];
   #lines = 0;

@@ -22,7 +22,7 @@ import { DeploymentRun, failureOf } from "../../stacks/rollout/run.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { LeaderContext } from "../feature.js";
 import { servicesOf } from "../history/release-records.js";
-import { beginRelease } from "../history/releases.js";
+import { beginRelease, withRevisions } from "../history/releases.js";
 import { redactService } from "../registry-credentials.js";
 import { asStatus } from "../write-error.js";
 import { authorConnection } from "./author-connection.js";
@@ -38,7 +38,7 @@ const PAUSE = { factor: 4, minMs: 20, maxMs: 1000 };
 const CHECKPOINT_MS = 500;
 /** How long an undo waits for the client to read the logs of the failed task. */
 const LOG_READING_MS = 5000;
-/** So many errors of the manager in a row end a deployment. */
+/** So many errors of the manager end a deployment. */
 const MAX_ERRORS = 30;
 
 export class StackRunner {
@@ -74,18 +74,17 @@ export class StackRunner {
     const unwatch = store.watch([{ kind: "service" }, { kind: "task" }], (events) => {
       if (events.some((event) => stackLabelOf(event) === this.#stack)) this.#changes.wake();
     });
-    let errors = 0;
     while (!term.aborted) {
       const open = store.view((read) => openDeployments(read, this.#stack));
       if (open.length === 0) break;
       if (this.#round.signal.aborted) this.#round = new AbortController();
       try {
         await this.#step(open, this.#round.signal);
-        errors = 0;
       } catch (error) {
         // The outcome of the last write may be unknown, so the deployment is resumed as by a new leader.
         this.#run = undefined;
-        if (++errors === 1 && !(asStatus(error) instanceof StatusError))
+        const errors = ++this.#sessionOf(open[0]!.id).errors;
+        if (errors === 1 && !(asStatus(error) instanceof StatusError))
           log(`deployment of ${this.#stack}: ${traceOf(error)}`, "warning");
         const failed = { ...open[0]!, release: 0, state: State.FAILED, failure: failureOf(error as Error) };
         if (errors >= MAX_ERRORS) await this.#save(failed).catch(() => undefined);
@@ -136,7 +135,7 @@ export class StackRunner {
     const { stack, origin } = plan;
     let begun: Deployment | undefined;
     try {
-      begun = await this.#context.store.update((tx) => {
+      begun = await withRevisions(this.#context.store, stack, (tx) => {
         if (isOutdated(plan, servicesOf(tx, stack).map(redactService))) return undefined;
         if (superseded)
           saveDeployment(
@@ -186,7 +185,15 @@ export class StackRunner {
 
   async #save(deployment: Deployment): Promise<void> {
     const plan = this.#planOf(deployment);
-    await this.#context.store.update((tx) => saveDeployment(tx, deployment, plan));
+    const { store } = this.#context;
+    const { id, stack, release, changes } = deployment;
+    await withRevisions(store, stack, (tx) => saveDeployment(tx, deployment, plan)).catch((error: unknown) => {
+      if (!(error instanceof StatusError)) throw error;
+      // What has happened to the services stays true.
+      const warning = `release ${release} of ${stack} stays unfinished in the history: ${error.message}`;
+      this.#sessionOf(id).report(changes.length, { warning });
+      return store.update((tx) => saveDeployment(tx, { ...deployment, release: 0 }, plan));
+    });
     this.#savedAtMs = performance.now();
     if (!isOver(deployment)) return;
     this.#plans.delete(deployment.id);

@@ -31,16 +31,16 @@ import {
   rollbackNotes,
   serviceNamed,
 } from "./release-rollback.js";
-import { beginRelease, finishRelease } from "./releases.js";
+import { beginRelease, finishRelease, withRevisions } from "./releases.js";
 
 export function releasesService(context: ControlContext): UntypedServiceImplementation {
   const { store } = context;
   return {
     begin: controlWrite(context, async ({ cause }, request: BeginReleaseRequest) => ({
-      number: await store.update((tx) => beginRelease(tx, request, cause?.author)),
+      number: await withRevisions(store, request.stack, (tx) => beginRelease(tx, request, cause?.author)),
     })),
     finish: controlWrite(context, async (_, request: FinishReleaseRequest) => {
-      await store.update((tx) => finishRelease(tx, request));
+      await withRevisions(store, request.stack, (tx) => finishRelease(tx, request));
       return {};
     }),
     list: control(context, ({ stack }: ListReleasesRequest) => store.view((read) => listReleases(read, stack))),

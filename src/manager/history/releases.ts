@@ -1,4 +1,5 @@
 /** Records the releases of stacks, and forgets what no release needs any more. */
+
 import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
@@ -12,6 +13,8 @@ import {
 } from "../../api/generated/tswarm/v1/releases.js";
 import { expiredReleases, isGood, MAX_RELEASE_MESSAGE } from "../../model/releases.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
+import { StoreError } from "../../store/errors.js";
+import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import { serviceName } from "../names.js";
@@ -27,6 +30,23 @@ const MAX_RELEASE_BYTES = 384 * 1024;
 const STACK_NAME = /^[\w-]{1,63}$/;
 const COMMIT = /^[0-9a-f]{0,64}$/;
 const ENDS: readonly State[] = [State.DEPLOYED, State.DETACHED, State.FAILED, State.INTERRUPTED];
+
+/** Runs a transaction that begins or finishes a release. The new revisions of a large stack do not fit into it. */
+export async function withRevisions<T>(store: Store, stack: string, body: (tx: Transaction) => T): Promise<T> {
+  try {
+    return await store.update(body);
+  } catch (error) {
+    if (!(error instanceof StoreError && error.code === "too-large")) throw error;
+  }
+  await store.batch(
+    store.view((read) => servicesOf(read, stack)),
+    (tx, { id }) => {
+      const service = tx.get("service", id);
+      if (service) storePresentRevision(tx, service);
+    },
+  );
+  return store.update(body);
+}
 
 /** @returns the number of the release to finish; 0 for none @throws StatusError */
 export function beginRelease(tx: Transaction, request: BeginReleaseRequest, author: Author | undefined): number {

@@ -19,7 +19,7 @@ for (const [fate, state, images, releases] of [
   [TaskState.RUNNING, "SUCCEEDED", ["api:slow", "db:2", "web:2"], "deployed\ndeployed\n"],
   [TaskState.FAILED, "ROLLED_BACK", ["api:1", "db:1", "old:1"], "deployed\nfailed\n"],
 ] as const) {
-  test.serial(`a deployment whose terminal is closed ends as ${state}`, async (t) => {
+  test(`a deployment whose terminal is closed ends as ${state}`, async (t) => {
     const shop = await startShop(t);
     await shop.run(shop.deploy({ db: app("db:1"), api: app("api:1"), old: app("old:1") }));
     const next = {
@@ -49,7 +49,7 @@ for (const driver of ["the leader", "tsctl"]) {
     web: app(`web:${web}`, AFTER_MIGRATION),
   });
 
-  test.serial(`an undo by ${driver} runs no earlier migration`, async (t) => {
+  test(`an undo by ${driver} runs no earlier migration`, async (t) => {
     const { run, deploy, images, migrations, states } = await startFor(t);
     await run(deploy(file("1", "1")));
     const { stderr } = await run(deploy(file("2", "bad"), "--rollback-on-failure"), 1);
@@ -63,7 +63,7 @@ for (const driver of ["the leader", "tsctl"]) {
     t.deepEqual(states(), driver === "tsctl" ? [] : ["SUCCEEDED", "ROLLED_BACK", "SUCCEEDED"]);
   });
 
-  test.serial(`${driver} retries a failed migration when the same file is deployed again`, async (t) => {
+  test(`${driver} retries a failed migration when the same file is deployed again`, async (t) => {
     const { run, deploy, images, migrations, fates } = await startFor(t);
     await run(deploy(file("1", "1")));
     await run(deploy(file("bad", "2"), "--rollback-on-failure"), 1);
@@ -78,7 +78,7 @@ for (const driver of ["the leader", "tsctl"]) {
     );
   });
 
-  test.serial(`Ctrl-C ends a deployment by ${driver}, and keeps its changes`, async (t) => {
+  test(`Ctrl-C ends a deployment by ${driver}, and keeps its changes`, async (t) => {
     const { run, deploy, begin, images, states } = await startFor(t);
     const client = begin(deploy(file("slow", "1"), "--rollback-on-failure"));
     await client.untilError("migrate: 1 of 1");
@@ -89,7 +89,7 @@ for (const driver of ["the leader", "tsctl"]) {
   });
 }
 
-test.serial("a deployment in a restored backup does not go on", async (t) => {
+test("a deployment in a restored backup does not go on", async (t) => {
   const { cluster, deploy, begin, untilBegun, states } = await startShop(t);
   const client = begin(deploy({ web: app("web:slow") }));
   await untilBegun("web:slow");
@@ -110,14 +110,15 @@ test.serial("the next leader writes the rest of a plan that is larger than an en
   await store.update((tx) => {
     for (const node of tx.all("node")) tx.update("node", { ...node, description });
   });
-  const names = Array.from({ length: 200 }, (_, at) => `web${at}`);
+  const names = Array.from({ length: 100 }, (_, at) => `web${at}`);
   const folder = temporaryDirectory(t);
-  writeFileSync(join(folder, "variables"), `FILLER=${randomBytes(5000).toString("hex")}`);
+  writeFileSync(join(folder, "variables"), `FILLER=${randomBytes(10_000).toString("hex")}`);
   const service = { image: "web:1", env_file: "variables", deploy: { replicas: 0 } };
   const file = join(folder, "compose.yaml");
   writeFileSync(file, JSON.stringify({ services: Object.fromEntries(names.map((name) => [name, service])) }));
   const begun = new Promise((resolve) => store.watch([{ kind: "service" }], resolve));
   const client = start(["-s", door!.socket, ...`stack deploy --resolve-image never -c ${file} shop`.split(" ")]);
+  t.teardown(() => client.signal("SIGKILL"));
   await Promise.race([begun, client.outcome]);
   t.true(store.view((read) => PLAN_PARTS.all(read)).length > 6);
   await group.transferLeadership(next!);
@@ -128,6 +129,6 @@ test.serial("the next leader writes the rest of a plan that is larger than an en
   await group.until("the plan is removed", () => after.view((read) => PLAN_PARTS.all(read)).length === 0);
   t.deepEqual(
     after.view((read) => releasesOf(read, "shop")).map(({ services }) => services.length),
-    [200],
+    [100],
   );
 });

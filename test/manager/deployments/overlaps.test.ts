@@ -16,7 +16,7 @@ for (const [title, line, status, expected] of [
   ["a fix that fails, and undoes both,", chain("2", "bad"), 1, ["api:1", "db:1"]],
   ["a rollback", "stack rollback --yes --verify 0s shop", 0, ["api:1", "db:1"]],
 ] as const) {
-  test.serial(`${title} supersedes a deployment that waits for its tasks`, async (t) => {
+  test(`${title} supersedes a deployment that waits for its tasks`, async (t) => {
     const { run, deploy, begin, untilBegun, images } = await startShop(t);
     await run(deploy(chain("1", "1")));
     const stuck = begin(deploy(chain("2", "slow"), "--rollback-on-failure"));
@@ -29,32 +29,29 @@ for (const [title, line, status, expected] of [
   });
 }
 
-test.serial(
-  "the newest deployment waits for a running migration, also without its client, and scaling does not",
-  async (t) => {
-    const shop = await startShop(t);
-    const { run, deploy, begin } = shop;
-    await run(deploy(migrating("1", "1")));
-    const first = begin(deploy(migrating("slow", "2")));
-    await shop.untilBegun("migrate:slow");
-    const [second, third] = ["3", "4"].map((version) => async () => {
-      const client = begin(deploy(migrating(version, version)));
-      await client.untilError("waiting for the migration of shop_migrate in the deployment by ");
-      return client;
-    });
-    const overtaken = await second!();
-    (await third!()).signal("SIGKILL");
-    t.like(await overtaken.outcome, { status: 1, stdout: "" });
-    await run("service scale --detach shop_web=2");
-    await shop.settle("migrate:slow", TaskState.COMPLETE);
-    await shop.untilState("SUCCEEDED");
-    t.like(await first.outcome, { status: 1, stdout: "service shop_migrate updated\n" });
-    t.deepEqual(shop.migrations(), ["migrate:1", "migrate:slow", "migrate:4"]);
-    t.deepEqual([shop.images(), shop.living().length], [["migrate:4", "web:4"], 2]);
-  },
-);
+test("the newest deployment waits for a running migration, also without its client, and scaling does not", async (t) => {
+  const shop = await startShop(t);
+  const { run, deploy, begin } = shop;
+  await run(deploy(migrating("1", "1")));
+  const first = begin(deploy(migrating("slow", "2")));
+  await shop.untilBegun("migrate:slow");
+  const [second, third] = ["3", "4"].map((version) => async () => {
+    const client = begin(deploy(migrating(version, version)));
+    await client.untilError("waiting for the migration of shop_migrate in the deployment by ");
+    return client;
+  });
+  const overtaken = await second!();
+  (await third!()).signal("SIGKILL");
+  t.like(await overtaken.outcome, { status: 1, stdout: "" });
+  await run("service scale --detach shop_web=2");
+  await shop.settle("migrate:slow", TaskState.COMPLETE);
+  await shop.untilState("SUCCEEDED");
+  t.like(await first.outcome, { status: 1, stdout: "service shop_migrate updated\n" });
+  t.deepEqual(shop.migrations(), ["migrate:1", "migrate:slow", "migrate:4"]);
+  t.deepEqual([shop.images(), shop.living().length], [["migrate:4", "web:4"], 2]);
+});
 
-test.serial("the removal of a migration that hangs lets the next deployment plan again", async (t) => {
+test("the removal of a migration that hangs lets the next deployment plan again", async (t) => {
   const { run, deploy, begin, untilBegun, images } = await startShop(t);
   begin(deploy(migrating("slow", "1")));
   await untilBegun("migrate:slow");
@@ -66,7 +63,7 @@ test.serial("the removal of a migration that hangs lets the next deployment plan
   t.deepEqual(images(), ["migrate:2", "web:2"]);
 });
 
-test.serial("a deployment waits for a pre-start step", async (t) => {
+test("a deployment waits for a pre-start step", async (t) => {
   const { run, deploy, begin, untilBegun, settle, migrations } = await startShop(t);
   const file = (version: string) => deploy({ web: app(`web:${version}`, { pre_start: [{ command: "migrate" }] }) });
   await run(file("1"));
@@ -79,7 +76,7 @@ test.serial("a deployment waits for a pre-start step", async (t) => {
   t.deepEqual(migrations(), ["web:1", "web:slow", "web:3"]);
 });
 
-test.serial("a deployment waits for a handover", async (t) => {
+test("a deployment waits for a handover", async (t) => {
   const { run, deploy, begin, living, agent, images } = await startShop(t);
   const file = (name: string, image: string) => deploy({ [name]: app(image, { ports: ["8080:80"] }) }, "--prune");
   await run(file("old", "web:1"));
@@ -96,7 +93,7 @@ test.serial("a deployment waits for a handover", async (t) => {
   t.deepEqual(images(), ["web:3"]);
 });
 
-test.serial("a deployment whose service another client replaces stops, and undoes nothing", async (t) => {
+test("a deployment whose service another client replaces stops, and undoes nothing", async (t) => {
   const { run, deploy, begin, untilBegun, images } = await startShop(t);
   await run(deploy(chain("1", "1")));
   const client = begin(deploy(chain("2", "slow"), "--rollback-on-failure"));
@@ -108,7 +105,7 @@ test.serial("a deployment whose service another client replaces stops, and undoe
 
 const ROUTE = { "tswarm.http.host": "shop.test", "tswarm.http.port": "80" };
 for (const waits of ["to update its service", "to remove its service", "for its turn"]) {
-  test.serial(`a password that is added while a deployment waits ${waits} stays`, async (t) => {
+  test(`a password that is added while a deployment waits ${waits} stays`, async (t) => {
     const { cluster, run, deploy, begin, untilBegun, settle } = await startShop(t);
     const file = (migration: string, name: string) =>
       deploy(

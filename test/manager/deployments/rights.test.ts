@@ -36,7 +36,7 @@ async function withCertificate(t: ExecutionContext, limit: string) {
   return { ...shop, connection, pipeline, last };
 }
 
-test.serial("a plan does nothing that its limited certificate could not do itself", async (t) => {
+test("a plan does nothing that its limited certificate could not do itself", async (t) => {
   const { connection, untilState, last } = await withCertificate(t, "--stack shop");
   const services = await listServices(connection);
   const before = services[0]!;
@@ -63,7 +63,7 @@ test.serial("a plan does nothing that its limited certificate could not do itsel
   await t.throwsAsync(connection.call(DeploymentsService.submit, other), { message: /this certificate may only/ });
 });
 
-test.serial("a pipeline's deployment is undone in its name, and ends when its certificate is revoked", async (t) => {
+test("a pipeline's deployment is undone in its name, and ends when its certificate is revoked", async (t) => {
   const { run, deploy, pipeline, untilBegun, untilState, images, last } = await withCertificate(t, "--stack shop");
   t.regex(
     (await pipeline(deploy(chain("2", "bad"), "--images-only --rollback-on-failure")).outcome).stderr,
@@ -79,7 +79,7 @@ test.serial("a pipeline's deployment is undone in its name, and ends when its ce
   t.deepEqual(images(), ["db:slow", "web:1"]);
 });
 
-test.serial("a reader lists deployments without their values, and can neither submit nor interrupt one", async (t) => {
+test("a reader lists deployments without their values, and can neither submit nor interrupt one", async (t) => {
   const { cluster, connection, deploy, begin, untilBegun, settle, last } = await withCertificate(t, "--read-only");
   writeFileSync(join(cluster.dir, "key"), "the-secret");
   const web = app("web:slow", { secrets: ["key"], environment: { PASSWORD: "the-value" } });
