@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import {
   ControlService,
   UpdateServiceRequest_Rollback as Rollback,
@@ -29,10 +30,7 @@ export function changeService(
       const write = { serviceId: current.id, serviceVersion: current.meta?.version, spec };
       return writeService(connection, write, { ...asOwnClient(current.spec, spec), ...images });
     },
-    async reread() {
-      const request = { serviceId: service.id, insertDefaults: false };
-      return (await connection.call(ControlService.getService, request)).service;
-    },
+    reread: () => readAgain(connection, service),
   });
 }
 
@@ -44,10 +42,24 @@ export async function rollBackService(
 ): Promise<void> {
   const { spec } = service;
   const labels = { ...spec?.annotations?.labels, [EMPTY_VOLUMES_MARK]: "true" };
-  await connection.call(ControlService.updateService, {
-    serviceId: service.id,
-    serviceVersion: service.meta?.version,
-    spec: allowsEmptyVolumes && spec ? { ...spec, annotations: { ...spec.annotations!, labels } } : spec,
-    rollback: Rollback.PREVIOUS,
+  await retryOnConflict(`service ${serviceName(service)}`, service, {
+    write: ({ meta }) =>
+      connection.call(ControlService.updateService, {
+        serviceId: service.id,
+        serviceVersion: meta?.version,
+        spec: allowsEmptyVolumes && spec ? { ...spec, annotations: { ...spec.annotations!, labels } } : spec,
+        rollback: Rollback.PREVIOUS,
+      }),
+    // A running update writes its status. After any other change, this is no longer the rollback that was meant.
+    async reread() {
+      const present = await readAgain(connection, service);
+      if (!present || isDeepStrictEqual([present.spec, present.previousSpec], [service.spec, service.previousSpec]))
+        return present;
+      throw new ClientError(`service ${serviceName(service)} was changed meanwhile: inspect it, and try again`);
+    },
   });
+}
+
+async function readAgain(connection: Connection, { id }: Service): Promise<Service | undefined> {
+  return (await connection.call(ControlService.getService, { serviceId: id, insertDefaults: false })).service;
 }
