@@ -116,6 +116,7 @@ export class LeaderDeployments implements LeaderPart {
     };
     const hasEnded = isOver(find());
     const session = this.#sessionOf(id);
+    session.keepAlive();
     if ((interrupts && !session.isInterrupted) || (hasSeenFailure && !session.hasSeenFailure)) {
       session.isInterrupted ||= interrupts;
       session.hasSeenFailure ||= hasSeenFailure;
@@ -179,6 +180,6 @@ export class LeaderDeployments implements LeaderPart {
   }
 
   #sessionOf(id: string): DeploymentSession {
-    return getOrAdd(this.#sessions, id, () => new DeploymentSession());
+    return getOrAdd(this.#sessions, id, () => new DeploymentSession(this.#context.clock));
   }
 }

@@ -1,10 +1,14 @@
 /** What one leader keeps in memory of a deployment: the reports for its client, and what that client has asked for. */
+
 import { isDeepStrictEqual } from "node:util";
 import type { DeployedService, DeploymentReport } from "../../api/generated/tswarm/v1/deployments.js";
 import { Wakeup } from "../../async/wakeup.js";
+import type { Clock } from "../../store/clock.js";
 
 /** The limit on the lines of all reports that a client has not fetched. The newest report is always kept. */
 const MAX_LINES = 2000;
+/** A deployment that everybody has forgotten must not prune or roll back weeks later. */
+const ABANDONED_MS = 24 * 3_600_000;
 
 export class DeploymentSession {
   readonly news = new Wakeup();
@@ -17,6 +21,22 @@ export class DeploymentSession {
   services: readonly DeployedService[] = [];
   readonly #reports: { readonly count: number; readonly report: DeploymentReport }[] = [];
   #lines = 0;
+  readonly #clock: Clock;
+  #activeMs: number;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#activeMs = clock.now();
+  }
+
+  /** Whether it has had neither a client nor any progress for a day. */
+  get isAbandoned(): boolean {
+    return this.#clock.now() - this.#activeMs > ABANDONED_MS;
+  }
+
+  keepAlive(): void {
+    this.#activeMs = this.#clock.now();
+  }
 
   report(changes: number, { note = "", warning = "", services }: Partial<DeploymentReport>): void {
     if (isDeepStrictEqual(services, this.services)) return;
@@ -25,6 +45,7 @@ export class DeploymentSession {
     this.#lines += services?.length || 1;
     while (this.#lines > MAX_LINES && this.#reports.length > 1)
       this.#lines -= this.#reports.shift()!.report.services.length || 1;
+    this.keepAlive();
     this.news.wake();
   }
 

@@ -96,7 +96,7 @@ export class StackRunner {
 
   /** @param open oldest first */
   async #step(open: readonly Deployment[], signal: AbortSignal): Promise<void> {
-    const interrupted = open.find(({ id }) => this.#sessionOf(id).isInterrupted);
+    const interrupted = open.find(({ id }) => this.#sessionOf(id).isInterrupted || this.#sessionOf(id).isAbandoned);
     if (interrupted) return this.#save({ ...interrupted, state: State.INTERRUPTED });
     const [next, newer] = open.filter(({ state }) => state === State.WAITING);
     if (newer) return this.#save({ ...next!, state: State.SUPERSEDED, supersededBy: newer.author });

@@ -1,4 +1,5 @@
 /** Decides what follows when a service is no longer as the client saw it. The module is pure. */
+
 import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
@@ -6,6 +7,7 @@ import type { DeploymentPlan, PlannedService } from "../../api/generated/tswarm/
 import { ClientError } from "../../client/failure.js";
 import { serviceName } from "../../client/objects.js";
 import { safeRollback } from "../../model/safe-rollback.js";
+import { isStopped } from "../../model/stopped-service.js";
 import { checkSpec, isRolledBack } from "../deploy/concurrent-changes.js";
 import { changesBetween, type FieldChange, mergedSpec } from "../deploy/service-change.js";
 import type { Naming } from "../deploy/service-fields.js";
@@ -23,10 +25,20 @@ export function specToWrite(planned: PlannedService, spec: ServiceSpec, present:
   if (!before) return spec;
   if (present?.id !== before.id) throw removedError(name);
   if (isDeepStrictEqual(before.spec, present.spec)) return spec;
-  checkNotWider(before, present, spec);
-  // The update that this one repairs may have been rolled back meanwhile.
-  if (!isRolledBack(present)) checkSpec(name, before.spec!, present.spec!, BY_ID);
+  checkUnchanged(before, present, spec);
   return mergedSpec(present.spec!, spec, BY_ID, !hasReplicas);
+}
+
+/**
+ * Checks that a service can be written, stopped or removed without undoing another client's work.
+ * @param spec what the service is to become, if it is written
+ * @throws ClientError
+ */
+export function checkUnchanged(before: Service, present: Service, spec?: ServiceSpec): void {
+  checkNotWider(before, present, spec);
+  // The update that this deployment repairs may have been rolled back meanwhile.
+  if (isRolledBack(present) || (!spec && isStopped(present.spec))) return;
+  checkSpec(serviceName(present), before.spec!, present.spec!, BY_ID);
 }
 
 export function removedError(name: string): ClientError {
@@ -38,7 +50,7 @@ export function removedError(name: string): ClientError {
  * @param spec what the service is to become; undefined when it is to be stopped or removed
  * @throws ClientError
  */
-export function checkNotWider(before: Service, present: Service, spec?: ServiceSpec): void {
+function checkNotWider(before: Service, present: Service, spec?: ServiceSpec): void {
   const isWider = (other: ServiceSpec): boolean => safeRollback(present.spec, other).note !== "";
   if (!isWider(before.spec!) || (spec && !isWider(spec))) return;
   throw new ClientError(

@@ -11,7 +11,7 @@ import { isSameEndpoint } from "../../model/task-meaning.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { progressOf } from "../deploy/service-progress.js";
 import type { StackView } from "../deploy/stack-view.js";
-import { checkNotWider } from "./changed-services.js";
+import { checkUnchanged } from "./changed-services.js";
 import type { RolloutPlan, Round, Step } from "./steps.js";
 
 export class Handovers {
@@ -61,7 +61,7 @@ export class Handovers {
             preparations.set(service.name, { kind: "prepare", service, predecessor: name });
         }
         if (!isDue || !needsStop(present)) continue;
-        checkNotWider(predecessor, present.service);
+        checkUnchanged(predecessor, present.service);
         stops.push({ kind: "stop", present: present.service });
       } else if (isDue) {
         const isLeft = view.leftOver.some(({ serviceId }) => serviceId === predecessor.id);

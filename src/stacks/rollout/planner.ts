@@ -15,7 +15,7 @@ import { progressOf } from "../deploy/service-progress.js";
 import { leftOverText, type StackView } from "../deploy/stack-view.js";
 import { taskFailure } from "../deploy/task-failure.js";
 import { AppliedServices } from "./applied-services.js";
-import { checkNotWider, isWritten, removedError, specToWrite } from "./changed-services.js";
+import { checkUnchanged, isWritten, removedError, specToWrite } from "./changed-services.js";
 import { Handovers } from "./handovers.js";
 import type { RolloutPlan, RolloutService, Round, ServiceState, Step } from "./steps.js";
 
@@ -185,7 +185,7 @@ export class RolloutPlanner {
     return this.#plan.removals.flatMap((before): Step[] => {
       const present = services.get(before.id)?.service;
       if (!present) return [];
-      checkNotWider(before, present);
+      checkUnchanged(before, present);
       return [{ kind: "remove", present }];
     });
   }

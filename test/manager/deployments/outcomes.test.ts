@@ -1,8 +1,10 @@
 /** Tests that a deployment reaches its end: without its client, under another leader, and beside an older manager. */
+
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
+import { until } from "../../../scripts/fabric/poll.js";
 import { NodeDescription, NodeRole, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { STACK_DEPLOYMENTS } from "../../../src/manager/deployments/feature.js";
 import { PLAN_PARTS } from "../../../src/manager/deployments/records.js";
@@ -88,6 +90,26 @@ for (const driver of ["the leader", "tsctl"]) {
     t.is((await run("stack history --format {{.State}} shop")).stdout, "interrupted\n");
   });
 }
+
+test("a deployment ends after a day without a client or any progress", async (t) => {
+  const { cluster, deploy, begin, states, images } = await startShop(t);
+  const client = begin(
+    deploy({ db: app("db:slow"), web: app("web:1", { depends_on: ["db"] }) }, "--rollback-on-failure"),
+  );
+  await client.untilError("db: 0 of 1");
+  client.signal("SIGKILL");
+  await client.outcome;
+  // The node goes down in the first day, which counts as progress.
+  await until(
+    "the deployment is over",
+    () => {
+      cluster.clock.advance(25 * 3_600_000);
+      return states()[0] !== "RUNNING";
+    },
+    { intervalMs: 1000 },
+  );
+  t.deepEqual([states(), images()], [["INTERRUPTED"], ["db:slow"]]);
+});
 
 test("a deployment in a restored backup does not go on", async (t) => {
   const { cluster, deploy, begin, untilBegun, states } = await startShop(t);

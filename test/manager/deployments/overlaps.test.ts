@@ -103,6 +103,17 @@ test("a deployment whose service another client replaces stops, and undoes nothi
   t.deepEqual(images(), ["api:slow", "db:2"]);
 });
 
+test("a service that another client has updated meanwhile is not pruned", async (t) => {
+  const { run, deploy, begin, untilBegun, settle, images } = await startShop(t);
+  await run(deploy(chain("1", "1")));
+  const client = begin(deploy({ db: app("db:slow") }, "--prune"));
+  await untilBegun("db:slow");
+  await run("service update --detach --env-add LEVEL=2 shop_api");
+  await settle("db:slow", TaskState.RUNNING);
+  t.regex((await client.outcome).stderr, /service shop_api was changed concurrently/);
+  t.deepEqual(images(), ["api:1", "db:slow"]);
+});
+
 const ROUTE = { "tswarm.http.host": "shop.test", "tswarm.http.port": "80" };
 for (const waits of ["to update its service", "to remove its service", "for its turn"]) {
   test(`a password that is added while a deployment waits ${waits} stays`, async (t) => {
