@@ -53,5 +53,15 @@ async function neededTags(engine: EngineProxy, node: Connection): Promise<readon
 async function hold(engine: EngineProxy, image: string): Promise<string> {
   const body = JSON.stringify({ Image: image, Entrypoint: ["kept-by-tswarm"], HostConfig: { NetworkMode: "none" } });
   const request = { method: "POST", url: "/containers/create", headers: { "content-type": "application/json" }, body };
-  return bodyOf<{ readonly Id: string }>(await engine.request(request)).Id;
+  const answer = await engine.request(request);
+  try {
+    return bodyOf<{ readonly Id: string }>(answer).Id;
+  } catch (error) {
+    // People prune when the disk is full, and then no container can be created.
+    const reason = (error as Error).message;
+    throw new ApiError(
+      answer.status,
+      `no image was pruned, because ${image} could not be spared: ${reason}; run "tsctl image prune"`,
+    );
+  }
 }

@@ -1,6 +1,5 @@
 /** Tests that a deployment reaches its end: without its client, under another leader, and beside an older manager. */
 
-import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
@@ -91,6 +90,19 @@ for (const driver of ["the leader", "tsctl"]) {
   });
 }
 
+test("a migration with the failure action rollback never returns to its earlier version", async (t) => {
+  const { run, deploy, migrations } = await startShop(t);
+  const settings = { update_config: { failure_action: "rollback" } };
+  const file = (version: string) =>
+    deploy({ migrate: { image: `migrate:${version}`, deploy: settings }, web: app("web:1", AFTER_MIGRATION) });
+  await run(file("1"));
+  await run(file("2"));
+  await run(file("2"));
+  await run(file("bad"), 1);
+  await run(file("4"));
+  t.deepEqual(migrations(), ["migrate:1", "migrate:2", "migrate:bad", "migrate:4"]);
+});
+
 test("a deployment ends after a day without a client or any progress", async (t) => {
   const { cluster, deploy, begin, states, images } = await startShop(t);
   const client = begin(
@@ -134,7 +146,7 @@ test.serial("the next leader writes the rest of a plan that is larger than an en
   });
   const names = Array.from({ length: 100 }, (_, at) => `web${at}`);
   const folder = temporaryDirectory(t);
-  writeFileSync(join(folder, "variables"), `FILLER=${randomBytes(10_000).toString("hex")}`);
+  writeFileSync(join(folder, "variables"), `FILLER=${"x".repeat(20_000)}`);
   const service = { image: "web:1", env_file: "variables", deploy: { replicas: 0 } };
   const file = join(folder, "compose.yaml");
   writeFileSync(file, JSON.stringify({ services: Object.fromEntries(names.map((name) => [name, service])) }));
