@@ -99,6 +99,7 @@ const LAYERS: readonly Layer[] = [
         "src/client/diagnosis/problem-id.ts",
         "src/client/diagnosis/problem.ts",
         "src/client/diagnosis/problems.ts",
+        "src/client/diagnosis/stacks.ts",
         "src/client/sources/sources.ts",
         "src/client/take-snapshot.ts",
       ],
@@ -127,7 +128,7 @@ const LAYERS: readonly Layer[] = [
   },
   {
     folder: "src/dashboard",
-    imports: [...BASE, "src/model", "src/client"],
+    imports: [...BASE, "src/model", "src/client", "src/stacks"],
     reason: "the dashboard shows and changes the cluster through its API, as tsctl does",
   },
   {

@@ -66,8 +66,8 @@ const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
   "Diagnostics:": [
     DASHBOARD_ENTRY,
     {
-      usage: "why [service|task|node|host]",
-      summary: "Explain the state of a service, task, node or host name",
+      usage: "why [service|task|node|host|stack]",
+      summary: "Explain a stack, service, task, node or host name",
       details: "It says what helps. Without an argument, it lists the problems of the whole cluster",
       load: async () => (await import("./why/why.js")).WHY_COMMAND,
     },

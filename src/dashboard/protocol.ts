@@ -27,6 +27,8 @@ export type Action =
   | { readonly kind: "update-image"; readonly serviceId: string; readonly image: string }
   /** Without a revision, it returns to the previous specification. */
   | { readonly kind: "roll-back"; readonly serviceId: string; readonly revision?: number }
+  /** Without a release, it returns to the last one that converged before what runs now. */
+  | { readonly kind: "roll-back-stack"; readonly stack: string; readonly release?: number }
   | { readonly kind: "restart"; readonly serviceId: string }
   | { readonly kind: "drain" | "activate"; readonly nodeId: string };
 

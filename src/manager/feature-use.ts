@@ -6,6 +6,7 @@
 import type { Node, Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec, ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { BackupOverview } from "../api/generated/tswarm/v1/backups.js";
+import type { Deployment } from "../api/generated/tswarm/v1/deployments.js";
 import type { IngressStatus } from "../api/generated/tswarm/v1/ingress.js";
 import type { NotificationTarget } from "../api/generated/tswarm/v1/notifications.js";
 import type { VolumePin } from "../api/generated/tswarm/v1/volume_pins.js";
@@ -31,6 +32,7 @@ export interface ReturningHost {
   readonly ingress: IngressStatus | undefined;
   readonly backups: BackupOverview | undefined;
   readonly notifications?: readonly NotificationTarget[] | undefined;
+  readonly deployments?: readonly Deployment[] | undefined;
   pinOf(volume: string): VolumePin | undefined;
 }
 

@@ -10,6 +10,7 @@ import type {
   Task,
 } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { type BackupOverview, BackupsService } from "../api/generated/tswarm/v1/backups.js";
+import { type Deployment, DeploymentsService } from "../api/generated/tswarm/v1/deployments.js";
 import type { IngressStatus } from "../api/generated/tswarm/v1/ingress.js";
 import { NotificationsService, type NotificationTarget } from "../api/generated/tswarm/v1/notifications.js";
 import type { Connection } from "../client/connection.js";
@@ -45,6 +46,7 @@ export interface Survey {
   readonly backups?: BackupOverview | undefined;
   readonly ingress?: IngressStatus | undefined;
   readonly notifications?: readonly NotificationTarget[] | undefined;
+  readonly deployments?: readonly Deployment[] | undefined;
 }
 
 export async function takeSurvey(connection: Connection): Promise<Survey> {
@@ -60,16 +62,18 @@ export async function takeSurvey(connection: Connection): Promise<Survey> {
   if (!cluster) throw new ClientError(`the manager at ${connection.address} has no cluster yet`);
   const isOurs = nodes.some((node) => node.managerStatus?.leader && sideOf(node) === "tswarm");
   // A call that fails must not pass for a feature that is not in use.
-  const [pins, backups, ingress, notified] = isOurs
+  const [pins, backups, ingress, notified, deployed] = isOurs
     ? await Promise.all([
         listPins(connection),
         unlessOutdated(connection.call(BackupsService.getBackups, {})),
         getIngress(connection),
         unlessOutdated(connection.call(NotificationsService.listTargets, {})),
+        unlessOutdated(connection.call(DeploymentsService.list, { stack: "" })),
       ])
     : [];
-  const notifications = notified?.targets;
-  return { cluster, nodes, services, tasks, networks, secrets, configs, pins, backups, ingress, notifications };
+  const deployments = deployed?.entries.map(({ deployment }) => deployment!);
+  const ofFeatures = { pins, backups, ingress, notifications: notified?.targets, deployments };
+  return { cluster, nodes, services, tasks, networks, secrets, configs, ...ofFeatures };
 }
 
 /** @returns undefined for a node whose agent has never registered */

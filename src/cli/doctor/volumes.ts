@@ -91,6 +91,6 @@ function checkStartFirst({ startFirstServices }: Pins): readonly SecurityResult[
     describe: "no update runs two tasks on one writable volume",
     state: "warn",
     reason: `an update of ${service} runs two tasks on one volume`,
-    remedy: `"tsctl service update --update-order stop-first ${service}", or allow it with "--label-add ${AT_MOST_ONE_LABEL}=false"`,
+    remedy: `"tsctl service update --update-order stop-first ${service}", or allow it with "--label-add ${AT_MOST_ONE_LABEL}=false"; in a stack, set deploy.update_config.order or deploy.labels in the Compose file`,
   }));
 }

@@ -5,7 +5,7 @@ import {
   Release_State as State,
 } from "../../api/generated/tswarm/v1/releases.js";
 import { NotFoundError } from "../../client/failure.js";
-import { listReleases } from "../../client/history/releases.js";
+import { commitText, listReleases, messageText, SHORT_COMMIT } from "../../client/history/releases.js";
 import { listServices } from "../../client/objects.js";
 import { authorText } from "../../model/author.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
@@ -16,8 +16,6 @@ import type { Action } from "../invocation.js";
 import { withTemplates } from "../leaf-command.js";
 import { printList, printRemarks } from "../render/list.js";
 import { timeAgo, timestampText } from "../render/time-ago.js";
-
-const SHORT_COMMIT = 7;
 
 /** Implements `tsctl stack history STACK`. */
 const showHistory: Action = async (invocation) => {
@@ -76,15 +74,6 @@ function remarksOn(release: Release, obstacle: string | undefined): readonly str
     origin?.filesCommit &&
       `was deployed from commit ${origin.filesCommit.slice(0, SHORT_COMMIT)} without --build, and has earlier images`,
   ].flatMap((text) => (text ? `release ${number} ${text}` : []));
-}
-
-export function commitText({ origin }: Release): string {
-  return origin ? origin.commit.slice(0, SHORT_COMMIT) + (origin.isModified ? "+" : "") : "";
-}
-
-export function messageText({ origin, state }: Release): string {
-  if (state === State.FOUND) return "what ran before";
-  return [origin?.restores && `rollback to ${origin.restores}`, origin?.message].filter(Boolean).join(": ");
 }
 
 function stateText({ state }: Release): string {

@@ -7,6 +7,7 @@ import {
   type RollbackPlan,
   readRollbackPlan,
 } from "../../stacks/deploy/release-rollback.js";
+import { rollbackJson, rollbackLines } from "../../stacks/deploy/rollback-text.js";
 import { addBudgetFlag } from "../budget-flag.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { addEmptyVolumesFlag, allowsEmptyVolumes } from "../empty-volumes-flag.js";
@@ -23,7 +24,6 @@ import { parseWhole } from "../values/amount.js";
 import { carryOut, readSettings, withCurrentPlan } from "./carry-out.js";
 import { StackDisplay } from "./display.js";
 import { addMessageFlag, readMessage } from "./release.js";
-import { rollbackJson, rollbackLines } from "./rollback-text.js";
 
 /** Implements `tsctl stack rollback STACK`. */
 const rollBack: Action = async (invocation) => {

@@ -2,7 +2,7 @@ import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import type { Connection } from "../../client/connection.js";
 import { explain } from "../../client/diagnosis/explain.js";
 import type { Target } from "../../client/diagnosis/explanation.js";
-import { AmbiguousKindError, findTarget, TARGET_KINDS } from "../../client/diagnosis/find-target.js";
+import { AmbiguousKindError, findTarget, stackTarget, TARGET_KINDS } from "../../client/diagnosis/find-target.js";
 import { gapsOf } from "../../client/diagnosis/gaps.js";
 import { findProblems } from "../../client/diagnosis/problems.js";
 import { NotFoundError } from "../../client/failure.js";
@@ -17,11 +17,11 @@ import { printWarnings } from "../render/warnings.js";
 import { oneOf } from "../values/amount.js";
 import { clusterPage, explanationJson, explanationPage, problemJson } from "./page.js";
 
-/** Implements `tsctl why [SERVICE|TASK|NODE|HOST]`. */
+/** Implements `tsctl why [SERVICE|TASK|NODE|HOST|STACK]`. */
 const why: Action = async (invocation) => {
   const { args, terminal, settings } = invocation;
   const kind = new FlagReader(invocation.flags).value("--type", oneOf(...TARGET_KINDS));
-  const argument = args[0] === undefined ? undefined : nonEmpty(args[0], "SERVICE|TASK|NODE|HOST");
+  const argument = args[0] === undefined ? undefined : nonEmpty(args[0], "SERVICE|TASK|NODE|HOST|STACK");
   if (kind && argument === undefined) throw new UsageError(`--type needs the name of a ${kind}`);
   const connection = await invocation.connect();
   const snapshot = await takeSnapshot(connection, settings.waitTimeoutMs);
@@ -36,7 +36,7 @@ const why: Action = async (invocation) => {
     } else terminal.write(clusterPage(snapshot, problems, nowMs));
     return;
   }
-  const target = await resolveTarget(connection, snapshot, argument, kind);
+  const target = stackTarget(snapshot, argument, kind) ?? (await resolveTarget(connection, snapshot, argument, kind));
   const explanation = await explain(connection, snapshot, target, nowMs, settings.waitTimeoutMs);
   if (isJson) printJson(invocation, explanationJson(explanation));
   else terminal.write(explanationPage(explanation, nowMs));
@@ -62,9 +62,9 @@ export async function resolveTarget(
 /** Defines `tsctl why` and its flags. */
 export const WHY_COMMAND: CommandDefinition = {
   configure(command) {
-    command.option("--type <type>", "Only look for an object of this type (service, task, node, host)");
+    command.option("--type <type>", "Only look for an object of this type (service, task, node, host, stack)");
   },
   helpText:
-    "\nThe leader, the nodes, the history and the logs have 3s to respond, or --timeout\nif that is set.\n\nExamples:\n  tsctl why\n  tsctl why web\n  tsctl why web.2\n  tsctl why shop.example.com\n  tsctl why https://shop.example.com/api\n  tsctl why host3 --format json",
+    "\nThe leader, the nodes, the history and the logs have 3s to respond, or --timeout\nif that is set.\n\nExamples:\n  tsctl why\n  tsctl why web\n  tsctl why web.2\n  tsctl why shop\n  tsctl why shop.example.com\n  tsctl why https://shop.example.com/api\n  tsctl why host3 --format json",
   run: why,
 };

@@ -1,7 +1,6 @@
 /** Finds the services that a failing service connects to, since its fault may be theirs. This module is pure. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { readWorkload } from "../../model/workload.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
@@ -9,6 +8,7 @@ import { serviceName } from "../objects.js";
 import type { Cause, ServiceCase } from "./facts.js";
 import { missedNamesOf, namesFor } from "./service-names.js";
 import { hasRuns, surveySlots } from "./slots.js";
+import { stackOf } from "./stacks.js";
 import { tsctl } from "./wording.js";
 
 /** More services than this on a network say nothing about which of them are used. */
@@ -63,8 +63,4 @@ function wordsOf(service: Service): ReadonlySet<string> {
     const hosts = texts.join(" ").replace(/:\/\/(?:[^\s/@]*@)?|(?<![\w+])[\w+]+(?=:\/\/)|\/[\w.-]*/g, " ");
     return new Set(hosts.toLowerCase().split(/[^\w.-]+/));
   });
-}
-
-function stackOf({ spec }: Service): string | undefined {
-  return spec?.annotations?.labels[STACK_LABEL];
 }

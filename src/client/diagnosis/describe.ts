@@ -14,6 +14,7 @@ import { isUpdating } from "../convergence/assess.js";
 import { NotFoundError } from "../failure.js";
 import { createdMs } from "../objects.js";
 import { describeHost, routeWayProblems } from "./describe-host.js";
+import { describeStack } from "./describe-stack.js";
 import type { Description } from "./description.js";
 import type { Target } from "./explanation.js";
 import { changedMs, isDown } from "./facts.js";
@@ -30,6 +31,7 @@ import { parseSite, routesOf, routesOfSite, servicesOf } from "./routes.js";
 import { RuleRunner } from "./run-rules.js";
 import { diagnoseService } from "./service-problems.js";
 import { isFailure } from "./slots.js";
+import { withStackAdvice } from "./stack-advice.js";
 import { describeLeaderless, isLeaderless } from "./without-leader.js";
 import { MAX_ALIKE, nodeSubject, serviceSubject, shownTaskName, tsctl } from "./wording.js";
 
@@ -45,13 +47,15 @@ export function describe(snapshot: ClusterSnapshot, { kind, id }: Target, nowMs:
     task: () => describeTask(snapshot, found(snapshot.tasks.get(id)), nowMs),
     node: () => describeNode(rules, found(snapshot.nodes.get(id))),
     host: () => describeHost(snapshot, id, nowMs),
+    stack: () => describeStack(snapshot, id, nowMs),
   }[kind]();
   if (isLeaderless(snapshot)) return describeLeaderless(snapshot, description);
+  if (kind === "stack") return description;
   const reported = rules.inReports().filter(concerns(snapshot, { kind, id }));
   const own = foldEffects(reported, description.problems);
   const missesOthers = own.length > 0 && rules.attempt("outages", () => missedServices(snapshot).has(id));
   const outages = missesOthers ? problemsOf(findProblems(snapshot, nowMs).filter(isNodeDown), id) : [];
-  return { ...description, problems: [...outages, ...own, ...rules.failures] };
+  return { ...description, problems: [...outages, ...withStackAdvice(snapshot, own), ...rules.failures] };
 }
 
 /** Returns whether a problem that a node has reported belongs on the page of an object. */

@@ -9,6 +9,7 @@ import { groupId } from "./problem-id.js";
 import { routesOf, routesOfHost } from "./routes.js";
 import { RuleRunner } from "./run-rules.js";
 import { diagnoseService } from "./service-problems.js";
+import { servicesOfStack } from "./stacks.js";
 
 export interface Ending {
   readonly isRemoved: boolean;
@@ -34,6 +35,7 @@ const WITHOUT: Partial<Record<ProblemKind, string>> = {
   clock: "the clocks agree again",
   mtu: "large packets are no longer lost",
   quorum: "the quorum is no longer at risk",
+  "release-unfinished": "it no longer has half a release",
   "task-limit": "its tasks stay within their limits",
   "route-traffic": "its requests no longer fail",
   certificate: "its certificate has no fault any more",
@@ -83,6 +85,8 @@ function isRemoved(snapshot: ClusterSnapshot, { kind, id }: Subject): boolean {
     }
     case "host":
       return routesOf(snapshot).state === "on" && routesOfHost(routesOf(snapshot), id).length === 0;
+    case "stack":
+      return servicesOfStack(snapshot, id).length === 0;
     case "cluster":
       return false;
   }

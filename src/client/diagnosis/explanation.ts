@@ -2,14 +2,15 @@
 import type { Problem } from "./problem.js";
 
 export interface Target {
-  readonly kind: "service" | "task" | "node" | "host";
-  /** A host has no id but its name, which a path may follow. */
+  readonly kind: "service" | "task" | "node" | "host" | "stack";
+  /** A stack and a host have no id but their name. A path may follow that of a host. */
   readonly id: string;
 }
 
 /** The parts of the cluster that know something about an object. */
 export type Source =
   | "orchestrator"
+  | "deployments"
   | "scheduler"
   | "allocator"
   | "volumes"

@@ -1,16 +1,17 @@
-/** Finds the service, task, node or host name that a word means. This module is pure. */
+/** Finds the service, task, node, host name or stack that a word means. This module is pure. */
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { taskName as fullTaskName } from "../../model/labels/task-label.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { ClientError, NotFoundError } from "../failure.js";
-import { createdMs, nodeName, serviceName, taskName } from "../objects.js";
+import { createdMs, nodeName, SELF, serviceName, taskName } from "../objects.js";
 import { type Candidate, pickOne } from "../resolve.js";
 import type { Target } from "./explanation.js";
 import { parseSite, routesOf, routesOfHost } from "./routes.js";
+import { isStack } from "./stacks.js";
 import { shownTaskName } from "./wording.js";
 
-export const TARGET_KINDS = ["service", "task", "node", "host"] as const;
+export const TARGET_KINDS = ["service", "task", "node", "host", "stack"] as const;
 
 /**
  * Finds an object by its id, its name or a prefix of its id. The name of a slot, such as `web.1`, means its newest task. A word that is none of these may be a host
@@ -31,6 +32,19 @@ export function findTarget(snapshot: ClusterSnapshot, argument: string, kind?: T
     if (host && error instanceof NotFoundError) return host;
     throw error;
   }
+}
+
+/** A stack gives way to any other object of its name, but not to an id that happens to begin with it. */
+export function stackTarget(snapshot: ClusterSnapshot, argument: string, kind?: Target["kind"]): Target | undefined {
+  const stack = { kind: "stack", id: argument } as const;
+  if (kind) return kind === "stack" ? stack : undefined;
+  if (!isStack(snapshot, argument) || hostTarget(snapshot, argument, false)) return undefined;
+  const names = [
+    SELF,
+    ...[...snapshot.services.values()].map(serviceName),
+    ...[...snapshot.nodes.values()].map(nodeName),
+  ];
+  return names.some((name) => name.toLowerCase() === argument.toLowerCase()) ? undefined : stack;
 }
 
 /** A mistyped name of a task or a node also has dots, and must stay an error. So a name that is not routed counts only where it can hardly be one. */

@@ -1,13 +1,16 @@
 /** Finds a service that a deployment has stopped for its successor, and then left behind. This module is pure. */
 import { timestampMs } from "../../api/time.js";
-import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { isStopped } from "../../model/stopped-service.js";
 import type { ServiceCase } from "./facts.js";
 import type { Problem } from "./problem.js";
+import { isBeingDeployed, migrationNotes, stackOf, wayBackOf } from "./stacks.js";
 import { serviceSubject, tsctl } from "./wording.js";
 
-export function handoverProblems({ service }: ServiceCase): readonly Problem[] {
-  if (!isStopped(service.spec)) return [];
+export function handoverProblems({ snapshot, service }: ServiceCase): readonly Problem[] {
+  const stack = stackOf(service) ?? "";
+  if (!isStopped(service.spec) || isBeingDeployed(snapshot, stack)) return [];
+  const wayBack = wayBackOf(snapshot, stack);
+  const advice = "if that deployment has failed or was interrupted, deploy again with --prune, or roll the stack back";
   return [
     {
       kind: "handover-unfinished",
@@ -15,8 +18,8 @@ export function handoverProblems({ service }: ServiceCase): readonly Problem[] {
       severity: "warning",
       subject: serviceSubject(service),
       summary: "a deployment has stopped it for its successor, and has not finished",
-      cause: "if that deployment has failed or was interrupted, deploy again with --prune, or roll the stack back",
-      command: tsctl("stack history", service.spec?.annotations?.labels[STACK_LABEL] ?? ""),
+      cause: [advice, ...migrationNotes(wayBack)].join("; "),
+      command: tsctl(wayBack?.services.length ? "stack rollback" : "stack history", stack),
       sinceMs: timestampMs(service.meta?.updatedAt),
     },
   ];

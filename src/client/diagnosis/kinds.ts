@@ -16,6 +16,7 @@ import { notificationProblems } from "./notification-problems.js";
 import type { Problem } from "./problem.js";
 import { quorumProblems } from "./quorum-problems.js";
 import { rehearsalProblems } from "./rehearsal-problems.js";
+import { releaseProblems } from "./release-problems.js";
 import { ambiguousNameProblems } from "./reports/ambiguous-names.js";
 import { closedPortProblems } from "./reports/closed-ports.js";
 import { discardedSettingProblems } from "./reports/discarded-settings.js";
@@ -80,6 +81,7 @@ export const KINDS = table({
   "ignored-label": { inCluster: objectLabelProblems, inService: serviceLabelProblems },
   "anonymous-data": { inService: anonymousProblems },
   "handover-unfinished": { inService: handoverProblems },
+  "release-unfinished": { inCluster: releaseProblems },
   "two-writers": { inService: writerProblems },
   "replicas-together": { inService: spreadProblems },
   "task-unstopped": { inCluster: unstoppedProblems },

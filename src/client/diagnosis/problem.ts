@@ -5,7 +5,7 @@ export interface ProblemKinds {}
 export type ProblemKind = keyof ProblemKinds;
 
 export interface Subject {
-  readonly kind: "cluster" | "service" | "node" | "network" | "volume" | "host";
+  readonly kind: "cluster" | "service" | "node" | "network" | "volume" | "host" | "stack";
   readonly id: string;
   readonly name: string;
 }
@@ -36,6 +36,8 @@ export interface Problem {
   readonly output?: string | undefined;
   /** The command that helps, ready to be pasted into a shell. */
   readonly command: string;
+  /** Whether the cause and the command have been adapted to a service of a stack, which must happen only once. */
+  readonly hasStackAdvice?: boolean;
   readonly sinceMs: number | undefined;
   /** Whether the fault has stopped. One that comes in bursts is shown for up to a minute longer. */
   readonly isPast?: boolean;

@@ -12,6 +12,7 @@ import { foldEffects } from "./reports/fold.js";
 import { RuleRunner } from "./run-rules.js";
 import { diagnoseService, type ServiceProblem, stepOwnerId } from "./service-problems.js";
 import { withSilences } from "./silenced.js";
+import { withStackAdvice } from "./stack-advice.js";
 import { isLeaderless, leaderlessProblems } from "./without-leader.js";
 import { CLUSTER, MAX_ALIKE, networkSubject, nodeSubject, serviceSubject } from "./wording.js";
 
@@ -40,7 +41,7 @@ export function findProblems(snapshot: ClusterSnapshot, nowMs: number): readonly
     ...foldEffects(reported, own),
   ];
   const folded = rules.attempt("outages", () => foldIntoOutages(snapshot, problems)) ?? problems;
-  return worstFirst(withSilences(snapshot, [...folded, ...rules.failures], nowMs));
+  return worstFirst(withSilences(snapshot, [...withStackAdvice(snapshot, folded), ...rules.failures], nowMs));
 }
 
 /** @param outages the ids of the nodes that run no tasks @returns the services' own problems, and the others by the id of the node or network to blame */
@@ -65,7 +66,7 @@ function serviceProblems(rules: RuleRunner, outages: ReadonlySet<string>) {
   return { own, victims };
 }
 
-const KIND_ORDER: readonly Subject["kind"][] = ["cluster", "node", "network", "volume", "service", "host"];
+const KIND_ORDER: readonly Subject["kind"][] = ["cluster", "node", "network", "volume", "stack", "service", "host"];
 
 /** Sorts errors before warnings, and what others depend on before services. */
 export function worstFirst(problems: readonly Problem[]): readonly Problem[] {

@@ -7,14 +7,13 @@ import type { BackendStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { timestampMs } from "../../api/time.js";
 import { clusterDigest, clusterImagesOfTask } from "../../model/cluster-images.js";
 import { hasRunWell } from "../../model/ran-well.js";
+import { hasRecentUpdate } from "../../model/recent-update.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { isWanted } from "../../model/task-states.js";
 import { createdMs, serviceName } from "../objects.js";
 import type { ServiceCase } from "./facts.js";
 import { tsctl } from "./wording.js";
 
-/** For this long an update is the likely reason why its tasks fail. */
-const RECENT_UPDATE_MS = 3_600_000;
 /** For this long after an update the proxies' counts may still be of the old tasks, or of the moment in which none ran. */
 const COUNTS_LAG_MS = 15_000;
 
@@ -49,9 +48,7 @@ export function rollBackForErrors(
 function undoCommand({ snapshot, service, nowMs }: ServiceCase): string | undefined {
   const { previousSpec, spec, updateStatus } = service;
   if (!previousSpec || !updateStatus || updateStatus.state >= UpdateState.ROLLBACK_STARTED) return undefined;
-  const isRecent =
-    updateStatus.state === UpdateState.PAUSED || nowMs - timestampMs(updateStatus.startedAt) < RECENT_UPDATE_MS;
-  if (!isRecent) return undefined;
+  if (!hasRecentUpdate(service, nowMs)) return undefined;
   const digests = clusterImagesOfTask(previousSpec.task).map(clusterDigest);
   if (snapshot.images?.some(({ digest, isLost }) => isLost && digests.includes(digest))) return undefined;
   // A forced restart has changed nothing that could be undone.

@@ -44,6 +44,6 @@ function isInScope({ services }: ClusterSnapshot, scope: SilenceScope, { kind, i
     case "service":
       return kind === "service" && name === scope.objectName;
     default:
-      return services.get(id)?.spec?.annotations?.labels[STACK_LABEL] === scope.objectName;
+      return (kind === "stack" ? name : services.get(id)?.spec?.annotations?.labels[STACK_LABEL]) === scope.objectName;
   }
 }

@@ -18,6 +18,7 @@ import { agentCommand } from "./node-problems.js";
 import type { Problem } from "./problem.js";
 import { quorumOf } from "./quorum-problems.js";
 import { hasRuns } from "./slots.js";
+import { servicesOfStack } from "./stacks.js";
 import { CLUSTER, hostOf, nodeSubject, onHost, serviceSubject } from "./wording.js";
 
 export type LeaderlessSnapshot = ClusterSnapshot & { readonly leaderless: Leaderless };
@@ -110,13 +111,15 @@ export function describeLeaderless(snapshot: LeaderlessSnapshot, { subject, hist
   const { kind, id } = subject;
   const node = snapshot.nodes.get(id);
   const task = snapshot.tasks.get(id);
-  const tasks = task ? [task] : (node ? snapshot.tasksByNode : snapshot.tasksByService).get(id);
+  const ids = kind === "stack" ? servicesOfStack(snapshot, id).map((service) => service.id) : [task?.nodeId ?? id];
+  const tasks = task
+    ? [task]
+    : ids.flatMap((one) => (node ? snapshot.tasksByNode : snapshot.tasksByService).get(one) ?? []);
   const seen = tasksAsSeen(snapshot, tasks);
   const nodes = node
     ? [node]
     : [...new Set([...seen.values()].flat().flatMap(({ nodeId }) => snapshot.nodes.get(nodeId) ?? []))];
-  const concerns = ({ affected = [] }: Problem) =>
-    kind === "host" || affected.some((one) => one.id === (task?.nodeId ?? id));
+  const concerns = ({ affected = [] }: Problem) => kind === "host" || affected.some((one) => ids.includes(one.id));
   return {
     subject,
     historyOf,
@@ -124,7 +127,7 @@ export function describeLeaderless(snapshot: LeaderlessSnapshot, { subject, hist
     driftScope: undefined,
     summary: node ? nodeText(snapshot, node) : tasksText(seen) || "its state is unknown without a leader",
     problems: leaderlessProblems(snapshot, nodes).filter((problem, at) => at === 0 || concerns(problem)),
-    findings: seenFindings(snapshot, nodes, tasks ?? []),
+    findings: seenFindings(snapshot, nodes, tasks),
   };
 }
 

@@ -1,13 +1,16 @@
-/** Reads the releases of a stack. */
+/** Reads and describes the releases of a stack. */
 import {
   type ListReleasesResponse,
   type PlanRollbackResponse,
+  type Release,
   ReleasesService,
+  Release_State as State,
 } from "../../api/generated/tswarm/v1/releases.js";
 import { type Connection, hasStatus } from "../connection.js";
 import { Status } from "../rpc/status.js";
 import { NoHistoryError } from "./support.js";
 
+export const SHORT_COMMIT = 7;
 export const NO_RELEASES =
   "a manager runs Docker or an older tswarm, which keeps no releases: upgrade all managers first";
 
@@ -37,6 +40,15 @@ export function releasesIfAny(connection: Connection, stack: string): Promise<Li
     if (!lacksReleases(error)) throw error;
     return { releases: [], obstacles: {}, payloadIds: [] };
   });
+}
+
+export function commitText({ origin }: Release): string {
+  return origin ? origin.commit.slice(0, SHORT_COMMIT) + (origin.isModified ? "+" : "") : "";
+}
+
+export function messageText({ origin, state }: Release): string {
+  if (state === State.FOUND) return "what ran before";
+  return [origin?.restores && `rollback to ${origin.restores}`, origin?.message].filter(Boolean).join(": ");
 }
 
 function explainOutdated(error: unknown): never {

@@ -1,5 +1,6 @@
 /** A source is something beyond the cluster's objects that the diagnosis reads, such as the state of backups. */
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import type { Connection } from "../connection.js";
 import type { Target, Unanswered } from "../diagnosis/explanation.js";
@@ -40,5 +41,6 @@ export function whole<Value>(value: Value): Value {
 }
 
 export function concernedServices({ services }: ClusterSnapshot, target: Target | undefined): readonly Service[] {
-  return [...services.values()].filter(({ id }) => !target || id === target.id);
+  const idOf = ({ id, spec }: Service) => (target?.kind === "stack" ? spec?.annotations?.labels[STACK_LABEL] : id);
+  return [...services.values()].filter((service) => !target || idOf(service) === target.id);
 }

@@ -2,6 +2,7 @@
 import type { Answers, ClusterSnapshot } from "../cluster-snapshot.js";
 import type { Target, Unanswered } from "../diagnosis/explanation.js";
 import { BACKUPS } from "./backups.js";
+import { DEPLOYMENTS } from "./deployments.js";
 import { EXPIRING_CLIENTS } from "./expiring-clients.js";
 import { IMAGES } from "./images.js";
 import { INGRESS } from "./ingress.js";
@@ -20,6 +21,7 @@ const SOURCES: { readonly [Name in SourceName]-?: Source<NonNullable<Answers[Nam
   pins: PINS,
   backups: BACKUPS,
   schedules: SCHEDULES,
+  deployments: DEPLOYMENTS,
   images: IMAGES,
   notifications: NOTIFICATIONS,
   silences: SILENCES,

@@ -7,6 +7,7 @@ import { PlannerService } from "../../api/generated/tswarm/v1/planner.js";
 import { type ImageReport, ResolveImages } from "../../api/generated/tswarm/v1/service_images.js";
 import { changeService, rollBackService } from "../../client/change-service.js";
 import type { Connection } from "../../client/connection.js";
+import { stackOf } from "../../client/diagnosis/stacks.js";
 import { ClientError, NotFoundError } from "../../client/failure.js";
 import { findRevision, listRevisions, rollBackTo } from "../../client/history/revisions.js";
 import { NoHistoryError } from "../../client/history/support.js";
@@ -153,9 +154,20 @@ async function plan(
     title,
     command,
     changes: [...rebuilt, ...written.map(shownChange)],
-    effects,
+    effects: [...effects, ...stackEffects(service, edit)],
     warnings: [...warnings, ...imageWarnings(report, edit), ...ofVolumes, ...ofRoutes, ...ofSpec],
   };
+}
+
+function stackEffects(service: Service, { rollback, resolve }: Edit): readonly string[] {
+  const stack = stackOf(service);
+  if (!stack || (!rollback && resolve === undefined)) return [];
+  return [
+    `the next deployment of ${stack} undoes this, unless you also change its Compose file`,
+    ...(rollback
+      ? ["the stack's other services stay as they are: to take back a whole release, roll back the stack"]
+      : []),
+  ];
 }
 
 /** Asks the leader what the tags would stand for. A rollback resolves none. @throws ClientError when the image would be refused */
@@ -207,6 +219,6 @@ function forced(spec: ServiceSpec): ServiceSpec {
   return { ...spec, task: { ...spec.task!, forceUpdate: spec.task!.forceUpdate + 1 } };
 }
 
-function shownChange({ field, before, after, hidden }: FieldChange): ActionPlan["changes"][number] {
+export function shownChange({ field, before, after, hidden }: FieldChange): ActionPlan["changes"][number] {
   return hidden ? { field, before: HIDDEN, after: HIDDEN } : { field, before, after };
 }

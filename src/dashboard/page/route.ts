@@ -23,7 +23,7 @@ export function hrefOf(target: Target): string {
 }
 
 /** Names what a route shows. Its other parameters, such as a tab or a search, only refine that. */
-export function subjectOf({ view = "overview", id = "" }: Route): string {
+export function subjectOf({ view = "overview", stack = "", id = stack }: Route): string {
   return `${view}/${id}`;
 }
 

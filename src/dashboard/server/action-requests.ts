@@ -2,6 +2,7 @@
 import { prepareNodeAction } from "../actions/node-actions.js";
 import { type ActionContext, OutdatedPlanError, type PreparedAction } from "../actions/prepared-action.js";
 import { prepareServiceAction } from "../actions/service-actions.js";
+import { prepareStackAction } from "../actions/stack-actions.js";
 import type { Action, ActionPlan, ApplyResponse } from "../protocol.js";
 import { HttpError } from "./http-error.js";
 import { type JsonObject, objectOf, textOf } from "./json-body.js";
@@ -28,6 +29,7 @@ export class ActionRequests {
     if (this.#running >= MAX_CONCURRENT) throw new HttpError(429, "too many actions at once: try again in a moment");
     this.#running++;
     try {
+      if ("stack" in action) return await use(await prepareStackAction(context, action));
       return await use(
         "nodeId" in action ? await prepareNodeAction(context, action) : await prepareServiceAction(context, action),
       );
@@ -49,13 +51,18 @@ function readAction(body: JsonObject): Action {
       const revision = body.revision === undefined ? {} : { revision: wholeOf(body, "revision") };
       return { kind, serviceId: textOf(body, "serviceId"), ...revision };
     }
+    case "roll-back-stack":
+      return { kind, stack: textOf(body, "stack"), release: body.release === undefined ? 0 : wholeOf(body, "release") };
     case "restart":
       return { kind, serviceId: textOf(body, "serviceId") };
     case "drain":
     case "activate":
       return { kind, nodeId: textOf(body, "nodeId") };
     default:
-      throw new HttpError(400, "kind must be scale, update-image, roll-back, restart, drain or activate");
+      throw new HttpError(
+        400,
+        "kind must be scale, update-image, roll-back, roll-back-stack, restart, drain or activate",
+      );
   }
 }
 

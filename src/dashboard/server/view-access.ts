@@ -7,6 +7,7 @@ import { HistoryService } from "../../api/generated/tswarm/v1/history.js";
 import { InspectorService } from "../../api/generated/tswarm/v1/link.js";
 import { LocalManagerService } from "../../api/generated/tswarm/v1/manager.js";
 import { NodeMembersService } from "../../api/generated/tswarm/v1/members.js";
+import { ReleasesService } from "../../api/generated/tswarm/v1/releases.js";
 import { UsageHistoryService } from "../../api/generated/tswarm/v1/usage.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
@@ -51,6 +52,7 @@ const READS: ReadonlyMap<string, Filter> = new Map([
   read(HistoryService.listRevisions, ({ revisions }) => ({ revisions: revisions.map(viewerRevision) })),
   // Docker's nodes attach the environment variables that `--log-opt env` names.
   read(LogsService.subscribeLogs, ({ messages }) => ({ messages: messages.map((line) => ({ ...line, attrs: [] })) })),
+  read(ReleasesService.list),
   read(FailureLogsService.get),
   read(VolumeAccessService.list, (response) => ({ ...response, volumes: response.volumes.map(viewerVolume) })),
   read(VolumePinsService.listPins, viewerPins),

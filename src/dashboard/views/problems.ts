@@ -12,7 +12,7 @@ import type { ComputedPart, ViewContext } from "./view.js";
 const KEPT_MS = 1000;
 const MAX_AFFECTED = 6;
 /** The number of problems on the page of one object. */
-const MAX_OF_OBJECT = 5;
+export const MAX_OF_OBJECT = 5;
 
 /** A snapshot with its problems. */
 export interface Assessment {

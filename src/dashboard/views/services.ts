@@ -8,6 +8,7 @@ import { type Page, pageOf, searchOf } from "./paging.js";
 import { type Assessment, assess } from "./problems.js";
 import { searchedRoutes } from "./route-links.js";
 import { type ServiceRow, serviceRows } from "./service-rows.js";
+import { stackParts } from "./stack.js";
 import { byUrgency, needsAttention, type Tone } from "./tone.js";
 import { sparklinesPart } from "./usage-graphs.js";
 import type { View } from "./view.js";
@@ -83,4 +84,5 @@ export function servicesData(assessment: Assessment, route: Route): ServicesData
 export const servicesView: View = (route) => ({
   services: { compute: (context) => servicesData(assess(context), route) },
   sparklines: sparklinesPart("service", (context) => servicesData(assess(context), route).page),
+  ...(route.stack && stackParts(route.stack)),
 });

@@ -1,5 +1,6 @@
 /** The leader carries out the deployments of stacks. See docs/design/deployments.md. */
 import { DeploymentsService, Deployment_State as State } from "../../api/generated/tswarm/v1/deployments.js";
+import { isOver } from "../../model/deployments.js";
 import type { Feature } from "../feature.js";
 import { unaryService } from "../unary-service.js";
 import { LeaderDeployments } from "./leader-deployments.js";
@@ -12,6 +13,12 @@ export const STACK_DEPLOYMENTS: Feature<LeaderDeployments> = {
       openDeployments(read).map(({ stack }) => ({
         what: `the running deployment of ${stack}`,
         underDocker: `a deployment of ${stack} is running: Docker would leave it half done`,
+      })),
+    onReturn: ({ worker, deployments = [] }) =>
+      [...new Set(deployments.flatMap((one) => (worker || isOver(one) ? [] : one.stack)))].map((stack) => ({
+        subject: `stack ${stack}`,
+        text: `a deployment is running, which Docker would leave half done: wait for its end, see "tsctl why ${stack}"`,
+        isRefusal: true,
       })),
   },
   hiddenKinds: DEPLOYMENT_KINDS,

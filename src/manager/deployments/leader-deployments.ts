@@ -26,6 +26,7 @@ import { checkPlan } from "./plan-check.js";
 import { DEPLOYMENTS, deploymentsOf, expiredRecords, openDeployments, PLAN_PARTS, partsOf } from "./records.js";
 import { DeploymentSession } from "./session.js";
 import { StackRunner } from "./stack-runner.js";
+import { stackStatuses } from "./stack-status.js";
 
 const FOLLOW_MS = 5000;
 /** The limit on the open deployments of a stack. The runner ends all but two of them as soon as it can. */
@@ -131,13 +132,14 @@ export class LeaderDeployments implements LeaderPart {
   }
 
   list(stack: string): ListDeploymentsResponse {
-    const entries = this.#context.store
+    const { store } = this.#context;
+    const entries = store
       .view((read) => deploymentsOf(read, stack))
       .map((deployment) => ({
         deployment,
         services: (deployment.state === State.RUNNING && this.#sessions.get(deployment.id)?.services) || [],
       }));
-    return { entries };
+    return { entries, stacks: store.view((read) => stackStatuses(read, stack, store.clock.now())) };
   }
 
   /**

@@ -31,7 +31,7 @@ import { isMixOf, runsOnce, withPresentState } from "./release-versions.js";
 import { findRevision } from "./revision-records.js";
 
 /** Returns the release that a rollback without a target returns to. */
-function defaultTarget(read: StoreReader, stack: string): number | undefined {
+export function defaultTarget(read: StoreReader, stack: string): number | undefined {
   const releases = judgedReleases(read, stack);
   return isChangedSince(read, releases) ? lastWorking(releases) : previousRelease(releases);
 }

@@ -7,6 +7,7 @@ import { endingOf } from "../../client/diagnosis/endings.js";
 import { rulesOf } from "../../client/diagnosis/kinds.js";
 import type { Problem, Subject } from "../../client/diagnosis/problem.js";
 import { groupId, problemId } from "../../client/diagnosis/problem-id.js";
+import { isBeingDeployed } from "../../client/diagnosis/stacks.js";
 import { leaderGaps } from "../../client/sources/sources.js";
 import { oneLine } from "../../log/one-line.js";
 import { hasFeature } from "../../model/labels/node-labels.js";
@@ -69,6 +70,7 @@ function lacksSource(snapshot: ClusterSnapshot, { id, kind, subject, unchecked }
     const checksLess = (reportOf(snapshot, node.id)?.unchecked.length ?? 0) > unchecked;
     return isSilent(node.id) || (checksLess && id !== groupId(subject, "reachability"));
   }
+  if (subject.kind === "stack") return !snapshot.deployments || isBeingDeployed(snapshot, subject.id);
   if (kind === "client-certificate") return !snapshot.expiringClients;
   if (kind === "notification-failed") return !snapshot.notifications;
   const tasks = subject.kind === "service" ? (tasksByService.get(subject.id) ?? []).filter(isWanted) : undefined;

@@ -44,6 +44,7 @@ export function returnFindings(survey: Survey, moving: Node | undefined): readon
     ingress: survey.ingress,
     backups: survey.backups,
     notifications: survey.notifications,
+    deployments: survey.deployments,
     pinOf: (volume) => pinOf(survey, volume),
   };
   return [

@@ -10,8 +10,10 @@ import type { Role } from "../../../src/dashboard/protocol.js";
 import { serveOnLoopback } from "../../../src/dashboard/server/loopback.js";
 import { VIEWS } from "../../../src/dashboard/views/views.js";
 import { BUILD } from "../../../src/host/installation.js";
+import { app, startShop } from "../../manager/deployments/shop.js";
 import { FakeAgent } from "../../manager/fake-agent.js";
 import { nodeId, processService, TestCluster } from "../../manager/test-cluster.js";
+import { serve } from "../server/client.js";
 import { launchBrowser, openLink, openSection, PATIENCE_MS } from "./browser.js";
 
 const MARKUP = "<img src=x onerror=alert(1)><b>bold</b>";
@@ -100,6 +102,28 @@ test.serial("every view fits a phone, keeps markup as text, and causes no error"
   const visited = views.map(([query]) => new URLSearchParams(query).get("view"));
   t.deepEqual([...new Set(visited)].sort(), Object.keys(VIEWS).sort());
   t.deepEqual([...complaints, ...defects], []);
+});
+
+test.serial("a stack's page shows its running deployment and its releases, and rolls it back", async (t) => {
+  const { cluster, run, begin, deploy, images, untilBegun } = await startShop(t);
+  await run(deploy({ db: app("db:1"), api: app("api:1") }, "-m first"));
+  begin(deploy({ db: app("db:slow"), api: app("api:2", { depends_on: ["db"] }) }));
+  await untilBegun("db:slow");
+  const { links, logged } = await serve(t, cluster.socket);
+  const { page, complaints } = await openLink(browser, links.at(-1)!);
+  t.teardown(() => page.close());
+  await openSection(page, "Services");
+  await page.getByRole("link", { name: "Releases" }).click();
+  await page.getByText("api waits for db to start").waitFor();
+  await page.getByRole("region", { name: "Releases" }).getByRole("button", { name: "Roll back" }).click();
+  const dialog = page.getByRole("dialog");
+  await dialog.getByText("supersedes a deployment").waitFor();
+  await dialog.getByRole("button", { name: "Roll back" }).click();
+  await page.getByText(/The rollback to release 1 .* succeeded/).waitFor();
+  t.deepEqual(images(), ["api:1", "db:1"]);
+  await page.setViewportSize({ width: 360, height: 740 });
+  t.is(await page.evaluate("document.documentElement.scrollWidth - innerWidth"), 0);
+  t.deepEqual([...complaints, ...logged], []);
 });
 
 test.serial("the ingress shows its routes, certificates and proxies, and a host name finds its service", async (t) => {

@@ -6,6 +6,7 @@ import { notYetText, unhealthyText } from "../../../src/agent/health/health-text
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { BackupRun_Phase as Phase } from "../../../src/api/generated/tswarm/v1/backups.js";
 import { ClusterImage } from "../../../src/api/generated/tswarm/v1/cluster_images.js";
+import { ListDeploymentsResponse } from "../../../src/api/generated/tswarm/v1/deployments.js";
 import { HealthReport } from "../../../src/api/generated/tswarm/v1/node_reports.js";
 import { NotificationTarget } from "../../../src/api/generated/tswarm/v1/notifications.js";
 import { JobRun_State as RunState, ScheduleStatus } from "../../../src/api/generated/tswarm/v1/schedules.js";
@@ -84,6 +85,10 @@ const CLUSTERS: fc.Arbitrary<ClusterObjects> = fc
       images: [ClusterImage.fromPartial({ problem: imageProblem, services: ["app"] })],
       notifications: [NotificationTarget.fromPartial({ name: "team", error: deliveryError })],
       silences: [Silence.fromPartial({ scope: { problem: "node-down" }, until: { seconds: NOW_MS } })],
+      deployments: ListDeploymentsResponse.fromPartial({
+        entries: [{ deployment: { stack: "shop", failure: { message: PRIVATE } } }],
+        stacks: [{ stack: "shop", half: { number: 2, ahead: ["site"], behind: ["app"] } }],
+      }),
       strategy: "spread",
       expiringClients: [{ name: "ci", expiresMs: NOW_MS, usedMs: 0 }],
       reports: new Map([[idOf("h1"), { report: HealthReport.fromPartial(report), askedMs: 0, answeredMs: 0 }]]),

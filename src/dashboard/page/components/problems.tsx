@@ -11,6 +11,7 @@ type Subject = ProblemRow["subject"];
 
 function targetOf({ kind, id, name }: Subject): Target {
   if (kind === "cluster") return { view: "nodes" };
+  if (kind === "stack") return { view: "services", stack: name };
   if (kind === "host") return { view: "ingress", tab: "certificates", q: name };
   return kind === "volume" ? { view: "volumes", q: name } : { view: kind, id };
 }

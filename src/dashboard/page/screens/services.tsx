@@ -1,9 +1,10 @@
 import type { ServiceRow } from "../../views/service-rows.js";
 import type { ServicesData, StackSummary } from "../../views/services.js";
 import type { SparklinesData } from "../../views/usage-graphs.js";
+import { ActionButton } from "../actions/actions.js";
 import { KnownCount, useKnownCount } from "../components/known-count.js";
 import { Card, Empty, PageHeader } from "../components/layout.js";
-import { NameLink } from "../components/link.js";
+import { Link, NameLink } from "../components/link.js";
 import { Loaded } from "../components/loaded.js";
 import { Choice, NoMatch, Pager, Search } from "../components/paging.js";
 import { Meter, State } from "../components/status.js";
@@ -13,6 +14,7 @@ import { usePart } from "../live.js";
 import { useRoute } from "../route.js";
 import { SparklinesNote, usageColumns } from "../usage/usage.js";
 import { NoServices } from "./overview.js";
+import { Releases, StackState } from "./stack.js";
 
 export const SERVICES = { title: "Services", to: { view: "services" } };
 
@@ -75,8 +77,11 @@ export function ServicesScreen() {
       <PageHeader title={stack ?? "Services"} parent={stack ? SERVICES : undefined} detail={detail ?? "…"}>
         <Choice name="show" options={{ "": "All", trouble: "In trouble" }} />
         <Search label="Search services" />
+        {stack && <ActionButton verb="Roll back" object={stack} action={() => ({ kind: "roll-back-stack", stack })} />}
       </PageHeader>
+      {stack && <StackState />}
       <Loaded<ServicesData> part="services">{(data) => <Services {...data} />}</Loaded>
+      {stack && <Releases stack={stack} />}
     </>
   );
 }
@@ -92,7 +97,16 @@ function Services({ page, stacks, total }: ServicesData) {
   return (
     <>
       {stacks.map((summary) => (
-        <Card key={summary.name} title={summary.name || "No stack"} aside={<StackCounts {...summary} />}>
+        <Card
+          key={summary.name}
+          title={summary.name || "No stack"}
+          aside={
+            <>
+              <StackCounts {...summary} />
+              {!stack && summary.name && <Link to={{ view: "services", stack: summary.name }}>Releases</Link>}
+            </>
+          }
+        >
           <Table
             label={`Services of ${summary.name || "no stack"}`}
             columns={columns}

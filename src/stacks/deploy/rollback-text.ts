@@ -3,6 +3,7 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
 import { ServiceRollback_Action as Action } from "../../api/generated/tswarm/v1/releases.js";
 import { changeText } from "../../client/history/describe.js";
+import { commitText, messageText } from "../../client/history/releases.js";
 import { serviceRouting } from "../../model/http-routes.js";
 import { STACK_IMAGE_LABEL } from "../../model/labels/stack-labels.js";
 import { portRanges, publishedText } from "../../model/port-ranges.js";
@@ -11,21 +12,26 @@ import { portKey } from "../../model/publish-label.js";
 import { openingWarnings } from "../../model/publish-opening.js";
 import { formatEnum } from "../../model/text/format.js";
 import { readWorkload } from "../../model/workload.js";
-import { handoverText } from "../../stacks/deploy/handover-plan.js";
-import { isWritten, type RollbackPlan, type RollbackStep } from "../../stacks/deploy/release-rollback.js";
-import { commitText, messageText } from "./history.js";
+import { handoverText } from "./handover-plan.js";
+import { isWritten, type RollbackPlan, type RollbackStep } from "./release-rollback.js";
 
-const DATA = "Volumes and their data stay as they are: migrations are not undone.";
+export const DATA = "Volumes and their data stay as they are: migrations are not undone.";
 
-export function rollbackLines({ release, steps, handovers = [], notes = [] }: RollbackPlan): readonly string[] {
+export function rollbackLines(plan: RollbackPlan): readonly string[] {
+  return [...rollbackEffects(plan, changeLines), ...cautions(plan.steps), DATA];
+}
+
+/** @param linesOf describes a field that changes */
+export function rollbackEffects(
+  { release, steps, handovers = [], notes = [] }: RollbackPlan,
+  linesOf: typeof changeLines,
+): readonly string[] {
   const about = [commitText(release), messageText(release)].filter(Boolean).join(", ");
   return [
     `roll back ${release.stack} to release ${release.number}${about && ` (${about})`}`,
     ...handovers.map(handoverText),
-    ...steps.flatMap(stepLines),
+    ...steps.flatMap((step) => stepLines(step, linesOf)),
     ...notes,
-    ...cautions(steps),
-    DATA,
   ];
 }
 
@@ -41,10 +47,10 @@ export function rollbackJson({ release, steps, notes = [] }: RollbackPlan): Reco
   return { stack: release.stack, release: release.number, changes, notes, warnings: cautions(steps) };
 }
 
-function stepLines({ name, action, spec, changes }: RollbackStep): readonly string[] {
+function stepLines({ name, action, spec, changes }: RollbackStep, linesOf: typeof changeLines): readonly string[] {
   switch (action) {
     case Action.UPDATE:
-      return [`update service ${name}`, ...changes.flatMap(changeLines)];
+      return [`update service ${name}`, ...changes.flatMap(linesOf)];
     case Action.CREATE:
       return [`create service ${name}${stepsOf(spec).length > 0 ? ": its pre-start steps run" : ""}`];
     case Action.REMOVE:
@@ -65,7 +71,7 @@ function changeLines(change: FieldChange): readonly string[] {
 }
 
 /** Names the secrets that go back, and the ports and routes that open. */
-function cautions(steps: readonly RollbackStep[]): readonly string[] {
+export function cautions(steps: readonly RollbackStep[]): readonly string[] {
   return steps.filter(isWritten).flatMap(({ name, live, spec }) => {
     const gained = (list: (spec: ServiceSpec | undefined) => readonly string[]) =>
       list(spec).filter((one) => !list(live?.spec).includes(one));

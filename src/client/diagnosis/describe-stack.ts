@@ -1,0 +1,58 @@
+/** Describes a stack by the problems of its services, and by its deployments. This module is pure. */
+import { counted } from "../../model/text/format.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { isUpdating } from "../convergence/assess.js";
+import { NotFoundError } from "../failure.js";
+import { deploymentAccounts } from "./deployment-accounts.js";
+import type { Description } from "./description.js";
+import type { Finding } from "./explanation.js";
+import type { Problem } from "./problem.js";
+import { findProblems } from "./problems.js";
+import { diagnoseService } from "./service-problems.js";
+import { isStack, migrationNotes, servicesOfStack, wayBackOf } from "./stacks.js";
+
+/** @throws NotFoundError */
+export function describeStack(snapshot: ClusterSnapshot, stack: string, nowMs: number): Description {
+  if (!isStack(snapshot, stack)) throw new NotFoundError(`no such stack: ${stack}`);
+  const services = servicesOfStack(snapshot, stack);
+  const settled = services.filter(
+    (service) => !isUpdating(service) && diagnoseService({ snapshot, service, nowMs }).isComplete,
+  );
+  const accounts = deploymentAccounts(snapshot, stack, nowMs);
+  const open = accounts.find(({ isOver }) => !isOver);
+  const news = open
+    ? `; a deployment ${open.state}`
+    : accounts[0]?.isWrong
+      ? `; its last deployment ${accounts[0].state}`
+      : "";
+  const finding = (text: string, isWrong = false): Finding => ({ source: "deployments", isWrong, text });
+  return {
+    subject: { kind: "stack", id: stack, name: stack },
+    summary:
+      (services.length > 0
+        ? `${settled.length} of ${counted(services.length, "service")} ready`
+        : "it has no service") + news,
+    problems: problemsOfStack(snapshot, findProblems(snapshot, nowMs), stack),
+    findings: [
+      ...accounts.flatMap(({ title, details, isWrong }) => [title, ...details].map((text) => finding(text, isWrong))),
+      ...migrationNotes(wayBackOf(snapshot, stack)).map((text) => finding(text)),
+    ],
+    isChanging: open !== undefined || settled.length < services.length,
+    driftScope: undefined,
+    historyOf: undefined,
+  };
+}
+
+/** Returns the problems that a stack or one of its services has or suffers from. */
+export function problemsOfStack(
+  snapshot: ClusterSnapshot,
+  problems: readonly Problem[],
+  stack: string,
+): readonly Problem[] {
+  const ids = new Set(servicesOfStack(snapshot, stack).map(({ id }) => id));
+  return problems.filter(({ subject, affected = [], explains = [] }) =>
+    subject.kind === "stack"
+      ? subject.id === stack
+      : [subject, ...affected].some(({ id }) => ids.has(id)) || explains.some((id) => ids.has(id)),
+  );
+}

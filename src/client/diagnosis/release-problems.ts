@@ -1,0 +1,57 @@
+/** Finds the stacks in which only some services have the newest release. This module is pure. */
+import type { HalfRelease } from "../../api/generated/tswarm/v1/deployments.js";
+import { Release_State as State } from "../../api/generated/tswarm/v1/releases.js";
+import { timestampMs } from "../../api/time.js";
+import { authorText } from "../../model/author.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { nameList } from "../name-list.js";
+import type { Problem } from "./problem.js";
+import { deployCommand, migrationNotes, servicesOfStack } from "./stacks.js";
+import { serviceSubject, tsctl } from "./wording.js";
+
+/** For this long, a client that carries out a deployment itself is taken to be at work. */
+const CLIENT_MS = 10 * 60_000;
+/** An older client does not say what it means to write, so nothing shows that a redeployment by it had no more to do. */
+const GUESS_MS = 24 * 3_600_000;
+
+const ENDS: Partial<Record<State, string>> = {
+  [State.FAILED]: "has failed",
+  [State.INTERRUPTED]: "was interrupted",
+};
+
+export function releaseProblems(snapshot: ClusterSnapshot, nowMs: number): readonly Problem[] {
+  return (snapshot.deployments?.stacks ?? []).flatMap(({ stack, half, wayBack }): Problem[] => {
+    if (!half || !isDue(half, nowMs)) return [];
+    const { number, state, author, ahead, behind, isGuess } = half;
+    const lacking = new Set(behind);
+    const canGoBack = !!wayBack?.services.length;
+    const cause = [
+      `its deployment${author ? ` by ${authorText(author)}` : ""} ${ENDS[state] ?? "has not been finished by its client"}`,
+      `it has reached ${nameList(ahead)}, but not ${nameList(behind)}`,
+      `deploy a Compose file that works${canGoBack ? `, or return to release ${wayBack.release}` : ""}`,
+      ...migrationNotes(wayBack),
+    ];
+    return [
+      {
+        kind: "release-unfinished",
+        key: `stack/${stack}/release`,
+        severity: "warning",
+        subject: { kind: "stack", id: stack, name: stack },
+        affected: isGuess
+          ? []
+          : servicesOfStack(snapshot, stack)
+              .map(serviceSubject)
+              .filter(({ name }) => lacking.has(name)),
+        summary: `it ${isGuess ? "may have" : "has"} only a part of release ${number}`,
+        cause: cause.join("; "),
+        command: canGoBack ? tsctl("stack rollback", stack) : deployCommand(stack),
+        sinceMs: timestampMs(half.time),
+      },
+    ];
+  });
+}
+
+function isDue({ state, time, isGuess }: HalfRelease, nowMs: number): boolean {
+  const ageMs = nowMs - timestampMs(time);
+  return (state !== State.UNFINISHED || ageMs >= CLIENT_MS) && (!isGuess || ageMs < GUESS_MS);
+}

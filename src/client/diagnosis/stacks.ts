@@ -1,0 +1,46 @@
+/** Small questions about the stacks of a snapshot. This module is pure. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ListDeploymentsResponse_Entry as Entry, WayBack } from "../../api/generated/tswarm/v1/deployments.js";
+import { isOver } from "../../model/deployments.js";
+import { STACK_LABEL } from "../../model/labels/stack-labels.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { nameList } from "../name-list.js";
+import { tsctl } from "./wording.js";
+
+export function stackOf({ spec }: Service): string | undefined {
+  return spec?.annotations?.labels[STACK_LABEL];
+}
+
+export function servicesOfStack({ services }: ClusterSnapshot, stack: string): readonly Service[] {
+  return [...services.values()].filter((service) => stackOf(service) === stack && !service.pendingDelete);
+}
+
+/** @returns the oldest first */
+export function deploymentsOf({ deployments }: ClusterSnapshot, stack: string): readonly Entry[] {
+  return deployments?.entries.filter(({ deployment }) => deployment!.stack === stack) ?? [];
+}
+
+/** A first deployment that was rolled back leaves only its record. */
+export function isStack(snapshot: ClusterSnapshot, name: string): boolean {
+  return servicesOfStack(snapshot, name).length + deploymentsOf(snapshot, name).length > 0;
+}
+
+export function isBeingDeployed(snapshot: ClusterSnapshot, stack: string): boolean {
+  return deploymentsOf(snapshot, stack).some(({ deployment }) => !isOver(deployment!));
+}
+
+export function wayBackOf({ deployments }: ClusterSnapshot, stack: string): WayBack | undefined {
+  return deployments?.stacks.find((one) => one.stack === stack)?.wayBack;
+}
+
+/** @returns one sentence, or none if no migration has run */
+export function migrationNotes(wayBack: WayBack | undefined): readonly string[] {
+  if (!wayBack?.migrations.length) return [];
+  return [
+    `a migration of ${nameList(wayBack.migrations)} has run since release ${wayBack.release}, and no rollback undoes it`,
+  ];
+}
+
+export function deployCommand(stack: string): string {
+  return tsctl("stack deploy -c FILE", stack);
+}

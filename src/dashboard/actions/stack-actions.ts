@@ -1,0 +1,99 @@
+/** Rolls a stack back, as `tsctl stack rollback` does. The leader carries that out, and the stack's page shows it. */
+import {
+  type DeploymentPlan,
+  DeploymentsService,
+  Deployment_State as State,
+} from "../../api/generated/tswarm/v1/deployments.js";
+import { ServiceRollback_Action as Step } from "../../api/generated/tswarm/v1/releases.js";
+import type { Connection } from "../../client/connection.js";
+import { migrationNotes } from "../../client/diagnosis/stacks.js";
+import { tsctl } from "../../client/diagnosis/wording.js";
+import { ClientError, unlessFailed } from "../../client/failure.js";
+import { blockerText, changesServices, isOver } from "../../model/deployments.js";
+import { STACK_IMAGE_LABEL } from "../../model/labels/stack-labels.js";
+import {
+  checkRollback,
+  deploymentOfRollback,
+  type RollbackPlan,
+  readRollbackPlan,
+} from "../../stacks/deploy/release-rollback.js";
+import { cautions, DATA, rollbackEffects } from "../../stacks/deploy/rollback-text.js";
+import { submitDeployment } from "../../stacks/rollout/submit.js";
+import type { Action, ActionPlan } from "../protocol.js";
+import { type ActionContext, basisOf, OutdatedPlanError, type PreparedAction } from "./prepared-action.js";
+import { shownChange } from "./service-actions.js";
+
+/** The default of tsctl's --verify. */
+const VERIFY_MS = 1000;
+/** How long a request waits for the leader to begin the rollback. */
+const BEGIN_MS = 20_000;
+
+export async function prepareStackAction(
+  { connection }: ActionContext,
+  action: Extract<Action, { readonly stack: string }>,
+): Promise<PreparedAction> {
+  const { stack } = action;
+  const plan = await readRollbackPlan(connection, stack, action.release ?? 0);
+  const { number } = plan.release;
+  const deployment = deploymentOfRollback(plan, "", { verifyMs: VERIFY_MS });
+  const warnings = [...cautions(plan.steps), ...(await checkRollback(connection, plan))];
+  const command = tsctl(`stack rollback --to ${number}`, stack);
+  return {
+    basis: basisOf(
+      stack,
+      number,
+      warnings,
+      plan.steps.map(({ live, ...step }) => [step, live?.id, live?.specVersion, live?.spec]),
+    ),
+    plan: async () => ({
+      title: `Roll back ${stack} to release ${number}`,
+      command,
+      changes: changesOf(plan),
+      effects: [...rollbackEffects(plan, () => []), changesServices(deployment) ? DATA : "no service changes"],
+      warnings: [...warnings, ...(await stackWarnings(connection, plan))],
+    }),
+    apply: () => begin(connection, deployment, command),
+  };
+}
+
+function changesOf({ steps }: RollbackPlan): ActionPlan["changes"] {
+  return steps
+    .filter(({ action }) => action === Step.UPDATE)
+    .flatMap(({ name, changes }) =>
+      changes
+        .filter(({ field }) => field !== `label ${STACK_IMAGE_LABEL}`)
+        .map((change) => ({ ...shownChange(change), field: `${name}: ${change.field}` })),
+    );
+}
+
+async function stackWarnings(connection: Connection, { release }: RollbackPlan): Promise<readonly string[]> {
+  const { entries = [], stacks = [] } =
+    (await unlessFailed(connection.call(DeploymentsService.list, { stack: release.stack }))) ?? {};
+  return [
+    ...migrationNotes(stacks[0]?.wayBack),
+    ...(entries.some(({ deployment }) => !isOver(deployment!))
+      ? ["the rollback supersedes a deployment that is under way"]
+      : []),
+  ];
+}
+
+/** @returns warnings @throws ClientError unless the rollback has begun, or waits for its turn */
+async function begin(connection: Connection, plan: DeploymentPlan, command: string): Promise<readonly string[]> {
+  const signal = AbortSignal.timeout(BEGIN_MS);
+  const id = await submitDeployment(connection, plan, { now: Date.now, signal });
+  if (id === undefined)
+    throw new ClientError(`the managers cannot carry out this rollback by themselves: run "${command}"`);
+  const request = { id, stack: plan.stack, cursor: "", hasSeenFailure: false, interrupts: false };
+  for (;;) {
+    const { deployment, cursor } = await connection.call(DeploymentsService.follow, request, BEGIN_MS);
+    const { state, blocker, failure } = deployment!;
+    if (state === State.OUTDATED || state === State.SUPERSEDED) throw new OutdatedPlanError();
+    if (failure) throw new ClientError(failure.message);
+    if (state !== State.WAITING) return [];
+    if (blocker || signal.aborted)
+      return [
+        `the rollback waits for ${blocker ? blockerText(blocker) : "its turn"}, and is dropped if the stack changes meanwhile: see the stack's deployments`,
+      ];
+    request.cursor = cursor;
+  }
+}

@@ -1,0 +1,74 @@
+/** Finds a release that only some services of its stack have. It looks at the services, so any client can end that. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { HalfRelease } from "../../api/generated/tswarm/v1/deployments.js";
+import { type Release, Release_State as State } from "../../api/generated/tswarm/v1/releases.js";
+import { compareTimes } from "../../api/time.js";
+import { hasConverged, isGood } from "../../model/releases.js";
+import type { StoreReader } from "../../store/tables.js";
+import { isAsIn, releasedAs, runsOnce } from "../history/release-versions.js";
+import { serviceName } from "../names.js";
+
+/** A service that somebody has given a version of its own is on neither side. */
+type Side = "ahead" | "behind" | undefined;
+
+interface Intent {
+  /** The services that were to be written; none if the client has not told. */
+  readonly names: readonly string[];
+  sideOf(service: Service): Side;
+}
+
+/** @param releases oldest first */
+export function halfRelease(
+  read: StoreReader,
+  services: readonly Service[],
+  releases: readonly Release[],
+): HalfRelease | undefined {
+  const newest = releases.at(-1);
+  if (!newest || isGood(newest)) return undefined;
+  const { number, state, time, author, origin } = newest;
+  const goal = releases.find((one) => one.number === origin?.restores);
+  const { names, sideOf } = goal ? rollbackIntent(read, releases, goal) : deploymentIntent(read, releases);
+  // Neither an undo nor a rollback takes a migration back.
+  const skipsMigrations = goal !== undefined || state === State.FAILED;
+  const sides = new Map<string, Side>(names.map((name) => [name, releasedAs(newest, name) ? undefined : "behind"]));
+  for (const service of services)
+    sides.set(serviceName(service), skipsMigrations && runsOnce(service.spec!, [newest]) ? undefined : sideOf(service));
+  const on = (wanted: Side): string[] => [...sides].flatMap(([name, side]) => (side === wanted ? name : []));
+  const half = { number, state, time, author, ahead: on("ahead"), behind: on("behind"), isGuess: names.length === 0 };
+  return half.ahead.length > 0 && half.behind.length > 0 ? half : undefined;
+}
+
+function deploymentIntent(read: StoreReader, releases: readonly Release[]): Intent {
+  const newest = releases.at(-1)!;
+  const { written: names = [], scaled = [] } = newest.origin ?? {};
+  const written = new Set(names);
+  const earlier = releases.slice(Math.max(0, releases.findLastIndex(hasConverged)), -1);
+  const sideOf = (service: Service): Side => {
+    const name = serviceName(service);
+    const update = service.updateStatus;
+    const state = update?.startedAt && compareTimes(update.startedAt, newest.time) > 0 ? update.state : undefined;
+    const isLeft = isAsLeft(read, service, newest);
+    if (isLeft && state === UpdateState.PAUSED) return "behind";
+    const same = earlier.filter((one) => isAsIn(read, service, one));
+    // A file may return a service to an earlier version, or change only its replicas, which are not compared.
+    const mayHaveIt = state === undefined ? scaled.includes(name) : state < UpdateState.ROLLBACK_STARTED;
+    if (same.length > 0 && !mayHaveIt && (written.size === 0 || written.has(name))) return "behind";
+    return (isLeft || same.length > 0) && !same.some(isGood) ? "ahead" : undefined;
+  };
+  return { names, sideOf };
+}
+
+function rollbackIntent(read: StoreReader, releases: readonly Release[], goal: Release): Intent {
+  const left = releases.findLast((one) => isGood(one) || one.origin?.restores !== goal.number);
+  const sideOf = (service: Service): Side => {
+    if (isAsIn(read, service, goal)) return isAsIn(read, service, left) ? undefined : "ahead";
+    return isAsLeft(read, service, releases.at(-1)!) ? "behind" : undefined;
+  };
+  return { names: goal.services.map(({ name }) => name), sideOf };
+}
+
+/** An unfinished release has no record of its services. */
+function isAsLeft(read: StoreReader, service: Service, release: Release): boolean {
+  return release.state === State.UNFINISHED || isAsIn(read, service, release);
+}

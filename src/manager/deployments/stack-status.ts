@@ -1,0 +1,73 @@
+/** Tells the diagnosis what only the releases know of each stack. It is polled, so a calm stack is not compared. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import {
+  type StackStatus,
+  Deployment_State as State,
+  type WayBack,
+} from "../../api/generated/tswarm/v1/deployments.js";
+import type { Release } from "../../api/generated/tswarm/v1/releases.js";
+import { compareTimes } from "../../api/time.js";
+import { groupBy } from "../../async/get-or-add.js";
+import { isOver } from "../../model/deployments.js";
+import { hasRecentUpdate } from "../../model/recent-update.js";
+import { isStopped } from "../../model/stopped-service.js";
+import { stateOf } from "../../model/task-states.js";
+import type { StoreReader } from "../../store/tables.js";
+import { RELEASES, stackOf } from "../history/release-records.js";
+import { defaultTarget, obstacleOf } from "../history/release-rollback.js";
+import { isAsIn, runsOnce } from "../history/release-versions.js";
+import { serviceName } from "../names.js";
+import { stepJobOf } from "../pre-start/step-job.js";
+import { halfRelease } from "./half-release.js";
+import { deploymentsOf } from "./records.js";
+
+/** @param only empty for all stacks that have a release */
+export function stackStatuses(read: StoreReader, only: string, nowMs: number): readonly StackStatus[] {
+  const all = RELEASES.all(read)
+    .filter(({ stack }) => only === "" || stack === only)
+    .sort((a, b) => a.number - b.number);
+  const members = groupBy(all.length > 0 ? read.all("service") : [], stackOf);
+  const deployments = groupBy(deploymentsOf(read, only), ({ stack }) => stack);
+  return [...groupBy(all, ({ stack }) => stack)].map(([stack, releases]) => {
+    const services = members.get(stack) ?? [];
+    // A deployment that has found nothing to change makes no release, but shows that the stack is as it is meant to be.
+    const isAttended = deployments
+      .get(stack)
+      ?.some(
+        (one) => !isOver(one) || (one.state === State.SUCCEEDED && compareTimes(one.time, releases.at(-1)!.time) > 0),
+      );
+    const half = isAttended ? undefined : halfRelease(read, services, releases);
+    const mayGoBack = half || services.some((one) => hasRecentUpdate(one, nowMs) || isStopped(one.spec));
+    return { stack, half, wayBack: mayGoBack ? wayBack(read, services, releases) : undefined };
+  });
+}
+
+function wayBack(read: StoreReader, services: readonly Service[], releases: readonly Release[]): WayBack | undefined {
+  const number = defaultTarget(read, releases[0]!.stack);
+  const [target, next] = releases.filter((one) => number !== undefined && one.number >= number);
+  if (!target) return undefined;
+  const changed = new Set(services.filter((one) => !isAsIn(read, one, target)));
+  const isMigration = ({ spec }: Service): boolean => runsOnce(spec!, [target, releases.at(-1)!]);
+  const completed = (job: Service | undefined) =>
+    job ? read.find("task", "service", job.id).filter((task) => stateOf(task) === TaskState.COMPLETE) : [];
+  const hasMigrated = (service: Service): boolean => {
+    if (isMigration(service))
+      return (
+        changed.has(service) &&
+        completed(service).some((task) => task.specVersion?.index === service.specVersion?.index)
+      );
+    // A step has run even if its service was rolled back since.
+    const starts = [next?.time, changed.has(service) && service.updateStatus?.startedAt];
+    return completed(stepJobOf(read, service)).some(({ meta }) =>
+      starts.some((start) => start && compareTimes(meta?.createdAt, start) >= 0),
+    );
+  };
+  return {
+    release: target.number,
+    services: obstacleOf(read, target, releases)
+      ? []
+      : [...changed].filter((one) => !isMigration(one)).map(serviceName),
+    migrations: services.filter(hasMigrated).map(serviceName),
+  };
+}

@@ -1,0 +1,135 @@
+/** Tests what `tsctl why` says of stacks, and that its advice works. */
+import test, { type ExecutionContext } from "ava";
+import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { BeginReleaseRequest, ReleasesService } from "../../../src/api/generated/tswarm/v1/releases.js";
+import { describe } from "../../../src/client/diagnosis/describe.js";
+import { findProblems } from "../../../src/client/diagnosis/problems.js";
+import { takeSnapshot } from "../../../src/client/take-snapshot.js";
+import { STACK_DEPLOYMENTS } from "../../../src/manager/deployments/feature.js";
+import { deploymentsOf } from "../../../src/manager/deployments/records.js";
+import type { ReturningHost } from "../../../src/manager/feature-use.js";
+import { connect } from "../../dashboard/server/client.js";
+import { AFTER_MIGRATION, app, startShop } from "./shop.js";
+
+const MINUTE_MS = 60_000;
+const chain = (db: string, api: string) => ({ db: app(`db:${db}`), api: app(`api:${api}`, { depends_on: ["db"] }) });
+const migrating = (migration: string, web: string) => ({
+  migrate: { image: `migrate:${migration}` },
+  web: app(`web:${web}`, AFTER_MIGRATION),
+});
+const update = (name: string, tag: string) =>
+  `service update -d --no-resolve-image --image ${name}:${tag} shop_${name}`;
+
+async function start(t: ExecutionContext, services: object) {
+  const shop = await startShop(t);
+  const connection = connect(t, shop.cluster.socket);
+  const now = () => shop.cluster.manager.store.clock.now();
+  await shop.run(shop.deploy(services));
+  await shop.cluster.pass(1000);
+  return {
+    ...shop,
+    connection,
+    now,
+    why: async (name = "shop") => (await shop.run(`why ${name}`)).stdout.replace(/\s+/g, " "),
+    halves: async (laterMs = 0) =>
+      findProblems(await takeSnapshot(connection, MINUTE_MS), now() + laterMs).filter(
+        ({ kind }) => kind === "release-unfinished",
+      ),
+    async interrupt(line: string, image: string) {
+      const client = shop.begin(line);
+      await shop.untilBegun(image);
+      await client.untilError("api: waits for");
+      client.signal("SIGINT");
+      await client.outcome;
+      await shop.settle(image, TaskState.RUNNING);
+      await shop.cluster.pass(1000);
+    },
+  };
+}
+
+test.serial("why tells what a deployment waits for, and how it ended without its terminal", async (t) => {
+  const shop = await start(t, migrating("1", "1"));
+  const client = shop.begin(shop.deploy(migrating("slow", "bad"), "--rollback-on-failure"));
+  await client.untilError("web: waits for migrate");
+  await shop.untilBegun("migrate:slow");
+  client.signal("SIGHUP");
+  t.regex(await shop.why(), /a deployment is running.* web waits for migrate to complete/);
+  const onReturn = async () => [
+    ...STACK_DEPLOYMENTS.use!.onReturn!({
+      deployments: shop.cluster.manager.store.view(deploymentsOf),
+    } as ReturningHost),
+  ];
+  t.like(await onReturn(), [{ subject: "stack shop", isRefusal: true }]);
+  const second = shop.begin(shop.deploy(migrating("3", "3")));
+  await second.untilError("waiting for the migration");
+  t.regex(await shop.why(), /waits for the migration of shop_migrate/);
+  second.signal("SIGINT");
+  await second.outcome;
+  await shop.settle("migrate:slow", TaskState.COMPLETE);
+  await shop.cluster.until("it is undone", () => shop.states().includes("ROLLED_BACK"));
+  t.regex(
+    await shop.why(),
+    /release 2 \(.*\) failed, and was rolled back .*shop_web.* migration of shop_migrate has run/,
+  );
+  t.deepEqual([await shop.halves(), await onReturn()], [[], []]);
+});
+
+for (const [title, repair] of [
+  ["its advice is followed", "stack rollback shop --yes --verify 0s"],
+  ["another client completes it", update("api", "2")],
+  ["another client takes it back", "service rollback -d shop_db"],
+  ["a file says that it is meant", chain("slow", "1")],
+] as const) {
+  test.serial(`half a release is a problem until ${title}`, async (t) => {
+    const shop = await start(t, chain("1", "1"));
+    await shop.interrupt(shop.deploy(chain("slow", "2")), "db:slow");
+    await shop.run("service scale -d shop_api=2");
+    t.regex(
+      await shop.why(""),
+      /stack shop: it has only a part of release 2 .* shop_db, but not shop_api.* tsctl stack rollback shop/,
+    );
+    await shop.run(typeof repair === "string" ? repair : shop.deploy(repair));
+    t.deepEqual(await shop.halves(), []);
+  });
+}
+
+test.serial("half a rollback is a problem until it is repeated", async (t) => {
+  const shop = await start(t, chain("1", "1"));
+  await shop.run(shop.deploy(chain("2", "2")));
+  shop.fates.set("db:1", TaskState.STARTING);
+  await shop.interrupt("stack rollback --yes shop", "db:1");
+  t.like(await shop.halves(), [{ affected: [{ name: "shop_api" }], command: "tsctl stack rollback shop" }]);
+  await shop.run("stack rollback --yes --verify 0s shop");
+  t.deepEqual([await shop.halves(), shop.images()], [[], ["api:1", "db:1"]]);
+});
+
+test.serial("the release of a vanished older client is a problem after some minutes, for a day", async (t) => {
+  const { connection, run, halves } = await start(t, chain("1", "1"));
+  await connection.call(
+    ReleasesService.begin,
+    BeginReleaseRequest.fromPartial({ stack: "shop", origin: {}, changesServices: true }),
+  );
+  t.deepEqual(await halves(11 * MINUTE_MS), []);
+  await run(update("db", "2"));
+  const counts = [0, 11, 25 * 60].map(async (minutes) => (await halves(minutes * MINUTE_MS)).length);
+  t.deepEqual(await Promise.all(counts), [0, 1, 0]);
+});
+
+test.serial("the advice for a bad version takes back its release, and names the pre-start step", async (t) => {
+  const file = (db: string, api: string) => ({
+    ...chain(db, api),
+    db: app(`db:${db}`, { pre_start: [{ command: "migrate" }] }),
+  });
+  const { connection, run, deploy, now, images, cluster } = await start(t, file("1", "1"));
+  await run(deploy(file("2", "bad")), 1);
+  await cluster.pass(1000);
+  const { problems } = describe(
+    await takeSnapshot(connection, MINUTE_MS),
+    { kind: "stack", id: "shop" },
+    now() + MINUTE_MS,
+  );
+  t.like(problems, [{ subject: { name: "shop_api" }, command: "tsctl stack rollback shop" }]);
+  t.regex(problems[0]!.cause, /Compose file.*a migration of shop_db has run since release 1/);
+  await run("stack rollback shop --yes --verify 0s");
+  t.deepEqual(images(), ["api:1", "db:1"]);
+});
