@@ -5,16 +5,11 @@ import {
   type NodeSpec,
   type ServiceSpec,
 } from "../api/generated/docker/swarmkit/v1/specs.js";
-import { attempt } from "../async/attempt.js";
-import { memberView } from "../client/budgets.js";
-import { snapshotOf } from "../client/cluster-snapshot.js";
 import type { Connection } from "../client/connection.js";
 import { unlessFailed } from "../client/failure.js";
-import { groupWarnings, lacksBudget, type PlannedStop, stopWarning } from "../client/member-warnings.js";
-import { listNodes, listServices, listTasks, nodeName } from "../client/objects.js";
-import { ConstraintError, nodeMatches, parseConstraints } from "../model/constraint.js";
-import type { MemberView } from "../model/member-budget.js";
-import { DEFAULT_UPDATE } from "../model/policy-defaults.js";
+import { groupWarnings, lacksBudget } from "../client/member-warnings.js";
+import { listServices, nodeName } from "../client/objects.js";
+import { fits, stopWarnings, updateStop } from "../client/stop-warnings.js";
 import { volumeUses } from "../model/volume-use.js";
 import type { Plan } from "../stacks/deploy/plan.js";
 import type { Invocation } from "./invocation.js";
@@ -61,10 +56,8 @@ export async function warnOfUpdate(
 ): Promise<void> {
   if (!service.spec || !lacksBudget(spec)) return;
   // The comparison is loaded only here, so that other services are updated faster.
-  const { changesBetween, replacesTasks } = await import("../stacks/deploy/service-change.js");
-  const changes = changesBetween(service.spec, spec, { network: (id) => id, payload: (id) => id });
-  const replacesAll = replacesTasks(changes) || service.spec.task?.forceUpdate !== spec.task?.forceUpdate;
-  await warn(invocation, connection, [service], (_, view) => updateStop(kind, spec, replacesAll, view));
+  const { updateWarnings } = await import("../stacks/deploy/update-warnings.js");
+  printWarnings(invocation.terminal, await updateWarnings(connection, service, spec, kind));
 }
 
 export async function warnOfDeployment(
@@ -86,36 +79,8 @@ export async function warnOfDeployment(
   printWarnings(invocation.terminal, groupWarnings(replaced));
 }
 
-/** @param replacesAll false when only the tasks that no longer meet the constraints are replaced */
-function updateStop(
-  kind: "update" | "rollback",
-  spec: ServiceSpec,
-  replacesAll: boolean,
-  view: MemberView,
-): PlannedStop {
-  const { parallelism } = spec[kind] ?? DEFAULT_UPDATE;
-  const stops = ({ nodeId }: Task) => replacesAll || !fits(spec, view.node(nodeId)!);
-  return { cause: `the ${kind}`, stops, atOnce: parallelism || undefined };
-}
-
-/** A command does not fail for want of its warning, as with a certificate that may not list nodes. */
-async function warn(
-  { terminal }: Invocation,
-  connection: Connection,
-  services: readonly Service[],
-  stopOf: (service: Service, view: MemberView) => PlannedStop | undefined,
-): Promise<void> {
-  if (services.length === 0) return;
-  const serviceIds = services.map(({ id }) => id);
-  const listed = await unlessFailed(Promise.all([listTasks(connection, { serviceIds }), listNodes(connection)]));
-  if (!listed) return;
-  const [tasks, nodes] = listed;
-  const view = memberView(snapshotOf({ services, tasks, nodes }));
-  const warnings = services.flatMap((service) => {
-    const stop = stopOf(service, view);
-    return (stop && stopWarning(service, view, stop)) ?? [];
-  });
-  printWarnings(terminal, warnings);
+async function warn({ terminal }: Invocation, ...question: Parameters<typeof stopWarnings>): Promise<void> {
+  printWarnings(terminal, await stopWarnings(...question));
 }
 
 async function servicesWithoutBudget(connection: Connection): Promise<readonly Service[]> {
@@ -124,10 +89,4 @@ async function servicesWithoutBudget(connection: Connection): Promise<readonly S
 
 function isDrained(node: Node | undefined): boolean {
   return node?.spec?.availability === Availability.DRAIN;
-}
-
-/** An invalid constraint stops nothing, because the manager refuses it. */
-function fits(spec: ServiceSpec | undefined, node: Node): boolean {
-  const constraints = attempt(() => parseConstraints(spec?.task?.placement?.constraints ?? []), ConstraintError);
-  return nodeMatches(constraints ?? [], node);
 }

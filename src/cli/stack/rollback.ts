@@ -3,7 +3,7 @@ import { changesServices } from "../../model/deployments.js";
 import {
   checkRollback,
   deploymentOfRollback,
-  isWritten,
+  memberWarnings,
   type RollbackPlan,
   readRollbackPlan,
 } from "../../stacks/deploy/release-rollback.js";
@@ -14,7 +14,6 @@ import { addEmptyVolumesFlag, allowsEmptyVolumes } from "../empty-volumes-flag.j
 import { ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
-import { warnOfUpdate } from "../member-warnings.js";
 import { confirm } from "../migrate/questions.js";
 import { printJson } from "../render/list.js";
 import { visible } from "../render/table.js";
@@ -42,10 +41,7 @@ const rollBack: Action = async (invocation) => {
     const hasChanges = changesServices(deployment);
     const warnings = await checkRollback(connection, plan);
     showPlan(invocation, plan, hasChanges);
-    printWarnings(invocation.terminal, warnings);
-    for (const { live, spec } of plan.steps.filter(isWritten)) {
-      if (live) await warnOfUpdate(invocation, connection, live, spec!, spec!.rollback ? "rollback" : "update");
-    }
+    printWarnings(invocation.terminal, [...warnings, ...(await memberWarnings(connection, plan))]);
     if (flags.isSet("--dry-run")) return ExitCode.success;
     if (hasChanges) await confirm(invocation);
     const outcome = await carryOut(invocation, connection, deployment, display);

@@ -14,6 +14,7 @@ import { STACK_IMAGE_LABEL } from "../../model/labels/stack-labels.js";
 import {
   checkRollback,
   deploymentOfRollback,
+  memberWarnings,
   type RollbackPlan,
   readRollbackPlan,
 } from "../../stacks/deploy/release-rollback.js";
@@ -50,7 +51,7 @@ export async function prepareStackAction(
       command,
       changes: changesOf(plan),
       effects: [...rollbackEffects(plan, () => []), changesServices(deployment) ? DATA : "no service changes"],
-      warnings: [...warnings, ...(await stackWarnings(connection, plan))],
+      warnings: [...warnings, ...(await memberWarnings(connection, plan)), ...(await stackWarnings(connection, plan))],
     }),
     apply: () => begin(connection, deployment, command),
   };

@@ -19,6 +19,7 @@ import { type DeploymentSettings, deploymentOf } from "./deployment-plan.js";
 import { planHandovers, stoppedPredecessors } from "./handover-plan.js";
 import { nameOf } from "./live-stack.js";
 import type { Handover, ServicePlan } from "./plan.js";
+import { updateWarnings } from "./update-warnings.js";
 
 export interface RollbackStep extends ServiceRollback {
   /** The service in the cluster; undefined when it was removed. */
@@ -71,6 +72,14 @@ export async function checkRollback(
   throw new ClientError(
     `nothing was changed: ${refusals.map(({ name, reason }) => `service ${name}: ${reason}`).join("; ")}`,
   );
+}
+
+export async function memberWarnings(connection: Connection, { steps }: RollbackPlan): Promise<readonly string[]> {
+  const warnings: string[] = [];
+  for (const { live, spec } of steps.filter(isWritten)) {
+    if (live) warnings.push(...(await updateWarnings(connection, live, spec!, spec!.rollback ? "rollback" : "update")));
+  }
+  return warnings;
 }
 
 /** Returns the deployment that writes the services in the release's order, and removes those that were added since. */

@@ -8,6 +8,7 @@ import { takeSnapshot } from "../../../src/client/take-snapshot.js";
 import { STACK_DEPLOYMENTS } from "../../../src/manager/deployments/feature.js";
 import { deploymentsOf } from "../../../src/manager/deployments/records.js";
 import type { ReturningHost } from "../../../src/manager/feature-use.js";
+import { observe } from "../../../src/manager/notifications/conditions.js";
 import { connect } from "../../dashboard/server/client.js";
 import { AFTER_MIGRATION, app, startShop } from "./shop.js";
 
@@ -30,7 +31,7 @@ async function start(t: ExecutionContext, services: object) {
     ...shop,
     connection,
     now,
-    why: async (name = "shop") => (await shop.run(`why ${name}`)).stdout.replace(/\s+/g, " "),
+    why: async (name = "shop") => (await shop.run(`why --timeout 60s ${name}`)).stdout.replace(/\s+/g, " "),
     halves: async (laterMs = 0) =>
       findProblems(await takeSnapshot(connection, MINUTE_MS), now() + laterMs).filter(
         ({ kind }) => kind === "release-unfinished",
@@ -92,6 +93,17 @@ for (const [title, repair] of [
     t.deepEqual(await shop.halves(), []);
   });
 }
+
+test.serial("a failed deployment leaves half a release for notifications, unless it is undone", async (t) => {
+  const { connection, cluster, run, deploy, halves, now } = await start(t, chain("1", "1"));
+  const file = { ...chain("2", "bad"), web: app("web:2", { depends_on: ["api"] }) };
+  await run(deploy(file, "--rollback-on-failure"), 1);
+  t.deepEqual(await halves(), []);
+  await cluster.pass(1000);
+  await run(deploy(file), 1);
+  const { conditions } = observe(await takeSnapshot(connection, MINUTE_MS), await halves(), now());
+  t.like(conditions, [{ subject: { kind: "stack", name: "shop" }, problem: { command: "tsctl stack rollback shop" } }]);
+});
 
 test.serial("half a rollback is a problem until it is repeated", async (t) => {
   const shop = await start(t, chain("1", "1"));

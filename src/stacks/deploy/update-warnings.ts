@@ -1,0 +1,19 @@
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { Connection } from "../../client/connection.js";
+import { lacksBudget } from "../../client/member-warnings.js";
+import { stopWarnings, updateStop } from "../../client/stop-warnings.js";
+import { changesBetween, replacesTasks } from "./service-change.js";
+
+/** Returns the warnings about the members that a change stops in a service without a budget. */
+export async function updateWarnings(
+  connection: Connection,
+  service: Service,
+  spec: ServiceSpec,
+  kind: "update" | "rollback",
+): Promise<readonly string[]> {
+  if (!service.spec || !lacksBudget(spec)) return [];
+  const changes = changesBetween(service.spec, spec, { network: (id) => id, payload: (id) => id });
+  const replacesAll = replacesTasks(changes) || service.spec.task?.forceUpdate !== spec.task?.forceUpdate;
+  return stopWarnings(connection, [service], (_, view) => updateStop(kind, spec, replacesAll, view));
+}
