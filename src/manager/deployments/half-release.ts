@@ -1,4 +1,5 @@
 /** Finds a release that only some services of its stack have. It looks at the services, so any client can end that. */
+import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { HalfRelease } from "../../api/generated/tswarm/v1/deployments.js";
@@ -53,7 +54,9 @@ function deploymentIntent(read: StoreReader, releases: readonly Release[]): Inte
     const same = earlier.filter((one) => isAsIn(read, service, one));
     // A file may return a service to an earlier version, or change only its replicas, which are not compared.
     const mayHaveIt = state === undefined ? scaled.includes(name) : state < UpdateState.ROLLBACK_STARTED;
-    if (same.length > 0 && !mayHaveIt && (written.size === 0 || written.has(name))) return "behind";
+    // A second attempt writes the versions of the failed one again, as new revisions.
+    const isOld = same.some((one) => isGood(one) || isDeepStrictEqual(releasedAs(one, name), releasedAs(newest, name)));
+    if (isOld && !mayHaveIt && (written.size === 0 || written.has(name))) return "behind";
     return (isLeft || same.length > 0) && !same.some(isGood) ? "ahead" : undefined;
   };
   return { names, sideOf };
