@@ -3,6 +3,7 @@ import { DeploymentsService, Deployment_State as State } from "../../api/generat
 import { isOver } from "../../model/deployments.js";
 import type { Feature } from "../feature.js";
 import { unaryService } from "../unary-service.js";
+import { CLIENT_UNDO } from "./client-undo.js";
 import { LeaderDeployments } from "./leader-deployments.js";
 import { DEPLOYMENT_KINDS, openDeployments, readPlan, saveDeployment } from "./records.js";
 
@@ -21,6 +22,7 @@ export const STACK_DEPLOYMENTS: Feature<LeaderDeployments> = {
         isRefusal: true,
       })),
   },
+  admission: [CLIENT_UNDO],
   hiddenKinds: DEPLOYMENT_KINDS,
   // A backup may be months old, and its deployment must not migrate or remove anything today.
   afterRestore(tx) {

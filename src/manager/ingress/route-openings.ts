@@ -71,7 +71,10 @@ function lossOf(before: ProxyRoute | undefined, after: ProxyRoute | undefined) {
   // A closed route does not tell whom it would admit.
   const serving = (route: ProxyRoute | undefined) => route?.shares.filter(({ rules }) => !rules?.closedBecause) ?? [];
   const known = serving(before);
-  if (known.length === 0) return undefined;
+  if (known.length === 0) {
+    const open = before && serving(after).find(({ rules }) => !isProtected(rules));
+    return open && { serviceId: open.serviceId, text: "is no longer closed, and has no access rules" };
+  }
   for (const { serviceId, rules = NO_RULES } of serving(after)) {
     if (rules.denies) continue;
     // A client that one share has admitted could try until it got that one.

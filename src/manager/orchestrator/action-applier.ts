@@ -194,7 +194,10 @@ function planRollback(read: StoreReader, service: Service, previous: ServiceSpec
 function rollBack(tx: Transaction, serviceId: string, updateStatus: UpdateStatus, features: TaskHooks): void {
   const service = tx.get("service", serviceId);
   if (!service?.previousSpec) return;
-  const { spec, note } = planRollback(tx, service, service.previousSpec, features);
+  const previous = { ...service, spec: service.previousSpec, specVersion: service.previousSpecVersion };
+  const { spec, note } = features.isHeldBack(tx, previous)
+    ? { spec: undefined, note: "; the previous version has never started, so there is nothing to roll back to" }
+    : planRollback(tx, service, service.previousSpec, features);
   if (!spec) {
     const message = updateStatus.message.replace("rolled back", "paused") + note;
     tx.update("service", {

@@ -63,6 +63,11 @@ export function deferUntilStepsRan(
   nowMs: number,
 ): Service {
   const isRollback = sent.updateStatus?.state === UpdateState.ROLLBACK_STARTED;
+  if (isRollback && specVersionOf(before!) !== specVersionOf(sent) && pendingRun(tx, sent)) {
+    // This is the undo of a deployment, and nobody has asked for another attempt at the migration before it.
+    const message = "rollback paused because this version has never passed its steps";
+    return { ...sent, updateStatus: { ...sent.updateStatus!, state: UpdateState.ROLLBACK_PAUSED, message } };
+  }
   if (isRollback || (before && specVersionOf(before) === specVersionOf(sent))) return sent;
   const earlier = before && pendingRun(tx, before);
   // A rollback should lead to the version that runs, not to one that never did.

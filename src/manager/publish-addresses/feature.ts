@@ -3,10 +3,10 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode as PublishMode } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { RESTRICTED_PORTS } from "../../model/docker-limits.js";
-import { PUBLISH_LABEL, PUBLISH_LABELS, restrictionOf, restrictsPorts } from "../../model/publish-label.js";
+import { PUBLISH_LABEL, PUBLISH_LABELS, portKey, restrictionOf, restrictsPorts } from "../../model/publish-label.js";
 import { openingWarnings } from "../../model/publish-opening.js";
 import { isSameEndpoint } from "../../model/task-meaning.js";
-import { WITH_ROLLBACK } from "../control/hooks.js";
+import { type DryRun, WITH_ROLLBACK } from "../control/hooks.js";
 import { serviceOpenings } from "../events/service-events.js";
 import type { Feature } from "../feature.js";
 import { serviceName } from "../names.js";
@@ -29,8 +29,22 @@ export const PUBLISH_ADDRESSES: Feature = {
       })),
   },
   admission: [{ paths: WITH_ROLLBACK, check: checkPublishAddresses }],
+  reviewDryRun: takenPortWarnings,
   openings: (changes) => serviceOpenings(changes, openingWarnings),
 };
+
+/** Names the restricted ports that another service takes and opens, as when a service is renamed. */
+function takenPortWarnings({ writes, before }: DryRun): readonly string[] {
+  const publishing = writes.filter(({ spec }) => spec.endpoint?.ports.length);
+  const holders = publishing.length > 0 ? before.all("service").filter(({ spec }) => restrictsPorts(spec)) : [];
+  return publishing.flatMap(({ serviceId, spec }) =>
+    holders.flatMap(({ id, spec: held }) => {
+      const keys = new Set(id === serviceId ? [] : held!.endpoint?.ports.map(portKey));
+      const takes = spec.endpoint!.ports.some((port) => port.publishedPort !== 0 && keys.has(portKey(port)));
+      return (takes ? openingWarnings(held, spec) : []).map((text) => `service ${spec.annotations?.name}: ${text}`);
+    }),
+  );
+}
 
 function restrictsMeshPort({ spec }: Service): boolean {
   const { addressesOf } = restrictionOf(spec);

@@ -4,7 +4,7 @@ import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.j
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { StackChange } from "../../api/generated/tswarm/v1/deployments.js";
 import { ReleasesService } from "../../api/generated/tswarm/v1/releases.js";
-import { ResolveImages } from "../../api/generated/tswarm/v1/service_images.js";
+import { ResolveImages, Writer } from "../../api/generated/tswarm/v1/service_images.js";
 import { overrideBudget } from "../../client/budgets.js";
 import { type Connection, unlessStatus } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
@@ -12,6 +12,7 @@ import { asOwnClient, type ImageOptions, writeNewService, writeService } from ".
 import { serviceName } from "../../client/objects.js";
 import { withFailover } from "../../client/patient-connection.js";
 import { isVersionConflict } from "../../client/retry-on-conflict.js";
+import { removalWarnings } from "../../client/route-warnings.js";
 import { Status } from "../../client/rpc/status.js";
 import { isPaused } from "../../model/last-converged.js";
 import { stoppedSpec } from "../../model/stopped-service.js";
@@ -126,6 +127,9 @@ export class StackRollout {
         return this.#once("tell", endingNote(name));
       }
       case "remove":
+        // No plan has shown what the removals of an undo open.
+        for (const text of this.#plan.isUndo ? await removalWarnings(connection, [step.present]) : [])
+          this.#once("warn", text);
         await this.#remove({ kind: "service", id: step.present.id, name: serviceName(step.present) });
         // The wait for its tasks has a time limit of its own.
         this.#sinceMs = this.#host.now();
@@ -148,7 +152,7 @@ export class StackRollout {
     }
     // The leader has checked who has each route when the deployment is over.
     const options: ImageOptions = {
-      ...asOwnClient(present?.spec, spec),
+      ...(service.target ? { writer: Writer.OWN_CLIENT } : asOwnClient(present?.spec, spec)),
       resolve: service.resolve,
       restoredSpecVersion: service.target?.specVersion,
       takesOverRoutes: true,
