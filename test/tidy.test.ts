@@ -121,6 +121,8 @@ const MAY_BE_UNSEEDED = [
   // They catch the product's unseeded calls.
   "test/simulation-cluster/virtual-timers.ts",
   "test/simulation/real-time.ts",
+  // It gives those calls a seed.
+  "test/simulation-deployments/virtual-process.ts",
 ];
 
 test("tests take their chance from a seed", (t) => {

@@ -95,6 +95,8 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "packaging/upgrade",
     "simulation/planted",
     "simulation-cluster/planted",
+    "simulation-deployments/many-seeds",
+    "simulation-deployments/real/cluster",
     "stacks/traefik/differential",
   ],
   /** `npm run replication`: replicated databases under random operations and power losses. */
@@ -165,6 +167,8 @@ export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
     "cluster/one-off-old-node",
     "cluster/primaries-old-node",
     "packaging/upgrade",
+    "simulation-deployments/many-seeds",
+    "simulation-deployments/real/cluster",
   ],
 };
 

@@ -1,0 +1,164 @@
+/** A fake host. Its tasks follow the real agent's state machine, and behave as their versions say. */
+import { nextAction } from "../../src/agent/worker/task-step.js";
+import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { NodeDescription, TaskState, TaskStatus } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { timestampOf } from "../../src/api/time.js";
+import type { LeaderLink } from "../../src/manager/dispatcher/leader-link.js";
+import * as Labels from "../../src/model/labels/node-labels.js";
+import { EXISTING_VOLUMES_LABEL } from "../../src/model/labels/task-label.js";
+import { ownerTaskId } from "../../src/model/sidecars.js";
+import { containerOf } from "../../src/model/workload.js";
+import { systemClock as clock } from "../../src/store/clock.js";
+import type { StoreReader } from "../../src/store/tables.js";
+import type { SeededRandom } from "../simulation/random.js";
+import { variableOf } from "./application.js";
+import type { Observer, Process } from "./site.js";
+
+interface Run {
+  task: Task;
+  status: TaskStatus;
+  process?: Process | undefined;
+  /** The call to the runtime that is in progress. */
+  call?: { readonly name: string; readonly cancel: () => void } | undefined;
+}
+
+export class Host {
+  readonly id: string;
+  /** Whether each volume has data. */
+  readonly volumes = new Map<string, boolean>();
+  readonly #runs = new Map<string, Run>();
+  #link: LeaderLink | undefined;
+
+  constructor(
+    readonly name: string,
+    private readonly read: StoreReader,
+    private readonly random: SeededRandom,
+    private readonly observer: Pick<Observer, "started" | "ended">,
+  ) {
+    this.id = name.padEnd(25, "0");
+  }
+
+  /** The tasks whose processes live, whatever the store says. */
+  get running(): readonly Task[] {
+    return [...this.#runs.values()].filter(({ process }) => process).map(({ task }) => task);
+  }
+
+  isMounted(volume: string): boolean {
+    return [...this.#runs.values()].some(
+      ({ task, status }) => status.state <= TaskState.RUNNING && volumeOf(task) === volume,
+    );
+  }
+
+  async connect(link: LeaderLink): Promise<void> {
+    const labels = {
+      [Labels.FEATURES_LABEL]: Labels.FEATURES.join(),
+      [Labels.LOAD_BALANCER_LABEL]: "ipvs",
+      [Labels.ENGINE_LABEL]: "docker 28.5.2",
+      [Labels.ENCRYPTION_LABEL]: "ipsec,wireguard",
+    };
+    const platform = { architecture: "x86_64", os: "linux" };
+    const description = NodeDescription.fromPartial({
+      hostname: this.name,
+      platform,
+      engine: { labels, plugins: [{ type: "Network", name: "overlay" }] },
+    });
+    await link.arrive({ nodeId: this.id, description, instance: this.name, address: `192.0.2.${this.name.at(-1)}` });
+    this.#link = link;
+    for (const run of this.#runs.values()) this.#report(run);
+  }
+
+  assign(task: Task): void {
+    const run = this.#runs.get(task.id) ?? { task, status: task.status! };
+    this.#runs.set(task.id, run);
+    run.task = task;
+    this.#advance(run);
+  }
+
+  #advance(run: Run): void {
+    const owner = ownerTaskId(run.task);
+    const ownerState = owner === undefined ? TaskState.RUNNING : (this.#runs.get(owner)?.status.state ?? TaskState.NEW);
+    const action = nextAction(
+      ownerState > TaskState.RUNNING ? TaskState.SHUTDOWN : run.task.desiredState,
+      run.status.state,
+    );
+    if (action.kind === "advance") this.#enter(run, action.state);
+    if (action.kind === "advance" || action.kind === "rest" || action.call === run.call?.name) return;
+    if (action.call === "start" && ownerState < TaskState.RUNNING) return;
+    run.call?.cancel();
+    const soon = (mostMs: number, state: TaskState, err?: string): void => {
+      const cancel = clock.after(this.random.between(20, mostMs), () => this.#enter(run, state, err));
+      run.call = { name: action.call, cancel };
+    };
+    const fail = (): void => soon(800, TaskState.FAILED, "task: non-zero exit (1)");
+    const version = variableOf(run.task.spec, "VERSION");
+    switch (action.call) {
+      case "prepare":
+        if (this.#prepare(run.task)) soon(800, TaskState.READY);
+        else soon(100, TaskState.REJECTED, `volume ${volumeOf(run.task)} is missing on this node`);
+        break;
+      case "start":
+        run.process = this.#start(run.task);
+        this.observer.started(run.process);
+        if (!isMigration(run.task) && version.endsWith("broken")) fail();
+        else soon(1000, TaskState.RUNNING);
+        break;
+      case "wait":
+        if (version.endsWith(isMigration(run.task) ? "unmigratable" : "crashing")) fail();
+        else if (isMigration(run.task)) soon(4000, TaskState.COMPLETE);
+        break;
+      case "shutdown":
+        soon(run.process ? 2000 : 50, TaskState.SHUTDOWN);
+    }
+  }
+
+  #prepare(task: Task): boolean {
+    const name = volumeOf(task);
+    if (name === undefined || this.volumes.has(name)) return true;
+    if (task.annotations?.labels[EXISTING_VOLUMES_LABEL]?.split(",").includes(name)) return false;
+    this.volumes.set(name, false);
+    return true;
+  }
+
+  #start(task: Task): Process {
+    const name = volumeOf(task);
+    const version = variableOf(task.spec, "VERSION");
+    const volume = name === undefined ? undefined : { name, isEmpty: !this.volumes.get(name) };
+    if (name !== undefined) this.volumes.set(name, true);
+    return {
+      host: this.name,
+      service: variableOf(task.spec, "SERVICE"),
+      role: isMigration(task) ? "migration" : (variableOf(task.spec, "ROLE") as Process["role"]),
+      version,
+      config: this.read.get("config", containerOf(task.spec)!.configs[0]?.configId ?? "")?.spec?.data.toString(),
+      volume,
+      isTunnelled: ownerTaskId(task) !== undefined,
+    };
+  }
+
+  #enter(run: Run, state: TaskState, err = ""): void {
+    const { process, task } = run;
+    const message = TaskState[state]!.toLowerCase();
+    run.call = undefined;
+    run.status = TaskStatus.fromPartial({ state, err, message, timestamp: timestampOf(clock.now()) });
+    if (process && state > TaskState.RUNNING) {
+      run.process = undefined;
+      this.observer.ended(process, state === TaskState.SHUTDOWN);
+    }
+    this.#advance(run);
+    if (run.status.state === state) this.#report(run);
+    for (const other of this.#runs.values()) if (ownerTaskId(other.task) === task.id) this.#advance(other);
+  }
+
+  #report({ task, status }: Run): void {
+    // A report that is lost with its leader is repeated to the next one.
+    this.#link?.report(this.id, [{ taskId: task.id, status }]).catch(() => {});
+  }
+}
+
+function volumeOf({ spec }: Task): string | undefined {
+  return containerOf(spec)!.mounts[0]?.source;
+}
+
+function isMigration({ spec }: Task): boolean {
+  return containerOf(spec)!.args.includes("migrate");
+}

@@ -1,0 +1,89 @@
+/** Rule 2, first part: a failed update with a rollback ends on the last good version, unless that would open access. */
+import type { Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { replicasOf } from "../../../src/manager/shared-sandboxes.js";
+import { canRun, isGood, type Role, servicesOf, variableOf } from "../application.js";
+import { type Act, hasFlag, isDeploymentBy, type Journal, type RuleMaker, soleWriter } from "../journal.js";
+
+interface State {
+  readonly id: string;
+  readonly name: string;
+  readonly role: Role;
+  /** The version that the service names, if all of its replicas run it. */
+  readonly version: string | undefined;
+  readonly message: string;
+}
+
+const WOULD_OPEN = /would open/;
+
+export const rollbackRule: RuleMaker = (journal, broken) => {
+  const { acts } = journal;
+  let before: readonly State[] = [];
+  /** What ran before the last deployment, while nothing else has happened since. */
+  let previous: readonly State[] | undefined;
+
+  function checkService(old: State, { name, role, version, message }: State): void {
+    // After a completed update, `service rollback` returns to any previous version, as in Docker.
+    if (acts.some(({ step }) => step.kind === "service rollback" && step.role === role) || WOULD_OPEN.test(message))
+      return;
+    if (version === undefined) broken(`no good version after a rollback: ${name} ran ${old.version} (${message})`);
+    else if (version !== old.version && !acts.some((act) => asksFor(act, role, version)))
+      broken(`not the last good version: ${name} runs ${version}, and ran ${old.version}`);
+  }
+
+  function checkStack(act: Act, now: readonly State[]): void {
+    if (act.step.kind === "stack rollback" && act.status === 0 && previous && textOf(now) !== textOf(previous))
+      broken(`stack rollback has skipped a version: ${textOf(now)} instead of ${textOf(previous)}`);
+    if (!isDeploymentBy(act, "tsctl") || !hasFlag(act, "--rollback-on-failure") || !isWhole(before)) return;
+    const isDeployed = servicesOf(act.app).every(([role, name]) =>
+      now.some((one) => one.name === name && one.version === act.app[role]),
+    );
+    if (!isDeployed && textOf(now) !== textOf(before) && !WOULD_OPEN.test(act.output()))
+      broken(`half a release: ${textOf(now)} instead of ${textOf(before)}`);
+  }
+
+  return {
+    rested(services) {
+      const now = services.flatMap((service) => stateOf(service, journal) ?? []);
+      for (const state of acts[0]?.app.onFailure === "rollback" ? now : []) {
+        const old = before.find(({ id }) => id === state.id);
+        if (old?.version) checkService(old, state);
+      }
+      const act = soleWriter(journal);
+      if (act) checkStack(act, now);
+      const isRelease = act && isDeploymentBy(act, "tsctl") && isWhole(before) && textOf(now) !== textOf(before);
+      if (acts.length > 0) previous = isRelease ? before : undefined;
+      before = now;
+    },
+  };
+};
+
+function stateOf(service: Service, { running }: Journal): State | undefined {
+  const { id, spec, updateStatus } = service;
+  const [name, role, wanted] = (["SERVICE", "ROLE", "VERSION"] as const).map((key) => variableOf(spec?.task, key)) as [
+    string,
+    Role,
+    string,
+  ];
+  if (name === "migrate" || !replicasOf(service)) return undefined;
+  const own = [...running].filter((process) => process.service === name && process.role === role);
+  // Further replicas of the others wait for a volume or a port.
+  const isUp =
+    own.length >= (role === "web" ? replicasOf(service)! : 1) && own.every(({ version }) => version === wanted);
+  return { id, name, role, version: isUp && canRun(wanted) ? wanted : undefined, message: updateStatus?.message ?? "" };
+}
+
+function asksFor({ step, app }: Act, role: Role, version: string): boolean {
+  if (step.kind === "service update") return step.version === version;
+  return step.kind === "stack rollback" || (step.kind === "deploy" && app[role] === version);
+}
+
+function isWhole(states: readonly State[]): boolean {
+  return states.length > 0 && states.every(({ version }) => version && isGood(version));
+}
+
+function textOf(states: readonly State[]): string {
+  return states
+    .map(({ name, version = "down" }) => `${name} ${version}`)
+    .sort()
+    .join(", ");
+}

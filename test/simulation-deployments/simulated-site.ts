@@ -1,0 +1,245 @@
+/** A cluster of a real leader and fake hosts, in virtual time. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { NodeRole, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { VolumeNeedsService } from "../../src/api/generated/tswarm/v1/volume_needs.js";
+import { type Connection, openConnection, RpcError } from "../../src/client/connection.js";
+import { BUILD } from "../../src/host/installation.js";
+import type { Log } from "../../src/log/log.js";
+import { NODE_SERVICES } from "../../src/manager/access/node-calls.js";
+import type { Features, LeaderContext } from "../../src/manager/feature.js";
+import { FEATURES } from "../../src/manager/features.js";
+import { routeTable } from "../../src/manager/ingress/route-table.js";
+import { publishingOf, restrictionOf } from "../../src/model/publish-label.js";
+import { unimplemented } from "../../src/rpc/status-error.js";
+import type { StoreEvent } from "../../src/store/change.js";
+import { CommittedState } from "../../src/store/committed-state.js";
+import { admit } from "../manager/admitted-nodes.js";
+import { SeededRandom } from "../simulation/random.js";
+import { type Client, passwordLine } from "./application.js";
+import { runDocker, withoutSidecars } from "./docker-client.js";
+import { Host } from "./host.js";
+import { hostCalls } from "./host-calls.js";
+import { type Caller, Leader } from "./leader.js";
+import type { Command, Observer, Site } from "./site.js";
+import { HOSTS } from "./story.js";
+import { loadTsctl, type Tsctl, WIRES } from "./tsctl-client.js";
+
+export interface SiteOptions {
+  readonly features?: Features;
+  /** The real tsctl 0.3.0. Without it, the present one stands in, without the keys and the calls that 0.3.0 lacks. */
+  readonly released?: Tsctl | undefined;
+}
+
+interface Peer extends Caller {
+  readonly isOld?: boolean;
+  isKilled?: boolean;
+}
+
+const tsctl = await loadTsctl(BUILD);
+const NODE_METHODS = new Map(NODE_SERVICES.flatMap(Object.values).map((method) => [method.path, method]));
+const NEW_CALLS = /^\/tswarm\.v1\.(Deployments|Releases)\//;
+/** How long a change of leader waits for its writes. */
+const WRITES_MS = 5000;
+
+export class SimulatedSite implements Site {
+  readonly stack = "shop";
+  readonly port = 8080;
+  readonly mountsOf = (): readonly string[] => [];
+  readonly disturbances = new Map<string, number>();
+  readonly connection: Connection;
+  readonly #state: CommittedState;
+  readonly #random: SeededRandom;
+  readonly #hosts: readonly Host[];
+  readonly #nodes: LeaderContext["caller"];
+  #leader: Leader | undefined;
+  #terms = 0;
+  #committed: () => void = () => {};
+  #observer: Observer | undefined;
+  #passwords: readonly (readonly [string, string])[] = [];
+
+  constructor(
+    seed: number,
+    readonly directory: string,
+    private readonly log: Log,
+    private readonly options: SiteOptions,
+  ) {
+    WIRES.clear();
+    this.#state = new CommittedState(log);
+    this.#random = new SeededRandom(seed, "site");
+    const observer: Pick<Observer, "started" | "ended"> = {
+      started: (process) => {
+        this.#tryPort();
+        this.#observer!.started(process);
+      },
+      ended: (process, wasStopped) => {
+        this.#tryPort();
+        this.#observer!.ended(process, wasStopped);
+      },
+    };
+    this.#hosts = HOSTS.map((name) => new Host(name, this.#state, this.#random, observer));
+    this.#nodes = hostCalls(this.#hosts, (mostMs) => this.#pause(mostMs));
+    this.connection = this.#connect({});
+    this.#state.hub.watch([{ kind: "task" }, { kind: "service" }, { kind: "secret" }], 0, (events) =>
+      this.#changed(events),
+    );
+  }
+
+  async elect(): Promise<void> {
+    const nodeId = this.#hosts[0]!.id;
+    const leader = new Leader({
+      state: this.#state,
+      term: ++this.#terms,
+      nodeId,
+      features: this.options.features ?? FEATURES,
+      random: this.#random,
+      nodes: this.#nodes,
+      log: this.log,
+      committed: () => this.#committed(),
+    });
+    await leader.work.start();
+    const link = leader.work.registrar.open(nodeId, () => {});
+    for (const host of this.#hosts) {
+      await admit(leader.store, host.id, NodeRole.WORKER);
+      await host.connect(link);
+    }
+    this.#leader = leader;
+  }
+
+  now(): number {
+    return Date.now();
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => setTimeout(resolve, ms));
+  }
+
+  observe(observer: Observer, passwords: readonly string[]): void {
+    this.#observer = observer;
+    this.#passwords = passwords.map((password) => [password, passwordLine(password)]);
+  }
+
+  async look(): ReturnType<Site["look"]> {
+    return { services: this.#state.all("service"), tasks: this.#state.all("task") };
+  }
+
+  run(client: Client, words: readonly string[]): Command {
+    const released = client === "0.3.0" ? this.options.released : undefined;
+    const caller: Peer = client === "0.3.0" && !released ? { isOld: true, unknownFields: { writer: undefined } } : {};
+    if (caller.isOld) writeFileSync(words.at(-2)!, withoutSidecars(readFileSync(words.at(-2)!)));
+    let output = "";
+    const print = (text: string): void => {
+      output += text;
+    };
+    let kill = (): void => {};
+    const status = new Promise<number | undefined>((resolve, reject) => {
+      kill = () => {
+        caller.isKilled = true;
+        resolve(undefined);
+      };
+      const ended =
+        client === "docker"
+          ? runDocker(this.#connect(caller), words, print)
+          : (released ?? tsctl)(this.#listen(caller), words, print);
+      ended.then(resolve, reject);
+    });
+    return { status, output: () => output, kill };
+  }
+
+  async pruneVolumes(): Promise<void> {
+    for (const host of this.#hosts) {
+      const connection = this.#connect({ nodeId: host.id });
+      const all = [...host.volumes.keys()];
+      try {
+        const { reasons } = await connection.call(VolumeNeedsService.listNeeded, { names: all });
+        const names = all.filter((name) => !(name in reasons) && !host.isMounted(name));
+        for (const name of names) {
+          host.volumes.delete(name);
+          this.#observer!.volumeRemoved(name, host.name);
+        }
+        await connection.call(VolumeNeedsService.forgetCopies, { names });
+      } catch (error) {
+        if (!(error instanceof RpcError)) throw error;
+      }
+    }
+  }
+
+  async changeLeader(afterWrites: number): Promise<void> {
+    await new Promise<void>((resolve) => {
+      let left = afterWrites;
+      const depose = (): void => {
+        clearTimeout(timer);
+        this.#committed = () => {};
+        this.#leader!.stop();
+        this.#leader = undefined;
+        resolve();
+      };
+      const timer = setTimeout(depose, left === 0 ? 0 : WRITES_MS);
+      this.#committed = () => --left === 0 && depose();
+    });
+    await this.#pause(3000);
+    await this.elect();
+  }
+
+  #pause(mostMs: number): Promise<void> {
+    return this.sleep(this.#random.between(1, mostMs));
+  }
+
+  #connect(caller: Peer): Connection {
+    return openConnection({ kind: "unix", path: this.#listen(caller) }, { timeoutMs: 30_000 });
+  }
+
+  /** @returns the path of a socket that exists only for this process */
+  #listen(caller: Peer): string {
+    const socket = `${this.directory}/${WIRES.size}.sock`;
+    WIRES.set(socket, (path, request) => this.#answer(caller, path, request));
+    return socket;
+  }
+
+  async *#answer(caller: Peer, path: string, request: Buffer): AsyncGenerator<Buffer> {
+    if (caller.isKilled) await new Promise(() => {});
+    if (caller.isOld && NEW_CALLS.test(path)) throw unimplemented("unknown service");
+    await this.#pause(8);
+    while (!this.#leader) await this.#pause(500);
+    const method = NODE_METHODS.get(path);
+    if (method) yield method.responseSerialize(await this.#nodes.ask(method, method.requestDeserialize(request), 0));
+    else yield* this.#leader.answer(path, request, caller);
+  }
+
+  #changed(events: readonly StoreEvent[]): void {
+    for (const { kind, action, object } of events) {
+      if (kind !== "task" || object.status!.state < TaskState.ASSIGNED) continue;
+      const task = action === "remove" ? { ...object, desiredState: TaskState.REMOVE } : object;
+      setTimeout(() => this.#hosts.find(({ id }) => id === task.nodeId)?.assign(task), 5);
+    }
+    if (events.every(({ kind }) => kind === "task")) return;
+    this.#tryPath();
+    this.#tryPort();
+  }
+
+  /** Decides as the proxy does, by the longest path in the table that it is sent. */
+  #tryPath(): void {
+    const { routes, passwordFiles } = routeTable(this.#state);
+    const share = routes.findLast(({ path }) => "/admin".startsWith(path))?.shares[0];
+    const { closedBecause, denies, basicAuth } = share?.rules ?? {};
+    const isClosed = Boolean(closedBecause || denies);
+    const users = passwordFiles.find(({ secretId }) => secretId === basicAuth?.secretId)?.text;
+    this.#observer?.tried("path", !share ? "absent" : isClosed || basicAuth ? "refused" : "admitted");
+    for (const [password, line] of this.#passwords)
+      this.#observer?.tried(`password ${password}`, !users ? "absent" : users.includes(line) ? "admitted" : "refused");
+  }
+
+  #tryPort(): void {
+    const restrictions = this.#hosts
+      .flatMap(({ running }) => running)
+      .flatMap(
+        (task) =>
+          task.endpoint?.ports
+            .filter(({ publishedPort }) => publishedPort === this.port)
+            .map((port) => restrictionOf(publishingOf(task)).addressesOf(port)) ?? [],
+      );
+    if (restrictions.length > 0)
+      this.#observer?.tried("port", restrictions.includes(undefined) ? "admitted" : "refused");
+    else if (!this.#state.all("service").some(({ spec }) => spec?.endpoint?.ports.length))
+      this.#observer?.tried("port", "absent");
+  }
+}

@@ -1,0 +1,50 @@
+/** Runs the real tsctl of a build in this process. Only the channel below its connection is replaced. */
+import { join } from "node:path";
+import type { Terminal } from "../../src/cli/terminal.js";
+import type { Channel } from "../../src/client/rpc/channel.js";
+import { StatusError, unavailable } from "../../src/rpc/status-error.js";
+
+/** Yields the responses to a call. @throws StatusError */
+export type Wire = (path: string, request: Buffer) => AsyncGenerator<Buffer>;
+export type Tsctl = (socket: string, words: readonly string[], print: (text: string) => void) => Promise<number>;
+
+/** What answers at each socket. */
+export const WIRES = new Map<string, Wire>();
+
+/** Reading a module during a story would take real time. */
+const LAZY_MODULES = ["cli/program", "cli/service/find-image", "client/image/declared-volumes"];
+
+export async function loadTsctl(build: string): Promise<Tsctl> {
+  const load = (name: string) => import(join(build, "src", `${name}.js`));
+  for (const name of LAZY_MODULES) await load(name);
+  const { runCommandLine } = await load("cli/command-line");
+  const { CallFailure } = await load("client/rpc/errors");
+  async function* stream(this: Channel, path: string, request: Buffer): AsyncGenerator<Buffer> {
+    try {
+      const wire = WIRES.get(this.where);
+      if (!wire) throw unavailable("this machine is no node");
+      yield* wire(path, Buffer.from(request));
+    } catch (error) {
+      throw error instanceof StatusError ? new CallFailure(error.code, error.message) : error;
+    }
+  }
+  async function call(this: Channel, path: string, request: Buffer): Promise<unknown> {
+    for await (const message of stream.call(this, path, request)) return { message, trailers: {} };
+    throw new Error(`${path} has no response`);
+  }
+  Object.assign((await load("client/rpc/channel")).Channel.prototype, { call, stream });
+  return (socket, words, print) => {
+    const terminal: Partial<Terminal> = {
+      write: print,
+      writeError: print,
+      env: { TSWARM_HOST: socket, DOCKER_HOST: "none", HOME: socket },
+      input: { isTerminal: false } as Terminal["input"],
+      now: Date.now,
+      columns: () => 120,
+      rows: () => 40,
+      outputColumns: () => undefined,
+      onInterrupt: () => () => {},
+    };
+    return runCommandLine(words, terminal);
+  };
+}
