@@ -12,7 +12,7 @@ import { type Bed, RealSite } from "./real-site.js";
 import { witnessImage } from "./witness.js";
 
 /** Stories mostly wait. More of them would keep two cores busy with health checks. */
-const stories = new Semaphore(4);
+const stories = new Semaphore(3);
 const LIMIT_MS = 3_600_000;
 
 let bed: Bed;

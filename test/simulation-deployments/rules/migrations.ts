@@ -2,7 +2,7 @@
 import type { RuleMaker } from "../journal.js";
 import type { Process } from "../site.js";
 
-export const migrationRule: RuleMaker = ({ acts }, broken) => {
+export const migrationRule: RuleMaker = ({ acts, wasDisturbed }, broken) => {
   const runs = new Set<Process>();
   const migrated = new Set<string>();
   /** The versions of services that have had a task after their steps. */
@@ -29,8 +29,8 @@ export const migrationRule: RuleMaker = ({ acts }, broken) => {
         );
     },
     ended(process, wasStopped) {
-      // One that was stopped halfway, as by a drain, may begin again.
-      if (wasStopped) runs.delete(process);
+      // One that was stopped halfway may begin again, and so may one that a drain has told to stop.
+      if (wasStopped || wasDisturbed(process.host)) runs.delete(process);
     },
     rested: () => runs.clear(),
   };
