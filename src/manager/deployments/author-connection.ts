@@ -2,15 +2,13 @@
  * Lets the leader make a deployment's calls in the name of its author. They pass the same handlers as a client's, and
  * each is checked against the author's certificate as it is at that moment.
  */
-import { status, type UntypedHandleCall } from "@grpc/grpc-js";
-import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
+import { status } from "@grpc/grpc-js";
 import type { Author } from "../../api/generated/tswarm/v1/history.js";
 import { type Connection, RpcError } from "../../client/connection.js";
 import { type ClientCertificate, clientCertificates } from "../../model/labels/client-labels.js";
 import { type CallFailure, callHandler, streamOfHandler } from "../../rpc/own-handlers.js";
 import { permissionDenied, StatusError } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
-import { controlService } from "../control/control-service.js";
 import type { LeaderContext } from "../feature.js";
 import { type CallRule, LIMITED_CALLS } from "../serving/limited/calls.js";
 import { Scope } from "../serving/limited/scope.js";
@@ -48,12 +46,7 @@ export function authorConnection(
   author: Author | undefined,
   certificateId: string,
 ): Connection {
-  const { store, features } = context;
-  const control = controlService(context.control);
-  const ofControl = new Map<string, UntypedHandleCall | undefined>(
-    Object.entries(ControlService).map(([name, { path }]) => [path, control[name]]),
-  );
-  const handlerOf = (path: string): UntypedHandleCall => ofControl.get(path) ?? context.handlerOf(path)!;
+  const { store, features, handlerOf } = context;
   const ifLimited = (path: string, apply: (rule: CallRule, scope: Scope) => unknown): unknown =>
     store.view((read) => {
       const limit = certificateOf(read, author, certificateId)?.limit;
@@ -71,7 +64,7 @@ export function authorConnection(
   async function call(method: Method, request: unknown): Promise<unknown> {
     const { path } = method;
     try {
-      const response = await callHandler(handlerOf(path), { path, author }, allowed(method, request));
+      const response = await callHandler(handlerOf(path)!, { path, author }, allowed(method, request));
       return ifLimited(path, ({ shown }, scope) => shown?.(response, scope)) ?? response;
     } catch (error) {
       throw clientError(error);
@@ -80,7 +73,7 @@ export function authorConnection(
   async function* stream(method: Method, request: unknown, signal?: AbortSignal): AsyncIterable<unknown> {
     const { path } = method;
     try {
-      yield* streamOfHandler(handlerOf(path), { path, author }, allowed(method, request), signal);
+      yield* streamOfHandler(handlerOf(path)!, { path, author }, allowed(method, request), signal);
     } catch (error) {
       throw clientError(error);
     }

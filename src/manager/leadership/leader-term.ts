@@ -4,12 +4,14 @@
  */
 
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
+import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { NodeCalls } from "../access/node-calls.js";
 import { addressShortages } from "../allocator/address-shortage.js";
 import { Allocator } from "../allocator/allocator.js";
 import { addNodeLocalNetworks, bootstrapCluster, type ClusterDefaults, subnetSources } from "../bootstrap.js";
 import type { ExternalSigner } from "../ca/cluster-signer.js";
 import { LeaderAuthority } from "../ca/leader-authority.js";
+import { controlService } from "../control/control-service.js";
 import { checkMethods } from "../control/dry-run.js";
 import { Registrar } from "../dispatcher/registrar.js";
 import { RelayService } from "../dispatcher/relay-service.js";
@@ -63,6 +65,7 @@ export class LeaderTerm implements Term {
   readonly #logs: LogBroker;
   readonly #forms: DockerForms;
   readonly #options: LeaderTermOptions;
+  #byPath: ReadonlyMap<string, UntypedServiceImplementation[string] | undefined> | undefined;
   #planning: Planning | undefined;
   #loops: readonly ControlLoop[] = [];
   #ended = false;
@@ -199,11 +202,15 @@ export class LeaderTerm implements Term {
   }
 
   #handlerOf(path: string): UntypedServiceImplementation[string] | undefined {
-    for (const [{ definition }, handlers] of this.#handlers) {
-      const name = Object.keys(definition).find((one) => definition[one]!.path === path);
-      if (name) return handlers[name];
-    }
-    return undefined;
+    this.#byPath ??= new Map(
+      [[{ definition: ControlService }, controlService(this.#options.control)] as const, ...this.#handlers].flatMap(
+        ([{ definition }, handlers]) =>
+          Object.entries<{ readonly path: string }>(definition).map(
+            ([name, method]) => [method.path, handlers[name]] as const,
+          ),
+      ),
+    );
+    return this.#byPath.get(path);
   }
 
   #newCluster(): NewCluster {

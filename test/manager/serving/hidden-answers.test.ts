@@ -1,4 +1,5 @@
 /** Puts a secret into every field that may hold one, and searches for them in all that limited and read-only certificates are told. */
+
 import type { Client } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { until } from "../../../scripts/fabric/poll.js";
@@ -9,6 +10,7 @@ import { LogsService } from "../../../src/api/generated/docker/swarmkit/v1/logbr
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { WatchActionKind, WatchRequest, WatchService } from "../../../src/api/generated/docker/swarmkit/v1/watch.js";
 import { ClusterImagesService } from "../../../src/api/generated/tswarm/v1/cluster_images.js";
+import { DeploymentsService } from "../../../src/api/generated/tswarm/v1/deployments.js";
 import { FailureLogsService } from "../../../src/api/generated/tswarm/v1/failure_logs.js";
 import { HistoryService } from "../../../src/api/generated/tswarm/v1/history.js";
 import { IngressService, IngressSettings } from "../../../src/api/generated/tswarm/v1/ingress.js";
@@ -38,6 +40,7 @@ const METHODS: readonly Method[] = [
   ControlService,
   LogsService,
   ClusterImagesService,
+  DeploymentsService,
   FailureLogsService,
   HistoryService,
   IngressService,
