@@ -82,13 +82,17 @@ async function tsctl(t: ExecutionContext, line: string, expected = 0): Promise<s
   return stdout + stderr;
 }
 
-function docker(t: ExecutionContext, line: string): Promise<string> {
+function dockerUser(t: ExecutionContext): DockerCliUser {
   const env = {
     PATH: process.env.PATH,
     DOCKER_CONFIG: cluster.directory,
     DOCKER_HOST: `unix://${localSockets(cluster.socket).docker}`,
   };
-  return new DockerCliUser(t, env).docker(line);
+  return new DockerCliUser(t, env);
+}
+
+function docker(t: ExecutionContext, line: string): Promise<string> {
+  return dockerUser(t).docker(line);
 }
 
 /** Waits until the database has started so many times in all and takes commits, and checks that it has them all. */
@@ -166,7 +170,9 @@ for (const client of [tsctl, docker]) {
 test.serial("docker renames it with --prune and without, and tsctl finishes that", async (t) => {
   await docker(t, `${deploy("postgres")} --prune`);
   await expectIntact(t, 6);
-  await docker(t, deploy("db", { ports: [] }));
+  await dockerUser(t).fails(deploy("db", { ports: [] }), /second database server on volume shop_data .* add --prune/);
+  await docker(t, deploy("db", { ports: [], deploy: { ...ON_WORKER, replicas: 0 } }));
+  await docker(t, "service scale --detach shop_db=1");
   await untilWaits("shop_db");
   await expectIntact(t, 6);
   await tsctl(t, `${deploy("db", { ports: [] })} --prune`);
