@@ -75,6 +75,8 @@ test("--force is an ordinary update, which only --ignore-budget lets pass", asyn
   await update.untilError(`(e1.1 is starting, ${ONLY_ONE})`);
   t.like(await tsctl("service update -d --ignore-budget e2"), { status: 0, stdout: "e2\n" });
   await cluster.until("e2 is replaced", () => /e2\.1\.\S+ \S+ SHUTDOWN/.test(cluster.describe()));
+  // The monitor period begins when the new task runs, and the clock stands still afterwards.
+  await cluster.until("its new task runs", () => /e2\.1\.\S+ \S+ RUNNING → RUNNING/.test(cluster.describe()));
   await cluster.pass(10_000);
   t.is((await update.outcome).status, 0);
 });

@@ -9,7 +9,7 @@ const OR_UNDO = { ...DEPLOY, flags: ["--prune", "--rollback-on-failure"] };
 const edit = (set: Partial<Application>): Step => ({ kind: "edit", set });
 
 function story(title: string, first: Partial<Application>, ...actions: readonly Step[]): void {
-  test.serial(title, breaksNoRule, { seed: 1, first, actions });
+  test.serial(title, (t) => breaksNoRule(t, { seed: 1, first, actions }));
 }
 
 story(

@@ -9,24 +9,22 @@ import { loadTsctl } from "./tsctl-client.js";
 const released = await loadTsctl(releasedBuild("2b5ef5b7"));
 
 for (const seed of seedsIn("STORY_SEEDS", "1-2000"))
-  test.serial(`the story of seed ${seed} breaks no rule`, breaksNoRule, storyOf(seed), { released });
+  test.serial(`the story of seed ${seed} breaks no rule`, (t) => breaksNoRule(t, storyOf(seed), { released }));
 
 const UNDO: Step = { kind: "deploy", client: "0.3.0", flags: ["--rollback-on-failure"] };
 const broken = (number: number): Step => ({ kind: "edit", set: { web: `v${number}-broken` } });
 
-test.serial(
-  "the undo of 0.3.0 repeats no migration",
-  breaksNoRule,
-  { seed: 1, first: { migration: "service" }, actions: [broken(1), UNDO] },
-  { released },
+test.serial("the undo of 0.3.0 repeats no migration", (t) =>
+  breaksNoRule(t, { seed: 1, first: { migration: "service" }, actions: [broken(1), UNDO] }, { released }),
 );
-test.serial(
-  "the undo of 0.3.0 restores no version that never converged",
-  breaksNoRule,
-  {
-    seed: 1,
-    first: {},
-    actions: [broken(1), { kind: "deploy", client: "docker", flags: ["--detach"], nextMs: 100 }, broken(2), UNDO],
-  },
-  { released },
+test.serial("the undo of 0.3.0 restores no version that never converged", (t) =>
+  breaksNoRule(
+    t,
+    {
+      seed: 1,
+      first: {},
+      actions: [broken(1), { kind: "deploy", client: "docker", flags: ["--detach"], nextMs: 100 }, broken(2), UNDO],
+    },
+    { released },
+  ),
 );

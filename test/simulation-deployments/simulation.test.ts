@@ -11,4 +11,4 @@ test.serial("a seed always gives the same events", async (t) => {
 });
 
 for (let seed = 1; seed <= SEEDS; seed++)
-  test.serial(`the story of seed ${seed} breaks no rule`, breaksNoRule, storyOf(seed));
+  test.serial(`the story of seed ${seed} breaks no rule`, (t) => breaksNoRule(t, storyOf(seed)));
