@@ -56,6 +56,8 @@ export function beginRelease(tx: Transaction, request: BeginReleaseRequest, auth
     throw invalidArgument("invalid message or commit of a release");
   const newest = releasesOf(tx, stack).at(-1);
   if (!request.changesServices) {
+    // A rollback leaves migrations out, so it cannot tell that the failure of another release is over.
+    if (origin.restores && origin.restores !== newest?.origin?.restores) return 0;
     return newest && !isGood(newest) && isDeepStrictEqual(newest.services, presentServices(tx, stack))
       ? newest.number
       : 0;

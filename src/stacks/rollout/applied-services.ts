@@ -1,7 +1,9 @@
 /** Judges the services that a rollout has written, or that need no write: how far they are, and which have failed. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { StopWatch } from "../../client/convergence/unstopped.js";
 import type { Progress, ServiceView } from "../../client/convergence/view.js";
+import { isJob } from "../../model/service-spec.js";
 import { checkService, isRolledBack } from "../deploy/concurrent-changes.js";
 import { CrashLoops } from "../deploy/crash-loops.js";
 import { replacesTasks } from "../deploy/service-change.js";
@@ -109,7 +111,11 @@ export class AppliedServices {
       applied.checkedVersion = version;
     }
     const { rollbackWanted } = applied;
-    const progress = progressOf({ ...view, rollbackWanted });
+    const found = progressOf({ ...view, rollbackWanted });
+    // A migration has to complete even if those that wait for it need no write.
+    const isMigrating =
+      planned.runsOnce && !isJob(view.service.spec) && !isConditionMet("completed", view.service, found);
+    const progress = isMigrating ? { ...found, converged: false } : found;
     const isLost = isRolledBack(view.service) && !rollbackWanted;
     return { planned, view, isOld, progress, isLost };
   }

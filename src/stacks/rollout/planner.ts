@@ -2,13 +2,15 @@
  * Decides the next steps of a deployment, of a rollback to a release, and of the undo of a failed deployment. It makes
  * no call and reads no clock. It can begin at any point, from the plan, the recorded changes and the stack's state.
  */
+
 import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { RestartPolicy_RestartCondition as Restart, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { StackChange } from "../../api/generated/tswarm/v1/deployments.js";
 import type { ServiceView } from "../../client/convergence/view.js";
 import { serviceName } from "../../client/objects.js";
+import { isPaused, isUnfinished } from "../../model/last-converged.js";
 import { isStopped } from "../../model/stopped-service.js";
 import { isRolledBack } from "../deploy/concurrent-changes.js";
 import { progressOf } from "../deploy/service-progress.js";
@@ -208,11 +210,22 @@ function asLeft({ before, spec }: RolloutService, present: Service): Service {
 
 /** Returns what gives a service another attempt, if the cluster has given up on it. */
 function retrySpec(view: ServiceView): ServiceSpec | undefined {
-  const { spec, updateStatus } = view.service;
-  if (!spec?.task || progressOf({ ...view, rollbackWanted: true }).failure === undefined) return undefined;
-  if (updateStatus?.state === UpdateState.PAUSED || updateStatus?.state === UpdateState.ROLLBACK_PAUSED) return spec;
-  const hasFailed = taskFailure({ tasks: view.tasks.filter(({ id }) => view.upToDate.has(id)) });
-  return hasFailed && { ...spec, task: { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 } };
+  const { service, tasks, upToDate } = view;
+  const { spec } = service;
+  if (!spec?.task) return undefined;
+  const { failure, converged, completed, slots } = progressOf({ ...view, rollbackWanted: true });
+  if (failure !== undefined && isPaused(service)) return spec;
+  const own = tasks.filter(({ id }) => upToDate.has(id));
+  const hasFailed = failure !== undefined && taskFailure({ tasks: own }) !== undefined;
+  // A drain stops a task that is never restarted, and reports no failure.
+  const isGone = !converged && !completed && slots.length === 0 && !isUnfinished(service);
+  const wasStopped =
+    isGone &&
+    spec.task.restart?.condition === Restart.NONE &&
+    own.some(({ desiredState }) => desiredState === TaskState.SHUTDOWN);
+  return hasFailed || wasStopped
+    ? { ...spec, task: { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 } }
+    : undefined;
 }
 
 /** Describes which services have not converged, and why. */

@@ -60,7 +60,7 @@ export function planUndo(
   const awaited = predecessors.filter(({ successors }) => successors.every(({ isNew }) => isNew));
   const notes = failed.services
     .filter(({ runsOnce, before, spec }) => runsOnce && spec && changes.some(({ id }) => id === before?.id))
-    .filter(({ name }) => !targets.some((one) => one.name === name))
+    .filter(({ name, before }) => view.services.has(before!.id) && !targets.some((one) => one.name === name))
     .map(({ name }) => `service ${name} stays as it is, since migrations are not undone`);
   const networkOf = (target: string) => networks.find(({ id }) => id === target)?.spec;
   const services = targets.flatMap((target): RolloutService[] => {

@@ -103,6 +103,38 @@ test("a migration with the failure action rollback never returns to its earlier 
   t.deepEqual(migrations(), ["migrate:1", "migrate:2", "migrate:bad", "migrate:4"]);
 });
 
+test("each deployment waits for a migration that hangs, although no other service changes", async (t) => {
+  const { run, deploy, begin } = await startShop(t);
+  const file = (version: string) => ({ migrate: { image: `migrate:${version}` }, web: app("web:1", AFTER_MIGRATION) });
+  await run(deploy(file("1")));
+  const attempt = async () => {
+    const client = begin(deploy(file("slow")));
+    await client.untilError("migrate: 1 of 1 tasks running");
+    client.signal("SIGINT");
+    t.like(await client.outcome, { status: 130 });
+  };
+  await attempt();
+  await run("stack rollback --yes shop");
+  await attempt();
+  t.is((await run("stack history --format {{.State}} shop")).stdout, "deployed\ninterrupted\n");
+});
+
+test("a deployment repeats a migration that a drain has stopped", async (t) => {
+  const { cluster, run, deploy, untilBegun, living, fates, migrations } = await startShop(t);
+  const file = {
+    migrate: { image: "migrate:slow" },
+    web: app("web:1", { ...AFTER_MIGRATION, deploy: { replicas: 0 } }),
+  };
+  await run(deploy(file, "--detach --no-wait-order"));
+  await untilBegun("migrate:slow");
+  await run("node update --availability drain host1");
+  await cluster.until("the migration has stopped", () => living().length === 0);
+  await run("node update --availability active host1");
+  fates.set("migrate:slow", TaskState.COMPLETE);
+  await run(deploy(file));
+  t.deepEqual(migrations(), ["migrate:slow", "migrate:slow"]);
+});
+
 test("a deployment ends after a day without a client or any progress", async (t) => {
   const { cluster, deploy, begin, states, images } = await startShop(t);
   const client = begin(

@@ -63,18 +63,20 @@ test("the removal of a migration that hangs lets the next deployment plan again"
   t.deepEqual(images(), ["migrate:2", "web:2"]);
 });
 
-test("a deployment waits for a pre-start step", async (t) => {
-  const { run, deploy, begin, untilBegun, settle, migrations } = await startShop(t);
-  const file = (version: string) => deploy({ web: app(`web:${version}`, { pre_start: [{ command: "migrate" }] }) });
-  await run(file("1"));
-  begin(file("slow"));
-  await untilBegun("web:slow");
-  const fix = begin(file("3"));
-  await fix.untilError("waiting for the migration of shop_web");
-  await settle("web:slow", TaskState.COMPLETE);
-  t.like(await fix.outcome, { status: 0 });
-  t.deepEqual(migrations(), ["web:1", "web:slow", "web:3"]);
-});
+for (const end of ["completes", "is removed"]) {
+  test(`a deployment waits until a pre-start step ${end}`, async (t) => {
+    const { run, deploy, begin, untilBegun, settle, migrations } = await startShop(t);
+    const file = (version: string) => deploy({ web: app(`web:${version}`, { pre_start: [{ command: "migrate" }] }) });
+    await run(file("1"));
+    begin(file("slow"));
+    await untilBegun("web:slow");
+    const fix = begin(file("3"));
+    await fix.untilError("waiting for the migration of shop_web");
+    await (end === "completes" ? settle("web:slow", TaskState.COMPLETE) : run("service rm shop_web-pre-start"));
+    t.like(await fix.outcome, { status: 0 });
+    t.deepEqual(migrations(), ["web:1", "web:slow", "web:3"]);
+  });
+}
 
 test("a deployment waits for a handover", async (t) => {
   const { run, deploy, begin, living, agent, images } = await startShop(t);
