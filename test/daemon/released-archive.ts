@@ -1,6 +1,6 @@
 /** What a release has stored, and what its tsctl printed. It has private keys, so it is kept beside the repository. */
 import { execFileSync } from "node:child_process";
-import { lstatSync, readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ExecutionContext } from "ava";
 import { writeShiftedPrograms } from "../../scripts/fabric/shifted-clock.js";
@@ -19,11 +19,10 @@ export class ReleasedArchive {
   static unpack(t: ExecutionContext, commit: string): ReleasedArchive {
     const folder = temporaryDirectory(t);
     execFileSync("tar", ["-xzf", join(PROJECT, "../shared/released", commit, "state.tgz"), "-C", folder]);
-    const files = readdirSync(folder, { recursive: true, encoding: "utf8" })
-      .map((name) => lstatSync(join(folder, name)))
-      .filter((file) => file.isFile());
+    // A state folder has a link to its agent's pid in /proc, which a recursive `readdirSync` would follow.
+    const seconds = execFileSync("find", [folder, "-type", "f", "-printf", "%Ts "], { encoding: "utf8" }).split(" ");
     const programs = temporaryDirectory(t);
-    writeShiftedPrograms(programs, Math.max(...files.map(({ mtimeMs }) => mtimeMs)) + 60_000);
+    writeShiftedPrograms(programs, (Math.max(...seconds.map(Number)) + 60) * 1000);
     const { PATH } = process.env;
     process.env.PATH = `${programs}:${PATH}`;
     t.teardown(() => {
