@@ -18,6 +18,7 @@ import { leavingSinceMs, predecessorId } from "../task-succession.js";
 import type { Action, Outcome, Step } from "./action.js";
 import { sameTasks } from "./dirty.js";
 import { isEligibleNode, reconcileGlobalNode } from "./global.js";
+import { takeOverHostPort } from "./host-port-takeover.js";
 import { jobPhase, reconcileJobNode, reconcileJobSlot } from "./job.js";
 import { JobTally } from "./job-tally.js";
 import { reapableTasks } from "./reaper.js";
@@ -26,7 +27,7 @@ import { type ScalePlan, scaleJob, scaleReplicas } from "./replicated.js";
 import { ServiceRules } from "./service-rules.js";
 import type { ServiceStoreView } from "./service-store-view.js";
 import { isOpen, type Slot } from "./slot.js";
-import { progressOf } from "./slot-progress.js";
+import { isSpare, progressOf } from "./slot-progress.js";
 import { type SlotKey, SlotTable } from "./slot-table.js";
 import { lastUpdate, updateInProgress } from "./task-marks.js";
 import { UpdateTally } from "./update-tally.js";
@@ -237,7 +238,8 @@ export class ServiceReconciler {
     const progress = progressOf(slot, rules, view);
     // The other slots wait for this one's sidecars, which may need the new owner to come back.
     const isIdle = progress.phase === "old" && progress.isRunning && view.areSidecarsAway?.(slot.tasks[0]!);
-    this.#update.see(slot, isIdle ? { ...progress, isRunning: false, isPrimary: false } : progress);
+    const seen = isIdle ? { ...progress, isRunning: false, isPrimary: false } : progress;
+    this.#update.see(slot, seen, isSpare(slot, progress, view.historyLimit));
     const { busyUntilMs, awaited } = progress;
     if (rules.update !== undefined && awaited && stateOf(awaited) === TaskState.RUNNING) {
       timers.push({ key, atMs: view.nowMs + PROXY_CHECK_MS });
@@ -267,13 +269,25 @@ export class ServiceReconciler {
       for (const slot of this.#update.next(this.#update.idle, () => false)) handled.add(slot);
     }
     if (decision.change) return [[decision.change]];
-    if (update === undefined || decision.start === 0) return [];
+    if (update === undefined) return [];
+    if (decision.start === 0) return this.#unblock(rules, view, handled, timers);
     if (decision.start > MAX_STEPS) this.#isDue = true;
     const next = this.#update.next(Math.min(decision.start, MAX_STEPS), (slot) => handled.has(slot));
     return next.map((slot) => {
       handled.add(slot);
       return replaceSlot(slot, rules.settings.order, update, view);
     });
+  }
+
+  /** Helps only the slot that has waited longest, so that one at a time is interrupted, whatever the parallelism. */
+  #unblock(rules: ServiceRules, view: ServiceStoreView, handled: Set<Slot>, timers: ServiceTimer[]): readonly Step[] {
+    const { awaited } = this.#update;
+    const slot = awaited && this.#table.get(this.#table.keyOf(awaited));
+    if (!slot) return [];
+    const { steps, wakeAtMs } = takeOverHostPort(slot, this.#table.slots(), rules, view);
+    if (wakeAtMs !== undefined) timers.push({ key: undefined, atMs: wakeAtMs });
+    if (steps.length > 0) handled.add(slot);
+    return steps;
   }
 
   /** Returns what the service's budget means for its update; undefined without either. */
@@ -362,6 +376,9 @@ export class ServiceReconciler {
     const state = stateOf(task);
     // A task that is to leave its node waits less long for a successor that has no node.
     if (hasOthers && state <= TaskState.ASSIGNED && predecessorId(task) !== undefined) return true;
+    // Whether an update waits for a slot depends on whether it finds a node.
+    const isVerdict = previous.nodeId === "" && (task.nodeId !== "" || !task.status?.err !== !previous.status?.err);
+    if (isVerdict && this.#rules?.update !== undefined) return true;
     const isNewNote = state === TaskState.RUNNING && task.status?.message !== previous.status?.message;
     if (state === stateOf(previous) && !isNewNote) return false;
     if (hasEnded(task)) return true;

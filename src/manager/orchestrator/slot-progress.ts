@@ -15,6 +15,7 @@ import {
   type Slot,
   upSinceMs,
   wantedTasks,
+  wasPlaced,
 } from "./slot.js";
 import { hasFailedIn, isMadeBy, isMadeByUpdate, isOnTrialIn, isResuming } from "./task-marks.js";
 import type { UpdateSettings } from "./update-settings.js";
@@ -81,6 +82,13 @@ export function progressOf(slot: Slot, rules: ProgressRules, context: ClusterCon
   if (watchedFromMs === undefined || failedTaskId !== undefined) return { ...progress, isOnTrial };
   const provenMs = watchedFromMs + rules.settings.monitorMs;
   return settled({ ...progress, isOnTrial, busyUntilMs: Math.max(busyUntilMs, provenMs) }, context);
+}
+
+/** Whether the slot waits for a node and has never had one, so that the update has taken nothing from it. */
+export function isSpare(slot: Slot, { awaited }: SlotProgress, historyLimit: number): boolean {
+  // Without a history, a slot that the update has emptied looks the same.
+  const hasHistory = historyLimit < 0 || historyLimit > 1;
+  return hasHistory && Boolean(awaited?.status?.err) && !wasPlaced(slot);
 }
 
 /** The task of an earlier attempt may go on. Its failure does not count, because the cause may be gone by now. */

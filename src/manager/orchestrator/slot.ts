@@ -69,6 +69,11 @@ export function isOpen(slot: Slot): boolean {
   return false;
 }
 
+/** Whether one of the tasks in the slot's history has had a node. */
+export function wasPlaced(slot: Slot): boolean {
+  return slot.tasks.some(({ nodeId }) => nodeId !== "");
+}
+
 export function createdMs(task: Task): number {
   return timestampMs(task.meta?.createdAt);
 }

@@ -2,7 +2,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { isWanted, stateOf } from "../task-life.js";
-import type { Slot } from "./slot.js";
+import { type Slot, wasPlaced } from "./slot.js";
 import type { SlotProgress } from "./slot-progress.js";
 
 export class UpdateTally {
@@ -14,12 +14,18 @@ export class UpdateTally {
   readonly #tried = new Set<Slot>();
   readonly #onTrial = new Set<Slot>();
   readonly #failed = new Map<Slot, string>();
+  readonly #placed = new Set<Slot>();
+  /** Slots that have never found a node. The update waits for them only if no other slot can show that it works. */
+  readonly #spare = new Set<Slot>();
+  readonly #sets = [this.#idle, this.#running, this.#primaries, this.#tried, this.#onTrial, this.#placed, this.#spare];
   #lastProgressMs = 0;
   #watchedFromMs = 0;
 
   /** Records the current progress of a slot. */
-  see(slot: Slot, progress: SlotProgress): void {
-    const { phase } = progress;
+  see(slot: Slot, progress: SlotProgress, isSpare = false): void {
+    const phase = isSpare ? "current" : progress.phase;
+    put(this.#spare, slot, isSpare);
+    put(this.#placed, slot, wasPlaced(slot));
     put(this.#idle, slot, phase === "old" && !progress.isRunning);
     put(this.#running, slot, phase === "old" && progress.isRunning && !progress.isPrimary);
     put(this.#primaries, slot, phase === "old" && progress.isPrimary === true);
@@ -38,14 +44,14 @@ export class UpdateTally {
 
   /** Removes a slot that no longer takes part in the update. */
   forget(slot: Slot): void {
-    for (const set of [this.#idle, this.#running, this.#primaries, this.#tried, this.#onTrial]) set.delete(slot);
+    for (const set of this.#sets) set.delete(slot);
     this.#inProgress.delete(slot);
     this.#failed.delete(slot);
   }
 
   /** Resets the tally, as when another update begins. */
   clear(): void {
-    for (const set of [this.#idle, this.#running, this.#primaries, this.#tried, this.#onTrial]) set.clear();
+    for (const set of this.#sets) set.clear();
     this.#inProgress.clear();
     this.#failed.clear();
     this.#lastProgressMs = 0;
@@ -71,7 +77,7 @@ export class UpdateTally {
 
   /** The number of slots that count against the update's parallelism. */
   get underWay(): number {
-    return this.#inProgress.size;
+    return this.#inProgress.size + (this.#placed.size === 0 ? this.#spare.size : 0);
   }
 
   /** The number of slots that the update concerns, whether it has reached them or not. */
@@ -91,7 +97,8 @@ export class UpdateTally {
   /** A task that the update waits for, in its current state; undefined when it waits for none. */
   get awaited(): Task | undefined {
     for (const [slot, task] of this.#inProgress) if (task) return slot.tasks.find(({ id }) => id === task.id) ?? task;
-    return undefined;
+    const [spare] = this.#placed.size === 0 ? this.#spare : [];
+    return spare?.tasks.findLast(isWanted);
   }
 
   /** Returns the task that has to stop for the update to go on; undefined while it waits for something else. */

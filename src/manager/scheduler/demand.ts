@@ -30,7 +30,7 @@ export function excessOver(demand: Demand, other: Demand): Demand {
   };
 }
 
-function hostPortsOf({ endpoint }: Task): readonly string[] {
+export function hostPortsOf({ endpoint }: Task): readonly string[] {
   if (!endpoint) return NO_PORTS;
   const ports = endpoint.ports.length > 0 ? endpoint.ports : (endpoint.spec?.ports ?? []);
   return ports.some(isHostPort) ? [...new Set(ports.filter(isHostPort).map(portKey))] : NO_PORTS;

@@ -37,7 +37,10 @@ export function rivalsOf(
     const candidates = nodeId === "" ? read.all("task") : read.find("task", "node", nodeId);
     const servers = candidates.filter((other) => stateOf(other) >= TaskState.ASSIGNED && serves(read, other, volume));
     const live = servers.filter(isOnNode).map((other) => ({ task: other, nodeId: other.nodeId }));
-    return (live.length > 0 || pin?.isReleased || task.slot === 0 ? live : returning(read, servers, volume, pin))
+    const users = live.length > 0 || pin?.isReleased || task.slot === 0 ? live : returning(read, servers, volume, pin);
+    const heir = users.length === 0 ? arriving(read, task, volume, service) : undefined;
+    if (heir) return [{ task: heir, nodeId: heir.nodeId, volume: volume.name, blocks: true }];
+    return users
       .filter((user) => !isOrchestrated(read, task, user.task, isRemote))
       .map((user) => ({
         ...user,
@@ -83,6 +86,19 @@ function returning(
   const slot = read.find("task", "slot", taskSlotKey(last));
   const next = slot.filter((task) => isWanted(task) && !isOnNode(task) && serves(read, task, volume));
   return next.map((task) => ({ task, nodeId: pin?.nodeId || last.nodeId }));
+}
+
+/**
+ * Finds the service's server that an update has yet to bring to this volume. If an added replica took the volume first,
+ * that server could never be replaced, and the two would answer under one name with different data.
+ */
+function arriving(read: StoreReader, task: Task, volume: ServerVolume, service: Service): Task | undefined {
+  if (!runsOneServer(volume, service.spec) || !read.get("task", task.id) || predecessor(read, task)) return undefined;
+  // The slot's last task stands for one that waits for a node, as during a backup.
+  return read
+    .find("task", "service", service.id)
+    .flatMap((other) => (isWanted(other) && predecessor(read, other)) || [])
+    .find((last) => serverVolumes(last, service).length > 0 && !serves(read, last, volume));
 }
 
 /** Whether the orchestrator decides when a task follows another, so that it can be given its node and image already. */

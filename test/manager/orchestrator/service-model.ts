@@ -4,7 +4,11 @@ import {
   NodeSpec_Availability as Availability,
   TaskSpec,
 } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
-import { NodeStatus_State as NodeState, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import {
+  NodeStatus_State as NodeState,
+  PortConfig_PublishMode as PublishMode,
+  TaskState,
+} from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../../src/async/get-or-add.js";
 import type { Action, Step } from "../../../src/manager/orchestrator/action.js";
 import { type Pass, ServiceReconciler } from "../../../src/manager/orchestrator/service-reconciler.js";
@@ -67,6 +71,7 @@ export interface TaskRow {
   /** The job iteration that the task belongs to. */
   readonly iteration?: number;
   readonly err?: string;
+  readonly hostPort?: number;
   /** Whether the task is on a network. */
   readonly isAttached?: boolean;
   readonly labels?: Readonly<Record<string, string>>;
@@ -91,6 +96,7 @@ export function tasksOf(rows: readonly TaskRow[]): readonly Task[] {
         serviceAnnotations: { labels: row.routes },
         networks: [{ network: { spec: { ingress: true } } }],
       }),
+      ...(row.hostPort && { endpoint: { ports: [{ publishedPort: row.hostPort, publishMode: PublishMode.HOST }] } }),
       meta: { createdAt: { seconds: at }, updatedAt: { seconds: row.changed ?? since } },
       annotations: { labels: { ...marks(row, version), ...row.labels } },
       ...(row.iteration === undefined ? {} : { jobIteration: { index: row.iteration } }),

@@ -305,6 +305,30 @@ test("an update that makes no progress ends, with the reason", (t) => {
   );
 });
 
+test("a slot that has never found a node holds up an update only if no other has found one", (t) => {
+  const going = service({}, UPDATING);
+  t.deepEqual(lines(reconcile(going, [stuck, old(2), old(3)])), ["create 2 READY"]);
+  t.deepEqual(lines(reconcile(going, [stuck, young(2), young(3)])), ["update completed"]);
+  t.deepEqual(lines(reconcile(going, [{ ...stuck, err: "" }, old(2), old(3)])), [], "it may yet find one");
+  t.deepEqual(lines(reconcileService(going, [stuck, old(2), old(3)], { now: 200, nodes: NODES, history: 1 })), []);
+  const all = [1, 2, 3].map((slot) => ({ ...stuck, id: `new${slot}`, slot }));
+  t.regex(lines(reconcile(going, all, 700)).join(), /^update paused after no progress/);
+});
+
+test("start-first: a proven version takes over the old task's host port, while another replica serves", (t) => {
+  const plan = (state: UpdateState, others: readonly TaskRow[], now = 130, hostPort = 80) => {
+    const slot = [old(1, { hostPort }), { ...stuck, hostPort: 80 }];
+    return lines(reconcile(service({ order: Order.START_FIRST }, state), [...slot, ...others], now));
+  };
+  const takeover = ["new1 → SHUTDOWN, create 1 READY"];
+  t.deepEqual(plan(UPDATING, [young(2), young(3)]), takeover);
+  t.deepEqual(plan(ROLLBACK_STARTED, [old(2), old(3)]), takeover);
+  t.deepEqual(plan(UPDATING, [young(2), young(3)], 129), []);
+  t.deepEqual(plan(UPDATING, [young(2), young(3)], 130, 81), []);
+  t.deepEqual(plan(UPDATING, [old(2), old(3)]), []);
+  t.deepEqual(plan(ROLLBACK_STARTED, [old(2, { state: "STARTING" }), old(3, { state: "STARTING" })]), []);
+});
+
 test("the deadline is the service's, counts from the last progress, and can be switched off", (t) => {
   const tasks = [stopped(1), stuck, stopped(2), young(2, { since: 190 }), old(3)];
   const both = service({ parallelism: 2, maxFailureRatio: 1 }, UPDATING);

@@ -97,6 +97,17 @@ for (const [kind, wish] of Object.entries(REPLICATING)) {
   });
 }
 
+for (const source of ["data", "other"]) {
+  test(`an update to volume ${source} replaces the server, while added replicas wait`, async (t) => {
+    const world = await VolumeWorld.of(t);
+    await world.deploy("db", DB);
+    await world.deploy("db", { ...DB, replicas: 3 });
+    await world.deploy("db", { image: "postgres:18", replicas: 3, volumes: [{ ...DATA, source }] });
+    await world.pass(10_000);
+    t.like(world.running("db"), [{ slot: 1, spec: { runtime: { value: { image: "postgres:18" } } } }, undefined]);
+  });
+}
+
 test("replicas with a volume each may share a node", async (t) => {
   const world = await VolumeWorld.of(t, ["a"]);
   await world.deploy("db", { ...DB, replicas: 2, volumes: [{ ...DATA, source: "data{{.Task.Slot}}" }] });
