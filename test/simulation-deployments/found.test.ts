@@ -39,3 +39,36 @@ for (const [what, step] of Object.entries({ "an automatic rollback": DEPLOY, "an
     step,
   );
 }
+story(
+  "a rollback does not run a migration that had left the file before it was pruned",
+  { migration: "service" },
+  edit({ migration: "none", web: "v1" }),
+  { ...DEPLOY, flags: [] },
+  edit({ web: "v2" }),
+  DEPLOY,
+  { kind: "stack rollback" },
+);
+story(
+  "a rollback that changes nothing names the half release that it skips",
+  { adminName: "admin" },
+  edit({ admin: "v1", web: "v1-broken" }),
+  DEPLOY,
+  edit({ admin: "v0" }),
+  DEPLOY,
+  { kind: "stack rollback" },
+);
+story(
+  "a password whose deployment was undone can be deployed again",
+  { adminName: "admin", password: "p0" },
+  edit({ password: "p1", web: "v1-broken" }),
+  OR_UNDO,
+  edit({ web: "v2" }),
+  DEPLOY,
+);
+story(
+  "one warning covers a port that opens with each crash",
+  { adminName: "admin", port: "host", replicas: 1, onFailure: "pause" },
+  edit({ admin: "v1-broken", isPortLocal: false }),
+  DEPLOY,
+  { kind: "prune", nextMs: 10_000 },
+);

@@ -3,6 +3,7 @@ import test from "ava";
 import { releasedBuild } from "../cluster/released-build.js";
 import { seedsIn } from "../seed-ranges.js";
 import { breaksNoRule } from "./breaks-no-rule.js";
+import { simulate } from "./simulate.js";
 import { type Step, storyOf } from "./story.js";
 import { loadTsctl } from "./tsctl-client.js";
 
@@ -28,3 +29,11 @@ test.serial("the undo of 0.3.0 restores no version that never converged", (t) =>
     { released },
   ),
 );
+
+test.serial("the events name the migration that an undo by 0.3.0 leaves", async (t) => {
+  const { trace } = await simulate(
+    { seed: 1, first: { migration: "service" }, actions: [broken(1), UNDO] },
+    { released },
+  );
+  t.regex(trace.join("\n"), /event: service shop_migrate stays as it is, since migrations are not undone/);
+});

@@ -84,7 +84,9 @@ function showPlan(invocation: Invocation, plan: RollbackPlan, hasChanges: boolea
     const text = rollbackLines(plan).map((line) => `${visible(line)}\n`);
     if (isJson) terminal.writeError(text.join(""));
     else terminal.write(text.join(""));
-  } else if (flags.dryRun === true) {
-    terminal.writeError(`nothing to change: the services are those of release ${plan.release.number}\n`);
+  } else {
+    for (const note of plan.notes ?? []) terminal.writeError(`${visible(note)}\n`);
+    if (flags.dryRun === true)
+      terminal.writeError(`nothing to change: the services are those of release ${plan.release.number}\n`);
   }
 }

@@ -92,9 +92,13 @@ export async function writeService(
   revise: (write: ServiceWrite, nowMs: number) => Service,
 ): Promise<ServiceWriteResponse> {
   const { context, serviceId } = asked;
-  const { store, features, cause } = context;
+  const { store, features } = context;
+  const cause = { ...context.cause };
   const prepared = await prepareWrite(asked);
   await store.update((tx) => {
+    // A transaction may be tried again.
+    const events = [...(context.cause?.events ?? [])];
+    cause.events = events;
     const stored = asked.stored && findService(tx, serviceId);
     const write = resolveWrite({ ...prepared, stored }, tx);
     verifyWrite(write, tx);
@@ -111,7 +115,8 @@ export async function writeService(
         isCurrent ? stored.meta?.version : features.baseVersion(tx, stored, write.serviceVersion),
       );
     }
-    for (const [step] of stepsFor(write)) service = step.apply?.(service, write, tx) ?? service;
+    for (const [step] of stepsFor(write))
+      service = step.apply?.(service, write, tx, (event) => events.push(event)) ?? service;
     if (stored) tx.update("service", service);
     else tx.create("service", service);
   }, cause);

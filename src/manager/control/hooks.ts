@@ -5,7 +5,7 @@ import type { ClusterSpec, ServiceSpec } from "../../api/generated/docker/swarmk
 import type { Version } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ImageReport, ServiceWrite as WriteRequest } from "../../api/generated/tswarm/v1/service_images.js";
 import type { ServiceVersion } from "../../model/last-converged.js";
-import type { Cause } from "../../store/cause.js";
+import type { Cause, NewEvent } from "../../store/cause.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -86,8 +86,8 @@ export interface AdmissionStep<Leader = unknown> {
   prepare?(write: ServiceWrite, leader: Leader | undefined): Promise<Partial<ServiceWrite> | undefined>;
   /** Checks the specification, now with the ids of its networks and secrets, in the transaction that stores it. */
   verify?(write: ServiceWrite, read: StoreReader): void;
-  /** Writes the feature's records in that transaction. @returns the service to store */
-  apply?(service: Service, write: ServiceWrite, tx: Transaction): Service;
+  /** Writes the feature's records and events in that transaction. @returns the service to store */
+  apply?(service: Service, write: ServiceWrite, tx: Transaction, record: (event: NewEvent) => void): Service;
 }
 
 /** A dry run of a deployment, after all its services have been tried. */

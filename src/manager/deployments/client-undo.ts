@@ -3,18 +3,16 @@
  * admission gives such an undo the rules of the leader's own.
  */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { RestartPolicy_RestartCondition as Restart, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { Writer } from "../../api/generated/tswarm/v1/service_images.js";
 import { hasLeftPrevious } from "../../model/last-converged.js";
-import { hasSchedule } from "../../model/schedules/labels.js";
 import { isStopped } from "../../model/stopped-service.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { AdmissionStep, ServiceWrite } from "../control/hooks.js";
+import { skippedUndo } from "../events/service-events.js";
 import { releasesOf, stackOf } from "../history/release-records.js";
 import { runsOnce } from "../history/release-versions.js";
 import { serviceName } from "../names.js";
-import { stateOf } from "../task-life.js";
 
 export const CLIENT_UNDO: AdmissionStep = {
   paths: ["update"],
@@ -27,8 +25,11 @@ export const CLIENT_UNDO: AdmissionStep = {
     );
   },
   // An old migration must not run against the present data. A refusal would end the undo of the other services.
-  apply: (service, write, tx) =>
-    isClientUndo(write) && isMigration(tx, write.stored!) ? { ...write.stored!, meta: service.meta } : service,
+  apply(service, write, tx, record) {
+    if (!isClientUndo(write) || !isMigration(tx, write.stored!)) return service;
+    record(skippedUndo(service));
+    return { ...write.stored!, meta: service.meta };
+  },
 };
 
 function isClientUndo({ restoredSpec, writer, stored }: ServiceWrite): boolean {
@@ -37,10 +38,7 @@ function isClientUndo({ restoredSpec, writer, stored }: ServiceWrite): boolean {
 
 /** 0.3.0 records no dependencies, so a service also counts that has completed and is never restarted. */
 function isMigration(read: StoreReader, service: Service): boolean {
-  const { id, spec } = service;
-  if (runsOnce(spec!, releasesOf(read, stackOf(service)!))) return true;
-  if (spec!.task?.restart?.condition !== Restart.NONE || hasSchedule(spec)) return false;
-  return read.find("task", "service", id).some((task) => stateOf(task) === TaskState.COMPLETE);
+  return runsOnce(service.spec!, releasesOf(read, stackOf(service)!), read.find("task", "service", service.id));
 }
 
 /** Whether a version came after the last one that converged, and is not the present one. */

@@ -65,6 +65,10 @@ export function serviceOpenings(
   });
 }
 
+export function skippedUndo(service: Service): NewEvent {
+  return { ...event(service, "update", " stays as it is, since migrations are not undone"), warning: true };
+}
+
 export function serviceRebalance(service: Service, moves: number): NewEvent {
   return event(service, "rebalance", ` is being rebalanced: ${moves} of its tasks will move`);
 }

@@ -53,7 +53,11 @@ export function neededIds(read: StoreReader, owner: string): readonly string[] {
 export function withEndedReleases(event: NewEvent, { kind, object }: StoreEvent, read: StoreReader): NewEvent {
   const before = new Overlay(read);
   before.put(kind, object);
-  const ended = allKeptReleases(read).filter((release) => idsNeededBy(before, release).includes(object.id));
+  const ended = allKeptReleases(read).filter((release) => {
+    const [had, has] = [idsNeededBy(before, release), idsNeededBy(read, release)];
+    // A route falls back to an earlier version of its secret.
+    return had.includes(object.id) && (has.includes(object.id) || has.length < had.length);
+  });
   return naming(event, ended);
 }
 

@@ -1,10 +1,11 @@
 /** Compares what a stack runs with its releases. Any client may have written its services. The module is pure. */
-import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { isDeepStrictEqual } from "node:util";
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import type { Release, ReleasedService } from "../../api/generated/tswarm/v1/releases.js";
+import { type Release, type ReleasedService, ReleaseOrigin } from "../../api/generated/tswarm/v1/releases.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import { hasRunToEnd, isMigration } from "../../model/runs-once.js";
 import { hasSchedule, PAUSED_LABEL } from "../../model/schedules/labels.js";
-import { isJob } from "../../model/service-spec.js";
 import { specChanges } from "../../model/spec-changes.js";
 import { heldNode, withHold } from "../../model/volume-hold.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -59,9 +60,30 @@ export function withPresentState(old: ServiceSpec, present: ServiceSpec, isScale
   return withHold(spec, heldNode(present));
 }
 
-/** Whether a write would run the service to its end: it is a job, or in one of the releases others wait for that. */
-export function runsOnce(spec: ServiceSpec, releases: readonly Release[]): boolean {
+/** Whether the service is a migration, by itself or in one of the releases. */
+export function runsOnce(spec: ServiceSpec, releases: readonly Release[], tasks?: readonly Task[]): boolean {
   const isAwaited = ({ origin }: Release) =>
     origin?.dependencies.some(({ needs, condition }) => needs === spec.annotations?.name && condition === "completed");
-  return (isJob(spec) && !hasSchedule(spec)) || releases.some(isAwaited);
+  return isMigration(spec, releases.some(isAwaited), tasks);
+}
+
+/**
+ * Records the migrations that no service waits for, such as one that has left the file, since their tasks are gone
+ * after a prune. Each becomes a dependency without a service, which the rollbacks of older managers respect too.
+ */
+export function withMigrations(read: StoreReader, release: Release, earlier: readonly Release[]): Release {
+  const named = release.origin?.dependencies.filter(({ service }) => service !== "") ?? [];
+  const having = (dependencies: typeof named): Release => ({
+    ...release,
+    origin: ReleaseOrigin.fromPartial({ ...release.origin, dependencies }),
+  });
+  const plain = release.origin ? having(named) : release;
+  const further = release.services.flatMap(({ id, name, revision }) => {
+    const spec = read.get("service", id)!.spec!;
+    const tasks = read.find("task", "service", id);
+    const same = earlier.filter((one) => isDeepStrictEqual(releasedAs(one, name), { name, id, revision }));
+    const isUnnamed = runsOnce(spec, same, hasRunToEnd(spec, tasks) ? tasks : []) && !runsOnce(spec, [plain]);
+    return isUnnamed ? { service: "", needs: name, condition: "completed", isOptional: false } : [];
+  });
+  return further.length > 0 ? having([...named, ...further]) : plain;
 }

@@ -23,6 +23,7 @@ import { withImageCommit } from "./release-commit.js";
 import { judgedReleases, unrecorded } from "./release-convergence.js";
 import { releasedSpecs } from "./release-needs.js";
 import { allKeptReleases, RELEASES, releasesOf, removeReleases, servicesOf, stackOf } from "./release-records.js";
+import { withMigrations } from "./release-versions.js";
 import { orphanedRevisions, removeRevisions, storePresentRevision } from "./revision-records.js";
 
 /** Enough for a stack of a thousand services. */
@@ -79,10 +80,8 @@ function recordPresent(tx: Transaction, stack: string): number {
   // Other clients know no order, and a rollback needs one.
   const origin = newest?.origin && { dependencies: newest.origin.dependencies };
   const services = presentServices(tx, stack);
-  save(
-    tx,
-    Release.fromPartial({ ...found, stack, number: last + 1, time: tx.now, state: State.FOUND, origin, services }),
-  );
+  const release = { ...found, stack, number: last + 1, time: tx.now, state: State.FOUND, origin, services };
+  save(tx, withMigrations(tx, Release.fromPartial(release), releases));
   return last + 1;
 }
 
@@ -94,8 +93,8 @@ export function finishRelease(tx: Transaction, { stack, number, state }: FinishR
   // A client repeats a call whose answer was lost.
   if (isGood(release)) return;
   const services = presentServices(tx, stack);
-  const finished = { ...release, state, services };
   const earlier = releasesOf(tx, stack).filter((one) => one.number < number);
+  const finished = withMigrations(tx, { ...release, state, services }, earlier);
   if (services.length > 0) save(tx, { ...finished, origin: withImageCommit(tx, finished, earlier) });
   else removeReleases(tx, releasesOf(tx, stack));
   removeOrphans(tx);

@@ -3,15 +3,14 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
-  RestartPolicy_RestartCondition as Restart,
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
   type UpdateStatus,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { compareTimes } from "../../api/time.js";
 import { PRE_STOP_FOR_LABEL } from "../../model/labels/task-label.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
 import { hasRunWell, withRanWell } from "../../model/ran-well.js";
+import { hasRunToEnd } from "../../model/runs-once.js";
 import { type SafeRollback, safeRollback } from "../../model/safe-rollback.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import type { Clock } from "../../store/clock.js";
@@ -158,21 +157,11 @@ function isUnchanged(tx: Transaction, seen: Service): boolean {
   return service !== undefined && service.spec === seen.spec && service.updateStatus === seen.updateStatus;
 }
 
-/** Whether the service ran to its end before this version, as a migration does. */
-function hasCompleted(read: StoreReader, { id, specVersion }: Service, previous: ServiceSpec): boolean {
-  if ((previous.task?.restart?.condition ?? Restart.ANY) === Restart.ANY) return false;
-  const earlier = read.find("task", "service", id).filter((task) => task.specVersion?.index !== specVersion?.index);
-  // A task that an update has stopped was serving.
-  const hasServed = (task: Task): boolean => !hasEnded(task) || stateOf(task) === TaskState.SHUTDOWN;
-  const last = earlier
-    .filter((task) => hasServed(task) || stateOf(task) === TaskState.COMPLETE)
-    .sort((a, b) => compareTimes(b.meta?.createdAt, a.meta?.createdAt))[0];
-  return last !== undefined && !hasServed(last) && earlier.every(hasEnded);
-}
-
 /** Says why no task of the previous version can or may start. */
 function rollbackObstacle(read: StoreReader, service: Service, previous: ServiceSpec): string | undefined {
-  if (hasCompleted(read, service, previous)) return "task has completed, and would run again";
+  const tasks = read.find("task", "service", service.id);
+  const earlier = tasks.filter(({ specVersion }) => specVersion?.index !== service.specVersion?.index);
+  if (hasRunToEnd(previous, earlier)) return "task has completed, and would run again";
   const [missing] = missingObjects(read, previous);
   if (missing) return `${missing} was removed`;
   const ports = addedPorts(previous.endpoint?.ports ?? [], service);

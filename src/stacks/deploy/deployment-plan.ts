@@ -4,8 +4,7 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { DeploymentPlan, type PlannedService, type StackChange } from "../../api/generated/tswarm/v1/deployments.js";
 import { ResolveImages } from "../../api/generated/tswarm/v1/service_images.js";
-import { hasSchedule } from "../../model/schedules/labels.js";
-import { isJob } from "../../model/service-spec.js";
+import { isMigration } from "../../model/runs-once.js";
 import { obsoleteObjects } from "./clean-up.js";
 import type { LiveObjects } from "./live-stack.js";
 import type { Plan, ServicePlan } from "./plan.js";
@@ -75,7 +74,7 @@ export function deploymentOf(
       hasReplicas: wanted.hasReplicas,
       dependsOn: ignoreOrder ? [] : wanted.dependsOn,
       resolve: images?.resolve ?? ResolveImages.WHEN_NEW,
-      runsOnce: awaited.has(wanted.name) || (isJob(wanted.spec) && !hasSchedule(wanted.spec)),
+      runsOnce: isMigration(wanted.spec, awaited.has(wanted.name)),
       isResized: changes.some(({ part }) => part === "resources" || part === "mode"),
     };
   };

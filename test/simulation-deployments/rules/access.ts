@@ -1,4 +1,5 @@
 /** Rule 3: access never widens without a refusal or a warning. */
+import type { Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { isUnfinished } from "../../../src/model/last-converged.js";
 import { isDeploymentBy, type RuleMaker } from "../journal.js";
 
@@ -18,9 +19,10 @@ export const accessRule: RuleMaker = ({ doors, acts }, broken) => {
   return {
     doorChanged(door, before) {
       if (doors.get(door) !== "admitted") return;
-      // A new password widens nothing, but one that was revoked does.
-      if (before === "refused" && (!door.startsWith("password") || everAdmitted.has(door)))
-        opened.add(door.split(" ")[0]!);
+      // A new password widens nothing, but one that was revoked does. That of the newest file is not revoked.
+      const newest = acts.findLast(({ step }) => step.kind === "deploy")?.app.password;
+      const isRevoked = everAdmitted.has(door) && door !== `password ${newest}`;
+      if (before === "refused" && (!door.startsWith("password") || isRevoked)) opened.add(door.split(" ")[0]!);
       everAdmitted.add(door);
     },
     rested(services, events) {
@@ -36,8 +38,14 @@ export const accessRule: RuleMaker = ({ doors, acts }, broken) => {
       if (events.some((text) => /_(sidecar|fetcher) removed/.test(text))) opened.delete("tunnel");
       for (const kind of opened) if (!announced.has(kind)) broken(`a ${kind} has opened in silence`);
       if (!services.some(isUnfinished)) announced.clear();
+      // The port of an update that keeps crashing opens with each attempt, and one warning covers them all.
+      if (services.some((one) => isUnfinished(one) && hasOpenPort(one))) opened.delete("port");
       for (const kind of [...opened, "path", "password"]) announced.delete(kind);
       opened.clear();
     },
   };
 };
+
+function hasOpenPort({ spec }: Service): boolean {
+  return !!spec?.endpoint?.ports.length && !spec.annotations?.labels["tswarm.publish-on"];
+}

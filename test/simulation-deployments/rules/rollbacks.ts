@@ -20,6 +20,8 @@ export const rollbackRule: RuleMaker = (journal, broken) => {
   let before: readonly State[] = [];
   /** What ran before the last deployment, while nothing else has happened since. */
   let previous: readonly State[] | undefined;
+  /** The states that failed files have left behind. A rollback may pass them over, if it says so. */
+  const halves = new Set<string>();
 
   function checkService(old: State, { name, role, version, message }: State): void {
     // After a completed update, `service rollback` returns to any previous version, as in Docker.
@@ -31,13 +33,18 @@ export const rollbackRule: RuleMaker = (journal, broken) => {
   }
 
   function checkStack(act: Act, now: readonly State[]): void {
-    if (act.step.kind === "stack rollback" && act.status === 0 && previous && textOf(now) !== textOf(previous))
+    const maySkip =
+      previous && halves.has(textOf(previous)) && act.output().includes("did not converge, and is skipped");
+    if (
+      act.step.kind === "stack rollback" &&
+      act.status === 0 &&
+      previous &&
+      !maySkip &&
+      textOf(now) !== textOf(previous)
+    )
       broken(`stack rollback has skipped a version: ${textOf(now)} instead of ${textOf(previous)}`);
     if (!isDeploymentBy(act, "tsctl") || !hasFlag(act, "--rollback-on-failure") || !isWhole(before)) return;
-    const isDeployed = servicesOf(act.app).every(([role, name]) =>
-      now.some((one) => one.name === name && one.version === act.app[role]),
-    );
-    if (!isDeployed && textOf(now) !== textOf(before) && !WOULD_OPEN.test(act.output()))
+    if (!isDeployed(act, now) && textOf(now) !== textOf(before) && !WOULD_OPEN.test(act.output()))
       broken(`half a release: ${textOf(now)} instead of ${textOf(before)}`);
   }
 
@@ -52,6 +59,9 @@ export const rollbackRule: RuleMaker = (journal, broken) => {
       if (act) checkStack(act, now);
       const isRelease = act && isDeploymentBy(act, "tsctl") && isWhole(before) && textOf(now) !== textOf(before);
       if (acts.length > 0) previous = isRelease ? before : undefined;
+      const deployments = acts.filter(({ step }) => step.kind === "deploy");
+      if (deployments.some((one) => isDeployed(one, now))) halves.delete(textOf(now));
+      else if (deployments.length > 0 && textOf(now) !== textOf(before)) halves.add(textOf(now));
       before = now;
     },
   };
@@ -75,6 +85,10 @@ function stateOf(service: Service, { running }: Journal): State | undefined {
 function asksFor({ step, app }: Act, role: Role, version: string): boolean {
   if (step.kind === "service update") return step.version === version;
   return step.kind === "stack rollback" || (step.kind === "deploy" && app[role] === version);
+}
+
+function isDeployed({ app }: Act, states: readonly State[]): boolean {
+  return servicesOf(app).every(([role, name]) => states.some((one) => one.name === name && one.version === app[role]));
 }
 
 function isWhole(states: readonly State[]): boolean {
