@@ -60,8 +60,10 @@ story(
 story(
   "a password whose deployment was undone can be deployed again",
   { adminName: "admin", password: "p0" },
+  { kind: "service rm", role: "admin" },
   edit({ password: "p1", web: "v1-broken" }),
-  OR_UNDO,
+  { ...OR_UNDO, client: "0.3.0" },
+  { kind: "stack rollback" },
   edit({ web: "v2" }),
   DEPLOY,
 );
