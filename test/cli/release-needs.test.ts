@@ -12,7 +12,7 @@ import { EXISTING_VOLUMES_LABEL } from "../../src/model/labels/task-label.js";
 import { volumeUses } from "../../src/model/volume-use.js";
 import { startApi } from "../engine-api/swarm/api-user.js";
 import { nodeId, type TestCluster } from "../manager/test-cluster.js";
-import { pair, startShop } from "./released-shop.js";
+import { pair, startReleasedShop } from "./released-shop.js";
 
 const REFUSAL = /would start on an empty volume, because no node has volume shop_data of .* --allow-empty-volumes\n$/;
 
@@ -40,7 +40,7 @@ function serveVolumes(t: ExecutionContext, { client }: TestCluster, disk: Set<st
 
 /** Deploys a release with a volume, and then one without. */
 async function withDroppedVolume(t: ExecutionContext, next: object = pair(2)) {
-  const shop = await startShop(t);
+  const shop = await startReleasedShop(t);
   const { cluster, deploy } = shop;
   const { store } = cluster.manager;
   const disk = new Set(["shop_data"]);
@@ -101,7 +101,7 @@ for (const command of [
 
 test("prunes spare the networks and route secrets of releases, and a removal by name names them", async (t) => {
   const { cluster, user } = await startApi(t, 1);
-  const { deploy, succeed } = await startShop(t, cluster);
+  const { deploy, succeed } = await startReleasedShop(t, cluster);
   const labels = { "tswarm.http.host": "a.test", "tswarm.http.port": "80", "tswarm.http.basic-auth": "secret:key" };
   const web = { networks: ["back"], deploy: { labels, replicas: 0 } };
   for (const version of [1, 2]) await deploy(pair(version, web), "-d", `ann:$2y$05$${"a".repeat(53)}`);

@@ -6,7 +6,7 @@ import { containerOf } from "../../src/model/workload.js";
 import { systemClock } from "../../src/store/clock.js";
 import { WITHOUT_HEARTBEATS } from "../manager/manager-group.js";
 import { TestCluster } from "../manager/test-cluster.js";
-import { pair, startShop } from "./released-shop.js";
+import { pair, startReleasedShop } from "./released-shop.js";
 import { start } from "./run.js";
 
 const OUTCOMES: Readonly<Record<string, TaskState>> = { "web:bad": TaskState.FAILED, "web:slow": TaskState.STARTING };
@@ -15,7 +15,7 @@ const outcome = (task: Task): TaskState => OUTCOMES[imageOf(task)] ?? TaskState.
 
 /** Runs steps such as "deploy 1, update bad", and waits for the tasks of each. */
 async function after(t: ExecutionContext, steps: string) {
-  const shop = await startShop(t);
+  const shop = await startReleasedShop(t);
   const { cluster, deploy, succeed, service, images } = shop;
   cluster.agents[0]!.outcome = outcome;
   const file = (tag: string, failure_action: string) => ({
@@ -94,7 +94,7 @@ test("the plan says what it skips and what it undoes", async (t) => {
 test("what --rollback-on-failure has restored is no new release", async (t) => {
   const cluster = await TestCluster.start(t, 1, { clock: systemClock, ...WITHOUT_HEARTBEATS });
   cluster.agents[0]!.outcome = outcome;
-  const { tsctl, succeed, deploy, deployLine, history } = await startShop(t, cluster);
+  const { tsctl, succeed, deploy, deployLine, history } = await startReleasedShop(t, cluster);
   const quick = { deploy: { update_config: { monitor: "1ms" }, restart_policy: { delay: "1ms" } } };
   const file = (tag: string) => ({
     web: { image: `web:${tag}`, ...quick },

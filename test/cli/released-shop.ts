@@ -7,7 +7,7 @@ import { containerOf } from "../../src/model/workload.js";
 import { TestCluster } from "../manager/test-cluster.js";
 import { execute } from "./run.js";
 
-export async function startShop(t: ExecutionContext, given?: TestCluster) {
+export async function startReleasedShop(t: ExecutionContext, given?: TestCluster) {
   const cluster = given ?? (await TestCluster.start(t, 1));
   const folder = join(cluster.dir, "project");
   mkdirSync(folder);

@@ -10,7 +10,7 @@ import { REVISIONS } from "../../src/manager/history/revision-records.js";
 import { namedImages } from "../../src/manager/images/image-needs.js";
 import { imageKey } from "../../src/model/image-key.js";
 import { Peer } from "./peer.js";
-import { pair, startShop } from "./released-shop.js";
+import { pair, startReleasedShop } from "./released-shop.js";
 import { execute, start } from "./run.js";
 
 const DATA = "Volumes and their data stay as they are: migrations are not undone.\n";
@@ -21,7 +21,7 @@ const gitIn = (folder: string) => (line: string) =>
   }).toString();
 
 test("a rollback shows its plan, needs consent, returns all services, and is a release", async (t) => {
-  const { deploy, tsctl, succeed, images, history } = await startShop(t);
+  const { deploy, tsctl, succeed, images, history } = await startReleasedShop(t);
   const routed = { "tswarm.http.host": "shop.test", "tswarm.http.port": "80" };
   await deploy(
     pair(1, { secrets: ["key"], ports: ["8080:80"], environment: { A: "a" }, deploy: { labels: routed } }),
@@ -58,7 +58,7 @@ test("a rollback shows its plan, needs consent, returns all services, and is a r
 });
 
 test("a release has the commit and changes no service, and no change makes no release", async (t) => {
-  const { deploy, deployLine, succeed, folder, history, service } = await startShop(t);
+  const { deploy, deployLine, succeed, folder, history, service } = await startReleasedShop(t);
   const git = gitIn(folder);
   deployLine(pair(1), "");
   for (const line of ["init -q -b main", "add .", "commit -q -m one"]) git(line);
@@ -74,7 +74,7 @@ test("a release has the commit and changes no service, and no change makes no re
 });
 
 test("a deployment without --build has the commit of the images that it keeps", async (t) => {
-  const { deploy, deployLine, succeed, folder, history } = await startShop(t);
+  const { deploy, deployLine, succeed, folder, history } = await startReleasedShop(t);
   const git = gitIn(folder);
   git("init -q -b main");
   const commitAndDeploy = async (digit: string, environment = {}) => {
@@ -94,7 +94,7 @@ test("a deployment without --build has the commit of the images that it keeps", 
 });
 
 test("services that were removed return, added ones go, and jobs do not run again", async (t) => {
-  const { cluster, deploy, succeed, images, service } = await startShop(t);
+  const { cluster, deploy, succeed, images, service } = await startReleasedShop(t);
   const job = (version: number) => ({ image: `job:${version}`, deploy: { mode: "replicated-job" } });
   const nightly = (version: number) => ({
     image: `nightly:${version}`,
@@ -124,7 +124,7 @@ test("services that were removed return, added ones go, and jobs do not run agai
 });
 
 test("replicas go back only when a deployment has changed them", async (t) => {
-  const { deploy, succeed, service } = await startShop(t);
+  const { deploy, succeed, service } = await startReleasedShop(t);
   await deploy(pair(1));
   await deploy(pair(2, { deploy: { replicas: 0 } }));
   await succeed("service scale -d shop_worker=3");
@@ -136,7 +136,7 @@ test("replicas go back only when a deployment has changed them", async (t) => {
 });
 
 test("a rollback follows depends_on and the update's order, and runs no pre-start step", async (t) => {
-  const { cluster, deploy, service, images } = await startShop(t);
+  const { cluster, deploy, service, images } = await startReleasedShop(t);
   const [agent] = cluster.agents;
   const isStep = ({ serviceId }: Task) => ![service("web")?.id, service("worker")?.id].includes(serviceId);
   const deployed = { update_config: { order: "start-first", failure_action: "continue" } };
@@ -166,7 +166,7 @@ test("a rollback follows depends_on and the update's order, and runs no pre-star
 });
 
 test("a route gets an earlier content of a secret that a release has kept", async (t) => {
-  const { deploy } = await startShop(t);
+  const { deploy } = await startReleasedShop(t);
   const labels = { "tswarm.http.host": "a.test", "tswarm.http.port": "80", "tswarm.http.basic-auth": "secret:key" };
   const file = pair(1, { secrets: ["key"], deploy: { labels } });
   const user = (name: string) => `${name}:$2y$05$${"a".repeat(53)}`;
@@ -175,7 +175,7 @@ test("a route gets an earlier content of a secret that a release has kept", asyn
 });
 
 test("five releases keep their revisions, images and secrets", async (t) => {
-  const { cluster, deploy, tsctl, succeed, images, service } = await startShop(t);
+  const { cluster, deploy, tsctl, succeed, images, service } = await startReleasedShop(t);
   for (let version = 1; version <= 7; version++) {
     await deploy(pair(version, { secrets: ["key"] }), "-d --prune", `key ${version}`);
     // Until an update has completed, the version before it keeps its secret.
@@ -202,7 +202,7 @@ test("five releases keep their revisions, images and secrets", async (t) => {
 });
 
 test("an interrupted deployment is marked until the same one succeeds, and a failed one cannot be restored", async (t) => {
-  const { cluster, deploy, deployLine, tsctl, history, service } = await startShop(t);
+  const { cluster, deploy, deployLine, tsctl, history, service } = await startReleasedShop(t);
   const agent = cluster.agents[0]!;
   const waiting = "--verify 0s --timeout 60s";
   const web = { web: { image: "web:1" } };
@@ -231,7 +231,7 @@ test("an interrupted deployment is marked until the same one succeeds, and a fai
 });
 
 test("what ran before the first release can be restored, and half a rollback is pointed out", async (t) => {
-  const { deploy, succeed, history, images } = await startShop(t);
+  const { deploy, succeed, history, images } = await startReleasedShop(t);
   for (const name of ["web", "worker"])
     await succeed(
       `service create -d --no-resolve-image -l com.docker.stack.namespace=shop --name shop_${name} --image ${name}:0`,

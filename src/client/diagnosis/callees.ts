@@ -1,6 +1,7 @@
 /** Finds the services that a failing service connects to, since its fault may be theirs. This module is pure. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import { stackOf } from "../../model/labels/stack-labels.js";
 import { readWorkload } from "../../model/workload.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
@@ -8,7 +9,6 @@ import { serviceName } from "../objects.js";
 import type { Cause, ServiceCase } from "./facts.js";
 import { missedNamesOf, namesFor } from "./service-names.js";
 import { hasRuns, surveySlots } from "./slots.js";
-import { stackOf } from "./stacks.js";
 import { tsctl } from "./wording.js";
 
 /** More services than this on a network say nothing about which of them are used. */

@@ -1,9 +1,11 @@
 /** Finds a service that a deployment has stopped for its successor, and then left behind. This module is pure. */
+
 import { timestampMs } from "../../api/time.js";
+import { stackOf } from "../../model/labels/stack-labels.js";
 import { isStopped } from "../../model/stopped-service.js";
 import type { ServiceCase } from "./facts.js";
 import type { Problem } from "./problem.js";
-import { isBeingDeployed, migrationNotes, stackOf, wayBackOf } from "./stacks.js";
+import { isBeingDeployed, migrationNotes, wayBackOf } from "./stacks.js";
 import { serviceSubject, tsctl } from "./wording.js";
 
 export function handoverProblems({ snapshot, service }: ServiceCase): readonly Problem[] {

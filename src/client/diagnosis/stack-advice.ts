@@ -2,14 +2,16 @@
  * Rules advise a command for one service. For a service of a stack this module translates it, since the next deployment
  * undoes such a change, and the rollback of one service leaves half a release. It is pure.
  */
+
 import { HTTP_CERTIFICATE_LABEL, HTTP_PORT_LABEL, HTTP_WEIGHT_LABEL } from "../../model/http-routes.js";
+import { stackOf } from "../../model/labels/stack-labels.js";
 import { ALLOW_LABEL } from "../../model/rehearsal.js";
 import { DNS_STARTING_TASKS_LABEL } from "../../model/service-traffic.js";
 import { splitWords } from "../../model/text/split-words.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { serviceName } from "../objects.js";
 import type { Problem } from "./problem.js";
-import { deployCommand, migrationNotes, stackOf, wayBackOf } from "./stacks.js";
+import { deployCommand, migrationNotes, wayBackOf } from "./stacks.js";
 import { tsctl } from "./wording.js";
 
 interface Advice {

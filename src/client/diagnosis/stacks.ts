@@ -2,14 +2,10 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ListDeploymentsResponse_Entry as Entry, WayBack } from "../../api/generated/tswarm/v1/deployments.js";
 import { isOver } from "../../model/deployments.js";
-import { STACK_LABEL } from "../../model/labels/stack-labels.js";
+import { stackOf } from "../../model/labels/stack-labels.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
 import { tsctl } from "./wording.js";
-
-export function stackOf({ spec }: Service): string | undefined {
-  return spec?.annotations?.labels[STACK_LABEL];
-}
 
 export function servicesOfStack({ services }: ClusterSnapshot, stack: string): readonly Service[] {
   return [...services.values()].filter((service) => stackOf(service) === stack && !service.pendingDelete);

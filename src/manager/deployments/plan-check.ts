@@ -1,10 +1,9 @@
 /** Checks that a submitted plan is whole, so that the leader can carry it out. Admission checks what it writes. */
 import type { DeploymentPlan, SubmitDeploymentRequest } from "../../api/generated/tswarm/v1/deployments.js";
-import { STACK_LABEL } from "../../model/labels/stack-labels.js";
+import { STACK_LABEL, STACK_NAME } from "../../model/labels/stack-labels.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 
 const ID = /^[a-zA-Z0-9-]{1,64}$/;
-const STACK_NAME = /^[\w-]{1,63}$/;
 
 /** @throws StatusError (INVALID_ARGUMENT) */
 export function checkPlan({ id, plan }: SubmitDeploymentRequest): DeploymentPlan {

@@ -11,6 +11,7 @@ import {
   type ReleasedService,
   Release_State as State,
 } from "../../api/generated/tswarm/v1/releases.js";
+import { STACK_NAME } from "../../model/labels/stack-labels.js";
 import { expiredReleases, isGood, MAX_RELEASE_MESSAGE } from "../../model/releases.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import { StoreError } from "../../store/errors.js";
@@ -28,7 +29,6 @@ import { orphanedRevisions, removeRevisions, storePresentRevision } from "./revi
 
 /** Enough for a stack of a thousand services. */
 const MAX_RELEASE_BYTES = 384 * 1024;
-const STACK_NAME = /^[\w-]{1,63}$/;
 const COMMIT = /^[0-9a-f]{0,64}$/;
 const ENDS: readonly State[] = [State.DEPLOYED, State.DETACHED, State.FAILED, State.INTERRUPTED];
 

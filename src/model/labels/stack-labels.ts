@@ -1,11 +1,23 @@
 /** The labels that a deployment puts on the objects of a stack. */
 import type { Config, Secret } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Annotations } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { compareTimes } from "../../api/time.js";
 
 /** The label that names an object's stack, as with Docker. */
 export const STACK_LABEL = "com.docker.stack.namespace";
 /** The label of a secret or config that was made because the content had changed: the name in the file. */
 export const VERSION_LABEL = "tswarm.stack.version-of";
+
+/** The names of stacks that a manager accepts. */
+export const STACK_NAME = /^[\w-]{1,63}$/;
+
+export function stackOf({
+  spec,
+}: {
+  readonly spec: { readonly annotations: Annotations | undefined } | undefined;
+}): string | undefined {
+  return spec?.annotations?.labels[STACK_LABEL];
+}
 
 /** Returns which version of a stack's secret or config an object is, from 1. */
 export function versionNumber({ spec }: Secret | Config): number {

@@ -10,7 +10,8 @@ import { type Connection, hasStatus } from "../../client/connection.js";
 import { listConfigs, listNetworks, listSecrets, listServices } from "../../client/objects.js";
 import { isVersionConflict } from "../../client/retry-on-conflict.js";
 import { Status } from "../../client/rpc/status.js";
-import { STACK_LABEL, type Stack } from "../stack.js";
+import { stackOf } from "../../model/labels/stack-labels.js";
+import type { Stack } from "../stack.js";
 import { versionsOf } from "./payload-versions.js";
 
 /** The objects of the whole cluster at one moment: names are shared by all stacks, and others may use what belongs to this one. */
@@ -32,9 +33,7 @@ export function nameOf({ spec }: Named): string {
   return spec?.annotations?.name ?? "";
 }
 
-export function stackOf({ spec }: Named): string | undefined {
-  return spec?.annotations?.labels[STACK_LABEL];
-}
+export { stackOf };
 
 /** Reads the cluster's objects, and finds out which secrets are up to date. */
 export async function readLiveObjects(connection: Connection, stack: Stack): Promise<LiveObjects> {

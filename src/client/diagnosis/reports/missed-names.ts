@@ -3,7 +3,7 @@ import type { Network, Service } from "../../../api/generated/docker/swarmkit/v1
 import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { MissedName } from "../../../api/generated/tswarm/v1/network_report.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
-import { STACK_LABEL } from "../../../model/labels/stack-labels.js";
+import { stackOf } from "../../../model/labels/stack-labels.js";
 import { nodeLocalDriver } from "../../../model/node-local-networks.js";
 import { serviceNetworks } from "../../../model/service-spec.js";
 import { DNS_STARTING_TASKS_LABEL, publishesStartingTasks } from "../../../model/service-traffic.js";
@@ -176,8 +176,4 @@ function networkAdvice({ snapshot, service: asker }: ServiceCase, { service, nam
 
 function isStopped({ spec }: Service): boolean {
   return spec?.mode?.$case === "replicated" && spec.mode.value.replicas === 0;
-}
-
-function stackOf({ spec }: Service | Network): string | undefined {
-  return spec?.annotations?.labels[STACK_LABEL];
 }
