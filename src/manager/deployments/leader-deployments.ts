@@ -1,4 +1,5 @@
 /** Takes deployments during one term, keeps a runner for each stack that has some, and answers their clients. */
+
 import { setMaxListeners } from "node:events";
 import { status } from "@grpc/grpc-js";
 import {
@@ -21,6 +22,7 @@ import { dockerManagers } from "../docker-support.js";
 import type { LeaderContext, LeaderPart } from "../feature.js";
 import { outdatedManagers } from "../manager-support.js";
 import { addExtension } from "../resource-records.js";
+import { isTermOver } from "../write-error.js";
 import { certificateOf } from "./author-connection.js";
 import { checkPlan } from "./plan-check.js";
 import { DEPLOYMENTS, deploymentsOf, expiredRecords, openDeployments, PLAN_PARTS, partsOf } from "./records.js";
@@ -175,10 +177,14 @@ export class LeaderDeployments implements LeaderPart {
 
   /** What a sweep fails to remove is left to the next. */
   #sweep(): void {
-    const { store } = this.#context;
+    const { store, log } = this.#context;
     if (this.#term.signal.aborted) return;
     const ids = store.view((read) => expiredRecords(read, store.clock.now(), (id) => this.#arriving.has(id)));
-    store.batch(ids, (tx, id) => tx.get("resource", id) && tx.remove("resource", id)).catch(() => undefined);
+    store
+      .batch(ids, (tx, id) => tx.get("resource", id) && tx.remove("resource", id))
+      .catch((error: Error) => {
+        if (!isTermOver(error)) log(`cannot remove the records of ended deployments: ${error.message}`, "warning");
+      });
   }
 
   #sessionOf(id: string): DeploymentSession {

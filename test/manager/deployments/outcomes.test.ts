@@ -198,3 +198,19 @@ test.serial("the next leader writes the rest of a plan that is larger than an en
     [100],
   );
 });
+
+test("a plan that cannot be removed is logged, and is removed after the next deployment", async (t) => {
+  const { cluster, run, deploy } = await startShop(t);
+  const { store } = cluster.manager;
+  const parts = () => store.view((read) => read.find("resource", "kind", PLAN_PARTS.kind));
+  const batch = store.batch.bind(store);
+  store.batch = (items, ...rest) =>
+    parts().some(({ id }) => items.some((item) => item === id))
+      ? Promise.reject(new Error("busy"))
+      : batch(items, ...rest);
+  await run(deploy({ web: app("web:1") }));
+  await cluster.until("it is logged", () => cluster.logged.some((line) => line.endsWith("ended deployments: busy")));
+  store.batch = batch;
+  await run(deploy({ web: app("web:2") }));
+  await cluster.until("the plans are gone", () => parts().length === 0);
+});
