@@ -31,3 +31,8 @@ export function blockerText({ kind, service, author }: DeploymentBlocker): strin
   const what = kind === Kind.MIGRATION ? "migration" : "handover";
   return `the ${what} of ${service} in the deployment by ${authorText(author)}`;
 }
+
+/** @returns a line that says how to end the wait; none for a handover */
+export function blockerAdvice({ job }: DeploymentBlocker): readonly string[] {
+  return job ? [`if the migration hangs, end it with "tsctl service rm ${job}"`] : [];
+}

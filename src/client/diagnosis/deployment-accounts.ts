@@ -7,7 +7,7 @@ import {
 } from "../../api/generated/tswarm/v1/deployments.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
 import { authorText } from "../../model/author.js";
-import { blockerText, isOver } from "../../model/deployments.js";
+import { blockerAdvice, blockerText, isOver } from "../../model/deployments.js";
 import { stepValues, withoutValues } from "../../model/hidden-values.js";
 import { counted } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
@@ -64,7 +64,7 @@ function accountOf(snapshot: ClusterSnapshot, entry: Entry, nowMs: number): Depl
     : `the deployment${release ? ` of release ${release}` : ""}`;
   const age = humanDuration(Math.max(1000, nowMs - timestampMs(time)));
   const state = undoFailure ? "failed, and could not be rolled back" : (STATES[deployment.state] ?? "has ended");
-  const lines = [...entry.services.flatMap(waitLines), ...undoNotes];
+  const lines = [...(blocker ? blockerAdvice(blocker) : []), ...entry.services.flatMap(waitLines), ...undoNotes];
   const more = lines.length > MAX_DETAILS ? [`and ${counted(lines.length - MAX_DETAILS, "more service")}`] : [];
   return {
     id,

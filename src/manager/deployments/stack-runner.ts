@@ -107,9 +107,11 @@ export class StackRunner {
     const { dueMs, handover } = await this.#advance(current, signal, next !== undefined);
     if (dueMs === 0) return this.#context.store.turns.next();
     if (next) {
-      const service = handover ?? this.#context.store.view((read) => runningMigration(read, this.#planOf(current)));
-      if (service === undefined) return this.#begin(next, this.#run!.deployment);
-      await this.#hold(next, { kind: handover ? Kind.HANDOVER : Kind.MIGRATION, service, author: current.author });
+      const awaited = handover
+        ? { service: handover, job: "" }
+        : this.#context.store.view((read) => runningMigration(read, this.#planOf(current)));
+      if (!awaited) return this.#begin(next, this.#run!.deployment);
+      await this.#hold(next, { kind: handover ? Kind.HANDOVER : Kind.MIGRATION, ...awaited, author: current.author });
     }
     const pauseMs = Math.min(Math.max((performance.now() - beganMs) * PAUSE.factor, PAUSE.minMs), PAUSE.maxMs, dueMs);
     await pause(Math.ceil(pauseMs), signal);

@@ -13,7 +13,7 @@ import { type Connection, hasStatus } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { isTemporary, patientConnection } from "../../client/patient-connection.js";
 import { Status } from "../../client/rpc/status.js";
-import { blockerText, isOver } from "../../model/deployments.js";
+import { blockerAdvice, blockerText, isOver } from "../../model/deployments.js";
 import { serviceState } from "./reports.js";
 import type { RolloutHost } from "./rollout.js";
 
@@ -72,7 +72,8 @@ export async function followDeployment(
     });
     const deployment = answer.deployment!;
     const { changes, blocker, failure } = deployment;
-    if (blocker && isNew(blockerText(blocker))) watcher.tell(`waiting for ${blockerText(blocker)}`);
+    if (blocker && isNew(blockerText(blocker)))
+      for (const line of [`waiting for ${blockerText(blocker)}`, ...blockerAdvice(blocker)]) watcher.tell(line);
     for (const { changes: count, note, warning, services } of answer.reports) {
       show(changes.slice(0, count));
       if (note) watcher.tell(note);

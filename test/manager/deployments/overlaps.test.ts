@@ -56,7 +56,7 @@ test("the removal of a migration that hangs lets the next deployment plan again"
   begin(deploy(migrating("slow", "1")));
   await untilBegun("migrate:slow");
   const fix = begin(deploy(migrating("2", "2")));
-  await fix.untilError("waiting for the migration");
+  await fix.untilError('end it with "tsctl service rm shop_migrate"');
   await run("service rm shop_migrate");
   await fix.untilError("the stack shop has changed meanwhile: planning again");
   t.like(await fix.outcome, { status: 0 });
@@ -72,6 +72,7 @@ for (const end of ["completes", "is removed"]) {
     await untilBegun("web:slow");
     const fix = begin(file("3"));
     await fix.untilError("waiting for the migration of shop_web");
+    await fix.untilError('end it with "tsctl service rm shop_web-pre-start"');
     await (end === "completes" ? settle("web:slow", TaskState.COMPLETE) : run("service rm shop_web-pre-start"));
     t.like(await fix.outcome, { status: 0 });
     t.deepEqual(migrations(), ["web:1", "web:slow", "web:3"]);

@@ -63,7 +63,7 @@ test.serial("why tells what a deployment waits for, and how it ended without its
   t.like(await onReturn(), [{ subject: "stack shop", isRefusal: true }]);
   const second = shop.begin(shop.deploy(migrating("3", "3")));
   await second.untilError("waiting for the migration");
-  t.regex(await shop.why(), /waits for the migration of shop_migrate/);
+  t.regex(await shop.why(), /waits for the migration of shop_migrate .* "tsctl service rm shop_migrate"/);
   second.signal("SIGINT");
   await second.outcome;
   await shop.settle("migrate:slow", TaskState.COMPLETE);
