@@ -94,7 +94,8 @@ export async function carryOut(
     const deployment = await (id
       ? followDeployment(connection, plan, id, watcher)
       : driveDeployment(connection, plan, watcher));
-    const { state, failure } = deployment;
+    const { state, failure, undoChanges } = deployment;
+    for (const change of undoChanges) display.undid(change as Change);
     if (state === State.SUCCEEDED) return ExitCode.success;
     if (state === State.OUTDATED && !interrupt.signal.aborted) return "outdated";
     const stopped = state === State.SUPERSEDED ? "" : await stoppedNote(connection, plan);

@@ -11,7 +11,7 @@ import { fitToScreen, progressText } from "../service/progress/display.js";
 
 export class StackDisplay {
   /** The changes that were applied so far, in order. */
-  readonly changes: Change[] = [];
+  readonly changes: (Change & { readonly undo?: Change["action"] })[] = [];
   /** Whether the command has got as far as making changes, so that its output lists them. */
   hasBegun = false;
   readonly #invocation: Invocation;
@@ -43,6 +43,14 @@ export class StackDisplay {
     // Both outputs may be the same screen, on which the lines below are drawn anew.
     this.#screen?.draw([]);
     this.#invocation.terminal.write(visible(`${change.kind} ${change.name} ${change.action}`).concat("\n"));
+  }
+
+  /** Adds a change of the undo to the object's entry, since scripts take each entry for a change of the deployment. */
+  undid(change: Change): void {
+    const at = this.changes.findLastIndex(({ id }) => id === change.id);
+    // An object that only a superseded deployment has changed has no entry yet.
+    if (at < 0) this.changes.push({ ...change, undo: change.action });
+    else this.changes[at] = { ...this.changes[at]!, undo: change.action };
   }
 
   warn(text: string): void {

@@ -71,7 +71,8 @@ export class DeploymentRun {
     const view = await readStackView(this.#connection, this.plan.stack);
     const { plan, notes } = planUndo(this.plan, this.deployment.changes, view, networks);
     this.#update({ undoNotes: notes });
-    return new StackRollout(this.#connection, plan, { ...this.#host, did() {}, progress() {} });
+    const did: RolloutHost["did"] = (change) => this.#update({ undoChanges: [...this.deployment.undoChanges, change] });
+    return new StackRollout(this.#connection, plan, { ...this.#host, did, progress() {} });
   }
 
   #update(change: Partial<Deployment>): void {

@@ -64,6 +64,20 @@ for (const driver of ["the leader", "tsctl"]) {
     t.deepEqual(states(), driver === "tsctl" ? [] : ["SUCCEEDED", "ROLLED_BACK", "SUCCEEDED"]);
   });
 
+  test(`the JSON has the changes of an undo by ${driver}`, async (t) => {
+    const { run, deploy } = await startFor(t);
+    await run(deploy(file("1", "1")));
+    const next = { ...file("2", "bad"), api: app("api:1", { networks: ["back"] }) };
+    const { stdout } = await run(deploy(next, "--rollback-on-failure --format json", { networks: { back: {} } }), 1);
+    const changes: Record<string, string>[] = JSON.parse(stdout);
+    t.deepEqual(changes.map(({ name, action, undo }) => [name, action, undo]).sort(), [
+      ["shop_api", "created", "removed"],
+      ["shop_back", "created", "removed"],
+      ["shop_migrate", "updated", undefined],
+      ["shop_web", "updated", "updated"],
+    ]);
+  });
+
   test(`${driver} retries a failed migration when the same file is deployed again`, async (t) => {
     const { run, deploy, images, migrations, fates } = await startFor(t);
     await run(deploy(file("1", "1")));
