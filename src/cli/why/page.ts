@@ -25,7 +25,8 @@ const HEALTHY_EVENTS = 3;
 
 export function explanationPage(explanation: Explanation, nowMs: number): string {
   const { subject, verdict, summary, problems, findings, history, logs, unanswered, command } = explanation;
-  const known = calmText(unanswered);
+  const hasFailed = subject.kind === "stack" && findings.some(({ isWrong }) => isWrong);
+  const known = calmText(unanswered, hasFailed ? "Nothing else" : "Nothing");
   const calm = { ok: ` ${known}.`, changing: ` ${known}; a change is under way.`, warning: "", error: "" }[verdict];
   return page([
     wrapped(`${capital(subject.kind)} ${subject.name}: ${summary}.${calm}`),
@@ -63,8 +64,8 @@ function seenLines(snapshot: ClusterSnapshot): readonly string[] {
   return [...wrapped(`What ${viewerOf(snapshot)} sees:`), ...findings.flatMap(({ text }) => indented(text, "  - "))];
 }
 
-function calmText(unanswered: readonly Unanswered[]): string {
-  return unanswered.length > 0 ? "Nothing is known to be wrong" : "Nothing is wrong";
+function calmText(unanswered: readonly Unanswered[], what = "Nothing"): string {
+  return unanswered.length > 0 ? `${what} is known to be wrong` : `${what} is wrong`;
 }
 
 function unansweredLines(unanswered: readonly Unanswered[]): readonly string[] {

@@ -1,4 +1,5 @@
 /** Describes a stack by the problems of its services, and by its deployments. This module is pure. */
+
 import { counted } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { isUpdating } from "../convergence/assess.js";
@@ -8,6 +9,7 @@ import type { Description } from "./description.js";
 import type { Finding } from "./explanation.js";
 import type { Problem } from "./problem.js";
 import { findProblems } from "./problems.js";
+import { unfinishedStarts } from "./release-problems.js";
 import { diagnoseService } from "./service-problems.js";
 import { isStack, migrationNotes, servicesOfStack, wayBackOf } from "./stacks.js";
 
@@ -25,6 +27,7 @@ export function describeStack(snapshot: ClusterSnapshot, stack: string, nowMs: n
     : accounts[0]?.isWrong
       ? `; its last deployment ${accounts[0].state}`
       : "";
+  const problems = problemsOfStack(snapshot, findProblems(snapshot, nowMs), stack);
   const finding = (text: string, isWrong = false): Finding => ({ source: "deployments", isWrong, text });
   return {
     subject: { kind: "stack", id: stack, name: stack },
@@ -32,7 +35,7 @@ export function describeStack(snapshot: ClusterSnapshot, stack: string, nowMs: n
       (services.length > 0
         ? `${settled.length} of ${counted(services.length, "service")} ready`
         : "it has no service") + news,
-    problems: problemsOfStack(snapshot, findProblems(snapshot, nowMs), stack),
+    problems: problems.length > 0 || open ? problems : unfinishedStarts(snapshot, stack),
     findings: [
       ...accounts.flatMap(({ title, details, isWrong }) => [title, ...details].map((text) => finding(text, isWrong))),
       ...migrationNotes(wayBackOf(snapshot, stack)).map((text) => finding(text)),

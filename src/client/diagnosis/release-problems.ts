@@ -1,12 +1,18 @@
-/** Finds the stacks in which only some services have the newest release. This module is pure. */
-import type { HalfRelease } from "../../api/generated/tswarm/v1/deployments.js";
+/** Finds the stacks whose newest release is unfinished. This module is pure. */
+
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { Deployment_State as DeploymentState, type HalfRelease } from "../../api/generated/tswarm/v1/deployments.js";
 import { Release_State as State } from "../../api/generated/tswarm/v1/releases.js";
 import { timestampMs } from "../../api/time.js";
 import { authorText } from "../../model/author.js";
+import { isWanted, stateOf } from "../../model/task-states.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { isUpdating } from "../convergence/assess.js";
 import { nameList } from "../name-list.js";
+import { createdMs, serviceName } from "../objects.js";
 import type { Problem } from "./problem.js";
-import { deployCommand, migrationNotes, servicesOfStack } from "./stacks.js";
+import { deployCommand, deploymentsOf, migrationNotes, servicesOfStack } from "./stacks.js";
 import { serviceSubject, tsctl } from "./wording.js";
 
 /** For this long, a client that carries out a deployment itself is taken to be at work. */
@@ -49,6 +55,35 @@ export function releaseProblems(snapshot: ClusterSnapshot, nowMs: number): reado
       },
     ];
   });
+}
+
+/**
+ * Tells of the services that a failed deployment has left on their way, as after its time limit. It is only for the
+ * page of a stack: a start that takes too long becomes a problem of its service.
+ */
+export function unfinishedStarts(snapshot: ClusterSnapshot, stack: string): readonly Problem[] {
+  const last = deploymentsOf(snapshot, stack).at(-1)?.deployment;
+  if (last?.state !== DeploymentState.FAILED) return [];
+  const sinceMs = timestampMs(last.endTime);
+  const isStarting = (task: Task): boolean =>
+    isWanted(task) && stateOf(task) < TaskState.RUNNING && createdMs(task) <= sinceMs;
+  const isLate = (service: Service): boolean =>
+    (isUpdating(service) && timestampMs(service.updateStatus?.startedAt) <= sinceMs) ||
+    !!snapshot.tasksByService.get(service.id)?.some(isStarting);
+  const names = servicesOfStack(snapshot, stack).filter(isLate).map(serviceName);
+  if (names.length === 0) return [];
+  return [
+    {
+      kind: "release-unfinished",
+      key: `stack/${stack}/release`,
+      severity: "warning",
+      subject: { kind: "stack", id: stack, name: stack },
+      summary: `${nameList(names)} ${names.length === 1 ? "has" : "have"} not converged`,
+      cause: "the deployment has failed, and its tasks are still starting",
+      command: tsctl("why", names[0]!),
+      sinceMs,
+    },
+  ];
 }
 
 function isDue({ state, time, isGuess }: HalfRelease, nowMs: number): boolean {

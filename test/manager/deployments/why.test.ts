@@ -1,9 +1,13 @@
 /** Tests what `tsctl why` says of stacks, and that its advice works. */
 import test, { type ExecutionContext } from "ava";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { DeploymentPlan, DeploymentsService } from "../../../src/api/generated/tswarm/v1/deployments.js";
 import { BeginReleaseRequest, ReleasesService } from "../../../src/api/generated/tswarm/v1/releases.js";
+import { explanationPage } from "../../../src/cli/why/page.js";
 import { describe } from "../../../src/client/diagnosis/describe.js";
+import { explain } from "../../../src/client/diagnosis/explain.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
+import { listServices } from "../../../src/client/objects.js";
 import { takeSnapshot } from "../../../src/client/take-snapshot.js";
 import { STACK_DEPLOYMENTS } from "../../../src/manager/deployments/feature.js";
 import { deploymentsOf } from "../../../src/manager/deployments/records.js";
@@ -145,3 +149,33 @@ test.serial("the advice for a bad version takes back its release, and names the 
   await run("stack rollback shop --yes --verify 0s");
   t.deepEqual(images(), ["api:1", "db:1"]);
 });
+
+for (const name of ["web", "added"]) {
+  test.serial(`why warns after a deployment has timed out, until shop_${name} has started`, async (t) => {
+    const shop = await start(t, { web: app("web:1") });
+    await shop.run(shop.deploy({ web: app("web:1"), [name]: app("web:slow") }, "--detach"));
+    await shop.untilBegun("web:slow");
+    await shop.cluster.pass(1000);
+    // A short --timeout would also limit each call of tsctl.
+    const [before] = await listServices(shop.connection, { names: [`shop_${name}`] });
+    const services = [{ name: `shop_${name}`, key: name, before, spec: before!.spec }];
+    const plan = DeploymentPlan.fromPartial({ stack: "shop", origin: {}, services, timeoutMs: 1 });
+    await shop.connection.call(DeploymentsService.submit, { id: "brief", plan });
+    await shop.untilState("FAILED");
+    // By the clock of tsctl, the task would have been stuck for long.
+    const page = async (): Promise<string> => {
+      const snapshot = await takeSnapshot(shop.connection, MINUTE_MS);
+      const explanation = await explain(shop.connection, snapshot, { kind: "stack", id: "shop" }, shop.now());
+      return explanationPage(explanation, shop.now()).replace(/\s+/g, " ");
+    };
+    t.regex(
+      await page(),
+      new RegExp(`failed\\. Warning .* shop_${name} has not converged .* within .* tsctl why shop_${name}`),
+    );
+    await shop.settle("web:slow", TaskState.RUNNING);
+    await shop.cluster.pass(1000);
+    shop.fates.clear();
+    await shop.run(`service scale -d shop_${name}=2`);
+    t.regex(await page(), /its last deployment failed\. Nothing else is known to be wrong/);
+  });
+}
