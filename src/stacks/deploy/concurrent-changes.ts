@@ -9,6 +9,7 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ServiceView } from "../../client/convergence/view.js";
 import { ClientError } from "../../client/failure.js";
+import { stepsOf } from "../../model/pre-start.js";
 import { changesBetween, replacesTasks } from "./service-change.js";
 import type { Naming } from "./service-fields.js";
 
@@ -41,7 +42,8 @@ export function checkSpec(name: string, expected: ServiceSpec, present: ServiceS
   // Describing all fields is slow, and a stack may have a thousand services.
   if (isDeepStrictEqual(expected, present)) return;
   const changes = changesBetween(expected, present, naming);
-  if (!replacesTasks(changes)) return;
+  // Without its steps, the service would converge although no migration has succeeded.
+  if (!replacesTasks(changes) && stepsOf(present).length >= stepsOf(expected).length) return;
   const fields = changes.map(({ field }) => field).join(", ");
   throw new ConcurrentChangeError(
     `the service ${name} was changed concurrently (${fields}), possibly by another deployment: deploy again when that has finished`,

@@ -5,6 +5,7 @@ import { RestartPolicy_RestartCondition as Restart, TaskState } from "../../api/
 import { assess } from "../../client/convergence/assess.js";
 import { type Progress, type ServiceView, slotKey } from "../../client/convergence/view.js";
 import { createdMs } from "../../client/objects.js";
+import { isUnfinished } from "../../model/last-converged.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
 import { readWorkload } from "../../model/workload.js";
@@ -25,6 +26,13 @@ export function progressOf(view: ServiceView): Progress {
   const isAllDone = (rest.wanted ?? 0) === 0 && rest.stopping === 0;
   const outcome = isAllDone ? { converged: true, failure: undefined } : {};
   return { ...rest, completed: done.length, wanted, ...outcome };
+}
+
+/** Whether a drain or a lost node has ended a service that is never restarted. Its tasks report no failure then. */
+export function wasStopped({ service, tasks, upToDate }: ServiceView, progress: Progress): boolean {
+  if (service.spec?.task?.restart?.condition !== Restart.NONE || isUnfinished(service)) return false;
+  if (progress.converged || progress.completed || progress.slots.length > 0) return false;
+  return tasks.some(({ id, desiredState }) => upToDate.has(id) && desiredState === TaskState.SHUTDOWN);
 }
 
 /** Finds the newest task of each slot that has completed for good. */

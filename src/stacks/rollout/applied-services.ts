@@ -7,7 +7,7 @@ import { isJob } from "../../model/service-spec.js";
 import { checkService, isRolledBack } from "../deploy/concurrent-changes.js";
 import { CrashLoops } from "../deploy/crash-loops.js";
 import { replacesTasks } from "../deploy/service-change.js";
-import { isConditionMet, progressOf } from "../deploy/service-progress.js";
+import { isConditionMet, progressOf, wasStopped } from "../deploy/service-progress.js";
 import type { StackView } from "../deploy/stack-view.js";
 import { taskFailure } from "../deploy/task-failure.js";
 import type { Dependency } from "../stack.js";
@@ -131,6 +131,8 @@ export class AppliedServices {
     for (const one of counted) {
       const failure = one.progress.failure ?? this.#stops.failure(one.view, nowMs);
       if (failure !== undefined) this.#giveUp(one, failure);
+      else if (!isJob(one.view.service.spec) && wasStopped(one.view, one.progress))
+        this.#giveUp(one, `service ${one.planned.name} has lost its node, and is not restarted: deploy again`);
     }
     const goesOn = ({ planned }: Assessed): boolean =>
       !this.givenUp.has(planned.key) || (this.isComplete && !this.#plan.isUndo);

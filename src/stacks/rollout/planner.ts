@@ -6,14 +6,13 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { RestartPolicy_RestartCondition as Restart, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { StackChange } from "../../api/generated/tswarm/v1/deployments.js";
 import type { ServiceView } from "../../client/convergence/view.js";
 import { serviceName } from "../../client/objects.js";
-import { isPaused, isUnfinished } from "../../model/last-converged.js";
+import { isPaused } from "../../model/last-converged.js";
 import { isStopped } from "../../model/stopped-service.js";
 import { isRolledBack } from "../deploy/concurrent-changes.js";
-import { progressOf } from "../deploy/service-progress.js";
+import { progressOf, wasStopped } from "../deploy/service-progress.js";
 import { leftOverText, type StackView } from "../deploy/stack-view.js";
 import { taskFailure } from "../deploy/task-failure.js";
 import { AppliedServices } from "./applied-services.js";
@@ -213,17 +212,12 @@ function retrySpec(view: ServiceView): ServiceSpec | undefined {
   const { service, tasks, upToDate } = view;
   const { spec } = service;
   if (!spec?.task) return undefined;
-  const { failure, converged, completed, slots } = progressOf({ ...view, rollbackWanted: true });
+  const progress = progressOf({ ...view, rollbackWanted: true });
+  const { failure } = progress;
   if (failure !== undefined && isPaused(service)) return spec;
   const own = tasks.filter(({ id }) => upToDate.has(id));
   const hasFailed = failure !== undefined && taskFailure({ tasks: own }) !== undefined;
-  // A drain stops a task that is never restarted, and reports no failure.
-  const isGone = !converged && !completed && slots.length === 0 && !isUnfinished(service);
-  const wasStopped =
-    isGone &&
-    spec.task.restart?.condition === Restart.NONE &&
-    own.some(({ desiredState }) => desiredState === TaskState.SHUTDOWN);
-  return hasFailed || wasStopped
+  return hasFailed || wasStopped(view, progress)
     ? { ...spec, task: { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 } }
     : undefined;
 }

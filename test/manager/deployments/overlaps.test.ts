@@ -1,8 +1,10 @@
 /** Tests deployments that overlap with each other, and with commands for single services. */
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { PRE_START_LABEL } from "../../../src/model/pre-start.js";
 import { AFTER_MIGRATION, app, startShop } from "./shop.js";
 
 const chain = (db: string, api: string) => ({ db: app(`db:${db}`), api: app(`api:${api}`, { depends_on: ["db"] }) });
@@ -104,6 +106,22 @@ test("a deployment whose service another client replaces stops, and undoes nothi
   await run("service update --detach --env-add LEVEL=2 shop_db");
   t.regex((await client.outcome).stderr, /service shop_db was changed concurrently \(env LEVEL\)/);
   t.deepEqual(images(), ["api:slow", "db:2"]);
+});
+
+test("a deployment fails when another client drops the step that it waits for", async (t) => {
+  const { run, deploy, begin, untilBegun } = await startShop(t);
+  const client = begin(deploy({ web: app("web:slow", { pre_start: [{ command: "migrate" }] }) }));
+  await untilBegun("web:slow");
+  await run(`service update --detach --label-rm ${PRE_START_LABEL} shop_web`);
+  t.regex((await client.outcome).stderr, /service shop_web was changed concurrently/);
+});
+
+test("a deployment fails when a drain stops the migration that it waits for", async (t) => {
+  const { run, deploy, begin, untilBegun } = await startShop(t);
+  const client = begin(deploy(migrating("slow", "1")));
+  await untilBegun("migrate:slow");
+  await run("node update --availability drain host1");
+  t.regex((await client.outcome).stderr, /service shop_migrate has lost its node, and is not restarted: deploy again/);
 });
 
 test("a service that another client has updated meanwhile is not pruned", async (t) => {
