@@ -2,6 +2,7 @@
 
 import type { ConfigSpec, NetworkSpec, SecretSpec, ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { Platform } from "../api/generated/docker/swarmkit/v1/types.js";
+import type { Meaning } from "../model/compose-meaning.js";
 import { STACK_IMAGE_LABEL } from "../model/labels/stack-labels.js";
 import type { HookKey } from "../model/lifecycle-hooks.js";
 
@@ -11,6 +12,9 @@ export const IMAGE_LABEL = STACK_IMAGE_LABEL;
 
 export interface Stack {
   readonly name: string;
+  readonly meaning?: Meaning;
+  /** What cannot work in a cluster; one line each, with the edit that helps. They are refused together. */
+  readonly obstacles?: readonly string[];
   readonly services: readonly StackService[];
   /** The networks that the stack needs and that do not belong to another owner. */
   readonly networks: readonly NetworkSpec[];

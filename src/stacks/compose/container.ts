@@ -1,4 +1,5 @@
 /** Reads what a service runs, and how its containers are set up. */
+
 import {
   type ContainerSpec,
   ContainerSpec as ContainerSpecCodec,
@@ -6,6 +7,7 @@ import {
   type ContainerSpec_Ulimit as Ulimit,
 } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { ConfigReference, HealthConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { Meaning } from "../../model/compose-meaning.js";
 import { capabilityName } from "../../model/process-rules.js";
 import { compareBytes } from "../../model/text/format.js";
 import { readEnvironment, readVariableFile } from "./environment.js";
@@ -22,6 +24,7 @@ import type { ComposeWarnings } from "./warnings.js";
 
 /** The definitions of a stack that its services refer to. */
 export interface StackContext {
+  readonly meaning?: Meaning | undefined;
   /** The section with all services. */
   readonly services?: Field | undefined;
   readonly names: StackNames;

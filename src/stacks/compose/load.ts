@@ -36,6 +36,7 @@ export function loadStack(request: StackRequest, notes = new ComposeWarnings()):
   const names = new StackNames(name);
   const externalVolumes = new Set<string>();
   const context: StackContext = {
+    meaning: request.meaning,
     names,
     notes,
     reader,
@@ -66,6 +67,7 @@ export function loadStack(request: StackRequest, notes = new ComposeWarnings()):
   }
   return {
     name,
+    ...(request.meaning && { meaning: request.meaning }),
     services: ordered,
     networks: own.network,
     secrets: own.secret,

@@ -1,5 +1,7 @@
 /** Reads all files of a stack into one, with the variables that they can use. */
+
 import { posix } from "node:path";
+import type { Meaning } from "../../model/compose-meaning.js";
 import { readDotenv } from "./env-file.js";
 import { Field } from "./field.js";
 import { StackFileError } from "./node.js";
@@ -26,6 +28,8 @@ export interface StackRequest {
   readonly readsBuilds?: boolean;
   /** Whether only the keys that decide the images are read, and no `.env`. */
   readonly imagesOnly?: boolean;
+  /** Without it, the files mean what they mean to `docker stack deploy`. */
+  readonly meaning?: Meaning;
   readonly whenUnset?: WhenUnset;
   readonly readFile: ReadFile;
 }

@@ -6,6 +6,7 @@ import {
   type TaskSpec,
 } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { CLUSTER_DOMAIN } from "../../model/cluster-images.js";
+import { MEANING_LABEL } from "../../model/compose-meaning.js";
 import { familiarText, imageProblem, parseImage, withDefaultTag } from "../../model/image-reference.js";
 import { PLATFORMS_LABEL } from "../../model/labels/spec-labels.js";
 import { hasPrivilegedHook } from "../../model/lifecycle-hooks.js";
@@ -50,7 +51,8 @@ export function readService(name: string, written: Field, context: StackContext)
   const isProcess = service.get(PROCESS_KEY)?.flag() ?? false;
   const platform = service.get("platform")?.text();
   const plain = readContainer(service, name, context);
-  const container = { ...plain, labels: { ...plain.labels, ...readHookLabels(service, name, notes) } };
+  const ofMeaning = context.meaning && { [MEANING_LABEL]: context.meaning };
+  const container = { ...plain, labels: { ...plain.labels, ...ofMeaning, ...readHookLabels(service, name, notes) } };
   warnOfProxyLabels(name, container.labels, deploy, notes);
   const image = isProcess ? undefined : readImage(service, names.ofService(name, service));
   if (isProcess && service.get("build")) notes.ignore("build", name);
@@ -70,6 +72,7 @@ export function readService(name: string, written: Field, context: StackContext)
   );
   const labels = {
     ...deploy?.get("labels")?.labels(),
+    ...ofMeaning,
     ...published.labels,
     ...readPreStartLabel(service, name, notes),
     ...(platform !== undefined && { [PLATFORMS_LABEL]: platform }),
