@@ -177,6 +177,7 @@ const MANAGER: readonly Folder[] = [
     reason: "this feature needs no other",
   })),
   { folder: "rehearsal", imports: `${CORE} ca`, reason: "a rehearsal gets a root of its own" },
+  { folder: "compose-meaning", imports: CORE, reason: "this feature needs no other" },
   { folder: "tmpfs-owners", imports: CORE, reason: "this feature needs no other" },
   { folder: "ingress", imports: `${CORE} metrics`, reason: "this feature needs no other" },
   { folder: "history", imports: `${CORE} ingress`, reason: "a release needs the secrets of its routes" },
@@ -213,7 +214,7 @@ const MANAGER: readonly Folder[] = [
   {
     folder: "features.ts",
     imports:
-      "feature.ts default-encryption deployments failure-logs history holds cluster-images images internal-dns ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 protections publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars one-off standalone successors",
+      "feature.ts compose-meaning default-encryption deployments failure-logs history holds cluster-images images internal-dns ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 protections publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars one-off standalone successors",
     reason: "one list names the features",
   },
   {

@@ -33,12 +33,14 @@ import { SERVICE_GROUP } from "./service/commands.js";
 import { STACK_GROUP } from "./stack/commands.js";
 import { SWARM_ENTRIES } from "./swarm/commands.js";
 import { CP_ENTRY, EXEC_ENTRY, PORT_FORWARD_ENTRY, RUN_ENTRY, TASK_GROUP } from "./task/commands.js";
+import { PROJECT_ENTRIES } from "./up/commands.js";
 import { VOLUME_GROUP } from "./volume/commands.js";
 
 /** The top-level commands, by their headings in the help. */
 const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
   "Swarm:": [...SWARM_ENTRIES, MIGRATE_GROUP],
   "Cluster:": [
+    ...PROJECT_ENTRIES,
     NODE_GROUP,
     SERVICE_GROUP,
     JOB_GROUP,

@@ -4,6 +4,7 @@ import { BACKUP_MAKERS, BACKUPS } from "./backups/feature.js";
 import { DUMP_LOADS, OFFLINE_LOADS } from "./backups/load-feature.js";
 import { BUDGETS } from "./budgets/feature.js";
 import { CLUSTER_IMAGES } from "./cluster-images/feature.js";
+import { COMPOSE_MEANING } from "./compose-meaning/feature.js";
 import { DEFAULT_ENCRYPTION } from "./default-encryption/feature.js";
 import { STACK_DEPLOYMENTS } from "./deployments/feature.js";
 import { FAILURE_LOGS } from "./failure-logs/feature.js";
@@ -81,6 +82,7 @@ export const FEATURES: Features = combineFeatures([
   CLUSTER_IMAGES,
   SUCCESSORS,
   STACK_DEPLOYMENTS,
+  COMPOSE_MEANING,
   SOCKETS,
   TMPFS_OWNERS,
   SECRET_VARIABLES,

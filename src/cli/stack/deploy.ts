@@ -1,29 +1,52 @@
+import type { Command } from "commander";
 import type { Connection } from "../../client/connection.js";
 import { ClientError, unlessFailed } from "../../client/failure.js";
 import { ambiguityLines } from "../../stacks/deploy/ambiguous-names.js";
 import { remove } from "../../stacks/deploy/clean-up.js";
 import { createObjects } from "../../stacks/deploy/deploy.js";
-import { deploymentOfFiles } from "../../stacks/deploy/deployment-plan.js";
+import { type DeploymentSettings, deploymentOfFiles } from "../../stacks/deploy/deployment-plan.js";
 import { type NewRight, newRights, rightsTexts } from "../../stacks/deploy/new-rights.js";
 import type { Plan } from "../../stacks/deploy/plan.js";
 import { addBudgetFlag } from "../budget-flag.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
-import type { Action } from "../invocation.js";
+import type { Action, Invocation } from "../invocation.js";
 import { warnOfDeployment } from "../member-warnings.js";
 import { printWarnings } from "../render/warnings.js";
 import { addWaitFlags } from "../service/progress/wait.js";
-import { carryOut, leftovers, readSettings, withCurrentPlan } from "./carry-out.js";
+import { carryOut, leftovers, type Outcome, readSettings, withCurrentPlan } from "./carry-out.js";
 import { StackDisplay } from "./display.js";
-import { addStackFileFlags, addStackImageFlags, planStack, readResolve, readStack } from "./load.js";
+import { addStackFileFlags, addStackImageFlags, type LoadedStack, planStack, readResolve, readStack } from "./load.js";
 import { driftLines, pauseLines, rightsLines, upToDateText } from "./plan-text.js";
-import { addMessageFlag, originOf, readSource } from "./release.js";
+import { addMessageFlag, originOf, readSource, type Source } from "./release.js";
 import { watchWarnings } from "./strict.js";
 import { renamedStackWarnings } from "./volumes.js";
 
 /** Implements `tsctl stack deploy STACK`. */
 const deployStack: Action = async (given) => {
+  const run = await beginDeployment(given);
+  const stack = await readStack(run.invocation);
+  return deployLoaded(run, await given.connect(), stack, { builds: given.flags.build === true });
+};
+
+export interface DeploymentRun {
+  /** --strict counts the warnings of this one. */
+  readonly invocation: Invocation;
+  readonly given: Invocation;
+  readonly settings: DeploymentSettings;
+  readonly source: Source;
+  checkStrict(outcome: string): void;
+}
+
+export interface DeploymentStages {
+  readonly builds: boolean;
+  /** Wraps the writing of the services, when all checks have passed. It runs again after the outcome "outdated". */
+  readonly aroundRollout?: ((rollOut: () => Promise<Outcome>, display: StackDisplay) => Promise<Outcome>) | undefined;
+}
+
+/** Reads the flags of a deployment. @param folder the project's, if no flag names it @throws UsageError */
+export async function beginDeployment(given: Invocation, folder?: string): Promise<DeploymentRun> {
   const [invocation, checkStrict] = watchWarnings(given);
   const flags = new FlagReader(invocation.flags);
   const settings = readSettings(invocation);
@@ -33,15 +56,29 @@ const deployStack: Action = async (given) => {
   }
   // A wrong value must not be found only after the builds.
   readResolve(flags);
-  const source = await readSource(invocation);
-  const stack = await readStack(invocation);
-  const connection = await invocation.connect();
-  const built = flags.isSet("--build")
+  return {
+    given,
+    invocation,
+    checkStrict,
+    settings: { ...settings, rollsBack },
+    source: await readSource(invocation, folder),
+  };
+}
+
+/** Builds, plans and deploys a stack. @returns the exit status @throws ClientError */
+export async function deployLoaded(
+  { given, invocation, checkStrict, settings, source }: DeploymentRun,
+  connection: Connection,
+  stack: LoadedStack,
+  { builds, aroundRollout = (rollOut) => rollOut() }: DeploymentStages,
+): Promise<number> {
+  const flags = new FlagReader(invocation.flags);
+  const built = builds
     ? await (await import("./build.js")).buildStack(invocation, connection, stack, given.terminal)
     : undefined;
   const display = new StackDisplay(invocation, flags.isSet("--quiet"));
   const [prunes, isImagesOnly] = [flags.isSet("--prune"), flags.isSet("--images-only")];
-  const own = { ...settings, rollsBack, prunes, retries: !isImagesOnly, ignoreOrder: flags.isFalse("--wait-order") };
+  const own = { ...settings, prunes, retries: !isImagesOnly, ignoreOrder: flags.isFalse("--wait-order") };
   return withCurrentPlan(stack.name, display, async () => {
     const { plan, live } = await planStack(invocation, connection, stack, built, undefined, (...planned) => {
       if (!flags.isSet("--allow-privileges")) refusePrivileges(newRights(...planned));
@@ -57,16 +94,16 @@ const deployStack: Action = async (given) => {
     // --strict does not count these: they are guesses, and a deployment that repairs a member must not fail for it.
     await warnOfDeployment(given, connection, plan);
     printWarnings(given.terminal, await renamedStackWarnings(connection, plan, live));
-    await prepare(connection, plan, display, rollsBack);
+    await prepare(connection, plan, display, settings.rollsBack === true);
     const origin = originOf(plan, source, built !== undefined);
     const deployment = deploymentOfFiles(plan, live, [...display.changes], { ...own, origin });
-    const outcome = await carryOut(invocation, connection, deployment, display);
+    const outcome = await aroundRollout(() => carryOut(invocation, connection, deployment, display), display);
     if (outcome !== ExitCode.success) return outcome;
     display.conclude(summary(plan.stack, display, deployment.detach, isImagesOnly));
     checkStrict("the stack was deployed");
     return outcome;
   });
-};
+}
 
 /** Defines `tsctl stack deploy` and its flags. */
 export const STACK_DEPLOY_COMMAND: CommandDefinition = {
@@ -76,12 +113,8 @@ export const STACK_DEPLOY_COMMAND: CommandDefinition = {
     command
       .option("--build", "Build the services that have build: with your Docker, and push their images to the cluster")
       .option("--prune", "Remove services, networks, secrets and configs that are no longer in the files")
-      .option("--strict", "Fail on any warning, and change nothing if it is known beforehand")
-      .option("--rollback-on-failure", "Roll back the whole stack if a service fails")
-      .option("--allow-privileges", "Allow an existing stack to add privileged, devices, gpus or a looser security_opt")
       .option("--no-wait-order", "Ignore depends_on and start all services at once, as docker does");
-    addMessageFlag(command);
-    addBudgetFlag(command);
+    addDeploymentFlags(command);
     addWaitFlags(command);
   },
   helpText: `
@@ -93,6 +126,16 @@ Examples:
   tsctl stack diff -c compose.yaml shop`,
   run: deployStack,
 };
+
+/** Adds the flags that `stack deploy` and `up` share. */
+export function addDeploymentFlags(command: Command): void {
+  command
+    .option("--strict", "Fail on any warning, and change nothing if it is known beforehand")
+    .option("--rollback-on-failure", "Roll back the whole stack if a service fails")
+    .option("--allow-privileges", "Allow an existing stack to add privileged, devices, gpus or a looser security_opt");
+  addMessageFlag(command);
+  addBudgetFlag(command);
+}
 
 /** Keeps keys that had no effect so far from granting anything unasked. @throws CommandError */
 function refusePrivileges(rights: readonly NewRight[]): void {

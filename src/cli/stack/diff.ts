@@ -1,24 +1,33 @@
+import type { Connection } from "../../client/connection.js";
 import { withoutReleased } from "../../stacks/deploy/clean-up.js";
 import { newRights } from "../../stacks/deploy/new-rights.js";
 import { changesAnything } from "../../stacks/deploy/plan.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
-import type { Action } from "../invocation.js";
+import type { Action, Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
-import { addStackFileFlags, addStackImageFlags, planStack, readStack, unsetProblem } from "./load.js";
+import { addStackFileFlags, addStackImageFlags, type LoadedStack, planStack, readStack, unsetProblem } from "./load.js";
 import { driftLines, pauseLines, planJson, planText, rightsLines, upToDateText } from "./plan-text.js";
 import { renamedStackWarnings } from "./volumes.js";
 
 /** Implements `tsctl stack diff STACK`, which changes nothing. */
 const diffStack: Action = async (invocation) => {
+  const stack = await readStack(invocation);
+  return showDifferences(invocation, await invocation.connect(), stack);
+};
+
+/** Prints what a deployment would change. @returns the exit status */
+export async function showDifferences(
+  invocation: Invocation,
+  connection: Connection,
+  stack: LoadedStack,
+): Promise<number> {
   const { terminal, settings } = invocation;
   const flags = new FlagReader(invocation.flags);
   const isPruned = flags.isSet("--prune");
-  const stack = await readStack(invocation);
-  const connection = await invocation.connect();
   const ofUnset: string[] = [];
   const planned = await planStack(invocation, connection, stack, undefined, (loaded, objects) => {
     const problem = unsetProblem(loaded, objects);
@@ -51,7 +60,7 @@ const diffStack: Action = async (invocation) => {
     if (!differs) terminal.writeError(`${visible(upToDateText(plan.stack, flags.isSet("--images-only")))}\n`);
   }
   return differs && flags.isSet("--exit-code") ? ExitCode.drift : ExitCode.success;
-};
+}
 
 /** Defines `tsctl stack diff` and its flags. */
 export const STACK_DIFF_COMMAND: CommandDefinition = {

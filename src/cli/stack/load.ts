@@ -3,7 +3,6 @@
 import type { Command } from "commander";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterImage } from "../../api/generated/tswarm/v1/cluster_images.js";
-import { getOrAdd } from "../../async/get-or-add.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { previewImages } from "../../client/image/service-writes.js";
@@ -11,7 +10,6 @@ import { findByNames } from "../../client/image/short-names.js";
 import { APPLY_FLAG } from "../../model/ignored-by-docker.js";
 import { loadImages } from "../../stacks/compose/images-only.js";
 import { loadStack, type StackRequest } from "../../stacks/compose/load.js";
-import { MAX_FILE_BYTES, TOO_LARGE } from "../../stacks/compose/parse-yaml.js";
 import { checkChanges } from "../../stacks/deploy/check-changes.js";
 import { checkVolumes } from "../../stacks/deploy/check-volumes.js";
 import { withHandovers } from "../../stacks/deploy/handover-plan.js";
@@ -32,12 +30,10 @@ import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
 import { checkOptions } from "../service/volume-warnings.js";
 import { oneOf } from "../values/amount.js";
-import { readBounded } from "../values/bounded-file.js";
-import { readBytes } from "../values/bytes.js";
+import { checkStackName, filesWithInput, readLimited, readOrRefuse } from "./files.js";
 import { missingExternalVolumes } from "./volumes.js";
 
-const STANDARD_INPUT = "-";
-const NAME = /^[a-zA-Z0-9](?:[-_]*[a-zA-Z0-9]+)*$/;
+export { readLimited, readOrRefuse };
 
 export interface LoadedStack extends Stack {
   /** What the stack was read from, so that it can be read again without some keys. */
@@ -112,17 +108,9 @@ export async function readRequest({ terminal, args, ...invocation }: Invocation)
   if (files.length === 0) throw new UsageError("--compose-file: a Compose file is required: -c compose.yaml");
   const envFile = flags.values("--env-file", nonEmpty);
   const profiles = flags.values("--profile", nonEmpty);
-  const input = files.includes(STANDARD_INPUT)
-    ? await readBytes(STANDARD_INPUT, "--compose-file", terminal.input.bytes, MAX_FILE_BYTES)
-    : undefined;
+  const readFile = await filesWithInput(files, "--compose-file", terminal);
   const [name] = args;
-  if (name !== undefined && !NAME.test(name)) {
-    throw new UsageError(
-      `STACK: "${name}" is not a valid name: use letters, digits, - and _, with a letter or digit at both ends`,
-    );
-  }
-  // The files may be loaded twice, and a pipe can be read only once.
-  const contents = new Map(input ? [[STANDARD_INPUT, input]] : []);
+  if (name !== undefined) checkStackName(name, "STACK");
   return {
     ...(name === undefined ? {} : { name }),
     ...(envFile.length === 0 ? {} : { envFile }),
@@ -130,24 +118,8 @@ export async function readRequest({ terminal, args, ...invocation }: Invocation)
     files,
     env: terminal.env,
     directory: process.cwd(),
-    readFile: (path) => getOrAdd(contents, path, () => readLimited(path)),
+    readFile,
   };
-}
-
-/** Reads a file, which may be a pipe or a device that never ends. @throws Error as `readFileSync` does, and when it is too large */
-export function readLimited(path: string): Buffer {
-  const bytes = readBounded(path, MAX_FILE_BYTES);
-  if (bytes.length > MAX_FILE_BYTES) throw new Error(TOO_LARGE);
-  return Buffer.from(bytes);
-}
-
-/** Runs a function that reads Compose files, and turns its errors into usage errors, since nothing has been sent yet. */
-export function readOrRefuse<T>(read: () => T): T {
-  try {
-    return read();
-  } catch (error) {
-    throw error instanceof ClientError ? new UsageError(error.message) : error;
-  }
 }
 
 export interface PlannedStack {

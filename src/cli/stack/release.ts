@@ -12,7 +12,7 @@ import type { Invocation } from "../invocation.js";
 
 const GIT_TIMEOUT_MS = 5000;
 
-type Source = Pick<ReleaseOrigin, "message" | "commit" | "isModified">;
+export type Source = Pick<ReleaseOrigin, "message" | "commit" | "isModified">;
 
 export function addMessageFlag(command: Command): void {
   command.option("-m, --message <text>", 'Describe the release, for "tsctl stack history"');
@@ -25,12 +25,12 @@ export function readMessage(flags: FlagReader): string {
   throw new UsageError(`--message: at most ${MAX_RELEASE_MESSAGE} characters are allowed`);
 }
 
-/** Reads the message, and the state of the repository that has the first Compose file. @throws UsageError */
-export async function readSource({ flags: values, terminal }: Invocation): Promise<Source> {
+/** Reads the message, and the state of the repository that has the folder or the first Compose file. @throws UsageError */
+export async function readSource({ flags: values, terminal }: Invocation, folder?: string): Promise<Source> {
   const flags = new FlagReader(values);
   const message = readMessage(flags);
   const [file = ""] = flags.values("--compose-file", nonEmpty).flatMap((text) => text.split(","));
-  const args = ["-C", dirname(file), "--no-optional-locks", "status", "--porcelain=v2", "--branch"];
+  const args = ["-C", folder ?? dirname(file), "--no-optional-locks", "status", "--porcelain=v2", "--branch"];
   // Without git or a repository the output is empty. One that was cut off still has the commit and a change.
   const output = await new Promise<string>((resolve) => {
     execFile("git", args, { env: terminal.env, timeout: GIT_TIMEOUT_MS }, (_, stdout) => resolve(stdout));

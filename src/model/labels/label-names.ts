@@ -43,6 +43,7 @@ export const LABEL_NAMES: readonly Label[] = [
     tswarm.schedule.overlap tswarm.schedule.max-runs tswarm.schedule.deadline tswarm.schedule.paused
     tswarm.schedule.keep tswarm.schedule.timeout`),
   ...named({ places: ["container"], isInternal: true }, `com.tswarm.image-ids`),
+  ...named({ places: ["service", "container"], isInternal: true }, `tswarm.stack.meaning`),
   ...named({ places: ["container"], restrictsAccess: true, reserves: /^(?:com\.)?tswarm\.docker[-_.]?sock/i },
     `com.tswarm.docker-socket com.tswarm.docker-socket.read-only`),
   ...named({ places: ["container"], restrictsAccess: true, reserves: /^(?:com\.)?tswarm[._-](?:secrets?[._-]?env|env[._-]?(?:from[._-]?)?secret)/i },

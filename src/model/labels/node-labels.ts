@@ -96,6 +96,7 @@ export const FEATURES = [
   "rehearsal",
   "deployments",
   "one-off-tasks",
+  "compose-meaning",
   "route-conditions",
 ] as const;
 export type Feature = (typeof FEATURES)[number];

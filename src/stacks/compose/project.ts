@@ -53,6 +53,11 @@ export class ProjectReader {
       .reduce((earlier, later) => mergeFiles(earlier, later));
   }
 
+  /** Reads the files without merging them, and without what they include. @throws StackFileError */
+  readEach({ names, ...project }: ProjectFiles): readonly Mapping[] {
+    return names.map((name) => this.#parse(name, project));
+  }
+
   /** Reads a file that may be absent. @throws StackFileError when it exists and cannot be read */
   readOptional(path: string, name: string): Uint8Array | undefined {
     try {

@@ -18,6 +18,8 @@ export interface StackRequest {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** The folder that the paths of the files begin in. */
   readonly directory: string;
+  /** The absolute folder that the paths within the files begin in; by default that of the first file. */
+  readonly projectDirectory?: string;
   /** Files with more variables, in place of `.env` beside the first file. */
   readonly envFile?: string | readonly string[];
   /** The profiles whose services are wanted; without any, those that COMPOSE_PROFILES names. `*` stands for all. */
@@ -48,7 +50,8 @@ export function readStackFiles(request: StackRequest, notes: ComposeWarnings): S
   const [first] = files;
   if (first === undefined) throw new StackFileError("a Compose file is required");
   const reader = new ProjectReader(request.readFile, notes, request.imagesOnly);
-  const folder = first === "-" ? directory : posix.dirname(absolutePath(first, directory));
+  const folder =
+    request.projectDirectory ?? (first === "-" ? directory : posix.dirname(absolutePath(first, directory)));
   const variables = readVariables(request, folder, reader, notes);
   const root = new Field(reader.read({ names: files, from: directory, directory: folder, variables }), "");
   return { root, variables, reader };

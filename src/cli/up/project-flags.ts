@@ -1,0 +1,41 @@
+/** The flags by which Compose is told its project. */
+import type { Command } from "commander";
+import { repeated } from "../command-maker.js";
+import { UsageError } from "../failure.js";
+import { FlagReader, nonEmpty } from "../flag-reader.js";
+import type { Invocation } from "../invocation.js";
+import { filesWithInput, readOrRefuse } from "../stack/files.js";
+import { findProject, type Project } from "./project.js";
+
+export function addProjectFlags(command: Command): Command {
+  return command
+    .option(
+      "-f, --file <path>",
+      "Compose file, or - for standard input (default: compose.yaml and its override file) (repeatable)",
+      repeated,
+    )
+    .option("-p, --project-name <name>", "Name of the stack (default: name: in the file, or the folder's)")
+    .option("--project-directory <path>", "Folder in which relative paths begin (default: that of the first file)")
+    .option("--env-file <path>", "File of variables for interpolation (default: .env) (repeatable)", repeated);
+}
+
+/** @throws UsageError */
+export async function readProject({ terminal, flags: values }: Invocation): Promise<Project> {
+  const flags = new FlagReader(values);
+  const files = flags.valuesIfGiven("--file", nonEmpty);
+  const search = {
+    directory: process.cwd(),
+    env: terminal.env,
+    files,
+    name: flags.value("--project-name", nonEmpty),
+    envFiles: flags.valuesIfGiven("--env-file", nonEmpty),
+    profiles: flags.valuesIfGiven("--profile", nonEmpty),
+    projectDirectory: flags.value("--project-directory", nonEmpty),
+    readFile: await filesWithInput(files ?? [], "--file", terminal),
+  };
+  const project = readOrRefuse(() => findProject(search));
+  if (project) return project;
+  throw new UsageError(
+    `there is no compose.yaml or docker-compose.yml in ${search.projectDirectory ?? "this folder"} or above it: go to the project's folder, or use --file`,
+  );
+}

@@ -1,0 +1,19 @@
+/** The stacks of `tsctl up`, whose files mean what they mean to Compose. */
+import { hasComposeMeaning, MEANING_LABEL } from "../../model/compose-meaning.js";
+import { harmful } from "../../model/docker-limits.js";
+import { internalLabel } from "../../model/labels/label.js";
+import type { Feature } from "../feature.js";
+
+const LIMIT = harmful(
+  "node",
+  'the meaning of "tsctl up"',
+  "Docker kills unhealthy containers and lacks the project's files",
+);
+
+export const COMPOSE_MEANING: Feature = {
+  labels: [internalLabel(MEANING_LABEL, "service", "container")],
+  use: {
+    capability: "compose-meaning",
+    byService: ({ spec }) => hasComposeMeaning(spec?.annotations?.labels) && LIMIT,
+  },
+};
