@@ -61,6 +61,7 @@ const AGENT: readonly Folder[] = [
     imports: "calls runtime network engine",
     reason: "every runtime mounts the same volumes, which move over the ingress network",
   },
+  { folder: "project-files", imports: "calls runtime engine volumes", reason: "volumes know nothing of projects" },
   { folder: "host", imports: "engine images volumes", reason: "the watch of disks and pauses only observes" },
   {
     folder: "backups",
@@ -75,7 +76,7 @@ const AGENT: readonly Folder[] = [
   { folder: "usage", imports: "calls network runtime/process", reason: "cgroups are read without the engine" },
   {
     folder: "runtime/docker",
-    imports: "calls runtime health network engine images volumes runtime/process",
+    imports: "calls runtime health network engine images volumes project-files runtime/process",
     reason: "containers get their secrets and configs as processes do",
   },
   {
@@ -165,6 +166,7 @@ const MANAGER: readonly Folder[] = [
     "load-balancing",
     "local-view",
     "native-ipv6",
+    "project-files",
     "protections",
     "publish-addresses",
     "readiness",
@@ -214,7 +216,7 @@ const MANAGER: readonly Folder[] = [
   {
     folder: "features.ts",
     imports:
-      "feature.ts compose-meaning default-encryption deployments failure-logs history holds cluster-images images internal-dns ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 protections publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars one-off standalone successors",
+      "feature.ts compose-meaning default-encryption deployments failure-logs history holds cluster-images images internal-dns ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 project-files protections publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars one-off standalone successors",
     reason: "one list names the features",
   },
   {

@@ -2,6 +2,7 @@
 
 import { execFileSync } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
+import { threadId } from "node:worker_threads";
 import { moveToMountNamespace } from "../../native-bindings/thread-namespace.js";
 import { mountState } from "../../netns/mount-point.js";
 import { NAMESPACE_FOLDER } from "../../netns/namespace.js";
@@ -35,7 +36,7 @@ const COMMAND_TIMEOUT_MS = 30_000;
  * @throws Error that says what systemd answered
  */
 export function enterHostMountNamespace(): void {
-  const unit = `tswarm-host-mounts-${process.pid}.service`;
+  const unit = `tswarm-host-mounts-${process.pid}-${threadId}.service`;
   const properties = ["Type=exec", "CapabilityBoundingSet=", "NoNewPrivileges=yes"].map((one) => `--property=${one}`);
   run("systemd-run", "--quiet", "--collect", `--unit=${unit}`, ...properties, "--", "sleep", String(LIFETIME_SECONDS));
   try {

@@ -20,6 +20,7 @@ export const BUNDLES = {
   "state-writer": "src/daemon/state/state-writer.ts",
   "proxy-starter": "src/agent/ingress/proxy-starter.ts",
   "password-hashes": "src/agent/ingress/passwords/hash-worker.ts",
+  "project-files": "src/agent/project-files/files-worker.ts",
   "socket-keeper": "src/agent/dns/keeper/main.ts",
   "volume-blocks": "src/agent/volumes/transfer/blocks/main.ts",
   "engine-api": "src/daemon/engine-api/api-thread.ts",

@@ -27,6 +27,7 @@ import { NOTIFICATIONS } from "./notifications/feature.js";
 import { SILENCING } from "./notifications/silences.js";
 import { ONE_OFF_TASKS } from "./one-off/feature.js";
 import { PRE_START } from "./pre-start/feature.js";
+import { PROJECT_FILES } from "./project-files/feature.js";
 import { PROTECTIONS } from "./protections/feature.js";
 import { PUBLISH_ADDRESSES } from "./publish-addresses/feature.js";
 import { READINESS } from "./readiness/feature.js";
@@ -86,6 +87,7 @@ export const FEATURES: Features = combineFeatures([
   SOCKETS,
   TMPFS_OWNERS,
   SECRET_VARIABLES,
+  PROJECT_FILES,
   NOTIFICATIONS,
   SILENCING,
   REHEARSAL,

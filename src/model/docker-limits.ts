@@ -25,6 +25,7 @@ import { hasHooks } from "./lifecycle-hooks.js";
 import { driverChoiceOf } from "./load-balancing.js";
 import { NATIVE_IPV6_LABEL } from "./native-ipv6.js";
 import { encryptionOf } from "./network-encryption.js";
+import { hasProjectFiles } from "./project-files.js";
 import { PUBLISH_LABEL } from "./publish-label.js";
 import { keepsUnhealthy, ON_UNHEALTHY_LABEL, PRIMARY_CHECK_LABEL, primaryCheckOf } from "./readiness-checks.js";
 import { hasSecretVariables } from "./secret-variables.js";
@@ -66,6 +67,11 @@ export const READ_ONLY_SOCKET = harmful(
 );
 export const OWNED_TMPFS = harmful("node", "a tmpfs with uid or gid", "Docker's nodes cannot set its owner");
 export const SECRET_VARIABLE = harmful("node", "a variable from a secret", "Docker's nodes start the task without it");
+export const PROJECT_FILE = harmful(
+  "node",
+  "a mount from a project's folder",
+  "Docker's nodes do not unpack its files",
+);
 export const CLUSTER_IMAGE = harmful("node", "an image that the cluster keeps", "Docker's nodes cannot pull it");
 export const IPV6_EGRESS = harmful(
   "node",
@@ -154,6 +160,7 @@ function* ofTask(task: TaskSpec | undefined): Iterable<DockerLimit> {
   if (askedEgress(task)) yield IPV6_EGRESS;
   if (readsSocketOnly(task)) yield READ_ONLY_SOCKET;
   if (hasOwnedTmpfs(mounts)) yield OWNED_TMPFS;
+  if (hasProjectFiles(container)) yield PROJECT_FILE;
   if (hasSecretVariables(task)) yield SECRET_VARIABLE;
   if (clusterImagesOfTask(task).length > 0) yield CLUSTER_IMAGE;
   if (mounts.some(({ volumeOptions }) => volumeOptions?.driverConfig?.name === IMAGE_VOLUME_DRIVER)) {

@@ -3,6 +3,7 @@
  * service. The label names those by their targets, which stay the same when a secret is replaced. The module is pure.
  */
 import { posix } from "node:path";
+import type { Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ContainerSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import {
   type Mount,
@@ -11,9 +12,16 @@ import {
 } from "../api/generated/docker/swarmkit/v1/types.js";
 import { jsonOf } from "./text/decode.js";
 import { cleanPath, directoryVolumeName } from "./volume-directories.js";
+import { containerOf } from "./workload.js";
 
 /** A label of the container, with a JSON list of {@link ProjectMount}. */
 export const PROJECT_FILES_LABEL = "com.tswarm.project-files";
+
+/** A label of a task that was created from an earlier version of its service, as during a paused update. */
+export const OUTDATED_LABEL = "tswarm.outdated-files";
+
+/** The file at the top of a volume or directory in which the node records what it has put there. */
+export const PROJECT_RECORD = ".tswarm-files";
 
 /** Secrets with a target in this folder are parts of archives, and are not mounted. */
 const PARTS_FOLDER = "/.tswarm-project/";
@@ -58,6 +66,13 @@ export function projectMounts(container: Labelled | undefined): readonly Project
   return readLabel(container) ?? [];
 }
 
+/** Gives {@link OUTDATED_LABEL} to a new task that needs it. */
+export function markOutdatedFiles(task: Task, { specVersion }: Service): Task {
+  if (task.specVersion?.index === specVersion?.index || !hasProjectFiles(containerOf(task.spec))) return task;
+  const labels = { ...task.annotations?.labels, [OUTDATED_LABEL]: "" };
+  return { ...task, annotations: { name: "", indices: [], ...task.annotations, labels } };
+}
+
 /** Returns the target of the secret with one part of an archive. @param archive an id without a slash */
 export function partTarget(archive: string, key: string): string {
   return `${PARTS_FOLDER}${archive}/${key}`;
@@ -91,7 +106,7 @@ export function projectFilesProblem(container: ContainerSpec): string | undefine
   const all = readLabel(container);
   const advice = 'run "tsctl up" in the project\'s folder';
   if (!all) return `the label ${PROJECT_FILES_LABEL} cannot be read: ${advice}`;
-  if (all.length === 0 && container.secrets.some(isProjectPart)) {
+  if (!hasProjectFiles(container) && container.secrets.some(isProjectPart)) {
     return `the project's files need the container label ${PROJECT_FILES_LABEL}: ${advice}`;
   }
   for (const one of all) {

@@ -12,7 +12,8 @@ const KEEPALIVE_TIMEOUT_MS = 10_000;
 
 export const SERVER_OPTIONS: ChannelOptions = {
   "grpc.max_receive_message_length": MAX_MESSAGE_BYTES,
-  "grpc.max_send_message_length": MAX_MESSAGE_BYTES,
+  // A node's first assignments are one message, with the files of all its projects. Each receiver has its own limit.
+  "grpc.max_send_message_length": -1,
   "grpc.keepalive_time_ms": KEEPALIVE_PERIOD_MS,
   "grpc.keepalive_timeout_ms": KEEPALIVE_TIMEOUT_MS,
 };

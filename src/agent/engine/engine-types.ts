@@ -87,6 +87,8 @@ export interface LogConfig {
 
 export interface ContainerDetails {
   readonly Id: string;
+  /** The id of its image. */
+  readonly Image?: string;
   readonly Name: string;
   readonly State: ContainerState;
   readonly NetworkSettings?: {

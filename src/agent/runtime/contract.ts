@@ -45,6 +45,8 @@ export interface StartedTask {
   readonly declaresTcpPort?: boolean;
   /** What the engine has said of the task's settings, such as that it has discarded a limit. */
   readonly warning?: string;
+  /** The files of its project that were not updated, because the application has changed them. */
+  readonly conflicts?: readonly string[];
 }
 
 /** An error that says whether a retry can help. */

@@ -66,7 +66,7 @@ function toNodeVolume({ createdMs, ...volume }: Volume, usage?: VolumeUsage): No
   };
 }
 
-async function withStatusErrors<Result>(work: Promise<Result>): Promise<Result> {
+export async function withStatusErrors<Result>(work: Promise<Result>): Promise<Result> {
   try {
     return await work;
   } catch (error) {

@@ -54,6 +54,11 @@ export async function releaseVolumes(client: EngineClient, taskId: string): Prom
   }
 }
 
+/** Stops the task's container, which then keeps the volumes as any stopped container does. @throws EngineError */
+export async function stopHolder(client: EngineClient, taskId: string): Promise<void> {
+  for (const id of await holders(client, taskId)) await client.json({ method: "POST", path: `/containers/${id}/stop` });
+}
+
 async function holders(client: EngineClient, taskId: string): Promise<readonly string[]> {
   const filters = JSON.stringify({ label: [`${TASK_LABEL}=${taskId}`] });
   const found = await client.json<readonly { readonly Id: string }[]>({

@@ -2,18 +2,26 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { withEngineWarning } from "../../model/engine-warnings.js";
+import { withConflictNote } from "../../model/project-files-note.js";
 import type { Clock } from "../clock.js";
 import { reportedText } from "../health/health-text.js";
+import type { StartedTask } from "../runtime/contract.js";
 import { withPortNote } from "./port-watch.js";
 import type { StepStatus } from "./task-step.js";
 
 /** Progress is reported no more often than this, because each report is an entry in the managers' log. */
 const PROGRESS_INTERVAL_MS = 5000;
 
-/** Returns a status as it is reported: with the engine's warning and the note on ports, and without what may be secret. */
-export function reportedStep(next: StepStatus, { spec }: Task, warning?: string, portNote?: string): StepStatus {
-  const isWarned = warning && next.state === TaskState.RUNNING;
-  const message = isWarned ? withEngineWarning(next.message, warning) : next.message;
+/** Returns a status as it is reported: with its notes, and without what may be secret. */
+export function reportedStep(
+  next: StepStatus,
+  { spec }: Task,
+  started?: Pick<StartedTask, "warning" | "conflicts">,
+  portNote?: string,
+): StepStatus {
+  const { warning, conflicts } = (next.state === TaskState.RUNNING && started) || {};
+  const noted = withConflictNote(next.message, conflicts);
+  const message = warning ? withEngineWarning(noted, warning) : noted;
   return withPortNote({ ...next, message, err: reportedText(next.err, spec) }, portNote);
 }
 

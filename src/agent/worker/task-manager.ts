@@ -467,7 +467,7 @@ export class TaskManager {
     const err = next.state === TaskState.SHUTDOWN ? next.err || this.#hooks.stopFailure : next.err;
     if (next.state >= TaskState.COMPLETE) this.#checks.end();
     const noted = this.#checks.noted({ ...next, err });
-    const step = reportedStep(noted, this.#task, this.#facts?.warning, this.#sandbox.portNote);
+    const step = reportedStep(noted, this.#task, this.#facts, this.#sandbox.portNote);
     const before = this.#task.status;
     const old = stepStatus(before);
     if (old.state === step.state && old.message === step.message && old.err === step.err) return;

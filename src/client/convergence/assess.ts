@@ -5,6 +5,7 @@ import { engineWarningOf } from "../../model/engine-warnings.js";
 import { serviceRouting } from "../../model/http-routes.js";
 import { MAY_BE_AWAY } from "../../model/member-budget.js";
 import { awaitedStep } from "../../model/pre-start.js";
+import { conflictNoteOf } from "../../model/project-files-note.js";
 import { readinessOf } from "../../model/readiness.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
@@ -45,11 +46,13 @@ export function assess(view: ServiceView): Progress {
   const slots = slotsOf(counted, upToDate, (task) => (waitsForRoute(service) ? silenceOf(task) : undefined));
   const current = counted.filter(({ id, desiredState }) => upToDate.has(id) && desiredState === TaskState.RUNNING);
   const silence = current.map(silenceOf).find(Boolean);
+  const conflicts = current.map(conflictNoteOf).find(Boolean);
   const ofEngine = current.map(engineWarningOf).find(Boolean);
   const isUnhealthy = current.some((task) => readinessOf(task) === "unhealthy");
   const warning = [
     isUnhealthy && "that is unhealthy and gets no traffic",
     silence && `that ${silence}`,
+    conflicts && `that lacks the project's version of ${conflicts}, which the application has changed`,
     ofEngine && `of which Docker warns: ${ofEngine}`,
   ]
     .filter(Boolean)

@@ -31,6 +31,7 @@ import { encryptionsOf } from "../../agent/network/network-facts.js";
 import { membersAccess } from "../../agent/probe/members.js";
 import { NetworkReporter } from "../../agent/probe/network-reporter.js";
 import { probeAccess } from "../../agent/probe/probes.js";
+import { filesCheck } from "../../agent/project-files/check-call.js";
 import type { Executor } from "../../agent/runtime/contract.js";
 import type { DockerExecutor } from "../../agent/runtime/docker/docker-executor.js";
 import { ProcessExecutor } from "../../agent/runtime/process/process-executor.js";
@@ -322,6 +323,7 @@ export class Agent {
     this.#calls = new CallServer(
       [
         ...taskAccess(assigned.controller, assigned.tasks),
+        filesCheck(volumes),
         ...volumeAccess(volumes, noHostAccess, () => this.ports.hostListeners),
         ...imageAccess(this.#containers?.nodeImages),
         this.#reports.handler,

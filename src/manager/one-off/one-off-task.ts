@@ -2,10 +2,16 @@
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { HealthConfig, type Mount, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import {
+  HealthConfig,
+  type Mount,
+  Mount_Type as MountType,
+  TaskState,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
 import { SOCKET_MARK_LABEL } from "../../model/docker-socket.js";
 import { EXISTING_VOLUMES_LABEL, ONE_OFF_LABEL } from "../../model/labels/task-label.js";
 import { isProcessLabel, withoutLabelEntries } from "../../model/process-labels.js";
+import { hasProjectFiles, mountAt, PROJECT_FILES_LABEL, projectMounts } from "../../model/project-files.js";
 import { ALLOW_LABEL } from "../../model/rehearsal.js";
 import { ownerName } from "../../model/sidecars.js";
 import { PIN_LABEL } from "../../model/volume-directories.js";
@@ -85,6 +91,11 @@ function oneOffRuntime(service: Service, mounts: readonly Mount[], skipsEntrypoi
   const labels = Object.entries(workload.spec.labels).filter(
     ([label]) => label.startsWith("com.tswarm.") && !isProcessLabel(label),
   );
+  if (hasProjectFiles(workload.spec)) {
+    // The empty stand-in for a volume gets no files.
+    const kept = projectMounts(workload.spec).filter(({ target }) => mountAt(mounts, target)?.type !== MountType.TMPFS);
+    labels.push([PROJECT_FILES_LABEL, JSON.stringify(kept)]);
+  }
   // An entrypoint of one empty word replaces that of the image with none.
   const command = skipsEntrypoint ? [""] : workload.spec.command;
   return {

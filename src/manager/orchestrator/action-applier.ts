@@ -9,6 +9,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { PRE_STOP_FOR_LABEL } from "../../model/labels/task-label.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
+import { markOutdatedFiles } from "../../model/project-files.js";
 import { hasRunWell, withRanWell } from "../../model/ran-well.js";
 import { hasRunToEnd } from "../../model/runs-once.js";
 import { type SafeRollback, safeRollback } from "../../model/safe-rollback.js";
@@ -52,11 +53,12 @@ export class ActionApplier {
         const service = stored && this.#features.taskSource(tx, stored, action);
         // The service may have passed to a feature since the step was decided.
         if (!service || this.#features.ownsTasks(tx, serviceId)) return;
-        const task = newTask(
+        const made = newTask(
           action.like ? inVersionOf(service, action.like) : service,
           { ...action, id: newObjectId(this.#random), logDriver: defaultLogDriver(tx) },
           this.#clock.now(),
         );
+        const task = markOutdatedFiles(made, stored);
         tx.create(
           "task",
           service.updateStatus && followsGoodRun(tx, task, this.#clock.now()) ? withRanWell(task) : task,

@@ -22,6 +22,7 @@ import { CONFIG_PLUGIN, isLanNetwork, LAN_DRIVERS } from "../../model/lan-networ
 import { hasHooks } from "../../model/lifecycle-hooks.js";
 import { hasNativeIpv6 } from "../../model/native-ipv6.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
+import { hasProjectFiles } from "../../model/project-files.js";
 import { publishingOf, restrictsPorts } from "../../model/publish-label.js";
 import { hasSinglePrimary, usesReadiness } from "../../model/readiness-checks.js";
 import { hasSecretVariables } from "../../model/secret-variables.js";
@@ -78,6 +79,7 @@ export function neededPlugins(task: Task): readonly NeededPlugin[] {
     const privileges = readHostPrivileges(workload.spec.labels);
     for (const name of wantedPrivileges(privileges)) needed.push({ type: PRIVILEGE_PLUGIN, name });
     if (privileges.cdiDevices) needed.push({ type: PRIVILEGE_PLUGIN, name: CDI_DEVICES });
+    if (hasProjectFiles(workload.spec)) needed.push({ type: "Feature", name: "project-files" satisfies Feature });
     if (needsTswarmSocket(workload.spec.labels, settings.mounts)) needed.push(SOCKET_PLUGIN);
   }
   // An agent of an earlier release would write the word itself into the hosts file.

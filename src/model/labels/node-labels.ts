@@ -76,6 +76,7 @@ export const FEATURES = [
   "route-rules",
   "tmpfs-owners",
   "secret-env",
+  "project-files",
   "cluster-images",
   "default-encryption",
   "node-reports",

@@ -1,4 +1,6 @@
 /** Reads and writes the files of a container through the engine's archive endpoints, which need no program in the image. */
+
+import type { IncomingMessage } from "node:http";
 import { Mount_Type as MountType } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { TaskPath_Kind as Kind, TaskPath } from "../../../api/generated/tswarm/v1/access.js";
 import { cleanPath } from "../../../model/volume-directories.js";
@@ -22,6 +24,11 @@ const TYPE_BITS = 0x8f28_0000;
 /** The engine answers an upload only at its end. The caller's signal ends one that stalls. */
 const UPLOAD_TIMEOUT_MS = 24 * 3_600_000;
 
+export function pathStatOf({ headers }: IncomingMessage): PathStat | undefined {
+  const header = headers["x-docker-container-path-stat"];
+  return typeof header === "string" ? JSON.parse(Buffer.from(header, "base64").toString()) : undefined;
+}
+
 export function containerArchives(client: EngineClient, id: string, { label, spec }: ContainerTask): TaskArchives {
   const path = `/containers/${id}/archive`;
   const tmpfs = spec.mounts.filter(({ type }) => type === MountType.TMPFS).map(({ target }) => cleanPath(target));
@@ -42,8 +49,7 @@ export function containerArchives(client: EngineClient, id: string, { label, spe
       .catch((error: unknown) => (isStatus(error, 404) ? undefined : client.stream(request).catch(ignoreGone)))
       .catch(fail);
     answer?.destroy();
-    const header = answer?.headers["x-docker-container-path-stat"];
-    return typeof header === "string" ? JSON.parse(Buffer.from(header, "base64").toString()) : undefined;
+    return answer && pathStatOf(answer);
   };
   return {
     async find(file) {

@@ -8,6 +8,7 @@ import type { Privilege } from "../../../model/labels/spec-labels.js";
 import { isOneOff, VOLUMES_FROM_LABEL } from "../../../model/labels/task-label.js";
 import { lanNetworksOf } from "../../../model/lan-networks.js";
 import { OUTSIDE_ENDS } from "../../../model/outside-ends.js";
+import { hasProjectFiles } from "../../../model/project-files.js";
 import { ownerName } from "../../../model/sidecars.js";
 import { servedVolumes } from "../../../model/standalone-containers.js";
 import type { Clock } from "../../clock.js";
@@ -27,6 +28,7 @@ import type { EngineNetworks } from "../../engine/engine-networks.js";
 import { type ContainerDetails, type EngineInfo, HOST_ROOT } from "../../engine/engine-types.js";
 import { isHostShuttingDown } from "../../host-shutdown.js";
 import type { ImageStore } from "../../images/image-store.js";
+import { removeStage } from "../../project-files/task-files.js";
 import { forTask } from "../../volumes/contract.js";
 import { existingVolumes, pinnedDirectories } from "../../volumes/mounted-volume.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
@@ -56,6 +58,7 @@ import { containerExit, startFailure } from "./container-exit.js";
 import { ContainerHealthMonitor } from "./container-health.js";
 import { inheritable, mountProblem, withInherited } from "./container-mounts.js";
 import { ContainerProcess } from "./container-process.js";
+import { ContainerProject } from "./container-project.js";
 import { killStrays } from "./container-strays.js";
 import { type ContainerTask, runsOnce } from "./container-task.js";
 import { type EngineStats, usageOf } from "./container-usage.js";
@@ -102,6 +105,7 @@ export class ContainerController implements TaskController {
   readonly #deps: ContainerDependencies;
   readonly #payloads: Payloads;
   readonly #process: ContainerProcess;
+  readonly #project: ContainerProject | undefined;
   readonly #detached = new AbortController();
   #id: string | undefined;
   /** True while the container is as this controller created it: its state need not be read from the engine. */
@@ -126,6 +130,7 @@ export class ContainerController implements TaskController {
     this.#payloads = payloads;
     this.#process = new ContainerProcess(files, task.task.status?.state);
     this.#id = this.#process.containerId;
+    this.#project = hasProjectFiles(task.spec) ? new ContainerProject(task, dependencies, payloads) : undefined;
   }
 
   get resolvConfPath(): string {
@@ -171,6 +176,7 @@ export class ContainerController implements TaskController {
       if (rival) throw new TaskError(`${this.#task.label}: ${rival}`, false);
       // The files are lost if the host was restarted since the container was created.
       if (!this.#files.areThere()) await this.#makeFiles();
+      await this.#project?.deliver(found?.Image);
       const id = this.#id!;
       if (this.#task.network === "sandbox") await this.#files.join(id, { ...sandbox, hostname });
       this.#files.offerVariables(id);
@@ -262,6 +268,7 @@ export class ContainerController implements TaskController {
     if (id !== undefined && this.#mayStartLate) await killStrays(id, this.#task.label);
     await removeUnused(this.#deps.client, volumes);
     await this.#releaseNetworks();
+    await removeStage(this.#task.task.id);
     await this.#deps.volumes.release(this.#task.task.id);
     await this.#files.remove();
   }
@@ -352,7 +359,7 @@ export class ContainerController implements TaskController {
 
   async #create(spec: ContainerSpec): Promise<void> {
     const { name, network, task, label } = this.#task;
-    const problem = mountProblem(spec.mounts, await this.#deps.client.version());
+    const problem = mountProblem(this.#project?.otherMounts ?? spec.mounts, await this.#deps.client.version());
     if (problem !== undefined) this.#fail(problem);
     const engine = await this.#deps.engine?.();
     const unfit = engine && this.#deps.problem?.(engine);
@@ -365,15 +372,19 @@ export class ContainerController implements TaskController {
     await forTask(label, this.#deps.volumes.checkExisting(existingVolumes(task)));
     await forTask(label, this.#deps.volumes.useDirectories(pinnedDirectories(task)));
     const wanted = this.#deps.sockets ? withSocket(task, spec.mounts, this.#deps.sockets) : spec.mounts;
-    const mounts = await forTask(label, this.#deps.volumes.containerMounts(user, wanted));
+    const held = await forTask(label, this.#deps.volumes.containerMounts(user, wanted));
     await this.#makeFiles();
+    const mounts = (await this.#project?.prepare(spec.image, held)) ?? held;
     const writesHostname = Number.parseInt(engine?.ServerVersion ?? "", 10) < FIRST_WITHOUT_HOSTNAME_FILE;
-    const files = this.#files.mounts(this.#task.payloads, network === "sandbox", spec, !writesHostname);
+    const own = this.#files.mounts(this.#task.payloads, network === "sandbox", spec, !writesHostname);
+    const files = this.#project?.withTrees(own) ?? own;
     const shared = ownerName(task.spec) === undefined ? undefined : this.resolvConfPath;
     const labelled = engine && hasSelinux(engine) ? labelledMounts(files, spec.mounts, mounts, shared) : undefined;
     if (labelled?.problem !== undefined) this.#fail(labelled.problem);
     const limited = (await this.#deps.logLimits?.limited(task, spec.image)) ?? task;
-    const inherited = inheritable(await this.#earlierVolumes(), spec.mounts);
+    const inherited = inheritable(await this.#earlierVolumes(), spec.mounts).filter(
+      ({ target }) => !files.some(({ Target }) => Target === target),
+    );
     const config = containerConfig({
       ...this.#task,
       task: limited,
@@ -422,6 +433,7 @@ export class ContainerController implements TaskController {
       ...(exposesPorts && { exposesPorts }),
       ...(declared.some((port) => port.endsWith("/tcp")) && { declaresTcpPort: true }),
       ...(warning && { warning }),
+      ...(this.#project && { conflicts: this.#project.files.conflicts }),
     };
   }
 
@@ -468,6 +480,8 @@ export class ContainerController implements TaskController {
       !isRunning && status !== "created";
     const found = await this.#untilEnd(hasEnded, this.#detached.signal);
     this.#hasExited = true;
+    // What fails here is done when the task is removed.
+    void this.#project?.files.retire().catch(() => {});
     if ("code" in found) return found;
     void this.#releaseNetworks();
     const by = this.#isStopping ? "itself" : await containers.whoEnded(found);

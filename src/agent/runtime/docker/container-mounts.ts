@@ -69,9 +69,20 @@ function propagationName(propagation: Propagation): string {
   return (Propagation[propagation] ?? "rprivate").toLowerCase();
 }
 
+const SUBPATH_API = 45;
+
+export function hasSubpaths(apiVersion: string): boolean {
+  return Number(apiVersion.split(".")[1]) >= SUBPATH_API;
+}
+
 /** The options that an older engine would skip, to the harm of the data, with the minor version of the API and the release that brought them. */
 const LATER_OPTIONS = [
-  { name: "volume-subpath", api: 45, release: 26, isSet: (mount: Mount) => Boolean(mount.volumeOptions?.subpath) },
+  {
+    name: "volume-subpath",
+    api: SUBPATH_API,
+    release: 26,
+    isSet: (mount: Mount) => Boolean(mount.volumeOptions?.subpath),
+  },
   {
     name: "bind-recursive=readonly",
     api: 44,

@@ -10,6 +10,7 @@ import { taskLabel, taskName } from "../../../model/labels/task-label.js";
 import { isLanNetwork } from "../../../model/lan-networks.js";
 import { networkOfNode, nodeLocalDriver, predefinedNetwork } from "../../../model/node-local-networks.js";
 import { SECRETS_FOLDER } from "../../../model/process-rules.js";
+import { isProjectPart, projectFilesProblem } from "../../../model/project-files.js";
 import { namedImages } from "../../../model/service-images.js";
 import { resourceLimits, stopGraceMs } from "../../../model/task-limits.js";
 import { containerOf } from "../../../model/workload.js";
@@ -51,10 +52,11 @@ export function readContainerTask(task: Task, nodeId: string): ContainerTask {
   if (spec.image === "") fail("the service has no image");
   const { problem } = readHostPrivileges(spec.labels);
   if (problem !== undefined) fail(problem);
-  const unsupported = networkProblem(task);
+  const unsupported = networkProblem(task) ?? projectFilesProblem(spec);
   if (unsupported !== undefined) fail(unsupported);
   // Other configs are for the engine itself, which accepts them on Windows only.
   const fileConfigs = spec.configs.filter(({ target }) => target?.$case !== "runtime");
+  const fileSecrets = spec.secrets.filter((one) => !isProjectPart(one));
   const name = taskName(task);
   return {
     task,
@@ -72,7 +74,7 @@ export function readContainerTask(task: Task, nodeId: string): ContainerTask {
     },
     network: networkOfNode(task) ?? "sandbox",
     images: imagesOf(spec),
-    payloads: readPayloadFiles(spec.secrets, fileConfigs, fail, FOLDERS),
+    payloads: readPayloadFiles(fileSecrets, fileConfigs, fail, FOLDERS),
     secretVariables: readSecretVariables(task, fail),
     stopSignal: spec.stopSignal,
     stopGraceMs: Math.max(0, stopGraceMs(task.spec)),

@@ -29,6 +29,7 @@ import type { ClusterImages } from "../../images/cluster-images.js";
 import { EngineImages } from "../../images/engine-images.js";
 import { ImageStore } from "../../images/image-store.js";
 import { type ImageCleanUp, NodeImages } from "../../images/node-images.js";
+import { removeStage } from "../../project-files/task-files.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
 import { type Executor, NO_PAYLOADS, type Payloads, type RuntimeDescription } from "../contract.js";
 import type { TaskLogs } from "../task-logs.js";
@@ -257,6 +258,7 @@ export class DockerExecutor implements Executor {
       await removeUnused(this.#client, volumes);
       await this.#deps.networks?.removeUnused();
     }
+    await removeStage(taskId);
     await this.#options.volumes.release(taskId);
     await this.#files(taskId).remove();
   }

@@ -1,0 +1,118 @@
+/** The work on a project's files that blocks, or needs the host's mounts. Each job can be repeated after a crash. */
+import { createHash } from "node:crypto";
+import { existsSync, mkdirSync, realpathSync, rmdirSync, statSync, writeFileSync } from "node:fs";
+import { join, relative } from "node:path";
+import * as libc from "../../../native-bindings/libc.js";
+import type { CheckFilesRequest, CheckFilesResponse } from "../../api/generated/tswarm/v1/volumes.js";
+import { attempt } from "../../async/attempt.js";
+import { unlessMissing } from "../../host/missing-file.js";
+import { checkLimits, type ProjectFile, unpackFiles } from "../../model/project-files-archive.js";
+import { isWithin } from "../../model/volume-directories.js";
+import type { RootIds } from "../engine/engine-types.js";
+import { SafeFolder } from "./safe-folder.js";
+import { DELIVERED, PREPARED, stagePath } from "./stage.js";
+import { checkFiles, type Delivery, deliverFiles } from "./volume-files.js";
+
+type Parts = readonly Uint8Array[] | undefined;
+
+export interface VolumeJob extends Omit<Delivery, "follow" | "once"> {
+  /** The volume's folder on the host. */
+  readonly path: string;
+  readonly follow: Parts;
+  readonly once: Parts;
+}
+
+export interface DeliveryJob {
+  readonly taskId: string;
+  /** One without a volume is a read-only tree. */
+  readonly mounts: readonly { readonly target: string; readonly volume?: VolumeJob }[];
+  /** The container's other mounts. A bind mount has the kind of its source. */
+  readonly others: readonly { readonly target: string; readonly source?: string; readonly isFile?: boolean }[];
+}
+
+export const JOBS = { prepare, deliver, release, check };
+
+/** Makes the stage. @param trees for each mount; one without a tree gets a placeholder */
+function prepare(taskId: string, trees: readonly Parts[], user: RootIds): void {
+  release(taskId);
+  mkdirSync(stagePath(taskId), { recursive: true, mode: 0o700 });
+  // Unlike /run, it lets scripts run.
+  libc.mount("tswarm", stagePath(taskId), "tmpfs", libc.MS_NOSUID | libc.MS_NODEV, "mode=0700");
+  using stage = new SafeFolder(stagePath(taskId));
+  let [count, bytes] = [0, 0];
+  for (const [at, parts] of trees.entries()) {
+    for (const file of parts ? unpackFiles(parts) : []) {
+      bytes += file.data.length;
+      checkLimits(++count, bytes);
+      stage.write({ ...file, path: join(String(at), file.path) });
+      if (file.path === "") stage.chown(String(at), user);
+    }
+    stage.ensure(String(at), "folder");
+  }
+  writeFileSync(stagePath(taskId, PREPARED), "");
+}
+
+/** Updates the volumes, and completes the stage. */
+function deliver({ taskId, mounts, others }: DeliveryJob): void {
+  using stage = new SafeFolder(stagePath(taskId));
+  const conflicts: string[] = [];
+  const points = others.map(({ target, source, isFile }) => ({
+    target,
+    isFile: isFile ?? (source !== undefined && attempt(() => !statSync(source).isDirectory())),
+  }));
+  for (const [at, { target, volume }] of mounts.entries()) {
+    if (volume) {
+      using folder = new SafeFolder(volume.path);
+      conflicts.push(...deliverFiles(folder, unpacked(volume)).map((path) => join(target, path)));
+      folder.at(resolved(folder, volume.subpath), (held, stats) => {
+        if (stats.isSymbolicLink()) throw new Error(`${volume.subpath} has just become a link`);
+        unmount(stagePath(taskId, at));
+        stage.remove(String(at));
+        stage.ensure(String(at), stats.isDirectory() ? "folder" : "file");
+        if (volume.subpath !== "") libc.mount(held, stagePath(taskId, at), null, libc.MS_BIND | libc.MS_REC);
+      });
+    }
+    points.push({ target, isFile: !stage.stats(String(at))?.isDirectory() });
+  }
+  // The engine cannot make a mount point in what is read-only.
+  for (const [at, tree] of mounts.entries()) {
+    for (const { target, isFile } of points.filter((one) => !tree.volume && isWithin(one.target, tree.target))) {
+      stage.ensure(join(String(at), relative(tree.target, target)), isFile ? "file" : "folder");
+    }
+  }
+  stage.write({ path: DELIVERED, kind: "file", mode: 0o600, data: Buffer.from(JSON.stringify(conflicts)) });
+}
+
+function release(taskId: string): void {
+  if (!existsSync(stagePath(taskId))) return;
+  unmount(stagePath(taskId));
+  rmdirSync(stagePath(taskId));
+}
+
+function check(path: string, request: CheckFilesRequest): CheckFilesResponse {
+  using folder = new SafeFolder(path);
+  return checkFiles(folder, request);
+}
+
+function unpacked(job: VolumeJob): Delivery {
+  const files = (parts: Parts): ProjectFile[] | undefined => parts && unpackFiles(parts);
+  const hash = createHash("sha256").update(`${job.version} ${job.subpath}`);
+  for (const part of job.follow?.toSorted(Buffer.compare) ?? []) hash.update(part);
+  return { ...job, version: hash.digest("base64url"), follow: files(job.follow), once: files(job.once) };
+}
+
+/** Links within a volume are common, as those of certbot. The result is opened without following any. */
+function resolved(folder: SafeFolder, subpath: string): string {
+  const real = attempt(() => realpathSync(join(folder.path, subpath)));
+  if (real !== undefined && isWithin(real, folder.path)) return relative(folder.path, real);
+  throw new Error(`${subpath} leads out of its volume, or to nothing: remove the link in ${folder.path}`);
+}
+
+/** EINVAL means that nothing is mounted there. */
+function unmount(path: string): void {
+  unlessMissing(() => {
+    // Otherwise the host would lose the mounts that it has below a subpath.
+    libc.mount("", path, null, libc.MS_PRIVATE | libc.MS_REC);
+    libc.umount2(path, libc.MNT_DETACH | libc.UMOUNT_NOFOLLOW);
+  }, "EINVAL");
+}

@@ -1,0 +1,19 @@
+/** Finds the folder of a volume that may get files of a project. */
+import { realpath } from "node:fs/promises";
+import { volumeHostAccess } from "../../model/host-access.js";
+import { directoryOf } from "../../model/volume-directories.js";
+import { VolumeError } from "../volumes/contract.js";
+import type { NodeVolumes } from "../volumes/node-volumes.js";
+
+/** @returns a path without links; undefined when the node has no such volume @throws VolumeError */
+export async function volumeFolder(volumes: NodeVolumes, name: string): Promise<string | undefined> {
+  volumes.checkSettled(name);
+  // This refuses the system's directories, and all on a node without host access.
+  if (directoryOf(name) !== undefined) return (await volumes.directories.find(name)) && directoryOf(name);
+  const { volumes: found, problem } = await volumes.list(name);
+  if (problem !== undefined) throw new VolumeError(problem, "away");
+  if (!found[0]) return undefined;
+  const unfit = volumeHostAccess(found[0].driver, found[0].options);
+  if (unfit) throw new VolumeError(`volume ${name} has ${unfit}, so it cannot get the project's files`, "refused");
+  return realpath(found[0].mountpoint);
+}
