@@ -15,7 +15,7 @@ import { readWorkload } from "./workload.js";
 /** Matches the name that an engine gives an anonymous volume. */
 export const ANONYMOUS_NAME = /^[0-9a-f]{64}$/;
 /** Matches the paths of sockets, devices and the kernel's files, about which no node needs to be asked. */
-const NO_DATA = /^\/(?:dev|proc|sys|run|var\/run)(?:\/|$)|\.sock(?:et)?$/;
+export const NO_DATA = /^\/(?:dev|proc|sys|run|var\/run)(?:\/|$)|\.sock(?:et)?$/;
 
 const reports = new WeakMap<Node, unknown>();
 

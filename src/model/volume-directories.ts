@@ -38,6 +38,13 @@ export function isPinnedDirectory(mount: Mount, service: Annotations | undefined
   return hostPathOf(mount) !== undefined && pinnedTargets(service).includes(cleanPath(mount.target));
 }
 
+/** Names the directories that are created where they are missing. */
+export function createdDirectories(mounts: readonly Mount[]): readonly string[] {
+  return mounts.flatMap(({ source, bindOptions }) =>
+    bindOptions?.createmountpoint ? directoryVolumeName(source) : [],
+  );
+}
+
 /**
  * Returns the name of a directory's volume: "hostdir--srv--db" for /srv/db. A byte that a name cannot have, or a dash that could be misread, becomes
  * three dashes and two hex digits. A suffix of the name, such as ".before-restore-1", is the same suffix of the path.

@@ -3,6 +3,7 @@
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { type Annotations, type Mount, Mount_Type as MountType } from "../api/generated/docker/swarmkit/v1/types.js";
+import { hasComposeMeaning } from "./compose-meaning.js";
 import { type Label, oneOf, serviceLabel } from "./labels/label.js";
 import { IMAGE_VOLUME_DRIVER } from "./labels/spec-labels.js";
 import { AT_MOST_ONE_LABEL, replicates, serverMounts } from "./server-mounts.js";
@@ -104,6 +105,8 @@ export function volumeBinding(use: VolumeUse, service: ServiceSpec | undefined):
   if (use.kind !== "local" || service?.annotations?.labels[VOLUME_SCOPE_LABEL] === PER_NODE) return "free";
   const atOnce = tasksAtOnce(service);
   if (atOnce === undefined) return "free";
+  // Under Compose, all replicas see the same files.
+  if (hasComposeMeaning(service?.annotations?.labels)) return "pinned";
   return use.isPerSlot || atOnce <= 1 || runsOneServer(use, service) ? "pinned" : "shared";
 }
 

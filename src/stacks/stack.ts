@@ -28,6 +28,8 @@ export interface Stack {
   };
   /** The names of the volumes that the files declare as external. */
   readonly externalVolumes?: readonly string[];
+  /** With Compose's meaning, the sources of bind mounts that are the project's, each with its text in the file. */
+  readonly projectPaths?: ReadonlyMap<string, string>;
   /** What has no effect, or not the expected one; one line each. */
   readonly warnings: readonly string[];
 }

@@ -41,6 +41,8 @@ export interface DeploymentRun {
 
 export interface DeploymentStages {
   readonly builds: boolean;
+  /** Runs once, when all checks have passed. */
+  readonly beforeChanges?: () => Promise<void>;
   /** Wraps the writing of the services, when all checks have passed. It runs again after the outcome "outdated". */
   readonly aroundRollout?: ((rollOut: () => Promise<Outcome>, display: StackDisplay) => Promise<Outcome>) | undefined;
 }
@@ -70,7 +72,7 @@ export async function deployLoaded(
   { given, invocation, checkStrict, settings, source }: DeploymentRun,
   connection: Connection,
   stack: LoadedStack,
-  { builds, aroundRollout = (rollOut) => rollOut() }: DeploymentStages,
+  { builds, beforeChanges, aroundRollout = (rollOut) => rollOut() }: DeploymentStages,
 ): Promise<number> {
   const flags = new FlagReader(invocation.flags);
   const built = builds
@@ -94,6 +96,7 @@ export async function deployLoaded(
     // --strict does not count these: they are guesses, and a deployment that repairs a member must not fail for it.
     await warnOfDeployment(given, connection, plan);
     printWarnings(given.terminal, await renamedStackWarnings(connection, plan, live));
+    if (!display.hasBegun) await beforeChanges?.();
     await prepare(connection, plan, display, settings.rollsBack === true);
     const origin = originOf(plan, source, built !== undefined);
     const deployment = deploymentOfFiles(plan, live, [...display.changes], { ...own, origin });

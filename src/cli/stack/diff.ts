@@ -2,6 +2,7 @@ import type { Connection } from "../../client/connection.js";
 import { withoutReleased } from "../../stacks/deploy/clean-up.js";
 import { newRights } from "../../stacks/deploy/new-rights.js";
 import { changesAnything } from "../../stacks/deploy/plan.js";
+import { isPart } from "../../stacks/project/names.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
@@ -35,7 +36,14 @@ export async function showDifferences(
     printWarnings(terminal, ofUnset);
   });
   const { live, warnings } = planned;
-  const plan = { ...planned.plan, orphans: await withoutReleased(connection, stack.name, planned.plan.orphans) };
+  const plan = {
+    ...planned.plan,
+    orphans: await withoutReleased(
+      connection,
+      stack.name,
+      planned.plan.orphans.filter((one) => !isPart(one)),
+    ),
+  };
   const ofRenaming = await renamedStackWarnings(connection, plan, live);
   printWarnings(terminal, ofRenaming);
   const rights = newRights(plan, live);

@@ -1,6 +1,7 @@
 /** Shows what a deployment does, and how far each service is. */
 
 import type { Change, DeployOptions } from "../../stacks/deploy/deploy.js";
+import { isPart } from "../../stacks/project/names.js";
 import type { ServiceState } from "../../stacks/rollout/steps.js";
 import type { Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
@@ -39,7 +40,7 @@ export class StackDisplay {
   /** Records a change that was applied, and prints it. */
   did(change: Change): void {
     this.changes.push(change);
-    if (this.#invocation.settings.format === "json") return;
+    if (this.#invocation.settings.format === "json" || isPart(change)) return;
     // Both outputs may be the same screen, on which the lines below are drawn anew.
     this.#screen?.draw([]);
     this.#invocation.terminal.write(visible(`${change.kind} ${change.name} ${change.action}`).concat("\n"));

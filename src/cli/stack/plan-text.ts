@@ -1,11 +1,13 @@
 /** Describes the plan of a deployment for people and for programs. */
 import { keepsPause, resumedText, resumes } from "../../client/jobs/pause-label.js";
 import { isPausedByStep } from "../../model/pre-start.js";
+import { PROJECT_FILES_LABEL } from "../../model/project-files.js";
 import { hasSchedule, isScheduled } from "../../model/schedules/labels.js";
 import { handoverText } from "../../stacks/deploy/handover-plan.js";
 import { type NewRight, rightsTexts } from "../../stacks/deploy/new-rights.js";
 import type { Plan, ServicePlan } from "../../stacks/deploy/plan.js";
 import { type FieldChange, replacesTasks } from "../../stacks/deploy/service-change.js";
+import { isPart, pathOfPart } from "../../stacks/project/names.js";
 import { visible } from "../render/table.js";
 
 export function upToDateText(stack: string, isImagesOnly: boolean): string {
@@ -43,7 +45,7 @@ export function planText(plan: Plan, isPruned: boolean): string {
   const lines = [
     ...plan.networks.map(({ annotations }) => `create network ${annotations?.name}`),
     ...plan.payloads.flatMap(({ kind, name, fileName, action, earlier }) => {
-      if (action === "keep") return [];
+      if (action === "keep" || isPart({ kind, name })) return [];
       if (action === "label") return [`update ${kind} ${name}: its labels`];
       return [`create ${kind} ${name}${earlier.length > 0 ? `: the content of ${fileName} has changed` : ""}`];
     }),
@@ -63,11 +65,14 @@ function serviceLines(plan: ServicePlan): readonly string[] {
   }
   const onTasks = replacesTasks(changes) ? "its tasks are replaced" : "no task is replaced";
   const effect = startsNoRun(plan) ? "no run is started" : onTasks;
-  const fields = changes.map((change) => `  ${changeText(change)}`);
+  const fields = [...new Set(changes.map((change) => `  ${changeText(change)}`))];
   return [`update service ${name}: ${effect}`, ...(fields.length > 0 ? fields : ["  registry credentials"])];
 }
 
 function changeText({ field, before, after }: FieldChange): string {
+  const path = pathOfPart(field);
+  if (path !== undefined) return `the files of ${path}`;
+  if (field === `container label ${PROJECT_FILES_LABEL}`) return "the mounts of the project's folder";
   if (before === undefined) return `${field}: ${after} is new`;
   if (after === undefined) return `${field}: ${before} is removed`;
   return `${field}: ${before} → ${after}`;

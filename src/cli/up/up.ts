@@ -9,6 +9,7 @@ import { addWaitFlags } from "../service/progress/wait.js";
 import { addDeploymentFlags, beginDeployment, deployLoaded } from "../stack/deploy.js";
 import { showDifferences } from "../stack/diff.js";
 import { readOrRefuse } from "../stack/files.js";
+import { addFolderFlags, withProjectFolder } from "./folder.js";
 import { addProjectFlags, readProject } from "./project-flags.js";
 
 /** Implements `tsctl up`. */
@@ -22,11 +23,16 @@ const up: Action = async (given) => {
   const connection = await invocation.connect();
 
   // Each stage returns the stack with its own changes and obstacles, and changes nothing in the cluster.
-  const stack: Stack = loaded;
+  const folder = await withProjectFolder(loaded, { invocation, connection, directory: project.projectDirectory });
+  const stack: Stack = folder.stack;
 
   if (stack.obstacles?.length) throw new CommandError(`nothing was changed: ${stack.obstacles.join("; ")}`);
+  folder.show();
   if (flags.isSet("--dry-run")) return showDifferences(invocation, connection, stack);
-  return deployLoaded(run, connection, stack, { builds: stack.services.some(({ build }) => build) });
+  return deployLoaded(run, connection, stack, {
+    builds: stack.services.some(({ build }) => build),
+    beforeChanges: folder.remember,
+  });
 };
 
 /** Defines `tsctl up` and its flags. */
@@ -36,6 +42,7 @@ export const UP_COMMAND: CommandDefinition = {
       .option("--profile <profile>", "Enable a profile, or * for all (repeatable)", repeated)
       .option("--dry-run", "Show the plan; build and change nothing")
       .option("--no-build", "Use the images that were built before");
+    addFolderFlags(command);
     addDeploymentFlags(command);
     addWaitFlags(command);
   },

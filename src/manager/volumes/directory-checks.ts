@@ -7,6 +7,7 @@ import { hasFeature } from "../../model/labels/node-labels.js";
 import { PRE_START_OF_LABEL } from "../../model/pre-start.js";
 import {
   cleanPath,
+  createdDirectories,
   directoryNameReason,
   directoryOf,
   hostPathOf,
@@ -127,6 +128,7 @@ export function directoryWarnings(read: StoreReader, service: Service, survey: S
     const isSpread = use && volumeBinding(use, service.spec) === "shared" && !PINS.get(read, name)?.nodeId;
     return [
       isNowhere &&
+        !createdDirectories(mountsOf(service.spec)).includes(name) &&
         `no node has the directory ${path}, so no task can start: create it, or run "tsctl backup restore ${name}"`,
       sharer &&
         `service ${serviceName(sharer)} also mounts ${path}, and is not stopped for its backups and restores: give it the label ${PIN_LABEL} too`,

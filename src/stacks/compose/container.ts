@@ -38,6 +38,8 @@ export interface StackContext {
   readonly volumes: Field | undefined;
   /** Collects the names of the external volumes that services mount. */
   readonly externalVolumes?: Set<string>;
+  /** Collects `Stack.projectPaths`; absent with Swarm's meaning. */
+  readonly projectPaths?: Map<string, string>;
   /** The home folder for `~`; undefined when there is none. */
   readonly home: string | undefined;
 }

@@ -35,6 +35,7 @@ export function loadStack(request: StackRequest, notes = new ComposeWarnings()):
   const name = stackName(request, files);
   const names = new StackNames(name);
   const externalVolumes = new Set<string>();
+  const ofProject = request.meaning && { projectPaths: new Map<string, string>() };
   const context: StackContext = {
     meaning: request.meaning,
     names,
@@ -46,6 +47,7 @@ export function loadStack(request: StackRequest, notes = new ComposeWarnings()):
     publishedPorts: new PublishedPorts(),
     volumes: root.get("volumes"),
     externalVolumes,
+    ...ofProject,
     home: variables.get("HOME"),
   };
   const { networks, secrets, configs } = context;
@@ -78,6 +80,7 @@ export function loadStack(request: StackRequest, notes = new ComposeWarnings()):
       configs: [...configs.external],
     },
     externalVolumes: [...externalVolumes],
+    ...ofProject,
     warnings: notes.warnings(),
   };
 }

@@ -11,7 +11,7 @@ import {
 import { IMAGE_VOLUME_DRIVER } from "../../model/labels/spec-labels.js";
 import { readSize } from "../../model/text/amount.js";
 import { isOwnerOption } from "../../model/tmpfs-options.js";
-import { cleanPath } from "../../model/volume-directories.js";
+import { cleanPath, isWithin } from "../../model/volume-directories.js";
 import { SHM_PATH } from "../stack.js";
 import type { Field } from "./field.js";
 import { BIND, checkKeys, MOUNT, TMPFS_OPTIONS, VOLUME, VOLUME_OPTIONS } from "./keys.js";
@@ -28,6 +28,8 @@ export interface MountContext {
   readonly volumes: Field | undefined;
   /** Collects the names of the external volumes that services mount. */
   readonly externalVolumes?: Set<string>;
+  /** Collects `Stack.projectPaths`; absent with Swarm's meaning. */
+  readonly projectPaths?: Map<string, string>;
   /** The home folder for `~`; undefined when there is none. */
   readonly home: string | undefined;
 }
@@ -52,6 +54,7 @@ const SHORT_OPTIONS = new Set(["", "ro", "rw", "nocopy", ...Object.keys(PROPAGAT
 /** The options of a tmpfs that have no value. All but `ro` and `exec` are the engine's defaults. */
 const TMPFS_FLAGS = ["ro", "rw", "exec", "noexec", "nosuid", "nodev"];
 const SYNTAX_HINT = "use SOURCE:TARGET, such as ./data:/data, or only TARGET";
+const SOCKET_OR_DEVICE = /^\/(?:dev|proc|sys)(?:\/|$)|[./]sock(?:et)?$/;
 /** A drive of Windows, such as `C:\data` or `c:/data`. */
 const DRIVE = /^[a-zA-Z]:[\\/]/;
 
@@ -96,18 +99,26 @@ function readShort(field: Field, context: MountContext): Mount {
   const source = second === undefined ? "" : first;
   if (second !== undefined && source === "") throw field.wrong(`is not a valid mount: ${SYNTAX_HINT}`);
   const options = (optionText ?? "").split(",");
+  const path = isPath(source) ? pathOf(source, field, context) : undefined;
+  const isOfHost = !context.projectPaths || (path !== undefined && !context.projectPaths.has(path));
   for (const option of options) {
+    // Only a path of the host would need a label of SELinux.
+    if (/^z$/i.test(option) && !isOfHost) continue;
     if (!SHORT_OPTIONS.has(option)) context.notes.ignore(`the mount option ${option}`, context.service);
   }
   const isReadOnly = options.includes("ro");
   const propagation = options.find((one) => Object.hasOwn(PROPAGATIONS, one)) as keyof typeof PROPAGATIONS | undefined;
   const common = { target, readonly: isReadOnly };
-  if (isPath(source)) {
+  if (path !== undefined) {
+    const createmountpoint = isCreated(path, context);
     return MountCodec.fromPartial({
       ...common,
       type: Type.BIND,
-      source: pathOf(source, field, context),
-      bindOptions: propagation && { propagation: PROPAGATIONS[propagation] },
+      source: path,
+      bindOptions:
+        propagation || createmountpoint
+          ? { propagation: PROPAGATIONS[propagation ?? "rprivate"], createmountpoint }
+          : undefined,
     });
   }
   return volumeMount(source, field, context, { ...common, nocopy: options.includes("nocopy") });
@@ -144,11 +155,12 @@ function readLong(field: Field, context: MountContext): Mount {
   }
   if (type === Type.BIND) {
     if (source === "") throw field.error("the mount has no source: add source: /data");
+    const path = pathOf(source, field.get("source")!, context);
     return MountCodec.fromPartial({
       ...common,
       type,
-      source: pathOf(source, field.get("source")!, context),
-      bindOptions: readBind(field.get("bind"), context),
+      source: path,
+      bindOptions: readBind(field.get("bind"), isCreated(path, context), context),
     });
   }
   // A group of the cluster's volumes belongs to no stack.
@@ -166,13 +178,22 @@ function readLong(field: Field, context: MountContext): Mount {
   return type === Type.CLUSTER ? { ...mount, type, volumeOptions: undefined } : mount;
 }
 
-function readBind(field: Field | undefined, { notes, service }: MountContext): Mount["bindOptions"] {
-  if (!field) return undefined;
+/** Compose creates what is missing. A directory in the place of a socket would keep its server from starting, though. */
+function isCreated(path: string, { projectPaths }: MountContext): boolean {
+  return projectPaths !== undefined && (projectPaths.has(path) || !SOCKET_OR_DEVICE.test(path));
+}
+
+function readBind(
+  field: Field | undefined,
+  createmountpoint: boolean,
+  { notes, service }: MountContext,
+): Partial<Mount["bindOptions"]> {
+  if (!field) return createmountpoint ? { createmountpoint } : undefined;
   checkKeys(field, BIND, notes, service, "volumes.bind.");
   const recursive = field.get("recursive")?.oneOf({ enabled: "", disabled: "no", writable: "rw", readonly: "ro" });
   return {
     propagation: field.get("propagation")?.oneOf(PROPAGATIONS) ?? Propagation.RPRIVATE,
-    createmountpoint: field.get("create_host_path")?.flag() ?? false,
+    createmountpoint: field.get("create_host_path")?.flag() ?? createmountpoint,
     nonrecursive: recursive === "no",
     readonlynonrecursive: recursive === "rw",
     readonlyforcerecursive: recursive === "ro",
@@ -281,8 +302,24 @@ function isPath(source: string): boolean {
   return /^[./~]/.test(source);
 }
 
+/** `$PWD` and `$HOME` differ between teammates, so a path that begins with them is no more the host's than `.` and `~`. */
+function pathOf(source: string, field: Field, context: MountContext): string {
+  const path = resolvedPath(source, field, context);
+  const raw = field.node.kind === "scalar" ? field.node.raw : undefined;
+  const variable = /^(?:\$\{\w+:?-)?\$\{?(PWD|HOME)\b/.exec(raw ?? "")?.[1];
+  const start = variable && field.node.source.variables.get(variable);
+  if (context.projectPaths && variable && !start && /^\$\{?\w+\}?[/:]/.test(raw!)) {
+    throw field.wrong(`needs ${variable}, which is not set: use a path that begins with ./`);
+  }
+  if (!source.startsWith("/")) context.projectPaths?.set(path, source);
+  else if (start && isWithin(source, cleanPath(start))) {
+    context.projectPaths?.set(path, `${variable === "HOME" ? "~" : "."}/${posix.relative(start, path)}`);
+  }
+  return path;
+}
+
 /** Returns the path on the nodes. A relative one begins in the folder of the first file, on whichever host that was. */
-function pathOf(source: string, field: Field, { home }: MountContext): string {
+function resolvedPath(source: string, field: Field, { home }: MountContext): string {
   if (DRIVE.test(source)) throw field.wrong("is a Windows path: use the path on the Linux nodes");
   if (source.startsWith("/")) return source;
   if (!/^~(?:\/|$)/.test(source)) return absolutePath(source, field.node.source.directory);

@@ -4,6 +4,7 @@ import { type Connection, RpcError } from "../../client/connection.js";
 import { releasesIfAny } from "../../client/history/releases.js";
 import { listConfigs, listNetworks, listSecrets, listServices } from "../../client/objects.js";
 import { Status } from "../../client/rpc/status.js";
+import { isPart } from "../project/names.js";
 import { type LiveObjects, nameOf, stackOf } from "./live-stack.js";
 import { type Payload, payloadsInUse, versionsOf } from "./payload-versions.js";
 import type { Plan, StackObject } from "./plan.js";
@@ -23,7 +24,7 @@ export function obsoleteObjects(
       .filter((one) => nameOf(one) !== name)
       .map((one) => ({ kind, id: one.id, name: nameOf(one) }));
   });
-  return [...earlier, ...(isAll ? plan.orphans.filter(({ kind }) => kind !== "service") : [])];
+  return [...earlier, ...plan.orphans.filter((one) => (isAll ? one.kind !== "service" : isPart(one)))];
 }
 
 /** Leaves out what a service uses, and what a rollback of a service or of the stack would need. */

@@ -1,0 +1,117 @@
+/** The stage of `tsctl up` that takes the project's folder into the cluster. */
+import type { Command } from "commander";
+import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
+import type { Connection } from "../../client/connection.js";
+import { unlessFailed } from "../../client/failure.js";
+import { findNode, SELF } from "../../client/objects.js";
+import { type Checkout, openCheckout } from "../../stacks/project/checkout.js";
+import { withConflicts } from "../../stacks/project/conflicts.js";
+import type { PathLine } from "../../stacks/project/edits.js";
+import { DECISIONS, type Decision, writeMemory } from "../../stacks/project/memory.js";
+import { pathOfName } from "../../stacks/project/names.js";
+import { observeCluster } from "../../stacks/project/observe.js";
+import { type FolderOnNode, planFolder } from "../../stacks/project/plan.js";
+import type { Question } from "../../stacks/project/stores.js";
+import { findUses } from "../../stacks/project/uses.js";
+import type { Stack } from "../../stacks/stack.js";
+import { repeated } from "../command-maker.js";
+import { CommandError, UsageError } from "../failure.js";
+import { FlagReader, nonEmpty } from "../flag-reader.js";
+import type { Invocation } from "../invocation.js";
+import { visible } from "../render/table.js";
+import { isThisNode } from "../settings.js";
+import { Answers } from "../volume/restore-questions.js";
+
+export interface FolderContext {
+  readonly invocation: Invocation;
+  readonly connection: Connection;
+  readonly directory: string;
+  readonly inPlace?: FolderOnNode | undefined;
+}
+
+export interface ProjectFolder {
+  readonly stack: Stack;
+  /** Prints what becomes of each path. */
+  show(): void;
+  /** Stores the decisions. It has to come before the services are written. */
+  remember(): Promise<void>;
+}
+
+const MEANINGS: Readonly<Record<Decision, string>> = {
+  follow: "follow it: send it at each deployment, as for configuration or code",
+  "copy-once": "copy it once: from then on it is the application's data",
+  "start-empty": "start empty: leave it here",
+};
+/** One long path does not push the texts of all others aside. */
+const MAX_ALIGNED = 30;
+
+export function addFolderFlags(command: Command): void {
+  command
+    .option("--follow <path>", "Send a writable path's untracked files at each deployment (repeatable)", repeated)
+    .option("--copy-once <path>", "Copy a writable path's untracked files into its new volume (repeatable)", repeated)
+    .option("--start-empty <path>", "Leave a writable path's untracked files out (repeatable)", repeated);
+}
+
+/** Changes nothing in the cluster. @throws CommandError */
+export async function withProjectFolder(loaded: Stack, context: FolderContext): Promise<ProjectFolder> {
+  const { invocation, connection, directory, inPlace } = context;
+  const { terminal, settings, flags } = invocation;
+  const checkout = openCheckout(directory, terminal.env);
+  const decisions = readDecisions(new FlagReader(flags), checkout);
+  const { uses, obstacles } = findUses(loaded, checkout, directory);
+  const own =
+    uses.length > 0 && isThisNode(settings.socket) ? await unlessFailed(findNode(connection, SELF)) : undefined;
+  const { facts, config } = await observeCluster(connection, loaded, uses, { inPlace, ownNodeId: own?.id });
+  const given = { ...loaded, obstacles: [...(loaded.obstacles ?? []), ...obstacles] };
+  let plan = planFolder(given, { checkout, facts, uses, decisions });
+  if (plan.questions.length > 0 && terminal.input.isTerminal && !plan.stack.obstacles?.length) {
+    const answers = new Answers(terminal);
+    for (const question of plan.questions) decisions.set(question.path, await ask(answers, question));
+    plan = planFolder(given, { checkout, facts, uses, decisions });
+  }
+  const stack = await withConflicts(connection, plan.stack, plan.followed);
+  return {
+    stack: { ...stack, obstacles: [...(stack.obstacles ?? []), ...plan.questions.map(refusalOf)] },
+    show() {
+      if (flags.dryRun === true && settings.format !== "json") terminal.write(pathsText(plan.lines));
+      else if (flags.quiet !== true) terminal.writeError(pathsText(plan.lines));
+    },
+    async remember() {
+      await writeMemory(connection, stack.name, config, plan.memory);
+      for (const pin of plan.pins) await connection.call(VolumePinsService.pin, pin, settings.longTimeoutMs);
+    },
+  };
+}
+
+/** Paths count from the project's folder, as those in its files do. @throws UsageError */
+function readDecisions(flags: FlagReader, checkout: Checkout): Map<string, Decision> {
+  const decisions = new Map<string, Decision>();
+  for (const decision of DECISIONS) {
+    for (const name of flags.values(`--${decision}`, nonEmpty)) {
+      const path = checkout.real(pathOfName(name, checkout));
+      const other = decisions.get(path) ?? decision;
+      if (other !== decision) throw new UsageError(`--${decision}: ${name} is also given to --${other}: choose one`);
+      decisions.set(path, decision);
+    }
+  }
+  return decisions;
+}
+
+/** There is no default, since each answer is wrong for some content. @throws CommandError */
+async function ask(answers: Answers, { name, reason, choices }: Question): Promise<Decision> {
+  const offers = choices.map((one) => `  ${one[0]}  ${MEANINGS[one]}\n`).join("");
+  const letters = choices.map((one) => one[0]).join("/");
+  const answer = await answers.ask(`${visible(`${name} ${reason}`)}\n${offers}What shall become of it? [${letters}] `);
+  const choice = answer && choices.find((one) => one.startsWith(answer.toLowerCase()));
+  if (!choice) throw new CommandError(`nothing was changed: ${name} needs one of the answers ${letters}`);
+  return choice;
+}
+
+function refusalOf({ name, reason, choices }: Question): string {
+  return `${name} ${reason}: add ${choices.map((one) => `--${one} ${name}`).join(" or ")}`;
+}
+
+function pathsText(lines: readonly PathLine[]): string {
+  const width = Math.max(0, ...lines.map(([path]) => path.length).filter((length) => length <= MAX_ALIGNED));
+  return lines.map(([path, text]) => `${visible(`${path.padEnd(width)}  ${text}`)}\n`).join("");
+}

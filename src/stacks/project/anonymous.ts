@@ -1,0 +1,26 @@
+/** Gives names to anonymous volumes, since Compose passes them on to a container's successor. The module is pure. */
+import { Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { tasksAtOnce } from "../../model/volume-use.js";
+import { containerOf } from "../../model/workload.js";
+import { nameOf } from "../deploy/live-stack.js";
+import { STACK_LABEL, type Stack, type StackService } from "../stack.js";
+import type { MountEdit } from "./edits.js";
+import { spelled } from "./names.js";
+
+export function planAnonymous(stack: Stack): MountEdit[] {
+  return stack.services.flatMap((service) =>
+    (containerOf(service.spec.task)?.mounts ?? [])
+      .filter(({ type, source }) => type === MountType.VOLUME && source === "")
+      .map((mount) => ({ service, target: mount.target, mount: named(mount, service, stack) })),
+  );
+}
+
+/** Each replica has its own, and the first one keeps its volume when the file adds others. */
+function named(mount: Mount, service: StackService, stack: Stack): Mount {
+  const slot = (tasksAtOnce(service.spec) ?? 1) > 1 ? "{{.Task.Slot}}" : "1";
+  return Mount.fromPartial({
+    ...mount,
+    source: `${nameOf(service)}.${slot}${spelled(`/${mount.target}`)}`,
+    volumeOptions: { ...mount.volumeOptions, labels: { [STACK_LABEL]: stack.name } },
+  });
+}

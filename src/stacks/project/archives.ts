@@ -1,0 +1,104 @@
+/** Collects the archives of a deployment as secrets, within the limits. */
+import { posix } from "node:path";
+import { SecretSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { SecretReference } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { partsOf, partTarget } from "../../model/project-files.js";
+import { ArchiveError, checkLimits, type ProjectFile, packFiles } from "../../model/project-files-archive.js";
+import { containerOf } from "../../model/workload.js";
+import { STACK_LABEL } from "../stack.js";
+import type { Entry } from "./checkout.js";
+import { type ArchiveRole, archiveId, partName } from "./names.js";
+import { type Project, trackedIn } from "./stores.js";
+
+export interface Archive {
+  readonly id: string;
+  readonly references: readonly SecretReference[];
+  /** Absent for one that stays as it was deployed. */
+  readonly files?: readonly ProjectFile[];
+}
+
+export interface NamedPath {
+  readonly path: string;
+  readonly name: string;
+}
+
+const GROUP_WRITES = 0o020;
+const ALL_WRITE = 0o002;
+
+export class Archives {
+  readonly secrets: SecretSpec[] = [];
+  readonly #project: Project;
+  readonly #obstacles: string[];
+  #total = { count: 0, bytes: 0 };
+
+  constructor(project: Project, obstacles: string[]) {
+    this.#project = project;
+    this.#obstacles = obstacles;
+  }
+
+  /** Returns the archive that the stack's services have now. */
+  deployed(role: ArchiveRole, { name }: NamedPath): Archive | undefined {
+    const id = archiveId(role, name);
+    const references = [...this.#project.facts.live.values()]
+      .map(({ task }) => partsOf(id, containerOf(task)?.secrets ?? []))
+      .find((parts) => parts.length > 0);
+    return references && { id, references };
+  }
+
+  /** @param blanks empty files and folders to add @returns undefined after it has added an obstacle */
+  pack(
+    role: ArchiveRole,
+    root: NamedPath,
+    entries: Iterable<Entry>,
+    blanks: readonly ProjectFile[],
+  ): Archive | undefined {
+    const { stack } = this.#project;
+    const id = archiveId(role, root.name);
+    try {
+      const files = [...blanks, ...this.#withinLimits(entries).map((entry) => this.#read(entry, root))];
+      const references = packFiles(files).map(({ key, data }): SecretReference => {
+        const name = partName(stack, root.name, id, key);
+        const annotations = { name, labels: { [STACK_LABEL]: stack } };
+        this.secrets.push(SecretSpec.fromPartial({ annotations, data: Buffer.from(data) }));
+        const value = { name: partTarget(id, key), uid: "0", gid: "0", mode: 0o400 };
+        return { secretId: "", secretName: name, target: { $case: "file", value } };
+      });
+      return { id, references, files };
+    } catch (error) {
+      if (!(error instanceof ArchiveError)) throw error;
+      const advice =
+        role === "once"
+          ? `use --start-empty ${root.name} and "tsctl cp", or run "tsctl up" on a node that has them`
+          : "mount less, put them into the image, or mount an absolute path of a node";
+      this.#obstacles.push(`with ${root.name}, the files to send ${error.message}: ${advice}`);
+      return undefined;
+    }
+  }
+
+  /** Refuses before any file is read. @throws ArchiveError */
+  #withinLimits(entries: Iterable<Entry>): Entry[] {
+    let { count, bytes } = this.#total;
+    const listed = Array.from(entries, (entry) => {
+      bytes += entry.size;
+      checkLimits(++count, bytes);
+      return entry;
+    });
+    this.#total = { count, bytes };
+    return listed;
+  }
+
+  /** @throws ArchiveError */
+  #read(entry: Entry, root: NamedPath): ProjectFile {
+    const { checkout } = this.#project;
+    const { kind, mode } = entry;
+    const path = posix.relative(root.path, entry.path);
+    const data = kind === "folder" ? Buffer.alloc(0) : checkout.read(entry);
+    if (!data || kind === "unreadable" || kind === "special") {
+      throw new ArchiveError(`include ${path || root.name}, which you may not read`);
+    }
+    // Git leaves this bit to the umask, which differs between teammates.
+    const isOfUmask =
+      (mode & (GROUP_WRITES | ALL_WRITE)) === GROUP_WRITES && trackedIn(root.path, checkout)?.(entry.path);
+    return { path, kind, mode: isOfUmask ? mode & ~GROUP_WRITES : mode, data };
+  }
+}

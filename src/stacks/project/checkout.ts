@@ -1,0 +1,93 @@
+/** Reads the project's folder on the machine of the client. */
+import { spawnSync } from "node:child_process";
+import { lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
+import { posix } from "node:path";
+import { attempt } from "../../async/attempt.js";
+import { getOrAdd } from "../../async/get-or-add.js";
+import { type ProjectFile, parentOf } from "../../model/project-files-archive.js";
+import type { Roots } from "./names.js";
+
+export interface Entry {
+  /** Absolute. */
+  readonly path: string;
+  /** Sockets, pipes and devices are "special". */
+  readonly kind: ProjectFile["kind"] | "special" | "unreadable";
+  readonly mode: number;
+  readonly size: number;
+}
+
+/** A plan asks only for what it needs, since a folder of data can have millions of files. */
+export interface Checkout extends Roots {
+  /** Resolves the links in a path, as far as it exists. */
+  real(path: string): string;
+  entry(path: string): Entry | undefined;
+  /** Lists a path and all below it, without following links. @param enters whether to look into a folder */
+  walk(path: string, enters: (folder: string) => boolean): Iterable<Entry>;
+  /** Returns the test whether git tracks a path in a folder, or something below it; undefined without a repository. */
+  tracked(folder: string): ((path: string) => boolean) | undefined;
+  /** @returns undefined when it cannot be read */
+  read(entry: Entry): Uint8Array | undefined;
+}
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+/** These differ between checkouts of the same commit. */
+const SKIPPED = new Set([".git", ".DS_Store"]);
+const GIT_LIMITS = { timeout: 20_000, maxBuffer: 256 * 1024 * 1024 };
+
+export function openCheckout(directory: string, env: Environment): Checkout {
+  const tracked = new Map<string, ReturnType<Checkout["tracked"]>>();
+  return {
+    directory: real(directory),
+    home: real(posix.resolve("/", env.HOME ?? "")),
+    real,
+    entry,
+    walk,
+    tracked: (folder) => getOrAdd(tracked, folder, () => askGit(folder, env)),
+    read: ({ path, kind }) => attempt(() => (kind === "link" ? readlinkSync(path, "buffer") : readFileSync(path))),
+  };
+}
+
+/** The native call also corrects the case of names on macOS. */
+function real(path: string): string {
+  return attempt(() => realpathSync.native(path)) ?? posix.join(real(posix.dirname(path)), posix.basename(path));
+}
+
+function entry(path: string): Entry | undefined {
+  try {
+    const stats = lstatSync(path, { throwIfNoEntry: false });
+    if (!stats) return undefined;
+    const kind = stats.isFile() ? "file" : stats.isDirectory() ? "folder" : stats.isSymbolicLink() ? "link" : "special";
+    return { path, kind, mode: stats.mode & 0o777, size: kind === "folder" ? 0 : stats.size };
+  } catch {
+    return unreadable(path);
+  }
+}
+
+function unreadable(path: string): Entry {
+  return { path, kind: "unreadable", mode: 0, size: 0 };
+}
+
+function* walk(path: string, enters: (folder: string) => boolean): Generator<Entry> {
+  // A name that is not UTF-8 is listed, and then not found.
+  const found = entry(path) ?? (path.includes("\ufffd") ? unreadable(path) : undefined);
+  if (!found || found.kind === "special") return;
+  const names = found.kind === "folder" && enters(path) ? attempt(() => readdirSync(path)) : [];
+  yield names ? found : unreadable(path);
+  for (const name of names?.sort() ?? []) {
+    // macOS finds a name in both of its Unicode forms, and git has the composed one.
+    const spelling = process.platform === "darwin" ? name.normalize() : name;
+    if (!SKIPPED.has(name)) yield* walk(posix.join(path, spelling), enters);
+  }
+}
+
+function askGit(folder: string, env: Environment): ReturnType<Checkout["tracked"]> {
+  // In a hook of git, these would make each folder the top of the work tree.
+  const { GIT_DIR: _, GIT_INDEX_FILE: __, ...own } = env;
+  const args = ["-C", folder, "-c", "core.fsmonitor=false", "ls-files", "-z", "--recurse-submodules"];
+  const { status, stdout } = spawnSync("git", args, { env: own, encoding: "utf8", ...GIT_LIMITS });
+  if (status !== 0) return undefined;
+  const paths = new Set(stdout.split("\0").filter(Boolean));
+  for (const path of paths) paths.add(parentOf(path));
+  return (path) => paths.has(posix.relative(folder, path));
+}

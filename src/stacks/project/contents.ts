@@ -1,0 +1,159 @@
+/** Chooses the files that are sent for a mounted path. */
+import { posix } from "node:path";
+import type { ProjectFile } from "../../model/project-files-archive.js";
+import { counted } from "../../model/text/format.js";
+import { isWithin } from "../../model/volume-directories.js";
+import type { Archive, Archives, NamedPath } from "./archives.js";
+import type { Checkout, Entry } from "./checkout.js";
+import { onNodeText } from "./facts.js";
+import type { ArchiveRole } from "./names.js";
+import {
+  contentOf,
+  decisionFor,
+  type Findings,
+  measure,
+  type Project,
+  type Store,
+  storeAt,
+  trackedIn,
+} from "./stores.js";
+import { isBelow } from "./uses.js";
+
+export interface Content {
+  readonly archives: { readonly [Role in ArchiveRole]?: Archive | undefined };
+  /** What the plan says of it. */
+  readonly text: string;
+}
+
+export interface Layout extends Project {
+  readonly stores: readonly Store[];
+  readonly archives: Archives;
+  readonly findings: Findings;
+}
+
+/** A larger file is not taken for configuration. */
+const MAX_TEXT_BYTES = 1024 * 1024;
+const USUAL_MODE = 0o755;
+
+export function planContent(root: NamedPath, layout: Layout): Content {
+  const store = storeAt(root.path, layout.stores);
+  if (!store) return travelling(root, layout);
+  const isFollowed = followedIn(store, layout);
+  const follow = followed(root, store, isFollowed, layout);
+  const once = copied(root, store, isFollowed, layout);
+  const where = store.inPlace ? `used in place: ${store.inPlace.source}` : `volume ${store.volume}`;
+  const notes = [
+    store.path === root.path ? where + onNodeText(layout.facts, store.nodeId) : `a part of ${store.name}`,
+    follow && !follow.files && "followed files stay as deployed",
+    fileCount(follow) > 0 && `follows ${counted(fileCount(follow), "file")}`,
+    !store.hasData && fileCount(once) > 0 && `${counted(fileCount(once), "file")} copied once`,
+    !store.hasData && fileCount(follow) + fileCount(once) === 0 && store.decision !== "copy-once" && "starts empty",
+  ];
+  return { archives: { follow, once }, text: notes.filter(Boolean).join(", ") };
+}
+
+function travelling(root: NamedPath, layout: Layout): Content {
+  const { path, name } = root;
+  const { archives, checkout, findings } = layout;
+  const deployed = archives.deployed("readOnly", root);
+  const exists = checkout.entry(path) !== undefined;
+  // A teammate lacks what git ignores, such as keys.
+  if (deployed && !exists) return { archives: { readOnly: deployed }, text: "missing here, stays as deployed" };
+  if (name.startsWith("~") && exists && decisionFor(path, layout) !== "follow") {
+    if (deployed) return { archives: { readOnly: deployed }, text: "stays as deployed, unless you add --follow" };
+    findings.questions.push({ path, name, reason: "is in your home folder, not in the project", choices: ["follow"] });
+    return { archives: {}, text: "" };
+  }
+  const readOnly = archives.pack("readOnly", root, ownEntries(path, layout), []);
+  const text = exists
+    ? `travels with the release, ${counted(fileCount(readOnly), "file")}`
+    : "missing: an empty folder";
+  return { archives: { readOnly }, text };
+}
+
+/** Returns the test for the files of a store that follow the project, and for their folders. */
+function followedIn(store: Store, { checkout, uses }: Layout): (path: string) => boolean {
+  const { decision, isFile, inPlace } = store;
+  if (decision === "follow" || (isFile && decision)) return () => decision === "follow";
+  const singles = uses
+    .flatMap(({ path }) => (isWithin(path, store.path) && checkout.entry(path)) || [])
+    .filter((entry) => entry.kind === "file" && (!inPlace || isText(entry, checkout)));
+  return (path) =>
+    singles.some((one) => isWithin(one.path, path)) || (trackedIn(store.path, checkout)?.(path) ?? false);
+}
+
+/** Tells configuration from a database in one file, which changes while it is read. */
+function isText(entry: Entry, checkout: Checkout): boolean {
+  return entry.size > 0 && entry.size <= MAX_TEXT_BYTES && checkout.read(entry)?.includes(0) === false;
+}
+
+function followed(
+  root: NamedPath,
+  store: Store,
+  isFollowed: (path: string) => boolean,
+  layout: Layout,
+): Archive | undefined {
+  const { archives, checkout, decisions } = layout;
+  const deployed = archives.deployed("follow", root);
+  const kind = checkout.entry(root.path)?.kind;
+  // A checkout that cannot tell what is followed must not remove it.
+  const isBlind = kind === "folder" && store.decision !== "follow" && !trackedIn(store.path, checkout);
+  if (deployed && (!kind || isBlind) && decisions.get(store.path) !== "start-empty") return deployed;
+  const blanks = store.inPlace ? [] : mountPoints(root.path, layout);
+  // An empty archive removes the last files that the project had there.
+  const isEmptied = deployed && kind === "folder" && !isBlind;
+  if (!(kind && isFollowed(root.path)) && blanks.length === 0 && !isEmptied) return undefined;
+  return archives.pack("follow", root, ownEntries(root.path, layout, isFollowed), blanks);
+}
+
+function copied(
+  root: NamedPath,
+  store: Store,
+  isFollowed: (path: string) => boolean,
+  layout: Layout,
+): Archive | undefined {
+  const { archives, checkout, facts, findings } = layout;
+  const { decision, hasData, isFile, inPlace } = store;
+  const deployed = archives.deployed("once", root);
+  const isAsBefore = decision === facts.memory.paths.find(({ name }) => name === store.name)?.decision;
+  // Taking it away would replace the tasks.
+  if (deployed && (hasData || isAsBefore)) return deployed;
+  const top = checkout.entry(root.path);
+  if (inPlace || !top || (top.kind === "file" && isFollowed(root.path))) return undefined;
+  function* others(): Generator<Entry> {
+    for (const entry of ownEntries(root.path, layout))
+      if (entry.kind === "folder" || !isFollowed(entry.path)) yield entry;
+  }
+  const isMounted = facts.mounted.has(store.volume);
+  if (decision === "copy-once") {
+    // After a deployment that ended halfway, only a part may have been copied. The node knows which.
+    const isDone = hasData && (root.path !== store.path || !isMounted || measure(others()) !== "fits");
+    return isDone ? undefined : archives.pack("once", root, others(), []);
+  }
+  if (hasData || isMounted || decision === "follow" || findings.questions.length > 0) return undefined;
+  if (isFile) return archives.pack("once", root, [], [{ ...blank("", true), mode: top.mode }]);
+  // Folders are often prepared by hand, so that the container's user can write there.
+  const folders = (decision ? [top] : [...others()]).filter(({ kind }) => kind === "folder");
+  return folders.some(({ path }) => !isFollowed(path)) ? archives.pack("once", root, folders, []) : undefined;
+}
+
+function ownEntries(path: string, layout: Layout, includes?: (path: string) => boolean): Iterable<Entry> {
+  const apart = layout.stores.map((store) => store.path);
+  return contentOf(path, apart, layout, includes);
+}
+
+/** An engine cannot create the targets of other mounts inside a read-only one. */
+function mountPoints(root: string, { stores, hidden, checkout, uses }: Layout): ProjectFile[] {
+  if (!uses.some(({ path, mount }) => mount.readonly && isWithin(root, path))) return [];
+  const covered = hidden.flatMap((path) => checkout.entry(path) ?? []);
+  const inner = [...stores, ...covered.map(({ path, kind }) => ({ path, isFile: kind === "file" }))];
+  return inner.flatMap(({ path, isFile }) => (isBelow(path, root) ? blank(posix.relative(root, path), isFile) : []));
+}
+
+function blank(path: string, isFile: boolean): ProjectFile {
+  return { path, kind: isFile ? "file" : "folder", mode: USUAL_MODE, data: Buffer.alloc(0) };
+}
+
+function fileCount(archive: Archive | undefined): number {
+  return archive?.files?.filter(({ kind }) => kind !== "folder").length ?? 0;
+}

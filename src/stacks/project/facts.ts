@@ -1,0 +1,58 @@
+/** What the plan of a project's paths knows of the cluster. */
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
+import type { Memory } from "./memory.js";
+
+/** Where Compose runs a project. */
+export interface FolderOnNode {
+  readonly nodeId: string;
+  readonly directory: string;
+  /** Returns the path that a container binds, which for `~` does not follow from the directory. */
+  readonly sourceOf?: (service: string, target: string) => string | undefined;
+}
+
+/** Where a path of the project may be on a node already. */
+export interface Origin {
+  /** Absent when it may be any node. */
+  readonly nodeId?: string;
+  readonly source: string;
+  /** Whether containers are known to mount it. */
+  readonly isUsed: boolean;
+}
+
+/**
+ * What a node has at a path. "data" and "empty" are directories that can be pinned. A "barred" path is missing, and
+ * could not be pinned. A "shared" one is not on the node's own disks.
+ */
+export type PathState = "data" | "empty" | "unpinnable" | "file" | "shared" | "missing" | "barred";
+
+export interface Facts {
+  readonly memory: Memory;
+  /** The stack's services, by their full names. */
+  readonly live: ReadonlyMap<string, ServiceSpec>;
+  /** By the paths in the checkout. */
+  readonly origins: ReadonlyMap<string, Origin>;
+  readonly pins: ReadonlyMap<string, Pick<VolumePin, "nodeId" | "hasData">>;
+  /** The volumes that services name. */
+  readonly mounted: ReadonlySet<string>;
+  readonly nodeNames: ReadonlyMap<string, string>;
+  /** The answers of the nodes that were asked, by their ids; undefined for a node that gave none. */
+  readonly onNodes: ReadonlyMap<string, ReadonlyMap<string, PathState> | undefined>;
+}
+
+export function nodesWith({ onNodes }: Facts, path: string, ...states: readonly PathState[]): string[] {
+  return [...onNodes].flatMap(([id, paths]) => (states.some((state) => paths?.get(path) === state) ? id : []));
+}
+
+export function silentNodes({ onNodes }: Facts): string[] {
+  return [...onNodes].flatMap(([id, paths]) => (paths ? [] : id));
+}
+
+export function hasVolume({ pins, mounted }: Facts, name: string): boolean {
+  return pins.has(name) || mounted.has(name);
+}
+
+/** Returns " on node host1", or nothing while there is no node. */
+export function onNodeText({ nodeNames }: Facts, nodeId: string | undefined): string {
+  return nodeId ? ` on node ${nodeNames.get(nodeId) ?? nodeId}` : "";
+}

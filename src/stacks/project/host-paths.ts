@@ -1,0 +1,103 @@
+/** Keeps the services of a project with the data at the absolute paths that they mount. The module is pure. */
+import { posix } from "node:path";
+import { type Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { mountAt } from "../../model/project-files.js";
+import { NO_DATA } from "../../model/unpinned-data.js";
+import {
+  cleanPath,
+  directoryNameReason,
+  directoryVolumeName,
+  isPinnedDirectory,
+  overlaps,
+  PIN_LABEL,
+} from "../../model/volume-directories.js";
+import { containerOf } from "../../model/workload.js";
+import { nameOf } from "../deploy/live-stack.js";
+import type { Stack, StackService } from "../stack.js";
+import { canPin, type MountEdit, nodeConstraint, type PathLine } from "./edits.js";
+import { type Facts, nodesWith, onNodeText, silentNodes } from "./facts.js";
+import { isBelow, mountsOf } from "./uses.js";
+
+interface Bind {
+  readonly service: StackService;
+  readonly mount: Mount;
+  readonly path: string;
+}
+
+export function hostBinds({ projectPaths }: Stack, { spec }: StackService): Mount[] {
+  return mountsOf(spec).filter(({ type, source }) => type === MountType.BIND && !projectPaths?.has(source));
+}
+
+/** Lists the mounts that may hold data, unless the file says itself what is pinned. */
+export function dataBinds(stack: Stack, service: StackService): Mount[] {
+  if (!containerOf(service.spec.task) || service.spec.annotations?.labels[PIN_LABEL] !== undefined) return [];
+  return hostBinds(stack, service).filter(({ source, target, readonly }) => {
+    const isOfSystem = readonly && directoryNameReason(directoryVolumeName(source)) !== undefined;
+    return canPin(service, target) && !isOfSystem && !NO_DATA.test(source) && !source.includes("{{");
+  });
+}
+
+export function planHostPaths(stack: Stack, facts: Facts): { edits: MountEdit[]; lines: PathLine[] } {
+  const binds = stack.services.flatMap((service) =>
+    dataBinds(stack, service).map((mount): Bind => ({ service, mount, path: cleanPath(mount.source) })),
+  );
+  const pinned = binds.flatMap((bind) => (needsPin(bind, binds, facts) ? bind.path : [])).sort();
+  const texts = new Map(
+    stack.services.flatMap((one) => hostBinds(stack, one)).map(({ source }) => [cleanPath(source), "the node's own"]),
+  );
+  const edits = binds.map((bind): MountEdit => {
+    const { service, mount, path } = bind;
+    const edit = { service, target: mount.target, mount };
+    const outer = pinned.find((one) => isBelow(path, one));
+    if (outer && joinsOuter(bind, outer, facts)) {
+      texts.set(path, `a part of ${outer}`);
+      const files = { subpath: posix.relative(outer, path) };
+      return { ...edit, mount: { ...mount, source: outer }, files, isPinned: true };
+    }
+    if (pinned.includes(path)) {
+      const holder = facts.pins.get(directoryVolumeName(path))?.nodeId || onlyOne(nodesWith(facts, path, "data"));
+      texts.set(path, `the node's own, pinned${onNodeText(facts, holder)}`);
+      return { ...edit, isPinned: true };
+    }
+    const nodeId = onlyHolder(bind, facts);
+    if (nodeId) texts.set(path, `the node's own, only${onNodeText(facts, nodeId)}`);
+    return { ...edit, nodeId };
+  });
+  return { edits, lines: [...texts] };
+}
+
+function needsPin({ service, mount, path }: Bind, all: readonly Bind[], facts: Facts): boolean {
+  if (directoryNameReason(directoryVolumeName(path)) !== undefined) return false;
+  const live = facts.live.get(nameOf(service));
+  const before = mountAt(mountsOf(live), mount.target);
+  if (before?.source === mount.source) {
+    if (isPinnedDirectory(before, live?.annotations)) return true;
+    if (silentNodes(facts).length > 0) return false;
+  }
+  if (facts.pins.get(directoryVolumeName(path))?.nodeId) return true;
+  if (nodesWith(facts, path, "file", "shared", "unpinnable", "barred").length > 0) return false;
+  const isWritten = all.some((other) => !other.mount.readonly && overlaps(other.path, path));
+  return isWritten || nodesWith(facts, path, "data").length === 1;
+}
+
+/** Two pins of new directories could get different nodes, so the inner one is mounted as a part of the outer one. */
+function joinsOuter({ service, mount, path }: Bind, outer: string, facts: Facts): boolean {
+  if (mountsOf(service.spec).some(({ source }) => cleanPath(source) === outer)) return false;
+  if (facts.pins.has(directoryVolumeName(path))) return false;
+  const before = mountAt(mountsOf(facts.live.get(nameOf(service))), mount.target);
+  return before?.source === outer || nodesWith(facts, path, "data", "file", "shared", "unpinnable").length === 0;
+}
+
+/** Returns the one node that has what cannot be pinned. Any other would create an empty directory in its place. */
+function onlyHolder({ service, path }: Bind, facts: Facts): string | undefined {
+  const constraints = facts.live.get(nameOf(service))?.task?.placement?.constraints ?? [];
+  const holders = nodesWith(facts, path, "file", "unpinnable", "shared");
+  const isLacking = nodesWith(facts, path, "missing", "barred").length > 0;
+  if (service.spec.task?.placement?.constraints.length) return undefined;
+  const earlier = [...holders, ...silentNodes(facts)].find((id) => constraints.includes(nodeConstraint(id)));
+  return earlier ?? (isLacking ? onlyOne(holders) : undefined);
+}
+
+function onlyOne(ids: readonly string[]): string | undefined {
+  return ids.length === 1 ? ids[0] : undefined;
+}

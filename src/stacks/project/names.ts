@@ -1,0 +1,56 @@
+/** Names what a project's paths become. No name depends on where the checkout is, or on any content. */
+import { createHash } from "node:crypto";
+import { posix } from "node:path";
+import { directoryVolumeName } from "../../model/volume-directories.js";
+
+/** The folders in which relative paths and `~` begin, without links. */
+export interface Roots {
+  readonly directory: string;
+  readonly home: string;
+}
+
+export type ArchiveRole = "readOnly" | "follow" | "once";
+
+/** Returns a path as the project's users know it: ".", "./data", "../shared" or "~/.app". */
+export function pathName(path: string, { directory, home }: Roots, isOfHome = false): string {
+  const relative = posix.relative(isOfHome ? home : directory, path);
+  if (isOfHome) return posix.join("~", relative);
+  return /^\.\.(?:\/|$)/.test(relative) ? relative : relative ? `./${relative}` : ".";
+}
+
+export function pathOfName(name: string, { directory, home }: Roots): string {
+  return /^~(?:\/|$)/.test(name) ? posix.resolve(home, `.${name.slice(1)}`) : posix.resolve(directory, name);
+}
+
+/** Spells an absolute path with the characters of a volume's name: "--srv--db". */
+export function spelled(path: string): string {
+  return directoryVolumeName(path).replace(/^\w+/, "");
+}
+
+/** Returns "shop_dir--data" for ./data. */
+export function volumeName(stack: string, name: string): string {
+  if (name.startsWith("~")) return `${stack}_home${spelled(`/${name.slice(1)}`)}`;
+  const levels = name.split("/").filter((part) => part === "..").length;
+  return `${stack}_dir${"--..".repeat(levels)}${spelled(`/${name}`)}`;
+}
+
+export function archiveId(role: ArchiveRole, name: string): string {
+  return `${role}-${encodeURIComponent(name)}`;
+}
+
+/** Returns the path whose archive a secret's target belongs to; undefined for any other target. */
+export function pathOfPart(target: string): string | undefined {
+  const encoded = /\/\.tswarm-project\/\w+-([^/]+)\//.exec(target)?.[1];
+  return encoded && new URLSearchParams(`path=${encoded}`).get("path")!;
+}
+
+/** The name leaves room for the number of a version. */
+export function partName(stack: string, name: string, archive: string, key: string): string {
+  const words = `${stack}_${name.replace(/^[./~]+/, "").replace(/[^\w.]+/g, "-")}`.slice(0, 34);
+  return `${words}.files-${createHash("sha256").update(`${stack} ${archive}`).digest("hex").slice(0, 10)}-${key}`;
+}
+
+/** Whether an object holds a part of the project's files, which people are not told about. */
+export function isPart({ kind, name }: { readonly kind: string; readonly name: string }): boolean {
+  return kind === "secret" && /\.files-[0-9a-f]{10}-[0-9a-z]+(?:\.\d+)?$/.test(name);
+}

@@ -1,0 +1,170 @@
+/** Plans what becomes of each path that a Compose project mounts. It changes nothing, and reads only the checkout. */
+import { posix } from "node:path";
+import { Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { getOrAdd } from "../../async/get-or-add.js";
+import { type ProjectPlace, placeOf } from "../../model/project-files.js";
+import type { ProjectFile } from "../../model/project-files-archive.js";
+import { isWithin } from "../../model/volume-directories.js";
+import { STACK_LABEL, type Stack } from "../stack.js";
+import { planAnonymous } from "./anonymous.js";
+import { Archives } from "./archives.js";
+import { type Content, type Layout, planContent } from "./contents.js";
+import { canPin, isPerNode, type MountEdit, type PathLine, withEdits } from "./edits.js";
+import { nodesWith } from "./facts.js";
+import { hostBinds, planHostPaths } from "./host-paths.js";
+import type { Memory } from "./memory.js";
+import { pathName } from "./names.js";
+import { type Findings, type Project, planStores, type Question, type Store, storeAt } from "./stores.js";
+import { hiddenPaths, isBelow, shows, type Use } from "./uses.js";
+
+export type { FolderOnNode } from "./facts.js";
+
+/** Files that are to go where an application may have written. */
+export interface Followed {
+  readonly use: Use;
+  readonly nodeId: string;
+  readonly place: ProjectPlace;
+  readonly files: readonly ProjectFile[];
+}
+
+export interface FolderPlan {
+  /** With its new mounts, secrets, warnings and obstacles. It is incomplete while there are questions. */
+  readonly stack: Stack;
+  readonly lines: readonly PathLine[];
+  readonly questions: readonly Question[];
+  readonly followed: readonly Followed[];
+  readonly memory: Memory;
+  /** The directories to pin, since other nodes may have a checkout at the same path. */
+  readonly pins: readonly { readonly name: string; readonly nodeId: string }[];
+}
+
+export function planFolder(stack: Stack, given: Omit<Project, "stack" | "hidden">): FolderPlan {
+  const { facts, uses } = given;
+  const project = { ...given, stack: stack.name, hidden: hiddenPaths(uses) };
+  const findings: Findings = { obstacles: [], questions: [] };
+  const stores = planStores(project, findings);
+  const layout = { ...project, stores, findings, archives: new Archives(project, findings.obstacles) };
+  const contents = new Map<string, Content>();
+  const followed = new Map<string, Followed>();
+  const ofProject = uses
+    .flatMap((use) => [use, ...innerUses(use, stores)])
+    .map((use) => {
+      const content = getOrAdd(contents, use.name, () => planContent(use, layout));
+      const store = storeAt(use.path, stores);
+      const edit = editOf(use, content, store, stack.name);
+      const files = content.archives.follow?.files;
+      if (files && store?.nodeId) {
+        const place = placeOf({ target: edit.target, ...edit.files }, edit.mount!);
+        followed.set(use.name, { use, nodeId: store.nodeId, place, files });
+      }
+      return edit;
+    });
+  const ofHosts = planHostPaths(stack, facts);
+  const anonymous = planAnonymous(stack);
+  const edits = [...ofProject, ...ofHosts.edits, ...anonymous];
+  const unmounted = stores.filter((store) => store.hasData && !uses.some((use) => reaches(use, store, stores)));
+  return {
+    stack: {
+      ...stack,
+      services: stack.services.map((service) => withEdits(service, edits)),
+      secrets: [...stack.secrets, ...layout.archives.secrets],
+      obstacles: [...(stack.obstacles ?? []), ...new Set([...findings.obstacles, ...pathObstacles(layout, contents)])],
+      warnings: [...stack.warnings, ...new Set(pathWarnings(stack, layout))],
+    },
+    lines: [
+      ...[...contents].map(([name, { text }]): PathLine => [name, text]).sort(),
+      ...unmounted.map(
+        ({ name, volume, inPlace }): PathLine => [name, `not mounted, stays in ${inPlace?.source ?? volume}`],
+      ),
+      ...ofHosts.lines,
+      ...anonymous.map(
+        ({ service, target, mount }): PathLine => [`${service.name}:${target}`, `volume ${mount!.source}`],
+      ),
+    ],
+    questions: findings.questions,
+    followed: [...followed.values()],
+    memory: {
+      paths: stores.map(({ name, isFile, decision, inPlace }) => ({ name, isFile, decision, inPlace })),
+    },
+    pins: stores.flatMap(({ volume: name, nodeId, inPlace }) => {
+      const isThere = inPlace?.isPinned && nodesWith(facts, inPlace.source, "data").includes(nodeId);
+      return isThere && !facts.pins.get(name)?.nodeId ? { name, nodeId } : [];
+    }),
+  };
+}
+
+function reaches(use: Use, store: Store, stores: readonly Store[]): boolean {
+  return storeAt(use.path, stores) === store || shows(use, store.path);
+}
+
+/** A container that mounts a folder also gets the stores inside it. */
+function innerUses(use: Use, stores: readonly Store[]): Use[] {
+  return stores
+    .filter(({ path }) => isBelow(path, use.path) && shows(use, path))
+    .map(({ path, name }) => {
+      const target = posix.join(use.mount.target, posix.relative(use.path, path));
+      return { ...use, path, name, mount: { ...use.mount, target } };
+    });
+}
+
+function editOf(
+  { service, mount, path }: Use,
+  { archives }: Content,
+  store: Store | undefined,
+  stack: string,
+): MountEdit {
+  const { target, readonly } = mount;
+  const files = Object.fromEntries(Object.entries(archives).flatMap(([role, one]) => (one ? [[role, one.id]] : [])));
+  const edit = { service, target, files, secrets: Object.values(archives).flatMap((one) => one?.references ?? []) };
+  if (!store) return edit;
+  const { inPlace, isFile, volume, nodeId } = store;
+  const subpath = isFile ? posix.basename(inPlace?.source ?? path) : posix.relative(store.path, path);
+  if (!inPlace) {
+    const volumeOptions = { nocopy: true, subpath, labels: { [STACK_LABEL]: stack } };
+    return {
+      ...edit,
+      mount: Mount.fromPartial({ type: MountType.VOLUME, source: volume, target, readonly, volumeOptions }),
+    };
+  }
+  const isPinned = inPlace.isPinned && canPin(service, target);
+  const folder = isFile ? posix.dirname(inPlace.source) : inPlace.source;
+  const isPlain = !(isPinned && subpath) && edit.secrets.length === 0;
+  // An empty directory must not take the place of data that has gone missing.
+  const bindOptions = mount.bindOptions && { ...mount.bindOptions, createmountpoint: false };
+  return {
+    ...edit,
+    mount: { ...mount, source: isPlain ? posix.join(folder, subpath) : folder, bindOptions },
+    files: isPlain ? undefined : { ...files, ...(subpath && { subpath }) },
+    ...(isPinned ? { isPinned } : { nodeId }),
+  };
+}
+
+function* pathObstacles(layout: Layout, contents: ReadonlyMap<string, Content>): Generator<string> {
+  const { uses, stores, checkout, decisions } = layout;
+  for (const { path, name, mount } of uses) {
+    const { readOnly } = contents.get(name)!.archives;
+    const isKnown = storeAt(path, stores)?.hasData || (readOnly && !readOnly.files);
+    if (!isKnown && !mount.bindOptions?.createmountpoint && !checkout.entry(path)) {
+      yield `${name} does not exist: create it, or remove "create_host_path: false" from its mount`;
+    }
+  }
+  for (const [path, decision] of decisions) {
+    const travelling = decision === "follow" ? uses.filter((use) => !storeAt(use.path, stores)) : [];
+    if ([...stores, ...travelling].some((one) => isWithin(one.path, path))) continue;
+    const outer = storeAt(path, stores)?.name;
+    const reason = outer ? `it is a part of ${outer}: name that` : "no service mounts it writable";
+    yield `--${decision} ${pathName(path, checkout)}: ${reason}`;
+  }
+}
+
+function* pathWarnings(stack: Stack, { uses, stores, checkout, facts }: Layout): Generator<string> {
+  for (const { service, path, name } of uses) {
+    const store = storeAt(path, stores);
+    if (store && !store.inPlace && isPerNode(service))
+      yield `service ${service.name} has a separate ${name} on each node`;
+  }
+  for (const { source } of stack.services.flatMap((service) => hostBinds(stack, service))) {
+    if (!isWithin(source, checkout.directory) || nodesWith(facts, source, "data", "empty", "file").length > 0) continue;
+    yield `${source} is absolute, so it is a path of the node: write ${pathName(source, checkout)} for the project's files`;
+  }
+}

@@ -1,0 +1,195 @@
+/** Decides which paths of a project are kept on one node, where, and what becomes of their content. */
+import { posix } from "node:path";
+import { MAX_PROJECT_BYTES, MAX_PROJECT_FILES } from "../../model/project-files-archive.js";
+import { directoryVolumeName, isWithin } from "../../model/volume-directories.js";
+import type { Checkout, Entry } from "./checkout.js";
+import { type Facts, hasVolume, nodesWith, onNodeText, silentNodes } from "./facts.js";
+import { DECISIONS, type Decision, type InPlace, type KeptPath } from "./memory.js";
+import { pathOfName, volumeName } from "./names.js";
+import { isBelow, type Use } from "./uses.js";
+
+export interface Project {
+  readonly stack: string;
+  readonly checkout: Checkout;
+  readonly facts: Facts;
+  readonly uses: readonly Use[];
+  /** The paths that no container sees. */
+  readonly hidden: readonly string[];
+  /** What the user has said in this run, by the paths in the checkout. */
+  readonly decisions: ReadonlyMap<string, Decision>;
+}
+
+/** A volume, or a path on a node. It has all below its path that no other store has. */
+export interface Store extends KeptPath {
+  readonly path: string;
+  readonly volume: string;
+  /** Empty until it has a node. */
+  readonly nodeId: string;
+  /** Whether containers have used it. */
+  readonly hasData: boolean;
+}
+
+/** Content about which the user has yet to decide. */
+export interface Question {
+  readonly path: string;
+  readonly name: string;
+  /** Completes a sentence that begins with the name. */
+  readonly reason: string;
+  readonly choices: readonly Decision[];
+}
+
+export interface Findings {
+  readonly obstacles: string[];
+  readonly questions: Question[];
+}
+
+/** These only make git keep a folder. */
+const PLACEHOLDER = /\/\.(?:gitkeep|keep|gitignore)$/;
+
+/** Stores that exist stay as they are, however the mounts have changed. @returns outer stores before inner ones */
+export function planStores(project: Project, findings: Findings): Store[] {
+  const { facts, uses } = project;
+  const stores = facts.memory.paths
+    .map((kept) => storeOf(kept, project))
+    .filter(({ inPlace, volume }) =>
+      inPlace?.isPinned === false ? facts.nodeNames.has(inPlace.nodeId) : hasVolume(facts, volume),
+    )
+    // Compose's containers have the present data, whatever an earlier stack of this name has left.
+    .filter(({ path, inPlace }) => {
+      const origin = facts.origins.get(path);
+      return !origin?.isUsed || (inPlace?.source === origin.source && inPlace.nodeId === origin.nodeId);
+    });
+  const written = uses.flatMap(({ mount, path }) => (mount.readonly ? [] : path));
+  for (const use of uses.toSorted(outerFirst)) {
+    if (storeAt(use.path, stores)) continue;
+    const isWritten = written.includes(use.path);
+    const apart = [...stores.map(({ path }) => path), ...(isWritten ? [] : written)];
+    const place = findInPlace(use, isWritten, apart, project, findings);
+    const isFile = project.checkout.entry(use.path)?.kind === "file";
+    if (isWritten || place) stores.push(storeOf({ name: use.name, isFile, ...place }, project));
+  }
+  const paths = stores.map(({ path }) => path);
+  return stores.sort(outerFirst).map((store) => ({ ...store, decision: decide(store, paths, project, findings) }));
+}
+
+function outerFirst(one: { readonly path: string }, other: { readonly path: string }): number {
+  return one.path < other.path ? -1 : 1;
+}
+
+/** Returns the innermost store that has a path. */
+export function storeAt(path: string, stores: readonly Store[]): Store | undefined {
+  return stores.findLast((store) => isWithin(path, store.path));
+}
+
+function storeOf(kept: KeptPath, { stack, checkout, facts }: Project): Store {
+  const { name, inPlace } = kept;
+  const volume = inPlace ? directoryVolumeName(inPlace.source) : volumeName(stack, name);
+  const pin = facts.pins.get(volume);
+  const nodeId = pin?.nodeId || inPlace?.nodeId || "";
+  return { ...kept, path: pathOfName(name, checkout), volume, nodeId, hasData: Boolean(inPlace ?? pin?.hasData) };
+}
+
+/** Lists what a path has. @param apart the paths of stores, which are left out where they are below it */
+export function* contentOf(
+  path: string,
+  apart: readonly string[],
+  { checkout, hidden }: Project,
+  includes: (path: string) => boolean = () => true,
+): Generator<Entry> {
+  const others = new Set([...apart, ...hidden].filter((one) => one !== path));
+  const isOwn = (one: string): boolean => !others.has(one) && includes(one);
+  for (const entry of checkout.walk(path, isOwn)) if (isOwn(entry.path)) yield entry;
+}
+
+export function trackedIn(path: string, checkout: Checkout): ReturnType<Checkout["tracked"]> {
+  return checkout.tracked(checkout.entry(path)?.kind === "file" ? posix.dirname(path) : path);
+}
+
+function firstUntracked(path: string, apart: readonly string[], project: Project): Entry | undefined {
+  for (const entry of contentOf(path, apart, project)) {
+    if (entry.kind !== "folder" && !trackedIn(path, project.checkout)?.(entry.path)) return entry;
+  }
+  return undefined;
+}
+
+/** Stops at the limits, and reads no file. */
+export function measure(entries: Iterable<Entry>): "nothing" | "fits" | "unfit" {
+  let [count, bytes, hasFiles] = [0, 0, false];
+  for (const { path, kind, size } of entries) {
+    bytes += size;
+    hasFiles ||= kind !== "folder" && !PLACEHOLDER.test(path);
+    if (kind === "unreadable" || ++count > MAX_PROJECT_FILES || bytes > MAX_PROJECT_BYTES) return "unfit";
+  }
+  return hasFiles ? "fits" : "nothing";
+}
+
+/** Returns the decision for a path, or for the nearest folder above it. */
+export function decisionFor(path: string, { decisions }: Project): Decision | undefined {
+  return decisions.get([...decisions.keys()].sort().findLast((one) => isWithin(path, one)) ?? "");
+}
+
+function findInPlace(
+  { path, name }: Use,
+  isWritten: boolean,
+  apart: readonly string[],
+  project: Project,
+  { obstacles }: Findings,
+): { readonly inPlace: InPlace; readonly isFile: boolean } | undefined {
+  const { facts, stack } = project;
+  const origin = facts.origins.get(path);
+  if (!origin) return undefined;
+  const { source, isUsed } = origin;
+  if (!isWritten) {
+    const size = measure(contentOf(path, apart, project));
+    if (size === "fits" || (size === "nothing" && !isUsed)) return undefined;
+  } else if (!isUsed) {
+    const isVolume = decisionFor(path, project) || hasVolume(facts, volumeName(stack, name));
+    if (isVolume || !firstUntracked(path, apart, project)) return undefined;
+  }
+  const isMeant = (id: string): boolean => id === (origin.nodeId ?? id);
+  const holders = nodesWith(facts, source, "data", "file", "unpinnable", "shared").filter(isMeant);
+  // A running container may yet write into an empty directory.
+  const [first] = isUsed ? [...holders, ...nodesWith(facts, source, "empty").filter(isMeant)] : holders;
+  if (!first) {
+    const silent = isUsed && silentNodes(facts).find(isMeant);
+    if (silent) obstacles.push(`${name} may have data${onNodeText(facts, silent)}, which does not answer: try again`);
+    return undefined;
+  }
+  const pinned = facts.pins.get(directoryVolumeName(source))?.nodeId;
+  const state = facts.onNodes.get(first)?.get(source);
+  const isPinned = state === "data" || state === "empty";
+  if (pinned ? !isMeant(pinned) : isPinned && holders.length > 1) {
+    const choice = `"tsctl volume pin ${directoryVolumeName(source)} --node NODE"`;
+    obstacles.push(`${name} is ${source}, which several nodes have: choose the one with the data by ${choice}`);
+  }
+  return { inPlace: { nodeId: pinned || first, source, isPinned }, isFile: state === "file" };
+}
+
+function decide(store: Store, apart: readonly string[], project: Project, findings: Findings): Decision | undefined {
+  const { path, name, hasData, inPlace, isFile, volume } = store;
+  const { checkout, uses } = project;
+  if (!uses.some((use) => isWithin(use.path, path) || isBelow(path, use.path))) return store.decision;
+  const kind = checkout.entry(path)?.kind;
+  if (kind === (isFile ? "folder" : "file")) {
+    const advice = inPlace
+      ? "give it another name"
+      : `run "tsctl down" and "tsctl volume rm ${volume}", which deletes that`;
+    findings.obstacles.push(`${name} is a ${kind} here, and a ${isFile ? "file" : "folder"} in the cluster: ${advice}`);
+  }
+  const own = project.decisions.get(path);
+  if (own === "copy-once" && hasData && store.decision !== own) {
+    findings.obstacles.push(`${name} is in use, and a copy would mix with its data: add files with "tsctl cp"`);
+  }
+  if (own ?? store.decision) return own ?? store.decision;
+  const isPersonal = name.startsWith("~");
+  if (inPlace || (isFile && !isPersonal)) return undefined;
+  const singles = uses.flatMap((use) => (!isPersonal && checkout.entry(use.path)?.kind === "file" ? use.path : []));
+  const other = firstUntracked(path, [...apart, ...singles], project);
+  if (!other) return undefined;
+  const choices = DECISIONS.filter((one) => one !== "copy-once" || !hasData);
+  const inherited = choices.find((one) => one === decisionFor(path, project));
+  const example = other.path === path ? "" : `, such as ${posix.relative(path, other.path)}`;
+  const reason = `is mounted writable and has content that git does not track${example}`;
+  if (!inherited) findings.questions.push({ path, name, reason, choices });
+  return inherited;
+}

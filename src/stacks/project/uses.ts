@@ -1,0 +1,69 @@
+/** Finds the paths of the project that services mount. */
+import { posix } from "node:path";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { type Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { cleanPath, isWithin } from "../../model/volume-directories.js";
+import { containerOf, readWorkload } from "../../model/workload.js";
+import type { Stack, StackService } from "../stack.js";
+import type { Checkout } from "./checkout.js";
+import { pathName } from "./names.js";
+
+export interface Use {
+  readonly service: StackService;
+  readonly mount: Mount;
+  /** In the checkout, without links. */
+  readonly path: string;
+  /** See {@link pathName}. */
+  readonly name: string;
+}
+
+export function mountsOf(spec: ServiceSpec | undefined): readonly Mount[] {
+  return readWorkload(spec?.task).settings.mounts;
+}
+
+export function isBelow(path: string, folder: string): boolean {
+  return path !== folder && isWithin(path, folder);
+}
+
+/** @param directory the project's folder as the files were loaded from it, which may be through a link */
+export function findUses(stack: Stack, checkout: Checkout, directory: string): { uses: Use[]; obstacles: string[] } {
+  const obstacles: string[] = [];
+  const read = (service: StackService, mount: Mount): Use | [] => {
+    const written = mount.type === MountType.BIND ? stack.projectPaths?.get(mount.source) : undefined;
+    if (written === undefined) return [];
+    const isOfHome = /^~(?:\/|$)/.test(written);
+    const name = isOfHome ? cleanPath(written) : pathName(mount.source, { directory, home: "" });
+    // A file that says "../x" has made the folder above a part of the project.
+    const top = isOfHome ? checkout.home : checkout.real(posix.resolve(directory, /^(?:\.\.(?:\/|$))*/.exec(name)![0]));
+    const path = checkout.real(mount.source);
+    const kind = checkout.entry(path)?.kind;
+    const problem = [
+      !isWithin(path, top) && `leads out of the project, to ${path}: copy the files into the project`,
+      kind === "link" && "is a link that leads nowhere: repair it",
+      kind === "special" && "is a socket or a device: mount its folder",
+      !containerOf(service.spec.task) && `cannot be sent to the process ${service.name}: use configs or a volume`,
+    ].find(Boolean);
+    if (!problem) return { service, mount, path, name: pathName(path, checkout, isOfHome) };
+    obstacles.push(`${name} ${problem}, or mount an absolute path of the node`);
+    return [];
+  };
+  const uses = stack.services.flatMap((service) => mountsOf(service.spec).flatMap((mount) => read(service, mount)));
+  return { uses, obstacles };
+}
+
+/** Lists the paths inside a mounted folder that other mounts of the container cover, as a volume does node_modules. */
+export function coveredPaths({ service, mount, path }: Use): string[] {
+  const target = cleanPath(mount.target);
+  return mountsOf(service.spec)
+    .filter((other) => isBelow(cleanPath(other.target), target))
+    .map((other) => posix.join(path, posix.relative(target, other.target)));
+}
+
+export function shows(use: Use, path: string): boolean {
+  return isWithin(path, use.path) && !coveredPaths(use).some((covered) => isWithin(path, covered));
+}
+
+/** Lists the paths that no container sees, although they are in a mounted folder. */
+export function hiddenPaths(uses: readonly Use[]): string[] {
+  return uses.flatMap(coveredPaths).filter((path) => !uses.some((use) => shows(use, path) || isWithin(use.path, path)));
+}

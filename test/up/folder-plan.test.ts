@@ -1,0 +1,265 @@
+/** Tests what becomes of the paths of real checkouts, given what a cluster has. */
+import { execFileSync } from "node:child_process";
+import { chmodSync, mkdirSync, readFileSync, rmSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import test, { type ExecutionContext } from "ava";
+import { mountAt, partsOf, projectFilesProblem, projectMounts } from "../../src/model/project-files.js";
+import { MAX_PROJECT_BYTES, type ProjectFile, unpackFiles } from "../../src/model/project-files-archive.js";
+import { pinnedTargets } from "../../src/model/volume-directories.js";
+import { slotUser, volumeUses } from "../../src/model/volume-use.js";
+import { containerOf } from "../../src/model/workload.js";
+import { loadStack } from "../../src/stacks/compose/load.js";
+import { nameOf } from "../../src/stacks/deploy/live-stack.js";
+import { openCheckout } from "../../src/stacks/project/checkout.js";
+import type { Facts, PathState } from "../../src/stacks/project/facts.js";
+import type { Decision } from "../../src/stacks/project/memory.js";
+import { pathOfName } from "../../src/stacks/project/names.js";
+import { type FolderPlan, planFolder } from "../../src/stacks/project/plan.js";
+import { findUses } from "../../src/stacks/project/uses.js";
+import { temporaryDirectory } from "../temporary-directory.js";
+
+type Mounts = Readonly<Record<string, readonly unknown[]>>;
+
+interface Given extends Partial<Facts> {
+  readonly says?: Readonly<Record<string, Decision>>;
+}
+
+/** @param files git tracks those that begin with "+"; without any, there is no repository */
+function checkoutWith(t: ExecutionContext, ...files: readonly string[]): string {
+  const directory = join(temporaryDirectory(t), "shop");
+  mkdirSync(directory);
+  for (const name of files.map((one) => one.replace(/^\+/, ""))) {
+    mkdirSync(dirname(join(directory, name)), { recursive: true });
+    writeFileSync(join(directory, name), name);
+  }
+  const tracked = files.flatMap((one) => (one.startsWith("+") ? one.slice(1) : []));
+  for (const args of tracked.length > 0 ? [["init"], ["add", ...tracked]] : []) {
+    execFileSync("git", args, { cwd: directory, stdio: "ignore", env: { PATH: process.env.PATH } });
+  }
+  return directory;
+}
+
+function plan(directory: string, mounts: Mounts, { says = {}, ...known }: Given = {}): FolderPlan {
+  const services = Object.fromEntries(Object.entries(mounts).map(([name, volumes]) => [name, { image: "a", volumes }]));
+  const above = dirname(directory);
+  const env = { PATH: process.env.PATH, PWD: directory, HOME: join(above, "home"), GIT_CEILING_DIRECTORIES: above };
+  const readFile = (path: string) => (path === "-" ? Buffer.from(JSON.stringify({ services })) : readFileSync(path));
+  const stack = loadStack({ name: "shop", files: ["-"], directory, env, readFile, meaning: "compose" });
+  const checkout = openCheckout(directory, env);
+  const { uses, obstacles } = findUses(stack, checkout, directory);
+  const none = new Map<string, never>();
+  const nodeNames = new Map([["n1", "host1"]]);
+  const empty = { memory: { paths: [] }, live: none, origins: none, pins: none, onNodes: none, nodeNames };
+  const decisions = new Map(Object.entries(says).map(([name, one]) => [pathOfName(name, checkout), one]));
+  return planFolder(
+    { ...stack, obstacles },
+    { checkout, uses, decisions, facts: { ...empty, mounted: new Set(), ...known } },
+  );
+}
+
+/** Returns what is left of a deployment after `tsctl down`. */
+function removed({ stack, memory }: FolderPlan): Given {
+  const volumes = stack.services.flatMap(({ spec }) => volumeUses(slotUser("", spec, 1)));
+  return { memory, pins: new Map(volumes.map(({ name }) => [name, { nodeId: "n1", hasData: true }])) };
+}
+
+function running(done: FolderPlan): Given {
+  const live = new Map(done.stack.services.map((one) => [nameOf(one), one.spec]));
+  return { ...removed(done), live, mounted: new Set(removed(done).pins!.keys()) };
+}
+
+function onNodes(...nodes: readonly (Record<string, PathState> | undefined)[]): Given {
+  return { onNodes: new Map(nodes.map((paths, at) => [`n${at + 1}`, paths && new Map(Object.entries(paths))])) };
+}
+
+function filesIn({ stack }: FolderPlan, archive: string): ProjectFile[] {
+  const parts = stack.services.flatMap(({ spec }) => partsOf(archive, containerOf(spec.task)!.secrets));
+  const secrets = stack.secrets.filter((one) => parts.some(({ secretName }) => secretName === one.annotations?.name));
+  return secrets.length > 0 ? unpackFiles(secrets.map(({ data }) => data)) : [];
+}
+
+/** Describes what the containers get, or what keeps the plan from being carried out. */
+function outcome(done: FolderPlan): string[] {
+  const open = [...done.stack.obstacles!, ...done.questions.map(({ name, choices }) => `${name}? ${choices}`)];
+  if (open.length > 0) return open;
+  return done.stack.services.flatMap(({ name, spec }) => {
+    const container = containerOf(spec.task)!;
+    const described = projectMounts(container);
+    const targets = new Set([...described, ...container.mounts].map(({ target }) => target).sort());
+    const lines = [...targets].map((target) => {
+      const mount = mountAt(container.mounts, target);
+      const {
+        target: _,
+        subpath = mount?.volumeOptions?.subpath,
+        ...ids
+      } = described.find((one) => one.target === target) ?? {};
+      const archives = Object.entries<string>(ids).map(
+        ([role, id]) =>
+          `${role}(${filesIn(done, id).flatMap(({ kind, path }) => (kind === "folder" ? [] : path || "."))})`,
+      );
+      const marks = [mount?.readonly && "ro", pinnedTargets(spec.annotations).includes(target) && "pinned"];
+      return [`${name}:${target}`, mount?.source, subpath, ...marks, ...archives].filter(Boolean).join(" ");
+    });
+    return lines.concat(spec.task?.placement?.constraints ?? [], projectFilesProblem(container) ?? []);
+  });
+}
+
+const DATA: Mounts = { a: ["./data:/d"] };
+const MIXED = ["+data/conf", "data/db"];
+const variable = (name: string): string => `\${${name}}`;
+
+const FIRST: readonly (readonly [string, files: string[], Mounts, expected: string[], Given?])[] = [
+  ["what is read-only travels, tracked or not", MIXED, { a: ["./data:/d:ro"] }, ["a:/d readOnly(conf,db)"]],
+  ["missing paths are empty", [], { a: ["./x:/x:ro", "./y:/y"] }, ["a:/x readOnly()", "a:/y shop_dir--y"]],
+  ["a single file follows without git", ["f"], { a: ["./f:/f"] }, ["a:/f shop_dir--f f follow(.)"]],
+  ["a single file can be data", ["f"], { a: ["./f:/f"] }, ["a:/f shop_dir--f f once(.)"], { says: { f: "copy-once" } }],
+  ["untracked content needs a decision", MIXED, DATA, ["./data? follow,copy-once,start-empty"]],
+  ["all content needs one without git", ["data/conf"], DATA, ["./data? follow,copy-once,start-empty"]],
+  ["--follow of a folder above", MIXED, DATA, ["a:/d shop_dir--data follow(conf,db)"], { says: { ".": "follow" } }],
+  ["--copy-once", MIXED, DATA, ["a:/d shop_dir--data follow(conf) once(db)"], { says: { data: "copy-once" } }],
+  ["--start-empty", MIXED, DATA, ["a:/d shop_dir--data follow(conf)"], { says: { data: "start-empty" } }],
+  ["a misspelled decision", [], DATA, ["--follow ./dta: no service mounts it writable"], { says: { dta: "follow" } }],
+  [
+    "a parent, a part and a reader share the writer's volume",
+    ["+www/index", "+www/acme/in/f"],
+    { a: ["./www/acme:/w"], b: ["./www:/p:ro"], c: ["./www/acme/in:/i:ro"] },
+    [
+      "a:/w shop_dir--www--acme follow(in/f)",
+      "b:/p readOnly(index)",
+      "b:/p/acme shop_dir--www--acme ro follow(in/f)",
+      "c:/i shop_dir--www--acme in ro follow(f)",
+    ],
+  ],
+  [
+    "the whole project goes without .git and what another mount covers",
+    ["+main.js", "modules/big", ".DS_Store"],
+    { a: [".:/app", "/app/modules"] },
+    ["a:/app shop_dir-- follow(main.js)", "a:/app/modules shop_a.1--app--modules"],
+  ],
+  [
+    "paths beside the project, of $PWD and of the home folder",
+    ["../x/f", "p"],
+    { a: ["../x:/x:ro", "../y:/y", `${variable("PWD")}/p:/p:ro`, "~/.a:/h:Z", `${variable("HOME")}/b:/i`] },
+    ["a:/h shop_home--.a", "a:/i shop_home--b", "a:/p readOnly(.)", "a:/x readOnly(f)", "a:/y shop_dir--..--y"],
+  ],
+  [
+    "nothing leaves the home folder unasked",
+    ["../home/.aws/key", "../home/.netrc"],
+    { a: ["~/.aws:/k:ro", "~/.netrc:/n"] },
+    ["~/.netrc? follow,copy-once,start-empty", "~/.aws? follow"],
+  ],
+  [
+    "a path that must exist",
+    [],
+    { a: [{ type: "bind", source: "./x", target: "/x", bind: { create_host_path: false } }] },
+    ['./x does not exist: create it, or remove "create_host_path: false" from its mount'],
+  ],
+  [
+    "of absolute paths, only data is pinned",
+    [],
+    { a: ["/srv/db:/a", "/srv/films:/b:ro", "/mnt/nfs:/c", "/run/x.sock:/d", "/etc/ssl:/e"], b: ["/srv/db/wal:/w"] },
+    [
+      "a:/a /srv/db pinned",
+      "a:/b /srv/films ro pinned",
+      "a:/c /mnt/nfs",
+      "a:/d /run/x.sock",
+      "a:/e /etc/ssl",
+      "b:/w /srv/db wal pinned",
+    ],
+    onNodes({ "/srv/db": "missing", "/srv/films": "data", "/mnt/nfs": "shared" }),
+  ],
+  [
+    "a file that one node has keeps the service there",
+    [],
+    { a: ["/srv/f:/f"] },
+    ["a:/f /srv/f", "node.id==n2"],
+    onNodes({ "/srv/f": "missing" }, { "/srv/f": "file" }),
+  ],
+];
+
+for (const [title, files, mounts, expected, given] of FIRST) {
+  test(`the project's folder: ${title}`, (t) => {
+    const first = plan(checkoutWith(t, ...files), mounts, given);
+    t.deepEqual(outcome(first), expected);
+    if (first.questions.length + first.stack.obstacles!.length > 0) return;
+    const second = plan(checkoutWith(t, ...files), mounts, { ...given, ...running(first), says: {} });
+    t.deepEqual(second.stack.services, first.stack.services, "another checkout changes nothing, and needs no flag");
+    t.deepEqual(second.questions, []);
+  });
+}
+
+test("modes travel, apart from what the umask adds to tracked files", (t) => {
+  const directory = checkoutWith(t, "+c/run", "c/shared", "c/key");
+  const modes = { key: 0o600, run: 0o775, shared: 0o660 };
+  for (const [name, mode] of Object.entries(modes)) chmodSync(join(directory, "c", name), mode);
+  const [, ...files] = filesIn(plan(directory, { a: ["./c:/c:ro"] }), "readOnly-.%2Fc");
+  t.deepEqual(Object.fromEntries(files.map(({ path, mode }) => [path, mode])), { ...modes, run: 0o755 });
+});
+
+test("nothing outside of the project is read through a link", (t) => {
+  const directory = checkoutWith(t, "../private/key", "c/f");
+  symlinkSync("../private", join(directory, "out"));
+  symlinkSync("../../private", join(directory, "c/link"));
+  symlinkSync("c", join(directory, "alias"));
+  for (const path of ["./out", "./out/key", "./out/new"]) {
+    t.regex(outcome(plan(directory, { a: [`${path}:/k:ro`] })).join(), /^\.\/out\S* leads out of the project/);
+  }
+  t.deepEqual(outcome(plan(directory, { a: ["./alias:/c:ro"] })), ["a:/c readOnly(f,link)"]);
+});
+
+test("too much is refused, unless it is left out", (t) => {
+  const directory = checkoutWith(t, ...MIXED);
+  truncateSync(join(directory, "data/db"), 1000 * MAX_PROJECT_BYTES);
+  t.regex(outcome(plan(directory, { a: ["./data:/d:ro"] })).join(), /^with \.\/data, .* larger than 32 MiB/);
+  t.regex(outcome(plan(directory, DATA, { says: { data: "copy-once" } })).join(), /32 MiB: use --start-empty/);
+  t.deepEqual(plan(directory, DATA, { says: { data: "start-empty" } }).stack.obstacles, []);
+});
+
+test("a volume stays in use however its mounts are edited", (t) => {
+  const directory = checkoutWith(t);
+  const after = running(plan(directory, { a: ["./x/y:/d"] }));
+  const edited = (mount: string) => outcome(plan(directory, { a: [mount] }, after));
+  t.deepEqual(edited("./x/y:/d:ro"), ["a:/d shop_dir--x--y ro"]);
+  t.deepEqual(edited("./x/y/z:/d"), ["a:/d shop_dir--x--y z"]);
+  t.deepEqual(edited("./x:/d"), ["a:/d shop_dir--x", "a:/d/y shop_dir--x--y"]);
+  t.deepEqual(plan(directory, { a: [] }, after).lines, [["./x/y", "not mounted, stays in shop_dir--x--y"]]);
+});
+
+test("a decision lasts as long as its volume", (t) => {
+  const directory = checkoutWith(t, ...MIXED);
+  const after = (data: Decision) => removed(plan(directory, DATA, { says: { data } }));
+  t.deepEqual(outcome(plan(directory, DATA, after("follow"))), ["a:/d shop_dir--data follow(conf,db)"]);
+  t.deepEqual(outcome(plan(directory, DATA, after("copy-once"))), ["a:/d shop_dir--data follow(conf)"]);
+  t.is(plan(directory, DATA, { ...after("follow"), pins: new Map() }).questions.length, 1);
+  t.regex(outcome(plan(directory, DATA, { ...after("start-empty"), says: { data: "copy-once" } })).join(), /would mix/);
+});
+
+test("a checkout without ignored files, or without git, removes nothing", (t) => {
+  const directory = checkoutWith(t, ...MIXED, "keys/key", "token");
+  const mounts = { a: ["./data:/d", "./keys:/k:ro", "./token:/t"] };
+  const first = plan(directory, mounts, { says: { data: "start-empty" } });
+  for (const name of ["keys", "token", ".git"]) rmSync(join(directory, name), { recursive: true });
+  t.like(plan(directory, mounts, running(first)).stack, { services: first.stack.services });
+  t.deepEqual(plan(directory, mounts, running(first)).stack.secrets, []);
+});
+
+test("data on a node is used in place, also from another checkout after the stack was removed", (t) => {
+  const mounts = { a: ["./data:/d", "./films:/f:ro", "./conf:/c:ro"], b: ["./data/in:/i"], c: ["./app.db:/db"] };
+  const directory = checkoutWith(t, "+conf/f");
+  const states = { "/srv/data": "data", "/srv/films": "data", "/srv/conf": "data", "/srv/app.db": "file" } as const;
+  const origins = new Map(
+    Object.keys(states).map((source) => [source.replace("/srv", directory), { nodeId: "n1", source, isUsed: true }]),
+  );
+  const first = plan(directory, mounts, { origins, ...onNodes(states) });
+  const expected = [
+    "a:/c readOnly(f)",
+    "a:/d /srv/data pinned",
+    "a:/f /srv/films ro pinned",
+    "b:/i /srv/data in pinned",
+    "c:/db /srv/app.db",
+    "node.id==n1",
+  ];
+  t.deepEqual(outcome(first), expected);
+  t.deepEqual(outcome(plan(checkoutWith(t, "+conf/f", "data/own"), mounts, removed(first))), expected);
+  t.regex(outcome(plan(directory, DATA, { origins, ...onNodes(undefined) })).join(), /host1, which does not answer/);
+});
