@@ -37,6 +37,16 @@ export function checkTemplates(service: ServiceSpec): void {
   });
 }
 
+/** Returns a template that expands to the text itself. */
+export function escapeTemplate(text: string): string {
+  return text.replaceAll("{{", '{{"{{"}}');
+}
+
+/** Returns a specification whose tasks get its texts as they are, on any node. */
+export function asText(task: TaskSpec): TaskSpec {
+  return expandSpec(task, escapeTemplate);
+}
+
 /** Returns the data that a task's templates can refer to. */
 export function templateContextOf(task: Task, node: TemplateNode): Struct {
   return {

@@ -15,6 +15,8 @@ export interface Stack {
   readonly meaning?: Meaning;
   /** What cannot work in a cluster; one line each, with the edit that helps. They are refused together. */
   readonly obstacles?: readonly string[];
+  /** The fixed addresses that no setting relies on. A mounted file still may. */
+  readonly fixedAddresses?: readonly FixedAddress[];
   readonly services: readonly StackService[];
   /** The networks that the stack needs and that do not belong to another owner. */
   readonly networks: readonly NetworkSpec[];
@@ -34,6 +36,13 @@ export interface Stack {
   readonly warnings: readonly string[];
 }
 
+export interface FixedAddress {
+  readonly service: string;
+  readonly address: string;
+  /** Says that it cannot be had, with its place in the file. */
+  readonly refusal: string;
+}
+
 export interface StackService {
   /** The name in the file, without the stack's prefix. */
   readonly name: string;
@@ -42,6 +51,8 @@ export interface StackService {
   /** Whether the file says how many replicas there are; without that, a deployment keeps the present number. */
   readonly hasReplicas: boolean;
   readonly dependsOn: readonly Dependency[];
+  /** The services whose mounts it has by `volumes_from`, by the targets. It shares their anonymous volumes too. */
+  readonly mountOwners?: Readonly<Record<string, string>>;
   /** The keys by which the file asks for rights; absent when it has none of them. */
   readonly rightsKeys?: readonly RightsKey[];
   /** The keys that an existing service may have ignored so far; absent when the file has none of them. */

@@ -1,5 +1,6 @@
 /** Reads files with a variable in each line. Messages name lines and variables, never values, which may be secrets. */
 import { decodeText } from "../../model/text/decode.js";
+import { type Assignment, assignmentsOf } from "./meaning/dotenv.js";
 import { StackFileError } from "./node.js";
 import { VariableError, type Variables } from "./variables.js";
 import { shortList } from "./warnings.js";
@@ -18,23 +19,34 @@ const QUOTED = /^(?:'([^']*)'|"((?:\\[\s\S]|[^"\\])*)")[ \t]*(?:#.*)?$/;
 
 /**
  * Reads a `.env` file as Compose does: quotes are no part of a value, ` #` begins a comment, and variables are filled in, also those of earlier lines.
+ * @param earlier the variables of the files before this one
  * @throws StackFileError
  */
-export function readDotenv(bytes: Uint8Array, file: string, variables: Variables): Record<string, string> {
+export function readDotenv(
+  bytes: Uint8Array,
+  file: string,
+  variables: Variables,
+  earlier: Readonly<Record<string, string>> = {},
+): Record<string, string> {
   const found: Record<string, string> = {};
-  for (const { number, name, value } of linesOf(bytes, file)) {
-    if (value === undefined) continue;
-    const quoted = QUOTED.exec(value);
-    const plain = quoted ? unescaped(quoted) : value.replace(/(?:^|\s+)#.*$/, "").trim();
-    const isLiteral = quoted?.[1] !== undefined || !plain.includes("$");
+  const all = variables.meaning ? assignmentsOf(textOf(bytes, file), file) : linesOf(bytes, file).map(withoutQuotes);
+  for (const { number, name, value } of all) {
     try {
-      found[name] = isLiteral ? plain : variables.withDefaults(found).fill(plain);
+      const filled = value?.includes("$") ? variables.withDefaults({ ...earlier, ...found }).fill(value) : value;
+      const own = filled ?? (variables.meaning && variables.ofBareName(name));
+      if (own !== undefined) found[name] = own;
     } catch (error) {
       if (error instanceof VariableError) throw new StackFileError(`${file}:${number}: ${name} ${error.message}`);
       throw error;
     }
   }
   return found;
+}
+
+function withoutQuotes(line: Line): Assignment {
+  const quoted = QUOTED.exec(line.value ?? "");
+  if (!quoted) return { ...line, value: line.value?.replace(/(?:^|\s+)#.*$/, "").trim() };
+  return { ...line, value: quoted[1]?.replace(/\$/g, "$&$&") ?? unescaped(quoted) };
 }
 
 /**
@@ -75,15 +87,19 @@ function unescaped([, single, double = ""]: RegExpExecArray): string {
   });
 }
 
-/** Splits an env file into assignments; a quoted value may span lines. @param isRaw whether quotes have no meaning, so that each line is one variable */
-function linesOf(bytes: Uint8Array, file: string, isRaw = false): readonly Line[] {
+function textOf(bytes: Uint8Array, file: string): string {
   const decoded = decodeText(bytes);
   if ("badLine" in decoded) {
     throw new StackFileError(
       `${file}:${decoded.badLine}: the line is neither UTF-8 nor UTF-16: save the file as UTF-8`,
     );
   }
-  const lines = decoded.text.split(/\r\n|\n|\r/);
+  return decoded.text;
+}
+
+/** Splits an env file into assignments; a quoted value may span lines. @param isRaw whether quotes have no meaning, so that each line is one variable */
+function linesOf(bytes: Uint8Array, file: string, isRaw = false): readonly Line[] {
+  const lines = textOf(bytes, file).split(/\r\n|\n|\r/);
   const found: Line[] = [];
   for (let at = 0; at < lines.length; at++) {
     const number = at + 1;

@@ -3,6 +3,8 @@ import type { Duration } from "../../api/generated/google/protobuf/duration.js";
 import { readCpus, readSize } from "../../model/text/amount.js";
 import { readDuration } from "../../model/text/duration.js";
 import { splitWords } from "../../model/text/split-words.js";
+import { plainValue } from "./meaning/plain-value.js";
+import { splitAsCompose } from "./meaning/words.js";
 import { errorAt, type Node, type StackFileError } from "./node.js";
 import { VariableError } from "./variables.js";
 
@@ -130,7 +132,7 @@ export class Field {
   /** Reads a command: a list of words, or one line that is split as a shell does. */
   words(): string[] {
     if (this.isList) return this.texts();
-    const words = splitWords(this.text());
+    const words = this.node.source.variables.meaning ? splitAsCompose(this.text())?.words : splitWords(this.text());
     if (!words) throw this.error("the command has an unclosed quote or a trailing backslash");
     return words;
   }
@@ -204,7 +206,7 @@ export class Field {
   pairs(): Map<string, { readonly value: string | undefined; readonly field: Field }> {
     const pairs = new Map<string, { readonly value: string | undefined; readonly field: Field }>();
     if (!this.isList) {
-      for (const [key, field] of this.entries()) pairs.set(key, { value: field.optionalText(), field });
+      for (const [key, field] of this.entries()) pairs.set(key, { value: field.#valueOfPair(), field });
       return pairs;
     }
     for (const field of this.list()) {
@@ -222,6 +224,13 @@ export class Field {
   /** Reads labels, options and the like. A key without a value has an empty one. */
   labels(): Record<string, string> {
     return Object.fromEntries([...this.pairs()].map(([key, { value }]) => [key, value ?? ""]));
+  }
+
+  #valueOfPair(): string | undefined {
+    const { node } = this;
+    const text = this.optionalText();
+    const isTyped = node.source.variables.meaning && node.kind === "scalar" && node.isPlain && text === node.raw;
+    return isTyped && text ? plainValue(text) : text;
   }
 
   #entries(): ReadonlyMap<string, Node> {

@@ -38,7 +38,7 @@ export function loadImages(given: StackRequest): ImagesOfStack {
   };
   const request = { ...given, imagesOnly: true, whenUnset };
   const files = readStackFiles(request, notes);
-  const names = new StackNames(stackName(request, files));
+  const names = new StackNames(stackName(request, files), request.meaning);
   const services = wantedServices(request, files).map(([name, service]): ImagesOfService => {
     const fullName = names.ofService(name, service);
     const image = service.get(PROCESS_KEY)?.flag() ? undefined : readImage(service, fullName);

@@ -6,6 +6,8 @@ import { readBuild, secretsOnlyOfBuilds } from "./build.js";
 import type { StackContext } from "./container.js";
 import type { Field } from "./field.js";
 import { checkKeys, ROOT } from "./keys.js";
+import { checkFixedAddresses } from "./meaning/fixed-addresses.js";
+import { keysToRead, withComposeMeaning } from "./meaning/services.js";
 import { StackNames } from "./names.js";
 import { Networks } from "./networks.js";
 import { StackFileError } from "./node.js";
@@ -33,7 +35,7 @@ export function loadStack(request: StackRequest, notes = new ComposeWarnings()):
   }
   checkKeys(root, ROOT, notes, "the file");
   const name = stackName(request, files);
-  const names = new StackNames(name);
+  const names = new StackNames(name, request.meaning);
   const externalVolumes = new Set<string>();
   const ofProject = request.meaning && { projectPaths: new Map<string, string>() };
   const context: StackContext = {
@@ -44,20 +46,23 @@ export function loadStack(request: StackRequest, notes = new ComposeWarnings()):
     networks: new Networks(root.get("networks"), names, notes),
     secrets: new Payloads("secret", root.get("secrets"), names, notes),
     configs: new Payloads("config", root.get("configs"), names, notes),
-    publishedPorts: new PublishedPorts(),
+    publishedPorts: new PublishedPorts(request.meaning && notes),
     volumes: root.get("volumes"),
     externalVolumes,
     ...ofProject,
     home: variables.get("HOME"),
   };
   const { networks, secrets, configs } = context;
+  const section = root.get("services")!;
   const services = wantedServices(request, files).map(([key, service]) => {
     const ignored = request.ignoredKeys?.filter((one) => one.service === key).map((one) => one.key);
-    const read = readService(key, service.without(ignored ?? []), { ...context, services: root.get("services") });
+    const keys = request.meaning ? keysToRead(service, key, context) : service.without(ignored ?? []);
+    const read = readService(key, keys, { ...context, services: section });
     if (!read.buildKey || !request.readsBuilds) return read;
     return { ...read, build: readBuild(service.get("build")!, key, root.get("secrets"), notes) };
   });
-  const ordered = withKnownDependencies(withSidecars(services, root.get("services")!), notes);
+  const meant = request.meaning ? withComposeMeaning(services, section, context) : services;
+  const ordered = withKnownDependencies(withSidecars(meant, section), notes);
   const own = {
     network: networks.readUsed(),
     secret: secrets.readAll(reader, secretsOnlyOfBuilds(root.get("services"))),
@@ -67,9 +72,8 @@ export function loadStack(request: StackRequest, notes = new ComposeWarnings()):
     for (const { annotations: one } of own[kind])
       for (const text of labelWarnings(kind, one?.labels)) notes.warn(`${kind} ${one?.name}: ${text}`);
   }
-  return {
+  const stack: Stack = {
     name,
-    ...(request.meaning && { meaning: request.meaning }),
     services: ordered,
     networks: own.network,
     secrets: own.secret,
@@ -83,6 +87,9 @@ export function loadStack(request: StackRequest, notes = new ComposeWarnings()):
     ...ofProject,
     warnings: notes.warnings(),
   };
+  if (!request.meaning) return stack;
+  const fixedAddresses = checkFixedAddresses(stack, section, context);
+  return { ...stack, meaning: request.meaning, fixedAddresses, obstacles: [...notes.obstacles] };
 }
 
 /** @throws StackFileError */

@@ -6,12 +6,14 @@ import {
   IPAMConfig_AddressFamily as Family,
   type NetworkAttachmentConfig,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { sameAddressesWarning } from "../../model/lan-networks.js";
 import { encryptionProblem } from "../../model/network-encryption.js";
 import { compareBytes } from "../../model/text/format.js";
 import { isolatedNetwork } from "../stack.js";
 import type { Field } from "./field.js";
 import { ATTACHMENT, checkKeys, IPAM, NETWORK, SUBNET } from "./keys.js";
+import { asOverlay } from "./meaning/bridge.js";
 import { externalName, type StackNames } from "./names.js";
 import type { ComposeWarnings } from "./warnings.js";
 
@@ -31,6 +33,8 @@ export class Networks {
   readonly #used = new Set<string>();
   /** The keys of the networks that stand for `network_mode: none`. */
   readonly #isolated: string[] = [];
+  /** The names that the files give, by those in the cluster. */
+  readonly #written = new Map<string, string>();
   /** The names of those that services use and that exist already. */
   readonly external = new Set<string>();
 
@@ -45,7 +49,7 @@ export class Networks {
     const attachments = this.#namesIn(field).map(([key, own]) => {
       const options = field?.isMapping && !own?.isNull ? own : undefined;
       if (options) checkKeys(options, ATTACHMENT, this.#notes, service, "networks.");
-      const target = this.#nameOfUsed(key, own);
+      const target = this.nameOfUsed(key, own);
       const aliases = options?.get("aliases")?.texts("orOne") ?? [];
       const isLocal = NODE_LOCAL_NETWORKS.includes(target);
       if (isLocal && aliases.length > 0) {
@@ -65,7 +69,7 @@ export class Networks {
   attachmentOfMode(mode: NetworkMode, service: string): NetworkAttachmentConfig {
     if (mode === "host") this.external.add(mode);
     else this.#isolated.push(isolatedNetwork(service));
-    const target = mode === "host" ? mode : this.#names.of(isolatedNetwork(service));
+    const target = mode === "host" ? mode : this.#nameOf(isolatedNetwork(service), undefined);
     return { target, aliases: [], addresses: [], driverAttachmentOpts: {} };
   }
 
@@ -85,6 +89,16 @@ export class Networks {
     return [...byDefault, ...described.map(([key, field]) => this.#spec(key, field)), ...isolated];
   }
 
+  /** Returns the name that a network has under Compose. */
+  writtenName(name: string): string {
+    return this.#written.get(name) ?? name;
+  }
+
+  /** Returns whether all networks of a service are internal. */
+  areInternal(field: Field | undefined): boolean {
+    return this.#namesIn(field).every(([key]) => this.#section?.get(key)?.get("internal")?.flag());
+  }
+
   #namesIn(field: Field | undefined): [key: string, own: Field | undefined][] {
     const names: ReadonlyMap<string, Field | undefined> = field?.isMapping
       ? new Map(field.entries())
@@ -92,20 +106,29 @@ export class Networks {
     return names.size > 0 ? [...names] : [[DEFAULT, undefined]];
   }
 
-  #nameOfUsed(key: string, field: Field | undefined): string {
+  /** Returns the name in the cluster of a network that a service is on. */
+  nameOfUsed(key: string, field: Field | undefined): string {
     const found = this.#section?.child(key);
     if (key === "") throw field!.wrong("is not a valid network name");
     if (!found && key !== DEFAULT) {
       throw field!.error(`network ${key} is not defined: add ${key}: under the top-level networks:`);
     }
-    const external = found && externalName(found, key);
+    const written = found && externalName(found, key);
+    const external = written && this.#fit(written, found);
     if (external !== undefined) this.external.add(external);
     else this.#used.add(key);
     return external ?? this.#nameOf(key, found);
   }
 
   #nameOf(key: string, field: Field | undefined): string {
-    return field?.get("name")?.text() || this.#names.of(key);
+    return this.#fit(field?.get("name")?.text() || this.#names.of(key), field);
+  }
+
+  #fit(written: string, field: Field | undefined): string {
+    const name = this.#names.fit(written);
+    const first = getOrAdd(this.#written, name, () => written);
+    if (field && first !== written) throw field.error(`${first} and ${written} are one name in a cluster: rename one`);
+    return name;
   }
 
   #spec(key: string, field: Field | undefined): NetworkSpec {
@@ -127,7 +150,7 @@ export class Networks {
     });
     const warning = sameAddressesWarning(spec);
     if (warning) this.#notes.warn(warning);
-    return spec;
+    return this.#names.meaning && field ? asOverlay(spec, key, field, this.#notes) : spec;
   }
 
   #ipam(field: Field | undefined, key: string): NetworkSpec["ipam"] {

@@ -5,6 +5,7 @@ import { compareBytes } from "../../model/text/format.js";
 import type { Field } from "./field.js";
 import { CONFIG, checkKeys, FILE_REFERENCE, SECRET } from "./keys.js";
 import { externalName, type StackNames } from "./names.js";
+import { StackFileError } from "./node.js";
 import type { ProjectReader } from "./project.js";
 import type { ComposeWarnings } from "./warnings.js";
 
@@ -23,6 +24,12 @@ const READ_BY_ALL = 0o444;
 const MAX_NAME = 64;
 /** The largest data that a manager accepts, checked here so that a deployment does not fail halfway. */
 const LIMITS = { secret: 500 * 1024 - 1, config: 1000 * 1024 - 1 } as const;
+/** A manager stores no empty data, but it does store a template that expands to nothing. */
+const EMPTY = { data: Buffer.from('{{""}}'), templating: { name: "golang" } } as const;
+
+function isValid(name: string): boolean {
+  return name.length <= MAX_NAME && /^[a-zA-Z0-9](?:[\w.-]*[a-zA-Z0-9])?$/.test(name);
+}
 
 /** The secrets or the configs of a stack. */
 export class Payloads {
@@ -30,6 +37,8 @@ export class Payloads {
   readonly #section: Field | undefined;
   readonly #names: StackNames;
   readonly #notes: ComposeWarnings;
+  /** The keys of those that services have as files. */
+  readonly #used = new Set<string>();
   /** The names of those that services use and that exist already. */
   readonly external = new Set<string>();
 
@@ -46,18 +55,21 @@ export class Payloads {
       checkKeys(field, this.#kind === "secret" ? SECRET : CONFIG, this.#notes, key, `${this.#kind}s.`);
       if (externalName(field, key) !== undefined || except.includes(key)) return [];
       const name = this.#nameOf(key, field);
-      if (name.length > MAX_NAME || !/^[a-zA-Z0-9]+(?:[a-zA-Z0-9-_.]*[a-zA-Z0-9])?$/.test(name)) {
+      if (!isValid(name)) {
         throw field.error(`invalid ${this.#kind} name ${name}: use up to ${MAX_NAME} letters, digits, -, _ and .`);
       }
       const templating = field.get("template_driver")?.text();
       const driver = field.get("driver")?.text();
+      const data = driver === undefined ? this.#dataIfNeeded(key, field, reader) : Buffer.alloc(0);
+      if (!data) return [];
       return [
         SecretSpecCodec.fromPartial({
           annotations: { name, labels: this.#names.labels(field.get("labels")?.labels()) },
-          data: driver === undefined ? this.#data(field, reader) : Buffer.alloc(0),
+          data,
           templating: templating === undefined ? undefined : { name: templating },
           driver:
             driver === undefined ? undefined : { name: driver, options: field.get("driver_opts")?.labels() ?? {} },
+          ...(driver === undefined && data.length === 0 && EMPTY),
         }),
       ];
     });
@@ -92,13 +104,15 @@ export class Payloads {
       const section = `${this.#kind}s:`;
       throw field.error(`${this.#kind} ${source} is not defined: add ${source}: under the top-level ${section}`);
     }
+    this.#used.add(source);
     const external = externalName(found, source);
     if (external !== undefined) this.external.add(external);
     return external ?? this.#nameOf(source, found);
   }
 
   #nameOf(key: string, field: Field): string {
-    return field.get("name")?.text() || this.#names.of(key);
+    const name = field.get("name")?.text() || this.#names.of(key);
+    return isValid(name) ? name : this.#names.fit(name);
   }
 
   #modeOf(field: Field | undefined, service: string): number {
@@ -111,12 +125,22 @@ export class Payloads {
     return mode;
   }
 
+  /** Compose does not miss the file of a secret that no service has, such as one for another profile. */
+  #dataIfNeeded(key: string, field: Field, reader: ProjectReader): Buffer | undefined {
+    try {
+      return this.#data(field, reader);
+    } catch (error) {
+      if (this.#names.meaning && !this.#used.has(key) && error instanceof StackFileError) return undefined;
+      throw error;
+    }
+  }
+
   #data(field: Field, reader: ProjectReader): Buffer {
     const data = this.#read(field, reader);
     const limit = LIMITS[this.#kind];
     if (data.length > limit)
       throw field.error(`the ${this.#kind} has ${data.length} bytes, more than the limit of ${limit}`);
-    if (data.length === 0) throw field.error(`the ${this.#kind} must not be empty`);
+    if (data.length === 0 && !this.#names.meaning) throw field.error(`the ${this.#kind} must not be empty`);
     return data;
   }
 

@@ -25,6 +25,12 @@ import type { ComposeWarnings } from "./warnings.js";
 /** The published ports of a stack, each with the service that has it. Two services that want one would stop a deployment halfway. */
 export class PublishedPorts {
   readonly #owners = new Map<string, { readonly service: string; readonly mode: PublishMode }>();
+  readonly #notes: ComposeWarnings | undefined;
+
+  /** @param notes gets a port that is taken as an obstacle, which is otherwise thrown */
+  constructor(notes?: ComposeWarnings) {
+    this.#notes = notes;
+  }
 
   /**
    * Reserves a published port for a service.
@@ -35,7 +41,11 @@ export class PublishedPorts {
     const key = `${publishedPort}/${Protocol[protocol].toLowerCase()}`;
     const owner = this.#owners.get(key);
     const isShared = owner?.mode === PublishMode.HOST && mode === PublishMode.HOST && owner.service !== service;
-    if (owner && !isShared) throw field.error(`port ${key} is already published by service ${owner.service}`);
+    if (owner && !isShared) {
+      const reason = `port ${key} is already published by service ${owner.service}`;
+      if (!this.#notes) throw field.error(reason);
+      this.#notes.refuse(field.error(`${reason}: use another port, even on another address`));
+    }
     this.#owners.set(key, { service, mode });
   }
 }

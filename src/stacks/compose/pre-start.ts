@@ -6,6 +6,7 @@ import {
   readPreStart,
   writePreStart,
 } from "../../model/pre-start.js";
+import { escapeTemplate } from "../../model/task-template.js";
 import { compareBytes } from "../../model/text/format.js";
 import type { Field } from "./field.js";
 import { checkKeys, STEP } from "./keys.js";
@@ -41,16 +42,19 @@ function readStep(step: Field, service: string, notes: ComposeWarnings): PreStar
     user: step.get("user")?.text(),
     working_dir: step.get("working_dir")?.text(),
     privileged: step.get("privileged")?.flag(),
-    environment: readEnvironment(step.get("environment")),
+    environment: readEnvironment(step.get("environment"), step.node.source.variables.meaning && escapeTemplate),
   };
 }
 
 /** Reads the variables in a fixed order, since another text of the label runs the steps again. One without any value stays the service's. */
-export function readEnvironment(field: Field | undefined): PreStartStep["environment"] {
+export function readEnvironment(
+  field: Field | undefined,
+  write = (value: string): string => value,
+): PreStartStep["environment"] {
   if (!field) return undefined;
   const entries = [...field.pairs()].flatMap(([name, pair]) => {
     const value = pair.value ?? pair.field.node.source.variables.ofBareName(name);
-    return value === undefined ? [] : [[name, value] as const];
+    return value === undefined ? [] : [[name, write(value)] as const];
   });
   return Object.fromEntries(entries.sort(([a], [b]) => compareBytes(a, b)));
 }

@@ -76,7 +76,7 @@ export class ProjectReader {
   readNamed(field: Field, path = field.text()): Uint8Array {
     if (path === "") throw field.wrong("is not a file name");
     try {
-      return this.#readFile(absolutePath(path, field.node.source.directory));
+      return this.#readFile(namedPath(path, field));
     } catch (error) {
       throw field.error(`cannot read ${path}: ${reasonOf(error)}`);
     }
@@ -85,7 +85,7 @@ export class ProjectReader {
   /** Reads a file that a value names; undefined when it does not exist. @throws StackFileError when it exists and cannot be read */
   readNamedOptional(field: Field): Uint8Array | undefined {
     const path = field.text();
-    return this.readOptional(absolutePath(path, field.node.source.directory), path);
+    return this.readOptional(namedPath(path, field), path);
   }
 
   #readOne(name: string, project: Omit<ProjectFiles, "names">, depth: number): Mapping {
@@ -188,6 +188,12 @@ export class ProjectReader {
 export function absolutePath(path: string, directory: string): string {
   const plain = /^\.{1,2}\\/.test(path) ? path.replaceAll("\\", "/") : path;
   return posix.resolve(directory, plain);
+}
+
+/** Returns the absolute path of a file that a value names. Only Compose knows `~`. */
+function namedPath(path: string, { node: { source } }: Field): string {
+  const home = source.variables.meaning && path.startsWith("~/") ? source.variables.get("HOME") : undefined;
+  return home ? posix.join(home, path.slice(1)) : absolutePath(path, source.directory);
 }
 
 /** Leaves out the other keys before files are merged, because a merge fills in variables. */

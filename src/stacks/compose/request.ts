@@ -59,12 +59,12 @@ export function readStackFiles(request: StackRequest, notes: ComposeWarnings): S
 
 /** Returns the variables for the files. Those of the process take precedence over those of `.env` files. */
 export function readVariables(
-  { env, envFile, directory, name, imagesOnly, whenUnset }: StackRequest,
+  { env, envFile, directory, name, imagesOnly, meaning, whenUnset }: StackRequest,
   folder: string,
   reader: ProjectReader,
   notes: ComposeWarnings,
 ): Variables {
-  const own = new Variables(env, notes.unset, whenUnset);
+  const own = new Variables(env, notes.unset, whenUnset, meaning);
   let found: Readonly<Record<string, string>> = {};
   const given = envFile === undefined ? undefined : [envFile].flat();
   for (const file of given ?? (imagesOnly ? [] : [".env"])) {

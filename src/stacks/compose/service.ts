@@ -39,7 +39,10 @@ export function readService(name: string, written: Field, context: StackContext)
   if (!written.isMapping) throw written.error("the service is empty: add image: NAME under it, indented");
   const newKeys = readNewKeys(written, name, context);
   const refused = newKeys.filter(({ refusal }) => refusal !== undefined);
-  for (const { refusal } of refused) notes.warn(`${refusal}; a new service with this key is refused`);
+  for (const { refusal } of refused) {
+    if (context.meaning) notes.refuse({ message: refusal! });
+    else notes.warn(`${refusal}; a new service with this key is refused`);
+  }
   const service = written.without(refused.map(({ key }) => key));
   for (const [key, field] of service.entries()) {
     if (DEPLOY.read.has(key) && !SERVICE.read.has(key))

@@ -1,4 +1,5 @@
 /** Interpolates variables by the rules of the Compose specification: `$NAME`, `${NAME}`, `${NAME:-default}`, and `$$` for a dollar. */
+import type { Meaning } from "../../model/compose-meaning.js";
 
 type Values = Readonly<Record<string, string | undefined>>;
 
@@ -18,12 +19,15 @@ const MAX_DEPTH = 50;
 const OPERATORS = [":-", ":?", ":+", "-", "?", "+"] as const;
 
 export class Variables {
+  /** By whose rules the texts that use these variables are read. */
+  readonly meaning: Meaning | undefined;
   readonly #values: Values;
   readonly #unset: Set<string>;
   readonly #whenUnset: WhenUnset | undefined;
 
   /** Creates a set of variables for interpolation. @param unset receives the names of variables that were used without a value */
-  constructor(values: Values, unset: Set<string>, whenUnset?: WhenUnset) {
+  constructor(values: Values, unset: Set<string>, whenUnset?: WhenUnset, meaning?: Meaning) {
+    this.meaning = meaning;
     this.#whenUnset = whenUnset;
     this.#values = values;
     this.#unset = unset;
@@ -41,7 +45,7 @@ export class Variables {
   /** Returns the same variables, with others for the names that have no value here. */
   withDefaults(defaults: Values): Variables {
     const own = Object.entries(this.#values).filter(([, value]) => value !== undefined);
-    return new Variables({ ...defaults, ...Object.fromEntries(own) }, this.#unset, this.#whenUnset);
+    return new Variables({ ...defaults, ...Object.fromEntries(own) }, this.#unset, this.#whenUnset, this.meaning);
   }
 
   /** Interpolates the variables in a text. @throws VariableError */
@@ -57,14 +61,14 @@ export class Variables {
         filled += "$";
         from = at + 2;
       } else if (next === "{") {
-        const end = closingBrace(text, at + 2);
+        const end = (this.meaning ? composeClosingBrace : closingBrace)(text, at + 2);
         if (end < 0) throw new VariableError("has an unclosed variable reference: use $$ for a literal $");
         filled += this.#expand(text.slice(at + 2, end), depth);
         from = end + 1;
       } else {
         const [name] = /^[a-zA-Z_]\w*/.exec(text.slice(at + 1, at + 257)) ?? [];
         // Docker takes a default as it is written, such as the hash of a password: its dollars are variables only if these exist.
-        const isText = name === undefined || (depth > 0 && this.get(name) === undefined);
+        const isText = name === undefined || (depth > 0 && !this.meaning && this.get(name) === undefined);
         filled += isText ? `$${name ?? ""}` : this.#valueOf(name);
         from = at + 1 + (name?.length ?? 0);
       }
@@ -103,7 +107,7 @@ export class LiteralVariables extends Variables {
 
   /** Creates variables that leave every text unchanged. @param others provides the values of variables that are looked up by name */
   constructor(others?: Variables) {
-    super({}, new Set());
+    super({}, new Set(), undefined, others?.meaning);
     this.#others = others;
   }
 
@@ -118,6 +122,21 @@ export class LiteralVariables extends Variables {
   override fill(text: string): string {
     return text;
   }
+}
+
+/** Compose counts every brace, as in a default that is JSON, except the one after an opening one. */
+function composeClosingBrace(text: string, from: number): number {
+  let open = 1;
+  let last = -1;
+  for (let at = from, skipped = -1; at < text.length && text[at] !== "\n"; at++) {
+    if (text[at] === "}") last = at;
+    if (at === skipped) continue;
+    if (text[at] === "}" && --open === 0) break;
+    if (text[at] !== "{") continue;
+    open++;
+    skipped = at + 1;
+  }
+  return last;
 }
 
 /** Finds the brace that closes the one before `from`; those of variables and of templates such as `{{.Node.ID}}` within a default are left out. */

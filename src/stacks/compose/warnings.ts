@@ -4,6 +4,8 @@
 export class ComposeWarnings {
   /** The names of variables that were used without a value. */
   readonly unset = new Set<string>();
+  /** What cannot work, one line each. */
+  readonly obstacles = new Set<string>();
   readonly #lines = new Set<string>();
   /** The objects that use each ignored key. */
   readonly #ignored = new Map<string, string[]>();
@@ -11,6 +13,11 @@ export class ComposeWarnings {
   /** Adds a warning of one line. */
   warn(line: string): void {
     this.#lines.add(line);
+  }
+
+  /** Notes what cannot work, so that all of it can be refused in one message. */
+  refuse({ message }: { readonly message: string }): void {
+    this.obstacles.add(message);
   }
 
   /** Notes a key that has no effect. @param owner whose key it is, such as `web` for a service */

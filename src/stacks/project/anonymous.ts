@@ -17,10 +17,12 @@ export function planAnonymous(stack: Stack): MountEdit[] {
 
 /** Each replica has its own, and the first one keeps its volume when the file adds others. */
 function named(mount: Mount, service: StackService, stack: Stack): Mount {
-  const slot = (tasksAtOnce(service.spec) ?? 1) > 1 ? "{{.Task.Slot}}" : "1";
+  // With `volumes_from` it is that of the other service's first replica.
+  const owner = stack.services.find(({ name }) => name === service.mountOwners?.[mount.target]);
+  const slot = !owner && (tasksAtOnce(service.spec) ?? 1) > 1 ? "{{.Task.Slot}}" : "1";
   return Mount.fromPartial({
     ...mount,
-    source: `${nameOf(service)}.${slot}${spelled(`/${mount.target}`)}`,
+    source: `${nameOf(owner ?? service)}.${slot}${spelled(`/${mount.target}`)}`,
     volumeOptions: { ...mount.volumeOptions, labels: { [STACK_LABEL]: stack.name } },
   });
 }

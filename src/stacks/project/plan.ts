@@ -5,6 +5,7 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import { type ProjectPlace, placeOf } from "../../model/project-files.js";
 import type { ProjectFile } from "../../model/project-files-archive.js";
 import { isWithin } from "../../model/volume-directories.js";
+import { type Readable, relianceOn } from "../compose/meaning/fixed-addresses.js";
 import { STACK_LABEL, type Stack } from "../stack.js";
 import { planAnonymous } from "./anonymous.js";
 import { Archives } from "./archives.js";
@@ -59,6 +60,7 @@ export function planFolder(stack: Stack, given: Omit<Project, "stack" | "hidden"
       }
       return edit;
     });
+  findings.obstacles.push(...relianceOn(stack.fixedAddresses ?? [], sentFiles(contents)));
   const ofHosts = planHostPaths(stack, facts);
   const anonymous = planAnonymous(stack);
   const edits = [...ofProject, ...ofHosts.edits, ...anonymous];
@@ -91,6 +93,14 @@ export function planFolder(stack: Stack, given: Omit<Project, "stack" | "hidden"
       return isThere && !facts.pins.get(name)?.nodeId ? { name, nodeId } : [];
     }),
   };
+}
+
+function sentFiles(contents: ReadonlyMap<string, Content>): readonly Readable[] {
+  return [...contents].flatMap(([name, { archives }]) =>
+    Object.values(archives)
+      .flatMap((archive) => archive?.files ?? [])
+      .map(({ path, data }) => ({ where: posix.join(name, path), data })),
+  );
 }
 
 function reaches(use: Use, store: Store, stores: readonly Store[]): boolean {

@@ -11,6 +11,7 @@ import {
   Privileges_SeccompOpts_SeccompMode as SeccompMode,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { Duration } from "../../../api/generated/google/protobuf/duration.js";
+import { hasComposeMeaning } from "../../../model/compose-meaning.js";
 import { engineHosts } from "../../../model/extra-hosts.js";
 import { type HostPrivileges, readHostPrivileges } from "../../../model/host-privileges.js";
 import { isOneOff } from "../../../model/labels/task-label.js";
@@ -66,7 +67,7 @@ export function containerConfig(plan: ContainerPlan): object {
   const fromSecrets = Object.keys(containerVariables(spec));
   return withoutEmpty({
     Image: spec.image,
-    Entrypoint: spec.command,
+    Entrypoint: entrypointOf(spec),
     Cmd: spec.args,
     // A name alone removes the image's value. The engine stores this list on its disk, so the OCI runtime adds the values of secrets.
     Env: [...spec.env, ...genericResourceEnv(task.assignedGenericResources), ...fromSecrets],
@@ -115,6 +116,12 @@ export function containerConfig(plan: ContainerPlan): object {
       ...extraRights(readHostPrivileges(spec.labels)),
     }),
   });
+}
+
+/** One empty word removes the image's entrypoint and its command. Compose's empty list keeps the command. */
+function entrypointOf({ command, labels }: ContainerSpec): readonly string[] | undefined {
+  if (command.length === 0) return undefined;
+  return hasComposeMeaning(labels) && command.join() === "" ? [] : command;
 }
 
 /** Reservations are for the scheduler first. The engine gets one as a soft limit only if it would not reject the container because of it. */
@@ -227,7 +234,7 @@ function extraRights({ privileged, devices, cdiDevices, gpus }: HostPrivileges):
 }
 
 /** These settings are pointers in the Engine API: 0 and false override a default of the host or the engine. */
-const NULLABLE_SETTINGS: ReadonlySet<string> = new Set(["MemorySwappiness", "Init", "StopTimeout"]);
+const NULLABLE_SETTINGS: ReadonlySet<string> = new Set(["MemorySwappiness", "Init", "StopTimeout", "Entrypoint"]);
 
 /** Leaves out empty strings, lists and objects, 0 and false, so that the engine's defaults apply. */
 function withoutEmpty(values: Readonly<Record<string, unknown>>): object {
