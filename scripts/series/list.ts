@@ -98,6 +98,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "simulation-deployments/many-seeds",
     "simulation-deployments/real/cluster",
     "stacks/traefik/differential",
+    "up/folder-engine",
     "up/differential",
   ],
   /** `npm run replication`: replicated databases under random operations and power losses. */

@@ -4,6 +4,7 @@
  */
 import { posix } from "node:path";
 import { type Annotations, type Mount, Mount_Type as MountType } from "../api/generated/docker/swarmkit/v1/types.js";
+import { hasComposeMeaning } from "./compose-meaning.js";
 
 /** A label of the service, so that setting it replaces no task. It lists the targets of mounts, separated by commas. */
 export const PIN_LABEL = "tswarm.volume.pin";
@@ -38,11 +39,11 @@ export function isPinnedDirectory(mount: Mount, service: Annotations | undefined
   return hostPathOf(mount) !== undefined && pinnedTargets(service).includes(cleanPath(mount.target));
 }
 
-/** Names the directories that are created where they are missing. */
-export function createdDirectories(mounts: readonly Mount[]): readonly string[] {
-  return mounts.flatMap(({ source, bindOptions }) =>
-    bindOptions?.createmountpoint ? directoryVolumeName(source) : [],
-  );
+/** Names the pinned directories that are created where they are missing, which only Compose's meaning asks for. */
+export function createdDirectories(service: Annotations | undefined, mounts: readonly Mount[]): readonly string[] {
+  return (hasComposeMeaning(service?.labels) ? mounts : [])
+    .filter((mount) => mount.bindOptions?.createmountpoint && isPinnedDirectory(mount, service))
+    .map(({ source }) => directoryVolumeName(source));
 }
 
 /**

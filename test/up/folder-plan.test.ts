@@ -230,6 +230,8 @@ test("a decision lasts as long as its volume", (t) => {
   const after = (data: Decision) => removed(plan(directory, DATA, { says: { data } }));
   t.deepEqual(outcome(plan(directory, DATA, after("follow"))), ["a:/d shop_dir--data follow(conf,db)"]);
   t.deepEqual(outcome(plan(directory, DATA, after("copy-once"))), ["a:/d shop_dir--data follow(conf)"]);
+  const again = plan(directory, DATA, after("copy-once"));
+  t.deepEqual(plan(directory, DATA, running(again)).stack.services, again.stack.services);
   t.is(plan(directory, DATA, { ...after("follow"), pins: new Map() }).questions.length, 1);
   t.regex(outcome(plan(directory, DATA, { ...after("start-empty"), says: { data: "copy-once" } })).join(), /would mix/);
 });

@@ -30,7 +30,7 @@ export interface DeliveryJob {
   readonly others: readonly { readonly target: string; readonly source?: string; readonly isFile?: boolean }[];
 }
 
-export const JOBS = { prepare, deliver, release, check };
+export const JOBS = { prepare, deliver, release, check, makeDirectory };
 
 /** Makes the stage. @param trees for each mount; one without a tree gets a placeholder */
 function prepare(taskId: string, trees: readonly Parts[], user: RootIds): void {
@@ -92,6 +92,11 @@ function release(taskId: string): void {
 function check(path: string, request: CheckFilesRequest): CheckFilesResponse {
   using folder = new SafeFolder(path);
   return checkFiles(folder, request);
+}
+
+function makeDirectory(path: string): void {
+  using root = new SafeFolder("/");
+  root.ensure(relative("/", path), "folder");
 }
 
 function unpacked(job: VolumeJob): Delivery {

@@ -1,9 +1,12 @@
 /** Finds the folder of a volume that may get files of a project. */
 import { realpath } from "node:fs/promises";
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Mount } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { volumeHostAccess } from "../../model/host-access.js";
-import { directoryOf } from "../../model/volume-directories.js";
+import { createdDirectories, directoryOf } from "../../model/volume-directories.js";
 import { VolumeError } from "../volumes/contract.js";
 import type { NodeVolumes } from "../volumes/node-volumes.js";
+import { runJob } from "./files-thread.js";
 
 /** @returns a path without links; undefined when the node has no such volume @throws VolumeError */
 export async function volumeFolder(volumes: NodeVolumes, name: string): Promise<string | undefined> {
@@ -16,4 +19,11 @@ export async function volumeFolder(volumes: NodeVolumes, name: string): Promise<
   const unfit = volumeHostAccess(found[0].driver, found[0].options);
   if (unfit) throw new VolumeError(`volume ${name} has ${unfit}, so it cannot get the project's files`, "refused");
   return realpath(found[0].mountpoint);
+}
+
+/** The engine would create a pinned directory only when the container starts, too late to record it. @throws VolumeError */
+export async function createDirectories(volumes: NodeVolumes, task: Task, mounts: readonly Mount[]): Promise<void> {
+  for (const name of createdDirectories(task.serviceAnnotations, mounts)) {
+    if ((await volumeFolder(volumes, name)) === undefined) await runJob("makeDirectory", directoryOf(name)!);
+  }
 }

@@ -128,7 +128,7 @@ export function directoryWarnings(read: StoreReader, service: Service, survey: S
     const isSpread = use && volumeBinding(use, service.spec) === "shared" && !PINS.get(read, name)?.nodeId;
     return [
       isNowhere &&
-        !createdDirectories(mountsOf(service.spec)).includes(name) &&
+        !createdDirectories(service.spec?.annotations, mountsOf(service.spec)).includes(name) &&
         `no node has the directory ${path}, so no task can start: create it, or run "tsctl backup restore ${name}"`,
       sharer &&
         `service ${serviceName(sharer)} also mounts ${path}, and is not stopped for its backups and restores: give it the label ${PIN_LABEL} too`,

@@ -2,7 +2,8 @@
 import { posix } from "node:path";
 import type { ProjectFile } from "../../model/project-files-archive.js";
 import { counted } from "../../model/text/format.js";
-import { isWithin } from "../../model/volume-directories.js";
+import { isWithin, systemPathReason } from "../../model/volume-directories.js";
+import { nameOf } from "../deploy/live-stack.js";
 import type { Archive, Archives, NamedPath } from "./archives.js";
 import type { Checkout, Entry } from "./checkout.js";
 import { onNodeText } from "./facts.js";
@@ -39,17 +40,23 @@ export function planContent(root: NamedPath, layout: Layout): Content {
   const store = storeAt(root.path, layout.stores);
   if (!store) return travelling(root, layout);
   const isFollowed = followedIn(store, layout);
-  const follow = followed(root, store, isFollowed, layout);
+  const follow = takesFiles(store) ? followed(root, store, isFollowed, layout) : undefined;
   const once = copied(root, store, isFollowed, layout);
   const where = store.inPlace ? `used in place: ${store.inPlace.source}` : `volume ${store.volume}`;
   const notes = [
     store.path === root.path ? where + onNodeText(layout.facts, store.nodeId) : `a part of ${store.name}`,
+    store.inPlace && !follow && "nothing follows",
     follow && !follow.files && "followed files stay as deployed",
     fileCount(follow) > 0 && `follows ${counted(fileCount(follow), "file")}`,
     !store.hasData && fileCount(once) > 0 && `${counted(fileCount(once), "file")} copied once`,
     !store.hasData && fileCount(follow) + fileCount(once) === 0 && store.decision !== "copy-once" && "starts empty",
   ];
   return { archives: { follow, once }, text: notes.filter(Boolean).join(", ") };
+}
+
+/** A node writes only into directories that could be pinned. */
+function takesFiles({ inPlace, isFile }: Store): boolean {
+  return !inPlace || (isFile ? systemPathReason(posix.dirname(inPlace.source)) === undefined : inPlace.isPinned);
 }
 
 function travelling(root: NamedPath, layout: Layout): Content {
@@ -77,13 +84,15 @@ function followedIn(store: Store, { checkout, uses }: Layout): (path: string) =>
   if (decision === "follow" || (isFile && decision)) return () => decision === "follow";
   const singles = uses
     .flatMap(({ path }) => (isWithin(path, store.path) && checkout.entry(path)) || [])
-    .filter((entry) => entry.kind === "file" && (!inPlace || isText(entry, checkout)));
+    .filter((entry) => entry.kind === "file" && (!inPlace || isConfiguration(entry, checkout)));
   return (path) =>
     singles.some((one) => isWithin(one.path, path)) || (trackedIn(store.path, checkout)?.(path) ?? false);
 }
 
-/** Tells configuration from a database in one file, which changes while it is read. */
-function isText(entry: Entry, checkout: Checkout): boolean {
+/** A file that is used in place may be the application's state, of which a rollback must not bring back an old copy. */
+function isConfiguration(entry: Entry, checkout: Checkout): boolean {
+  const isTracked = trackedIn(entry.path, checkout);
+  if (isTracked) return isTracked(entry.path);
   return entry.size > 0 && entry.size <= MAX_TEXT_BYTES && checkout.read(entry)?.includes(0) === false;
 }
 
@@ -127,7 +136,10 @@ function copied(
   const isMounted = facts.mounted.has(store.volume);
   if (decision === "copy-once") {
     // After a deployment that ended halfway, only a part may have been copied. The node knows which.
-    const isDone = hasData && (root.path !== store.path || !isMounted || measure(others()) !== "fits");
+    const isLive = layout.uses.some(
+      ({ path, service }) => isWithin(root.path, path) && facts.live.has(nameOf(service)),
+    );
+    const isDone = hasData && (root.path !== store.path || !isMounted || isLive || measure(others()) !== "fits");
     return isDone ? undefined : archives.pack("once", root, others(), []);
   }
   if (hasData || isMounted || decision === "follow" || findings.questions.length > 0) return undefined;

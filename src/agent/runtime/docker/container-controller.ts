@@ -29,6 +29,7 @@ import { type ContainerDetails, type EngineInfo, HOST_ROOT } from "../../engine/
 import { isHostShuttingDown } from "../../host-shutdown.js";
 import type { ImageStore } from "../../images/image-store.js";
 import { removeStage } from "../../project-files/task-files.js";
+import { createDirectories } from "../../project-files/volume-folder.js";
 import { forTask } from "../../volumes/contract.js";
 import { existingVolumes, pinnedDirectories } from "../../volumes/mounted-volume.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
@@ -370,6 +371,7 @@ export class ContainerController implements TaskController {
       this.#fail("macvlan and ipvlan networks need an engine without userns-remap");
     const user = { taskId: task.id, name };
     await forTask(label, this.#deps.volumes.checkExisting(existingVolumes(task)));
+    await forTask(label, createDirectories(this.#deps.volumes, task, spec.mounts));
     await forTask(label, this.#deps.volumes.useDirectories(pinnedDirectories(task)));
     const wanted = this.#deps.sockets ? withSocket(task, spec.mounts, this.#deps.sockets) : spec.mounts;
     const held = await forTask(label, this.#deps.volumes.containerMounts(user, wanted));

@@ -1,0 +1,57 @@
+/** Tests a project's folder through `tsctl up`, as its containers see it. */
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import test from "ava";
+import { makeImage } from "../../scripts/fabric/image.js";
+import { execute } from "../cli/run.js";
+import { sharedCluster } from "../cluster/shared-cluster.js";
+import { temporaryDirectory } from "../temporary-directory.js";
+
+const withCluster = sharedCluster("uf", { hosts: ["host1"], engines: {}, timeoutMs: 300_000 });
+
+const FILE = `
+x-idle: &idle { image: "127.0.0.1:1/folder:1", command: sleep 1000000, stop_signal: SIGKILL }
+services:
+  web: { <<: *idle, volumes: ["./site:/site:ro", "./app.conf:/app.conf", "/cache"] }
+  db: { <<: *idle, volumes: ["./site/up:/up", "./data:/data", "$LOGS:/logs"] }
+`;
+
+test.serial("a project's files reach its containers, and what they write outlasts deployments", async (t) => {
+  await withCluster(t, async (cluster) => {
+    await cluster.engines.load(makeImage({ tags: ["127.0.0.1:1/folder:1"] }));
+    const top = temporaryDirectory(t);
+    const write = (files: Record<string, string>) => {
+      for (const [name, text] of Object.entries(files)) {
+        mkdirSync(dirname(join(top, name)), { recursive: true });
+        writeFileSync(join(top, name), text);
+      }
+    };
+    const tsctl = async (status: number, ...args: string[]) => {
+      const outcome = await execute(["-s", cluster.socket, ...args], { LOGS: join(top, "new/logs") });
+      t.is(outcome.status, status, outcome.stderr);
+      return outcome.stdout + outcome.stderr;
+    };
+    const up = (status: number, checkout: string, ...flags: string[]) =>
+      tsctl(status, "up", "-p", "shop", "-f", join(top, checkout, "compose.yaml"), ...flags);
+    const inside = (service: string, script: string) => tsctl(0, "exec", `shop_${service}`, "sh", "-c", script);
+    for (const one of "ab")
+      write({ [`${one}/compose.yaml`]: FILE, [`${one}/site/index`]: "1", [`${one}/app.conf`]: "c" });
+    write({ "a/site/up/seed": "s", "a/data/rows": "r" });
+
+    const first = await up(0, "a", "--copy-once", "site/up", "--follow", "app.conf");
+    t.regex(first, /\.\/data +used in place/);
+    t.notRegex(first, /secret/);
+    await inside("db", "printf w | tee -a /up/seed /data/rows /logs/log");
+    t.is(await inside("web", "printf k > /cache/k; cat /site/index /site/up/seed /app.conf"), "1swc");
+    t.is(["a/data/rows", "new/logs/log"].map((name) => readFileSync(join(top, name))).join(), "rw,w");
+    t.regex(await up(0, "b"), /nothing to change/);
+
+    write({ "b/site/index": "2", "b/app.conf": "d" });
+    t.regex(await up(0, "b", "--dry-run"), /shop_web: its tasks are replaced\n {2}the files of \.\/site\n/);
+    t.notRegex(await up(0, "b"), /shop_db updated/);
+    t.is(await inside("web", "cat /site/index /site/up/seed /app.conf /cache/k; echo own > /app.conf"), "2swdk");
+
+    write({ "b/app.conf": "e" });
+    t.regex(await up(1, "b"), /have\s+changed\s+\.\/app\.conf/);
+  });
+});
