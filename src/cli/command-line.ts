@@ -6,7 +6,12 @@ import { stackOf } from "../log/stack-trace.js";
 import type { Perform } from "./command-maker.js";
 import { buildCommandTree, loadCommands } from "./command-tree.js";
 import { changesCluster, contextNotice } from "./context/notice.js";
-import { alternativeToCommand, alternativeToOption, translateDockerArguments } from "./docker-compatibility.js";
+import {
+  alternativeToCommand,
+  alternativeToComposeFlag,
+  alternativeToOption,
+  translateDockerArguments,
+} from "./docker-compatibility.js";
 import { CommandError, ExitCode } from "./failure.js";
 import type { Action } from "./invocation.js";
 import { LocalConnections, sshSettings } from "./local-connections.js";
@@ -54,7 +59,9 @@ async function dockerHint(error: unknown, program: Command, args: readonly strin
   const instead = alternativeToOption(program, args, option);
   if (instead) return `tsctl: ${option}: use ${instead} to add to an existing service\n`;
   const isOfService = args.includes("service") || args.includes("svc");
-  const reason = isOfService ? (await import("./service/refused-flags.js")).whyRefused(option) : undefined;
+  const reason = isOfService
+    ? (await import("./service/refused-flags.js")).whyRefused(option)
+    : alternativeToComposeFlag(args, option);
   return reason && `tsctl: ${option}: ${reason}\n`;
 }
 

@@ -77,8 +77,8 @@ export function rootCommand(maker: CommandMaker): Command {
     "after",
     `
 Examples:
-  tsctl init --advertise-addr eth0
-  tsctl join --token-file token 10.0.0.1:2377
+  tsctl setup root@host1 root@host2 root@host3
+  tsctl up
   tsctl node ls
   tsctl network create shop
   tsctl service create --name web --network shop -p 80:80 --image nginx

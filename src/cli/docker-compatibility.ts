@@ -17,7 +17,7 @@ const SWARM_COMMANDS: ReadonlySet<string> = new Set([
 const ALTERNATIVES: Readonly<Record<string, string>> = {
   attach: 'use "tsctl service logs -f SERVICE" for the output, or "tsctl exec TASK sh" for a shell',
   build: 'use "tsctl stack deploy --build", or "docker build" and then "tsctl image push IMAGE"',
-  compose: 'use "tsctl stack deploy -c compose.yaml NAME" to deploy the same files to the cluster',
+  compose: 'use "tsctl up" to deploy the same files to the cluster, and "tsctl down" to remove them',
   container: 'use "tsctl task ls" for the containers of all services, or "tsctl node ps" for those on this node',
   images: 'use "tsctl image ls" for the images of all nodes',
   inspect: 'specify the object type: "tsctl service inspect NAME", or node, task, network, secret, config, volume',
@@ -37,6 +37,26 @@ const ALTERNATIVES: Readonly<Record<string, string>> = {
   system: 'use "tsctl info" or "tsctl doctor"',
 };
 
+const ATTACHES = 'up never attaches: use "tsctl stack logs -f STACK", or "tsctl run SERVICE" for an exit status';
+const KEEPS_DATA = 'data is always kept: "tsctl down" names the volumes, and "tsctl volume rm" then deletes them';
+
+/** The flags of Compose's `up` and `down` that tsctl lacks. */
+const COMPOSE_FLAGS: Readonly<Record<string, string>> = {
+  "-v": KEEPS_DATA,
+  "--volumes": KEEPS_DATA,
+  "--rmi": 'use "tsctl image prune" afterwards',
+  "--profile": "down removes the services of all profiles: leave this flag out",
+  "--pull": "use --resolve-image always for the newest images",
+  "--scale": 'use "tsctl service scale SERVICE=REPLICAS" afterwards',
+  "--wait-timeout": "use --timeout, such as --timeout 60s",
+  "-t": "set stop_grace_period in the file",
+  "--attach": ATTACHES,
+  "--abort-on-container-exit": ATTACHES,
+  "--exit-code-from": ATTACHES,
+};
+/** Compose takes these before its command. */
+const PROJECT_FLAG = /^(?:-[fp]|--(?:file|project-name|project-directory|env-file|profile))$/;
+
 /** The flags with a value that may come before the command. */
 const FLAGS_WITH_VALUE: ReadonlySet<string | undefined> = new Set(
   GLOBAL_FLAGS.filter(({ required }) => required).flatMap(({ short, long }) => [short, long]),
@@ -45,7 +65,7 @@ const FLAGS_WITH_VALUE: ReadonlySet<string | undefined> = new Set(
 /** Returns the position of the command's first word. */
 function commandAt(args: readonly string[]): number {
   let at = 0;
-  while (args[at]?.startsWith("-")) at += FLAGS_WITH_VALUE.has(args[at]) ? 2 : 1;
+  while (args[at]?.startsWith("-")) at += FLAGS_WITH_VALUE.has(args[at]) || PROJECT_FLAG.test(args[at]!) ? 2 : 1;
   return at;
 }
 
@@ -58,7 +78,16 @@ export function translateDockerArguments(args: readonly string[]): readonly stri
   if (args.length === 1 && /^(?:--version|-v)$/.test(args[0]!)) return ["version"];
   // Docker and git show the help of a whole command path this way; commander's own help stops at the first word.
   if (args[at] === "help" && args.length > at + 1) return [...args.toSpliced(at, 1), "--help"];
+  if (isOfProject(args)) return [args[at]!, ...args.toSpliced(at, 1)];
   return args[at] === "swarm" && SWARM_COMMANDS.has(args[at + 1] ?? "") ? args.toSpliced(at, 1) : args;
+}
+
+function isOfProject(args: readonly string[]): boolean {
+  return ["up", "down"].includes(args[commandAt(args)] ?? "");
+}
+
+export function alternativeToComposeFlag(args: readonly string[], option: string): string | undefined {
+  return isOfProject(args) ? COMPOSE_FLAGS[option] : undefined;
 }
 
 /** Returns what to type instead of an unknown command; undefined for a command that docker does not know either. */

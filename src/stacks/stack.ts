@@ -18,6 +18,8 @@ export interface Stack {
   /** The fixed addresses that no setting relies on. A mounted file still may. */
   readonly fixedAddresses?: readonly FixedAddress[];
   readonly services: readonly StackService[];
+  /** The full names of the services that the files have, and that this deployment leaves alone. */
+  readonly inactive?: readonly string[];
   /** The networks that the stack needs and that do not belong to another owner. */
   readonly networks: readonly NetworkSpec[];
   readonly secrets: readonly SecretSpec[];
@@ -53,6 +55,8 @@ export interface StackService {
   readonly dependsOn: readonly Dependency[];
   /** The services whose mounts it has by `volumes_from`, by the targets. It shares their anonymous volumes too. */
   readonly mountOwners?: Readonly<Record<string, string>>;
+  /** Whether its tasks are replaced even if nothing has changed. */
+  readonly isForced?: boolean;
   /** The keys by which the file asks for rights; absent when it has none of them. */
   readonly rightsKeys?: readonly RightsKey[];
   /** The keys that an existing service may have ignored so far; absent when the file has none of them. */

@@ -16,6 +16,7 @@ import { warnOfDeployment } from "../member-warnings.js";
 import { printWarnings } from "../render/warnings.js";
 import { addWaitFlags } from "../service/progress/wait.js";
 import { carryOut, leftovers, type Outcome, readSettings, withCurrentPlan } from "./carry-out.js";
+import { habitWarnings } from "./compose-habits.js";
 import { StackDisplay } from "./display.js";
 import { addStackFileFlags, addStackImageFlags, type LoadedStack, planStack, readResolve, readStack } from "./load.js";
 import { driftLines, pauseLines, rightsLines, upToDateText } from "./plan-text.js";
@@ -80,7 +81,13 @@ export async function deployLoaded(
     : undefined;
   const display = new StackDisplay(invocation, flags.isSet("--quiet"));
   const [prunes, isImagesOnly] = [flags.isSet("--prune"), flags.isSet("--images-only")];
-  const own = { ...settings, prunes, retries: !isImagesOnly, ignoreOrder: flags.isFalse("--wait-order") };
+  const own = {
+    ...settings,
+    prunes,
+    skipped: stack.inactive ?? [],
+    retries: !isImagesOnly,
+    ignoreOrder: flags.isFalse("--wait-order"),
+  };
   return withCurrentPlan(stack.name, display, async () => {
     const { plan, live } = await planStack(invocation, connection, stack, built, undefined, (...planned) => {
       if (!flags.isSet("--allow-privileges")) refusePrivileges(newRights(...planned));
@@ -94,6 +101,7 @@ export async function deployLoaded(
       display.warn(line);
     checkStrict("nothing was changed");
     // --strict does not count these: they are guesses, and a deployment that repairs a member must not fail for it.
+    printWarnings(given.terminal, await habitWarnings(connection, stack, plan, live, !settings.detach));
     await warnOfDeployment(given, connection, plan);
     printWarnings(given.terminal, await renamedStackWarnings(connection, plan, live));
     if (!display.hasBegun) await beforeChanges?.();
@@ -126,7 +134,9 @@ Examples:
   tsctl stack deploy --build -c compose.yaml -m "new checkout" shop
   tsctl stack deploy --build --images-only -c compose.yaml shop
   tsctl stack deploy -c compose.yaml -c production.yaml --prune --rollback-on-failure shop
-  tsctl stack diff -c compose.yaml shop`,
+  tsctl stack diff -c compose.yaml shop
+
+For a project that runs with "docker compose up", use "tsctl up".`,
   run: deployStack,
 };
 

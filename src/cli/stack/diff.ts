@@ -10,6 +10,7 @@ import type { Action, Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
+import { habitWarnings } from "./compose-habits.js";
 import { addStackFileFlags, addStackImageFlags, type LoadedStack, planStack, readStack, unsetProblem } from "./load.js";
 import { driftLines, pauseLines, planJson, planText, rightsLines, upToDateText } from "./plan-text.js";
 import { renamedStackWarnings } from "./volumes.js";
@@ -44,14 +45,17 @@ export async function showDifferences(
       planned.plan.orphans.filter((one) => !isPart(one)),
     ),
   };
-  const ofRenaming = await renamedStackWarnings(connection, plan, live);
-  printWarnings(terminal, ofRenaming);
+  const guesses = [
+    ...(await habitWarnings(connection, stack, plan, live, false)),
+    ...(await renamedStackWarnings(connection, plan, live)),
+  ];
+  printWarnings(terminal, guesses);
   const rights = newRights(plan, live);
   const differs = changesAnything(plan) || plan.drift.length > 0 || (isPruned && plan.orphans.length > 0);
   if (settings.format === "json") {
     printJson(invocation, {
       ...planJson(plan, isPruned),
-      warnings: [...ofUnset, ...warnings, ...ofRenaming],
+      warnings: [...ofUnset, ...warnings, ...guesses],
       newRights: rights,
     });
   } else {

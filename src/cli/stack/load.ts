@@ -19,9 +19,10 @@ import { type LiveObjects, readLiveObjects } from "../../stacks/deploy/live-stac
 import { withNewImages } from "../../stacks/deploy/new-images.js";
 import { chooseOwnImages, imageNames } from "../../stacks/deploy/own-images.js";
 import { type Plan, planDeployment } from "../../stacks/deploy/plan.js";
-import { checkConflicts } from "../../stacks/deploy/preconditions.js";
+import { checkConflicts, checkMeaning } from "../../stacks/deploy/preconditions.js";
 import { readIgnoredKeys } from "../../stacks/deploy/read-ignored-keys.js";
 import { unsetChanges, unsetText } from "../../stacks/deploy/unset-variables.js";
+import { VariableUses } from "../../stacks/deploy/variable-uses.js";
 import type { Stack } from "../../stacks/stack.js";
 import { repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
@@ -40,6 +41,10 @@ export interface LoadedStack extends Stack {
   readonly request?: StackRequest;
   /** The variables that the files use, and that have neither a value nor a default. */
   readonly unset?: ReadonlySet<string>;
+  /** Those that have only a default. */
+  readonly defaulted?: readonly string[];
+  /** Returns the objects that were read for this stack a moment ago, once. Comparing secrets sends them all. */
+  readonly takeLive?: () => LiveObjects | undefined;
   /** With --images-only, makes the services from those of the cluster. Until then, the stack has none. */
   readonly basedOn?: (services: readonly Service[]) => Stack;
 }
@@ -49,10 +54,12 @@ export async function readStack(invocation: Invocation): Promise<LoadedStack> {
   const request = { ...(await readRequest(invocation)), readsBuilds: invocation.flags.build === true };
   if (invocation.flags.imagesOnly === true) return readImagesOnly(new FlagReader(invocation.flags), request);
   const unset = new Set<string>();
+  const uses = new VariableUses();
   return {
-    ...readOrRefuse(() => loadStack({ ...request, whenUnset: (name) => void unset.add(name) })),
+    ...readOrRefuse(() => loadStack({ ...request, whenUnset: (name) => void unset.add(name), whenUsed: uses.note })),
     request,
     unset,
+    defaulted: [...uses.missing].filter((name) => !unset.has(name)),
   };
 }
 
@@ -68,7 +75,8 @@ export async function readLiveStack(
   connection: Connection,
   loaded: LoadedStack,
 ): Promise<{ readonly stack: LoadedStack; readonly live: LiveObjects }> {
-  const live = await readLiveObjects(connection, loaded);
+  const live = loaded.takeLive?.() ?? (await readLiveObjects(connection, loaded));
+  if (!loaded.basedOn) checkMeaning(loaded, live.services);
   return { stack: loaded.basedOn?.(live.services) ?? loaded, live };
 }
 

@@ -1,39 +1,98 @@
-import { loadStack } from "../../stacks/compose/load.js";
-import type { Stack } from "../../stacks/stack.js";
+import type { Connection } from "../../client/connection.js";
+import { unlessFailed } from "../../client/failure.js";
+import { listServices } from "../../client/objects.js";
+import { shortList } from "../../stacks/compose/warnings.js";
+import { readLiveObjects } from "../../stacks/deploy/live-stack.js";
+import type { Plan } from "../../stacks/deploy/plan.js";
+import { checkMeaning } from "../../stacks/deploy/preconditions.js";
+import { STACK_LABEL, type Stack } from "../../stacks/stack.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
-import { CommandError } from "../failure.js";
+import { ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
-import type { Action } from "../invocation.js";
+import type { Action, Invocation } from "../invocation.js";
+import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
 import { addWaitFlags } from "../service/progress/wait.js";
-import { addDeploymentFlags, beginDeployment, deployLoaded } from "../stack/deploy.js";
+import { addDeploymentFlags, beginDeployment, type DeploymentRun, deployLoaded } from "../stack/deploy.js";
 import { showDifferences } from "../stack/diff.js";
 import { readOrRefuse } from "../stack/files.js";
+import type { LoadedStack } from "../stack/load.js";
+import { readAddresses } from "./addresses.js";
 import { addFolderFlags, withProjectFolder } from "./folder.js";
+import { refuseObstacles } from "./obstacles.js";
 import { addProjectFlags, readProject } from "./project-flags.js";
+import { selected, withProfilesOf } from "./selection.js";
+import { loadProject } from "./variables.js";
 
 /** Implements `tsctl up`. */
 const up: Action = async (given) => {
   const flags = new FlagReader(given.flags);
-  const project = await readProject(given);
-  const run = await beginDeployment(given, project.projectDirectory);
+  if (flags.has("--no-wait")) flags.refuse(["--rollback-on-failure"], "cannot be combined with --no-wait");
+  const found = await readProject(given);
+  const project = readOrRefuse(() => withProfilesOf(given.args, found));
+  const run = await beginDeployment(asDeployment(given), project.projectDirectory);
   const { invocation } = run;
   printWarnings(invocation.terminal, project.warnings);
-  const loaded = readOrRefuse(() => loadStack({ ...project, readsBuilds: !flags.has("--no-build") }));
+  const { loaded, lostVariables } = loadProject({ ...project, readsBuilds: !flags.has("--no-build") });
   const connection = await invocation.connect();
+  checkMeaning(loaded, await listServices(connection, { labels: { [STACK_LABEL]: loaded.name } }));
 
   // Each stage returns the stack with its own changes and obstacles, and changes nothing in the cluster.
   const folder = await withProjectFolder(loaded, { invocation, connection, directory: project.projectDirectory });
-  const stack: Stack = folder.stack;
+  const whole: Stack = folder.stack;
 
-  if (stack.obstacles?.length) throw new CommandError(`nothing was changed: ${stack.obstacles.join("; ")}`);
+  const chosen = selected(whole, given.args, flags);
+  const live = await readLiveObjects(connection, chosen);
+  const lost = flags.isSet("--accept-defaults") ? [] : lostVariables(chosen, live);
+  const unread = [live];
+  const stack: LoadedStack = {
+    ...chosen,
+    obstacles: [...(chosen.obstacles ?? []), ...lost],
+    takeLive: () => unread.pop(),
+  };
+  const plan = await refuseObstacles(invocation, connection, stack, live);
   folder.show();
-  if (flags.isSet("--dry-run")) return showDifferences(invocation, connection, stack);
-  return deployLoaded(run, connection, stack, {
+  if (flags.isSet("--dry-run")) return dryRun(run, connection, stack);
+  warnOfOrphans(invocation, plan);
+  const status = await deployLoaded(run, connection, stack, {
     builds: stack.services.some(({ build }) => build),
     beforeChanges: folder.remember,
   });
+  if (status === ExitCode.success) await printAddresses(invocation, connection, stack.name);
+  return status;
 };
+
+/** Gives Compose's flags the names of `stack deploy`. Compose waits with -d too, and keeps the images that it has. */
+function asDeployment({ flags, ...invocation }: Invocation): Invocation {
+  const prune = flags.prune ?? flags.removeOrphans;
+  return { ...invocation, flags: { resolveImage: "changed", ...flags, prune, detach: flags.wait === false } };
+}
+
+async function dryRun(
+  { invocation, checkStrict }: DeploymentRun,
+  connection: Connection,
+  stack: LoadedStack,
+): Promise<number> {
+  const status = await showDifferences(invocation, connection, stack);
+  const unbuilt = stack.services.flatMap(({ name, build }) => (build ? name : []));
+  if (unbuilt.length > 0)
+    invocation.terminal.writeError(`would build ${visible(unbuilt.join(", "))}, and deploy each image that differs\n`);
+  checkStrict("nothing was changed");
+  return status;
+}
+
+function warnOfOrphans({ terminal, flags }: Invocation, { orphans }: Plan): void {
+  const names = orphans.flatMap(({ kind, name }) => (kind === "service" ? name : []));
+  if (names.length > 0 && !flags.prune)
+    printWarnings(terminal, [`no longer in the files, and kept without --remove-orphans: ${shortList(names)}`]);
+}
+
+/** The deployment has succeeded even if they cannot be read. */
+async function printAddresses({ terminal, flags }: Invocation, connection: Connection, stack: string): Promise<void> {
+  if (flags.quiet || flags.detach) return;
+  for (const line of (await unlessFailed(readAddresses(connection, stack))) ?? [])
+    terminal.writeError(`${visible(line)}\n`);
+}
 
 /** Defines `tsctl up` and its flags. */
 export const UP_COMMAND: CommandDefinition = {
@@ -41,10 +100,26 @@ export const UP_COMMAND: CommandDefinition = {
     addProjectFlags(command)
       .option("--profile <profile>", "Enable a profile, or * for all (repeatable)", repeated)
       .option("--dry-run", "Show the plan; build and change nothing")
-      .option("--no-build", "Use the images that were built before");
+      .option("--build", "Build the services that have build: with your Docker, as without this flag")
+      .option("--no-build", "Use the images that were built before")
+      .option("--no-deps", "Leave out the services that the named ones depend on")
+      .option("--force-recreate", "Replace the tasks even if nothing has changed")
+      .option("--remove-orphans", "Remove services, networks, secrets and configs that are no longer in the files")
+      .option("--prune", "The same as --remove-orphans")
+      .option("--accept-defaults", "Deploy although a variable that was set is missing now")
+      .option("--resolve-image <when>", "Resolve image digests: always, changed or never (default: changed)")
+      .option("--with-registry-auth", "Send registry credentials to the nodes");
     addFolderFlags(command);
     addDeploymentFlags(command);
-    addWaitFlags(command);
+    addWaitFlags(command, "Leave the services running in the background, as without this flag")
+      .option("--wait", "Wait until the services run and are healthy, as without this flag")
+      .option("--no-wait", "Exit without waiting for the services to converge");
   },
+  helpText: `
+Examples:
+  tsctl up
+  tsctl up --dry-run
+  tsctl up --force-recreate web
+  tsctl up -f compose.yaml -f production.yaml -p shop --remove-orphans`,
   run: up,
 };

@@ -20,7 +20,7 @@ import { listNodes, listServices, listTasks, nodeName, serviceName } from "../ob
 /** How many nodes are asked about a new bind mount. The hosts of a large cluster are alike. */
 const MAX_NODES = 8;
 /** A node answers within a second. */
-const ASK_TIMEOUT_MS = 3000;
+export const ASK_TIMEOUT_MS = 3000;
 /** How many warnings are shown when tasks leave a node. */
 const MAX_LINES = 10;
 
@@ -119,7 +119,7 @@ function constraintsOf(spec: ServiceSpec | undefined): readonly string[] {
 }
 
 /** The manager refuses a constraint that cannot be read. */
-function allowedNodes(spec: ServiceSpec | undefined, nodes: readonly Node[]): readonly Node[] {
+export function allowedNodes(spec: ServiceSpec | undefined, nodes: readonly Node[]): readonly Node[] {
   const constraints = attempt(() => parseConstraints(constraintsOf(spec)));
   return constraints ? nodes.filter((node) => nodeMatches(constraints, node)) : [];
 }

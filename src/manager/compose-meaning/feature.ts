@@ -1,8 +1,10 @@
 /** The stacks of `tsctl up`, whose files mean what they mean to Compose. */
-import { hasComposeMeaning, MEANING_LABEL } from "../../model/compose-meaning.js";
+import { hasComposeMeaning, MEANING_LABEL, VARIABLES_LABEL } from "../../model/compose-meaning.js";
 import { harmful } from "../../model/docker-limits.js";
 import { internalLabel } from "../../model/labels/label.js";
+import { CHOSEN } from "../control/hooks.js";
 import type { Feature } from "../feature.js";
+import { keepMeaning } from "./guard.js";
 
 const LIMIT = harmful(
   "node",
@@ -11,7 +13,8 @@ const LIMIT = harmful(
 );
 
 export const COMPOSE_MEANING: Feature = {
-  labels: [internalLabel(MEANING_LABEL, "service", "container")],
+  labels: [internalLabel(MEANING_LABEL, "service", "container"), internalLabel(VARIABLES_LABEL, "service")],
+  admission: [{ paths: CHOSEN, verify: keepMeaning }],
   use: {
     capability: "compose-meaning",
     byService: ({ spec }) => hasComposeMeaning(spec?.annotations?.labels) && LIMIT,

@@ -7,6 +7,7 @@ import {
   type PluginDescription,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { clusterImagesOfTask } from "../../model/cluster-images.js";
+import { hasComposeMeaning } from "../../model/compose-meaning.js";
 import { needsTswarmSocket, SOCKET_PLUGIN } from "../../model/docker-socket.js";
 import { pausesOnPreStop } from "../../model/early-pre-stop.js";
 import { namesGateway } from "../../model/extra-hosts.js";
@@ -105,6 +106,9 @@ export function neededPlugins(task: Task): readonly NeededPlugin[] {
   if (internalDnsOf(task) === "closed") needed.push({ type: "Feature", name: "internal-dns" satisfies Feature });
   // It would give the task a network of its own.
   if (ownerName(task.spec) !== undefined) needed.push({ type: "Feature", name: "sidecars" satisfies Feature });
+  // It would kill an unhealthy container.
+  if (hasComposeMeaning(task.serviceAnnotations?.labels))
+    needed.push({ type: "Feature", name: "compose-meaning" satisfies Feature });
   // It would run no hook.
   if (hasHooks(task.spec)) needed.push({ type: "Feature", name: "lifecycle-hooks" satisfies Feature });
   // It would run pre_stop only when the task can no longer be kept.

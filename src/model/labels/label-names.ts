@@ -15,7 +15,7 @@ export const LABEL_NAMES: readonly Label[] = [
     com.tswarm.pre-stop com.tswarm.on-unhealthy com.tswarm.primary-check com.tswarm.primary-check.interval
     com.tswarm.primary-check.timeout com.tswarm.primary-check.retries com.tswarm.primary-check.single com.tswarm.pull`),
   ...named({ places: ["service"], isInternal: true }, `tswarm.placement.platforms tswarm.migration.hold
-    tswarm.stack.stopped com.tswarm.wide-integers tswarm.pre-start.of tswarm.resolved-images
+    tswarm.stack.stopped com.tswarm.wide-integers tswarm.pre-start.of tswarm.resolved-images tswarm.stack.variables
     tswarm.docker-socket-default`),
   ...named({ places: ["cluster"], isInternal: true }, `tswarm.client. tswarm.dashboard-token. tswarm.rehearsal-of`),
   ...named({ places: ["secret", "config"], isInternal: true }, `tswarm.stack.version-of`),
@@ -42,7 +42,7 @@ export const LABEL_NAMES: readonly Label[] = [
   ...named({ places: ["service"], reserves: /^tswarm\.schedule(?:\.|$)/ }, `tswarm.schedule tswarm.schedule.time-zone
     tswarm.schedule.overlap tswarm.schedule.max-runs tswarm.schedule.deadline tswarm.schedule.paused
     tswarm.schedule.keep tswarm.schedule.timeout`),
-  ...named({ places: ["container"], isInternal: true }, `com.tswarm.image-ids`),
+  ...named({ places: ["container"], isInternal: true }, `com.tswarm.image-ids com.tswarm.project-files`),
   ...named({ places: ["service", "container"], isInternal: true }, `tswarm.stack.meaning`),
   ...named({ places: ["container"], restrictsAccess: true, reserves: /^(?:com\.)?tswarm\.docker[-_.]?sock/i },
     `com.tswarm.docker-socket com.tswarm.docker-socket.read-only`),

@@ -78,6 +78,7 @@ export function loadStack(request: StackRequest, notes = new ComposeWarnings()):
     networks: own.network,
     secrets: own.secret,
     configs: own.config,
+    ...(request.meaning && { inactive: inactiveNames(root, ordered, names) }),
     external: {
       networks: [...networks.external],
       secrets: [...secrets.external],
@@ -105,6 +106,14 @@ export function wantedServices(request: StackRequest, { root, variables }: Stack
   const services = (root.get("services")?.entries() ?? []).filter(([, service]) => isWanted(service, profiles));
   if (services.length > 0) return services;
   throw new StackFileError(`${request.files[0]}: no services are defined: add at least one under services:`);
+}
+
+function inactiveNames(root: Field, active: readonly StackService[], names: StackNames): readonly string[] {
+  const others = root
+    .get("services")!
+    .entries()
+    .filter(([key]) => !active.some(({ name }) => name === key));
+  return others.map(([key, service]) => names.ofService(key, service));
 }
 
 function isWanted(service: Field, profiles: readonly string[]): boolean {

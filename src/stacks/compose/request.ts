@@ -6,7 +6,7 @@ import { readDotenv } from "./env-file.js";
 import { Field } from "./field.js";
 import { StackFileError } from "./node.js";
 import { absolutePath, ProjectReader, type ReadFile } from "./project.js";
-import { Variables, type WhenUnset } from "./variables.js";
+import { Variables, type WhenUnset, type WhenUsed } from "./variables.js";
 import type { ComposeWarnings } from "./warnings.js";
 
 export interface StackRequest {
@@ -33,6 +33,7 @@ export interface StackRequest {
   /** Without it, the files mean what they mean to `docker stack deploy`. */
   readonly meaning?: Meaning;
   readonly whenUnset?: WhenUnset;
+  readonly whenUsed?: WhenUsed;
   readonly readFile: ReadFile;
 }
 
@@ -59,12 +60,12 @@ export function readStackFiles(request: StackRequest, notes: ComposeWarnings): S
 
 /** Returns the variables for the files. Those of the process take precedence over those of `.env` files. */
 export function readVariables(
-  { env, envFile, directory, name, imagesOnly, meaning, whenUnset }: StackRequest,
+  { env, envFile, directory, name, imagesOnly, meaning, whenUnset, whenUsed }: StackRequest,
   folder: string,
   reader: ProjectReader,
   notes: ComposeWarnings,
 ): Variables {
-  const own = new Variables(env, notes.unset, whenUnset, meaning);
+  const own = new Variables(env, notes.unset, whenUnset, meaning, whenUsed);
   let found: Readonly<Record<string, string>> = {};
   const given = envFile === undefined ? undefined : [envFile].flat();
   for (const file of given ?? (imagesOnly ? [] : [".env"])) {

@@ -14,6 +14,9 @@ export class VariableError extends Error {
  */
 export type WhenUnset = (name: string, isBare: boolean) => string | undefined;
 
+/** Is told of each use of a variable. An empty one is not set for `${NAME:-default}`. */
+export type WhenUsed = (name: string, isSet: boolean) => void;
+
 /** The maximum nesting depth of default values, so that a text cannot exhaust the stack. */
 const MAX_DEPTH = 50;
 const OPERATORS = [":-", ":?", ":+", "-", "?", "+"] as const;
@@ -24,11 +27,13 @@ export class Variables {
   readonly #values: Values;
   readonly #unset: Set<string>;
   readonly #whenUnset: WhenUnset | undefined;
+  readonly #whenUsed: WhenUsed | undefined;
 
   /** Creates a set of variables for interpolation. @param unset receives the names of variables that were used without a value */
-  constructor(values: Values, unset: Set<string>, whenUnset?: WhenUnset, meaning?: Meaning) {
+  constructor(values: Values, unset: Set<string>, whenUnset?: WhenUnset, meaning?: Meaning, whenUsed?: WhenUsed) {
     this.meaning = meaning;
     this.#whenUnset = whenUnset;
+    this.#whenUsed = whenUsed;
     this.#values = values;
     this.#unset = unset;
   }
@@ -39,13 +44,20 @@ export class Variables {
 
   /** Returns the value for a name that is listed without one, as in `environment: [NAME]`. */
   ofBareName(name: string): string | undefined {
+    this.#whenUsed?.(name, this.get(name) !== undefined);
     return this.get(name) ?? this.#whenUnset?.(name, true);
   }
 
   /** Returns the same variables, with others for the names that have no value here. */
   withDefaults(defaults: Values): Variables {
     const own = Object.entries(this.#values).filter(([, value]) => value !== undefined);
-    return new Variables({ ...defaults, ...Object.fromEntries(own) }, this.#unset, this.#whenUnset, this.meaning);
+    return new Variables(
+      { ...defaults, ...Object.fromEntries(own) },
+      this.#unset,
+      this.#whenUnset,
+      this.meaning,
+      this.#whenUsed,
+    );
   }
 
   /** Interpolates the variables in a text. @throws VariableError */
@@ -86,6 +98,7 @@ export class Variables {
     if (operator === undefined) return this.#valueOf(name);
     const value = this.get(name);
     const counts = value !== undefined && (value !== "" || !operator.startsWith(":"));
+    this.#whenUsed?.(name, counts);
     const word = rest.slice(operator.length);
     if (operator.endsWith("-")) return counts ? value : this.fill(word, depth + 1);
     if (operator.endsWith("+")) return counts ? this.fill(word, depth + 1) : "";
@@ -96,6 +109,7 @@ export class Variables {
 
   #valueOf(name: string): string {
     const value = this.get(name);
+    this.#whenUsed?.(name, value !== undefined);
     if (value === undefined) this.#unset.add(name);
     return value ?? this.#whenUnset?.(name, false) ?? "";
   }

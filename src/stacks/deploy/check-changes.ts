@@ -4,7 +4,6 @@ import { Network, Service } from "../../api/generated/docker/swarmkit/v1/objects
 import type { SecretSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { CheckChangesRequest } from "../../api/generated/tswarm/v1/planner.js";
 import type { Connection } from "../../client/connection.js";
-import { ClientError } from "../../client/failure.js";
 import { checkScheduleSupport } from "../../client/jobs/calls.js";
 import { asksForRoutes, tryChanges, warningsIn } from "../../client/route-warnings.js";
 import { secretsOfRouting, serviceRouting } from "../../model/http-routes.js";
@@ -15,6 +14,7 @@ import type { LiveObjects } from "./live-stack.js";
 import type { PayloadKind } from "./payload-versions.js";
 import { changesAnything, type Plan, type ServicePlan } from "./plan.js";
 import { namingOf, referencesOf, withIds } from "./references.js";
+import { Refusal } from "./refusal.js";
 import { mergedSpec } from "./service-change.js";
 
 /** How many refusals a message has, so that a mistake in a block that all services share does not fill the screen. */
@@ -46,7 +46,7 @@ export async function checkChanges(
   if (refusals.length === 0) return warningsIn(answer, changes);
   const shown = refusals.slice(0, MAX_SHOWN).map(({ kind, name, reason }) => `${kind} ${name}: ${reason}`);
   const more = refusals.length > MAX_SHOWN ? [`and ${refusals.length - MAX_SHOWN} more`] : [];
-  throw new ClientError(`nothing was changed: ${[...shown, ...more].join("; ")}`);
+  throw new Refusal([...shown, ...more]);
 }
 
 function changesOf(plan: Plan, live: LiveObjects, ignoreOrder: boolean): CheckChangesRequest {

@@ -1,13 +1,13 @@
 /** Checks what a deployment means for volumes and restricted ports, before its first change. */
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type Connection, RpcError } from "../../client/connection.js";
-import { ClientError } from "../../client/failure.js";
 import { type CheckOptions, volumeWarnings } from "../../client/volumes/check-service.js";
 import { openingWarnings } from "../../model/publish-opening.js";
 import { processRuntime, readWorkload } from "../../model/workload.js";
 import type { LiveObjects } from "./live-stack.js";
 import type { Plan, ServicePlan } from "./plan.js";
 import { namingOf, referencesOf, withIds } from "./references.js";
+import { Refusal } from "./refusal.js";
 import { mergedSpec } from "./service-change.js";
 
 /** How many services are checked at once; each check may ask all nodes. */
@@ -44,7 +44,7 @@ export async function checkVolumes(
     results.push(...(await Promise.all(changed.slice(at, at + AT_ONCE).map(check))));
   }
   const refusals = results.flatMap((result) => result.refusals);
-  if (refusals.length > 0) throw new ClientError(`nothing was changed: ${refusals.join("; ")}`);
+  if (refusals.length > 0) throw new Refusal(refusals);
   return results.flatMap(({ warnings }) => warnings);
 }
 

@@ -9,14 +9,14 @@ import { obsoleteObjects } from "./clean-up.js";
 import type { LiveObjects } from "./live-stack.js";
 import type { Plan, ServicePlan } from "./plan.js";
 import { namingOf, type References, referencesOf, withIds } from "./references.js";
-import { mergedSpec } from "./service-change.js";
+import { forced, mergedSpec } from "./service-change.js";
 import type { Naming } from "./service-fields.js";
 
 export interface DeploymentSettings
   extends Partial<
     Pick<
       DeploymentPlan,
-      "origin" | "prunes" | "detach" | "rollsBack" | "ignoresBudget" | "retries" | "verifyMs" | "timeoutMs"
+      "origin" | "skipped" | "prunes" | "detach" | "rollsBack" | "ignoresBudget" | "retries" | "verifyMs" | "timeoutMs"
     >
   > {
   /** Whether services start without those that they depend on. */
@@ -47,7 +47,9 @@ export function deploymentOfFiles(
 
 export function specWithIds({ wanted, live }: ServicePlan, references: References, naming: Naming): ServiceSpec {
   const spec = withIds(wanted.spec, references);
-  return live?.spec ? mergedSpec(live.spec, spec, naming, !wanted.hasReplicas) : spec;
+  if (!live?.spec) return spec;
+  const merged = mergedSpec(live.spec, spec, naming, !wanted.hasReplicas);
+  return wanted.isForced ? forced(merged) : merged;
 }
 
 /** @param specOf returns the specification to write, with the ids of what it uses */

@@ -5,7 +5,6 @@ import {
   type PortConfig,
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { ClientError } from "../../client/failure.js";
 import { clashes as opensSameFiles, serverVolumes, sharedServerVolume } from "../../model/database-servers.js";
 import { portKey } from "../../model/publish-label.js";
 import { isJob } from "../../model/service-spec.js";
@@ -15,6 +14,7 @@ import { cleanPath, directoryOf } from "../../model/volume-directories.js";
 import { slotUser, tasksAtOnce, volumeUses } from "../../model/volume-use.js";
 import { type LiveObjects, nameOf } from "./live-stack.js";
 import type { Handover, Plan, ServicePlan, Successor } from "./plan.js";
+import { Refusal } from "./refusal.js";
 
 /** Jobs are no predecessors: they end by themselves, and an update would run them again. */
 export function planHandovers(services: readonly ServicePlan[], leaving: readonly Service[]): readonly Handover[] {
@@ -71,7 +71,7 @@ export function withHandovers(
       );
     }
   }
-  if (refusals.length > 0) throw new ClientError(`nothing was changed: ${refusals.join("; ")}`);
+  if (refusals.length > 0) throw new Refusal(refusals);
   return { plan, warnings };
 }
 

@@ -63,7 +63,10 @@ export function chooseOwnImages(stack: Stack, { live, kept, built, resolve }: Ow
     if (text === undefined) return service;
     const present = live.find((one) => nameOf(one) === nameOf(service))?.spec;
     const found = builtAs(text) ?? choose(service, text, present);
-    if (found && (service.buildKey === "alone" || isClusterImage(found.image))) images.set(service.name, found);
+    // Only a dry run reads a build without making it.
+    if (service.build && !builtAs(text))
+      images.set(service.name, unchangedImage(service.spec, present) ?? { image: text, platforms: [] });
+    else if (found && (service.buildKey === "alone" || isClusterImage(found.image))) images.set(service.name, found);
     else if (service.buildKey === "alone" || (service.buildKey && !isClusterImage(text)))
       unbuilt[service.buildKey].push(service.name);
     return withStepImages(service, (step) =>
@@ -72,11 +75,13 @@ export function chooseOwnImages(stack: Stack, { live, kept, built, resolve }: Ow
   });
   if (unbuilt.alone.length > 0) {
     throw new ClientError(
-      `the cluster has no image for ${unbuilt.alone.join(", ")} yet: run "tsctl stack deploy" with --build`,
+      `the cluster has no image for ${unbuilt.alone.join(", ")} yet: run ${stack.meaning ? '"tsctl up" without --no-build' : '"tsctl stack deploy" with --build'}`,
     );
   }
   const warnings =
-    unbuilt.named.length === 0 ? [] : [`build has no effect without --build (${unbuilt.named.join(", ")})`];
+    unbuilt.named.length === 0 || stack.meaning
+      ? []
+      : [`build has no effect without --build (${unbuilt.named.join(", ")})`];
   return { stack: { ...stack, services }, images, notes: [...notes], warnings };
 }
 

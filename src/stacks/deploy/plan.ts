@@ -75,6 +75,8 @@ export interface ServicePlan {
   readonly images?: ImageOptions;
 }
 
+const FORCED: FieldChange = { part: "runtime", field: "tasks", before: "present", after: "recreated" };
+
 /**
  * Plans a deployment. Its preconditions are checked beforehand, by {@link checkConflicts}.
  * @param specs the services' specifications with the images that they shall run
@@ -91,7 +93,7 @@ export function planDeployment(stack: Stack, live: LiveObjects, specs: ReadonlyM
     const present = live.services.find((one) => nameOf(one) === name);
     if (!present?.spec) return { wanted, name, live: undefined, action: "create", changes: [] };
     const after = mergedSpec(present.spec, withIds(wanted.spec, references), naming, !wanted.hasReplicas);
-    const changes = changesBetween(present.spec, after, naming);
+    const changes = [...changesBetween(present.spec, after, naming), ...(wanted.isForced ? [FORCED] : [])];
     const isChanged =
       changes.length > 0 ||
       hasNewCredentials(present.spec, wanted.spec) ||
@@ -123,6 +125,11 @@ export function changesAnything({ networks, payloads, services }: Plan): boolean
 }
 
 function findOrphans(stack: Stack, live: LiveObjects): readonly StackObject[] {
+  const inactive = live.services.filter((one) => stack.inactive?.includes(nameOf(one)));
+  const spared = new Set([
+    ...inactive.flatMap(({ id, spec }) => [id, ...(spec?.task?.networks ?? []).map(({ target }) => target)]),
+    ...payloadsInUse(inactive.map(({ spec }) => spec)),
+  ]);
   const inFile = {
     service: stack.services.map(({ spec }) => spec),
     secret: stack.secrets,
@@ -135,6 +142,7 @@ function findOrphans(stack: Stack, live: LiveObjects): readonly StackObject[] {
       .filter(
         (one) => stackOf(one) === stack.name && !names.has(one.spec?.annotations?.labels[VERSION_LABEL] ?? nameOf(one)),
       )
+      .filter(({ id }) => !spared.has(id))
       .map((one) => ({ kind, id: one.id, name: nameOf(one) }));
   });
 }

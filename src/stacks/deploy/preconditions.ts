@@ -1,12 +1,23 @@
 /** Finds everything that a deployment would fail at halfway, so that it fails before the first change. The module is pure. */
-import { ClientError } from "../../client/failure.js";
+
+import { meaningConflict } from "../../model/compose-meaning.js";
 import type { Stack } from "../stack.js";
 import { type LiveObjects, nameOf, stackOf } from "./live-stack.js";
+import { Refusal } from "./refusal.js";
 
 /** Checks for missing external objects, name conflicts and changed service modes. @throws ClientError that names all obstacles in one line */
 export function checkConflicts(stack: Stack, live: LiveObjects): void {
   const obstacles = [...missing(stack, live), ...nameConflicts(stack, live), ...modeChanges(stack, live)];
-  if (obstacles.length > 0) throw new ClientError(`nothing was changed: ${obstacles.join("; ")}`);
+  if (obstacles.length > 0) throw new Refusal(obstacles);
+}
+
+/** It comes before other checks, since files differ in many ways from a stack with the other meaning. @throws Refusal */
+export function checkMeaning(
+  { name, meaning }: Pick<Stack, "name" | "meaning">,
+  services: LiveObjects["services"],
+): void {
+  const conflict = meaningConflict(name, meaning === "compose", services);
+  if (conflict) throw new Refusal([conflict]);
 }
 
 const MAKE = { network: "tsctl network create", secret: "tsctl secret create", config: "tsctl config create" } as const;

@@ -19,6 +19,7 @@ import {
 } from "../../api/generated-json/docker/swarmkit/v1/types.js";
 import { ProcessSpec as ProcessJson } from "../../api/generated-json/tswarm/v1/process.js";
 import { mountBackupLabels } from "../../model/backups/labels.js";
+import { VARIABLES_LABEL } from "../../model/compose-meaning.js";
 import { DEFAULT_RESTART, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { portRanges, publishedText, targetText } from "../../model/port-ranges.js";
 import { isJob } from "../../model/service-spec.js";
@@ -64,7 +65,8 @@ export function fieldsOf(part: Part, spec: ServiceSpec, naming: Naming): Fields 
 type Reader = (spec: ServiceSpec, naming: Naming) => Iterable<readonly [string, string]>;
 
 const READERS: Readonly<Record<Part, Reader>> = {
-  labels: ({ annotations }) => named("label", annotations?.labels ?? {}),
+  labels: ({ annotations }) =>
+    named("label", annotations?.labels ?? {}).filter(([field]) => field !== `label ${VARIABLES_LABEL}`),
   runtime: ({ task }, naming) => runtimeFields(task, naming),
   resources: ({ task }) => lines("resources", task?.resources && ResourcesJson.toJSON(task.resources)),
   restart: ({ task }) => {

@@ -3,6 +3,7 @@
  * when the files are read again with some value for it. That holds wherever the variable stands: in a secret, in a volume's name, in `.env`.
  */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { attempt } from "../../async/attempt.js";
 import { groupBy } from "../../async/get-or-add.js";
 import { pushedName } from "../../client/image/short-names.js";
 import { secretsOfRouting, serviceRouting } from "../../model/http-routes.js";
@@ -26,20 +27,55 @@ export type LoadWith = (variable: string, value: string) => Stack;
 
 /** A number or name, a duration, a path, an address and a network mode. One of them is valid nearly anywhere. */
 const TRIAL_VALUES = ["1", "1s", "/1", "127.0.0.1", "host"];
+/** A number, port or name that is hardly a default. */
+const RARE_VALUE = "7919";
 
+/** @param asRead the stack as the files have it, if it was changed since */
 export function unsetChanges(
   stack: Stack,
   live: LiveObjects,
   unset: readonly string[],
   loadWith: LoadWith,
+  asRead = stack,
 ): readonly UnsetChange[] {
   if (unset.length === 0) return [];
   const changed = changedFields(planDeployment(stack, live, new Map()), live);
   if (changed.length === 0) return [];
-  const written = fieldsOfStack(stack);
+  const written = fieldsOfStack(asRead);
   return unset.flatMap((variable) => {
     const depends = dependence(written, (value) => loadWith(variable, value));
     return changed.filter(depends).map((one) => ({ variable, ...one }));
+  });
+}
+
+/** Finds the changes that use a default. Files have hundreds of those, so halves of them are ruled out together. */
+export function defaultChanges(
+  stack: Stack,
+  live: LiveObjects,
+  defaulted: readonly string[],
+  load: (variables: readonly string[], value: string) => Stack,
+): readonly UnsetChange[] {
+  const changed = defaulted.length > 0 ? changedFields(planDeployment(stack, live, new Map()), live, true) : [];
+  if (changed.length === 0) return [];
+  const written = fieldsOfStack(stack);
+  const search = (names: readonly string[]): readonly UnsetChange[] => {
+    const tryWith = (value: string) => attempt(() => fieldsOfStack(load(names, value)), StackFileError);
+    const tried = tryWith(RARE_VALUE) ?? tryWith(`/${RARE_VALUE}`);
+    const found =
+      tried &&
+      changed.filter(({ service, field }) => tried.get(service)?.get(field) !== written.get(service)?.get(field));
+    if (names.length === 1 || found?.length === 0) return found?.map((one) => ({ variable: names[0]!, ...one })) ?? [];
+    const half = names.length >> 1;
+    return [...search(names.slice(0, half)), ...search(names.slice(half))];
+  };
+  return search(defaulted);
+}
+
+/** Returns a text without values for each variable. @param effect the words between it and its fields */
+export function changeTexts(changes: readonly UnsetChange[], effect: string): readonly string[] {
+  return [...groupBy(changes, ({ variable }) => variable)].map(([variable, own]) => {
+    const fields = shortList(own.map(({ service, field }) => `${field} of service ${service}`));
+    return `the variable ${variable} ${effect} ${fields}`;
   });
 }
 
@@ -47,17 +83,14 @@ export function unsetChanges(
 export function unsetText(changes: readonly UnsetChange[]): string | undefined {
   const [first] = changes;
   if (!first) return undefined;
-  const texts = [...groupBy(changes, ({ variable }) => variable)].map(([variable, own]) => {
-    const fields = shortList(own.map(({ service, field }) => `${field} of service ${service}`));
-    return `the variable ${variable} is not set, which would change ${fields}`;
-  });
+  const texts = changeTexts(changes, "is not set, which would change");
   const them = texts.length === 1 ? "it" : "them";
   return `${texts.join("; ")}; set ${them} in the environment or in .env, or set ${first.variable}= if an empty value is intended`;
 }
 
 type ServiceField = Omit<UnsetChange, "variable">;
 
-function changedFields(plan: Plan, live: LiveObjects): readonly ServiceField[] {
+function changedFields(plan: Plan, live: LiveObjects, skipsNew = false): readonly ServiceField[] {
   const naming = namingOf(live);
   const references = referencesOf(plan.payloads, live);
   const replaced = plan.payloads.filter(({ action, earlier }) => action === "create" && earlier.length > 0);
@@ -66,7 +99,9 @@ function changedFields(plan: Plan, live: LiveObjects): readonly ServiceField[] {
     const before = describe(present.spec, naming);
     const after = describe(withIds(spec, references), naming);
     // A variable that is only listed, and that the service has never had, stays without a value.
-    const fields = differing(before, after).filter((field) => before.has(field) || after.get(field) !== "unset");
+    const fields = differing(before, after).filter(
+      (field) => before.has(field) || (!skipsNew && after.get(field) !== "unset"),
+    );
     const ofRoutes = routeSecrets(plan.stack, spec).filter((one) => replaced.some(({ fileName }) => fileName === one));
     return [...fields, ...ofRoutes.map((one) => `route secret ${one}`)].map((field) => ({ service: name, field }));
   });

@@ -9,7 +9,7 @@ import { serviceName } from "../../client/objects.js";
 import { safeRollback } from "../../model/safe-rollback.js";
 import { isStopped } from "../../model/stopped-service.js";
 import { checkSpec, isRolledBack } from "../deploy/concurrent-changes.js";
-import { changesBetween, type FieldChange, mergedSpec } from "../deploy/service-change.js";
+import { changesBetween, type FieldChange, forced, mergedSpec } from "../deploy/service-change.js";
 import type { Naming } from "../deploy/service-fields.js";
 
 export const BY_ID: Naming = { network: (id) => id, payload: (id) => id };
@@ -26,7 +26,8 @@ export function specToWrite(planned: PlannedService, spec: ServiceSpec, present:
   if (present?.id !== before.id) throw removedError(name);
   if (isDeepStrictEqual(before.spec, present.spec)) return spec;
   checkUnchanged(before, present, spec);
-  return mergedSpec(present.spec!, spec, BY_ID, !hasReplicas);
+  const merged = mergedSpec(present.spec!, spec, BY_ID, !hasReplicas);
+  return spec.task!.forceUpdate > before.spec!.task!.forceUpdate ? forced(merged) : merged;
 }
 
 /**

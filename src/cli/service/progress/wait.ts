@@ -20,10 +20,13 @@ export interface WaitFlags {
 }
 
 /** Adds the flags of every command that changes a service and then waits for it. */
-export function addWaitFlags(command: Command): Command {
+export function addWaitFlags(
+  command: Command,
+  detachHelp = "Exit immediately instead of waiting for the service to converge",
+): Command {
   return command
     .optionsGroup("Waiting:")
-    .option("-d, --detach", "Exit immediately instead of waiting for the service to converge")
+    .option("-d, --detach", detachHelp)
     .option("-q, --quiet", "Suppress progress output")
     .option(
       "--verify <duration>",

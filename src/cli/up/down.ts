@@ -1,0 +1,40 @@
+import { listServices } from "../../client/objects.js";
+import { meaningConflict } from "../../model/compose-meaning.js";
+import { findStack } from "../../stacks/deploy/clean-up.js";
+import type { CommandDefinition } from "../command-maker.js";
+import { CommandError, ExitCode, UsageError } from "../failure.js";
+import { FlagReader } from "../flag-reader.js";
+import type { Action } from "../invocation.js";
+import { StackDisplay } from "../stack/display.js";
+import { STACK_RM_COMMAND } from "../stack/remove.js";
+import { checkProjectName } from "./project.js";
+import { addProjectFlags, readProject } from "./project-flags.js";
+
+/** Implements `tsctl down`. */
+const down: Action = async (invocation) => {
+  const flags = new FlagReader(invocation.flags);
+  const name = flags.value("--project-name", checkProjectName) ?? (await readProject(invocation)).name;
+  const [service] = invocation.args;
+  if (service !== undefined)
+    throw new UsageError(`down removes the whole stack: for one service, use "tsctl service rm ${name}_${service}"`);
+  const connection = await invocation.connect();
+  // The name may be only that of a folder, and the stack another application's.
+  if (meaningConflict(name, true, await listServices(connection)))
+    throw new CommandError(`the stack ${name} was not made by "tsctl up": "tsctl stack rm ${name}" removes it`);
+  if ((await findStack(connection, name)).length > 0) return STACK_RM_COMMAND.run({ ...invocation, args: [name] });
+  const display = new StackDisplay(invocation, flags.isSet("--quiet"));
+  display.conclude(`nothing to remove: there is no stack ${name}`);
+  display.end();
+  return ExitCode.success;
+};
+
+/** Defines `tsctl down` and its flags. */
+export const DOWN_COMMAND: CommandDefinition = {
+  configure(command) {
+    addProjectFlags(command)
+      .allowExcessArguments()
+      .option("--remove-orphans", "Also remove services that are no longer in the files, as without this flag")
+      .option("-q, --quiet", "Suppress progress output");
+  },
+  run: down,
+};

@@ -1,0 +1,50 @@
+/** Refuses all that cannot work in one message, before anything is built. */
+import type { Connection } from "../../client/connection.js";
+import { listNodes } from "../../client/objects.js";
+import { checkChanges } from "../../stacks/deploy/check-changes.js";
+import { withHandovers } from "../../stacks/deploy/handover-plan.js";
+import type { LiveObjects } from "../../stacks/deploy/live-stack.js";
+import { newRights, rightsTexts } from "../../stacks/deploy/new-rights.js";
+import { missingBinds, privilegeObstacles } from "../../stacks/deploy/node-obstacles.js";
+import { type Plan, planDeployment } from "../../stacks/deploy/plan.js";
+import { checkConflicts } from "../../stacks/deploy/preconditions.js";
+import { Refusal, reasonsOf } from "../../stacks/deploy/refusal.js";
+import type { Stack } from "../../stacks/stack.js";
+import { CommandError } from "../failure.js";
+import { FlagReader } from "../flag-reader.js";
+import type { Invocation } from "../invocation.js";
+import { visible } from "../render/table.js";
+import { wrap } from "../render/wrap.js";
+
+/** @returns the plan, without resolved images @throws ClientError */
+export async function refuseObstacles(
+  { terminal, ...invocation }: Invocation,
+  connection: Connection,
+  stack: Stack,
+  live: LiveObjects,
+): Promise<Plan> {
+  const flags = new FlagReader(invocation.flags);
+  const plan = planDeployment(stack, live, new Map());
+  const isGranted = flags.isSet("--allow-privileges") || flags.isSet("--dry-run");
+  const gains = isGranted ? [] : newRights(plan, live).filter(({ isPrivilege }) => isPrivilege);
+  const conflicts = await reasonsOf(() => checkConflicts(stack, live));
+  const found = [
+    ...(stack.obstacles ?? []),
+    ...conflicts,
+    ...privilegeObstacles(plan, await listNodes(connection)),
+    ...rightsTexts(gains).map((text) => `${text}: add --allow-privileges to grant that`),
+    ...(await missingBinds(connection, plan)),
+  ];
+  // The leader would repeat the conflicts. With nothing else to refuse or to build, the deployment asks it at once.
+  if (conflicts.length === 0 && (found.length > 0 || stack.services.some(({ build }) => build))) {
+    const prunes = flags.isSet("--prune");
+    found.push(
+      ...(await reasonsOf(() => checkChanges(connection, withHandovers(plan, live, prunes).plan, live, false, prunes))),
+    );
+  }
+  if (found.length === 0) return plan;
+  if (found.length === 1) throw new Refusal(found);
+  const width = terminal.isScreen ? terminal.columns() : Infinity;
+  for (const text of found) terminal.writeError(`${wrap(`- ${visible(text)}`, width).join("\n")}\n`);
+  throw new CommandError(`nothing was changed, because of the ${found.length} obstacles above`);
+}

@@ -1,0 +1,102 @@
+/** Finds what services newly ask of their hosts, and no node has. Their tasks would wait or fail for ever. */
+import { type Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import {
+  type Mount,
+  Mount_Type as MountType,
+  NodeStatus_State as NodeState,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
+import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
+import type { Connection } from "../../client/connection.js";
+import { unlessFailed } from "../../client/failure.js";
+import { listNodes } from "../../client/objects.js";
+import { ASK_TIMEOUT_MS, allowedNodes } from "../../client/volumes/unpinned-warnings.js";
+import { deniesHostAccess, hostAccessOf } from "../../model/host-access.js";
+import { readHostPrivileges, wantedPrivileges } from "../../model/host-privileges.js";
+import { PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
+import { hasSchedule } from "../../model/schedules/labels.js";
+import { cleanPath, PIN_LABEL } from "../../model/volume-directories.js";
+import { containerOf } from "../../model/workload.js";
+import type { Plan, ServicePlan } from "./plan.js";
+
+/** A service that may run on more nodes is not checked for its paths. */
+const MAX_NODES = 32;
+
+export function privilegeObstacles(plan: Plan, nodes: readonly Node[]): readonly string[] {
+  return starting(plan).flatMap(({ wanted: { name, spec }, live }) => {
+    const allowed = allowedNodes(spec, nodes);
+    const lack = allowed.length > 0 && lackOf(spec, allowed);
+    if (!lack || (live?.spec && lackOf(live.spec, allowedNodes(live.spec, nodes)) === lack)) return [];
+    return `service ${name}: no node${allowed.length < nodes.length ? " within its constraints" : ""} allows ${lack}`;
+  });
+}
+
+function lackOf({ task }: ServiceSpec, nodes: readonly Node[]): string | undefined {
+  const access = hostAccessOf({ ...Task.fromPartial({}), spec: task });
+  if (access && nodes.every(({ description }) => deniesHostAccess(description)))
+    return `${access}: remove that from the service, or start tswarmd without --no-host-access on a node`;
+  const wanted = wantedPrivileges(readHostPrivileges(containerOf(task)?.labels ?? {}));
+  const allows = ({ description }: Node) =>
+    wanted.every((one) =>
+      description?.engine?.plugins.some(({ type, name }) => type === PRIVILEGE_PLUGIN && name === one),
+    );
+  if (nodes.some(allows)) return undefined;
+  return `${wanted.join(" and ")}: remove that from the service, or start tswarmd with ${wanted.map((one) => `--allow ${one}`).join(" ")} on a node`;
+}
+
+/** Names the new bind mounts whose sources all possible nodes say they lack. A node that does not answer may have any. */
+export async function missingBinds(connection: Connection, plan: Plan): Promise<readonly string[]> {
+  const asked = starting(plan).flatMap((service) =>
+    neededPaths(service, plan).map((path) => ({ ...service.wanted, path })),
+  );
+  if (asked.length === 0) return [];
+  const nodes = (await unlessFailed(listNodes(connection))) ?? [];
+  const questions = asked
+    .map((one) => ({ ...one, on: allowedNodes(one.spec, nodes) }))
+    .filter(
+      ({ on }) =>
+        on.length > 0 && on.length <= MAX_NODES && on.every(({ status }) => status?.state === NodeState.READY),
+    );
+  const paths = [...new Set(questions.map(({ path }) => path))];
+  const ask = async (node: Node) => {
+    const call = connection.call(VolumeAccessService.findDirectories, { nodeId: node.id, paths }, ASK_TIMEOUT_MS);
+    return [node, (await unlessFailed(call))?.missing] as const;
+  };
+  const missing = new Map(await Promise.all([...new Set(questions.flatMap(({ on }) => on))].map(ask)));
+  return questions
+    .filter(({ on, path }) => on.every((node) => missing.get(node)?.includes(path)))
+    .map(({ name, path }) => `service ${name} mounts ${path}, which none of its nodes has: create it there`);
+}
+
+/** Leaves out what the engine, a restore or another service may still create. */
+function neededPaths({ wanted: { spec }, live }: ServicePlan, plan: Plan): readonly string[] {
+  const all = plan.services.flatMap(({ wanted }) => bindsOf(wanted.spec));
+  const isBelow = (path: string, folder: string) => path.startsWith(folder === "/" ? folder : `${folder}/`);
+  const mayAppear = (path: string) =>
+    all.some(
+      ({ source, readonly, bindOptions }) =>
+        (!readonly && isBelow(path, source)) || (bindOptions?.createmountpoint && isBelow(`${source}/`, path)),
+    );
+  if (spec.annotations?.labels[PIN_LABEL] !== undefined) return [];
+  const known = bindsOf(live?.spec).map(({ source }) => source);
+  return bindsOf(spec)
+    .map(({ source }) => source)
+    .filter((path) => !known.includes(path) && !path.includes("{{") && !mayAppear(path));
+}
+
+function bindsOf(spec: ServiceSpec | undefined): readonly Mount[] {
+  const binds =
+    containerOf(spec?.task)?.mounts.filter(({ type, source }) => type === MountType.BIND && source.startsWith("/")) ??
+    [];
+  // The agent provides Docker's socket itself.
+  return binds
+    .map((bind) => ({ ...bind, source: cleanPath(bind.source) }))
+    .filter(({ source }) => !source.endsWith("/docker.sock"));
+}
+
+function starting({ services }: Plan): readonly ServicePlan[] {
+  return services.filter(
+    ({ action, wanted: { spec } }) =>
+      action !== "keep" && !hasSchedule(spec) && !(spec.mode?.$case === "replicated" && spec.mode.value.replicas === 0),
+  );
+}

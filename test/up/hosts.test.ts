@@ -1,0 +1,54 @@
+/** Tests which bind mounts count as missing, and which addresses are printed. */
+import test from "ava";
+import { Node, Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { NodeStatus_State as NodeState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { VolumeAccessService } from "../../src/api/generated/tswarm/v1/volumes.js";
+import { addressLines } from "../../src/cli/up/addresses.js";
+import type { Connection } from "../../src/client/connection.js";
+import { ClientError } from "../../src/client/failure.js";
+import { loadStack } from "../../src/stacks/compose/load.js";
+import { missingBinds } from "../../src/stacks/deploy/node-obstacles.js";
+import { planDeployment } from "../../src/stacks/deploy/plan.js";
+
+const NODES = ["bare", "full", "silent"].map((id) => Node.fromPartial({ id, status: { state: NodeState.READY } }));
+const EMPTY = { services: [], networks: [], secrets: [], configs: [], currentSecrets: new Set<string>() };
+
+const connection = {
+  async call(method: unknown, { nodeId, paths }: { nodeId: string; paths: string[] }) {
+    if (method !== VolumeAccessService.findDirectories) return { nodes: NODES };
+    if (nodeId === "silent") throw new ClientError("no answer");
+    return { local: [], missing: nodeId === "bare" ? paths : [] };
+  },
+} as unknown as Connection;
+
+for (const [title, constraint, volumes, expected] of [
+  ["no possible node has it", "==bare", "./conf:/conf", ["/shop/conf"]],
+  ["one node has it", "!=silent", "./conf:/conf", []],
+  ["a node does not answer", "!=full", "./conf:/conf", []],
+  ["the engine creates it", "==bare", "{ type: bind, source: /a, target: /a, bind: { create_host_path: true } }", []],
+  ["a task may create it", "==bare", "/a:/a, /a/b:/b", ["/a"]],
+] as const) {
+  test(`the source of a bind mount: ${title}`, async (t) => {
+    const text = `services: { web: { image: a, volumes: [${volumes}], deploy: { placement: { constraints: [node.id${constraint}] } } } }`;
+    const stack = loadStack({
+      name: "shop",
+      files: ["-"],
+      directory: "/shop",
+      env: {},
+      envFile: [],
+      readFile: () => Buffer.from(text),
+    });
+    const found = await missingBinds(connection, planDeployment(stack, EMPTY, new Map()));
+    t.deepEqual(
+      found.map((line) => /mounts (\S+),/.exec(line)?.[1]),
+      [...expected],
+    );
+  });
+}
+
+test("a route is an address only while the proxy is enabled", (t) => {
+  const labels = { "tswarm.http.host": "shop.example.com", "tswarm.http.port": "80" };
+  const services = [Service.fromPartial({ spec: { annotations: { name: "web", labels } } })];
+  t.deepEqual(addressLines(services, [], [], true), ["web answers at https://shop.example.com/"]);
+  t.deepEqual(addressLines(services, [], [], false), []);
+});
