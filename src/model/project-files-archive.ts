@@ -3,7 +3,6 @@
  * its path decides which part has a piece of a file, so an edit leaves the other parts as they are. The module is pure.
  */
 import { createHash } from "node:crypto";
-import { brotliCompressSync, brotliDecompressSync, constants } from "node:zlib";
 import { isInnerPath } from "./project-files.js";
 
 /** The limits of one archive, and of all archives of a task together. */
@@ -54,7 +53,7 @@ export function unpackFiles(parts: readonly Uint8Array[]): ProjectFile[] {
   let bytes = 0;
   try {
     for (const part of parts) {
-      const text = brotliDecompressSync(part, { maxOutputLength: PART_BYTES + 1 });
+      const text = Buffer.from(part);
       share += 2 ** -text[0]!;
       for (const [[path, kind, mode, size, offset], piece] of readPieces(text.subarray(1))) {
         if (!files.has(path)) {
@@ -129,8 +128,7 @@ function split(pieces: readonly Piece[], bits: string): ArchivePart[] {
       pieces.filter(({ hash }) => ((hash[depth >> 3]! >> (depth & 7)) & 1) === bit);
     return [0, 1].flatMap((bit) => split(half(bit), bits + bit));
   }
-  const text = Buffer.concat([Buffer.of(depth), ...pieces.map(({ bytes }) => bytes)]);
-  const data = brotliCompressSync(text, { params: { [constants.BROTLI_PARAM_QUALITY]: 4 } });
+  const data = Buffer.concat([Buffer.of(depth), ...pieces.map(({ bytes }) => bytes)]);
   return [{ key: Number.parseInt(`1${bits}`, 2).toString(36), data }];
 }
 

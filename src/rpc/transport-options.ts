@@ -5,6 +5,8 @@ import type { ChannelOptions, Server } from "@grpc/grpc-js";
 
 /** Objects may be large (a COMPLETE assignment of a full node); SwarmKit's own clients take messages of any size too. */
 const MAX_MESSAGE_BYTES = 64 * 1024 * 1024;
+/** What agents accept. A node's first assignments are one message, with the files of all its projects. */
+const MAX_ASSIGNMENTS_BYTES = 2 ** 31 - 1;
 /** The interval of HTTP/2 pings. It trades how soon a dead peer is noticed against the pings that a manager exchanges with every node. */
 const KEEPALIVE_PERIOD_MS = 10_000;
 /** How long a ping may stay unanswered: long enough for a busy peer, while a dead connection is still noticed within 20 seconds. */
@@ -12,8 +14,7 @@ const KEEPALIVE_TIMEOUT_MS = 10_000;
 
 export const SERVER_OPTIONS: ChannelOptions = {
   "grpc.max_receive_message_length": MAX_MESSAGE_BYTES,
-  // A node's first assignments are one message, with the files of all its projects. Each receiver has its own limit.
-  "grpc.max_send_message_length": -1,
+  "grpc.max_send_message_length": MAX_ASSIGNMENTS_BYTES,
   "grpc.keepalive_time_ms": KEEPALIVE_PERIOD_MS,
   "grpc.keepalive_timeout_ms": KEEPALIVE_TIMEOUT_MS,
 };

@@ -11,7 +11,7 @@ export function filesOf(tree: Tree): ProjectFile[] {
     Object.entries(tree).map(([path, text]) => ({
       path,
       kind: text === "/" ? "folder" : text.startsWith("->") ? "link" : "file",
-      mode: text === "/" ? 0o755 : text.startsWith("#!") ? 0o700 : 0o644,
+      mode: /^(->|\/$)/.test(text) ? 0o777 : text.startsWith("#!") ? 0o700 : 0o644,
       data: Buffer.from(text.replace(/^(->|\/$)/, "")),
     })),
   );

@@ -20,6 +20,8 @@ export interface VolumeJob extends Omit<Delivery, "follow" | "once"> {
   readonly path: string;
   readonly follow: Parts;
   readonly once: Parts;
+  /** Whether the engine takes the subpath from the stage. */
+  readonly isStaged: boolean;
 }
 
 export interface DeliveryJob {
@@ -61,18 +63,21 @@ function deliver({ taskId, mounts, others }: DeliveryJob): void {
     isFile: isFile ?? (source !== undefined && attempt(() => !statSync(source).isDirectory())),
   }));
   for (const [at, { target, volume }] of mounts.entries()) {
-    if (volume) {
-      using folder = new SafeFolder(volume.path);
-      conflicts.push(...deliverFiles(folder, unpacked(volume)).map((path) => join(target, path)));
-      folder.at(resolved(folder, volume.subpath), (held, stats) => {
-        if (stats.isSymbolicLink()) throw new Error(`${volume.subpath} has just become a link`);
-        unmount(stagePath(taskId, at));
-        stage.remove(String(at));
-        stage.ensure(String(at), stats.isDirectory() ? "folder" : "file");
-        if (volume.subpath !== "") libc.mount(held, stagePath(taskId, at), null, libc.MS_BIND | libc.MS_REC);
-      });
+    if (!volume) {
+      points.push({ target, isFile: stage.stats(String(at))?.isFile() });
+      continue;
     }
-    points.push({ target, isFile: !stage.stats(String(at))?.isDirectory() });
+    using folder = new SafeFolder(volume.path);
+    conflicts.push(...deliverFiles(folder, unpacked(volume)).map((path) => join(target, path)));
+    unmount(stagePath(taskId, at));
+    stage.remove(String(at));
+    folder.at(resolved(folder, volume.subpath), (held, stats) => {
+      if (stats.isSymbolicLink()) throw new Error(`${volume.subpath} has just become a link`);
+      points.push({ target, isFile: !stats.isDirectory() });
+      if (!volume.isStaged) return;
+      stage.ensure(String(at), stats.isDirectory() ? "folder" : "file");
+      libc.mount(held, stagePath(taskId, at), null, libc.MS_BIND | libc.MS_REC);
+    });
   }
   // The engine cannot make a mount point in what is read-only.
   for (const [at, tree] of mounts.entries()) {

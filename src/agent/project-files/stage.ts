@@ -4,7 +4,8 @@
  */
 import { join } from "node:path";
 
-export const STAGES = "/run/tswarm-mounts";
+/** The dot keeps it out of `rm -r /run/tswarm*`. */
+export const STAGES = "/run/.tswarm-mounts";
 /** The file that exists once the container can be created. */
 export const PREPARED = "prepared";
 /** The file that exists once it can be started, with a JSON list of the conflicts. */

@@ -137,6 +137,7 @@ export class TaskFiles {
       once: this.#parts(one.once),
       // A directory of the host has the owners with which it has always worked.
       writer: isVolume(mount) && !mount.readonly ? facts : undefined,
+      isStaged: isStaged(one, mount, facts),
     };
   }
 
