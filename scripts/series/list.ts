@@ -100,6 +100,8 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "stacks/traefik/differential",
     "up/folder-engine",
     "up/differential",
+    "up/node-cluster",
+    "up/node-unit",
   ],
   /** `npm run replication`: replicated databases under random operations and power losses. */
   replication: ["cluster/replication"],

@@ -3,7 +3,7 @@
 import type { Http2Server, ServerHttp2Session } from "node:http2";
 import type { ChannelOptions, Server } from "@grpc/grpc-js";
 
-/** Objects may be large (a COMPLETE assignment of a full node); SwarmKit's own clients take messages of any size too. */
+/** The limit on a request. */
 const MAX_MESSAGE_BYTES = 64 * 1024 * 1024;
 /** What agents accept. A node's first assignments are one message, with the files of all its projects. */
 const MAX_ASSIGNMENTS_BYTES = 2 ** 31 - 1;
@@ -23,7 +23,8 @@ export const SERVER_OPTIONS: ChannelOptions = {
 export const CHANNEL_OPTIONS: ChannelOptions = {
   // The name that managers' certificates carry, however the manager is reached.
   "grpc.ssl_target_name_override": "swarm-manager",
-  "grpc.max_receive_message_length": MAX_MESSAGE_BYTES,
+  // A follower passes assignments on.
+  "grpc.max_receive_message_length": MAX_ASSIGNMENTS_BYTES,
   "grpc.max_send_message_length": MAX_MESSAGE_BYTES,
   "grpc.keepalive_time_ms": KEEPALIVE_PERIOD_MS,
   "grpc.keepalive_timeout_ms": KEEPALIVE_TIMEOUT_MS,

@@ -1,0 +1,22 @@
+/** Stages a script, and a followed file of /srv/data, in place of tswarmd. If the stage exists, it removes that. */
+import { existsSync } from "node:fs";
+import { runJob } from "../../src/agent/project-files/files-thread.js";
+import { stagePath } from "../../src/agent/project-files/stage.js";
+import { packFiles } from "../../src/model/project-files-archive.js";
+import { filesOf } from "./node-files.js";
+
+const parts = packFiles(filesOf({ "": "#!/bin/sh\necho hello" })).map(({ data }) => data);
+if (existsSync(stagePath("task"))) await runJob("release", "task");
+else {
+  await runJob("prepare", "task", [parts, undefined], { uid: 70, gid: 70 });
+  const volume = {
+    path: "/srv/data",
+    subpath: "a/run",
+    sender: "web",
+    version: "",
+    follow: parts,
+    once: undefined,
+    isStaged: true,
+  };
+  await runJob("deliver", { taskId: "task", mounts: [{ target: "/a" }, { target: "/b", volume }], others: [] });
+}
