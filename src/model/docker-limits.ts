@@ -7,6 +7,7 @@ import type { Network } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { NodeDescription } from "../api/generated/docker/swarmkit/v1/types.js";
 import { clusterImagesOfTask } from "./cluster-images.js";
+import { hasComposeMeaning } from "./compose-meaning.js";
 import { READ_ONLY_SOCKET_LABEL, readsSocketOnly } from "./docker-socket.js";
 import { deniesHostAccess } from "./host-access.js";
 import { readHostPrivileges, wantedPrivileges } from "./host-privileges.js";
@@ -78,6 +79,7 @@ export const IPV6_EGRESS = harmful(
   `the label ${CONTAINER_EGRESS_LABEL}`,
   "Docker's tasks connect by IPv4 only",
 );
+export const MEANING_OF_UP = harmful("node", 'the meaning of "tsctl up"', "Docker's nodes kill an unhealthy task");
 export const SIDECAR = harmful("node", "the network of another service", "Docker gives the task a network of its own");
 export const LIFECYCLE_HOOK = harmful("node", "a post_start or pre_stop hook", "Docker's nodes do not run it");
 export const RESTRICTED_PORTS = harmful("node", `the label ${PUBLISH_LABEL}`, "Docker opens ports on all addresses");
@@ -161,6 +163,7 @@ function* ofTask(task: TaskSpec | undefined): Iterable<DockerLimit> {
   if (readsSocketOnly(task)) yield READ_ONLY_SOCKET;
   if (hasOwnedTmpfs(mounts)) yield OWNED_TMPFS;
   if (hasProjectFiles(container)) yield PROJECT_FILE;
+  if (hasComposeMeaning(labels)) yield MEANING_OF_UP;
   if (hasSecretVariables(task)) yield SECRET_VARIABLE;
   if (clusterImagesOfTask(task).length > 0) yield CLUSTER_IMAGE;
   if (mounts.some(({ volumeOptions }) => volumeOptions?.driverConfig?.name === IMAGE_VOLUME_DRIVER)) {

@@ -50,7 +50,7 @@ const ANSWERED: readonly (readonly [string, RegExp])[] = [
   ["ps", /unknown command ps: use "tsctl task ls"/],
   ["stack deploy", /^tsctl: --compose-file: a Compose file is required: -c compose.yaml$/m],
   ["swarm", /"tsctl init"/],
-  ["compose up -d", /"tsctl stack deploy -c compose.yaml NAME"/],
+  ["compose up -d", /"tsctl up"/],
   ["run nginx", /"tsctl service create --name NAME --image IMAGE/],
   ["service update web --env A=1", /^tsctl: --env: use --env-add/],
   ["service update web --mount type=tmpfs,target=/x", /^tsctl: --mount: use --mount-add/],

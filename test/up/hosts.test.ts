@@ -6,6 +6,7 @@ import { VolumeAccessService } from "../../src/api/generated/tswarm/v1/volumes.j
 import { addressLines } from "../../src/cli/up/addresses.js";
 import type { Connection } from "../../src/client/connection.js";
 import { ClientError } from "../../src/client/failure.js";
+import { MEANING_OF_UP, whyNotOnDocker } from "../../src/model/docker-limits.js";
 import { loadStack } from "../../src/stacks/compose/load.js";
 import { missingBinds } from "../../src/stacks/deploy/node-obstacles.js";
 import { planDeployment } from "../../src/stacks/deploy/plan.js";
@@ -45,6 +46,20 @@ for (const [title, constraint, volumes, expected] of [
     );
   });
 }
+
+test("the tasks of up stay off Docker's nodes", (t) => {
+  const readFile = () => Buffer.from("services: { web: { image: a } }");
+  const { services } = loadStack({
+    name: "shop",
+    files: ["-"],
+    directory: "/",
+    env: {},
+    envFile: [],
+    readFile,
+    meaning: "compose",
+  });
+  t.is(whyNotOnDocker(services[0]!.spec.task, []), MEANING_OF_UP);
+});
 
 test("a route is an address only while the proxy is enabled", (t) => {
   const labels = { "tswarm.http.host": "shop.example.com", "tswarm.http.port": "80" };

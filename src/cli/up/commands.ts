@@ -2,9 +2,10 @@ import type { LeafEntry } from "../command-maker.js";
 
 export const PROJECT_ENTRIES: readonly LeafEntry[] = [
   {
-    usage: "up [service...]",
+    usage: "up [name...]",
     summary: "Deploy the Compose project of this folder",
-    details: "Its files mean what they mean to docker compose, and the result is a stack",
+    details:
+      "Its files mean what they mean to docker compose, and the result is a stack. With names, it deploys only those services and what they depend on",
     load: async () => (await import("./up.js")).UP_COMMAND,
   },
   {

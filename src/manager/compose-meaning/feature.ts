@@ -1,22 +1,16 @@
 /** The stacks of `tsctl up`, whose files mean what they mean to Compose. */
 import { hasComposeMeaning, MEANING_LABEL, VARIABLES_LABEL } from "../../model/compose-meaning.js";
-import { harmful } from "../../model/docker-limits.js";
+import { MEANING_OF_UP } from "../../model/docker-limits.js";
 import { internalLabel } from "../../model/labels/label.js";
 import { CHOSEN } from "../control/hooks.js";
 import type { Feature } from "../feature.js";
 import { keepMeaning } from "./guard.js";
-
-const LIMIT = harmful(
-  "node",
-  'the meaning of "tsctl up"',
-  "Docker kills unhealthy containers and lacks the project's files",
-);
 
 export const COMPOSE_MEANING: Feature = {
   labels: [internalLabel(MEANING_LABEL, "service", "container"), internalLabel(VARIABLES_LABEL, "service")],
   admission: [{ paths: CHOSEN, verify: keepMeaning }],
   use: {
     capability: "compose-meaning",
-    byService: ({ spec }) => hasComposeMeaning(spec?.annotations?.labels) && LIMIT,
+    byService: ({ spec }) => hasComposeMeaning(spec?.annotations?.labels) && MEANING_OF_UP,
   },
 };
