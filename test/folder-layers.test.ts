@@ -62,6 +62,7 @@ const AGENT: readonly Folder[] = [
     reason: "every runtime mounts the same volumes, which move over the ingress network",
   },
   { folder: "project-files", imports: "calls runtime engine volumes", reason: "volumes know nothing of projects" },
+  { folder: "takeover", imports: "calls engine images volumes", reason: "Compose's containers belong to no runtime" },
   { folder: "host", imports: "engine images volumes", reason: "the watch of disks and pauses only observes" },
   {
     folder: "backups",

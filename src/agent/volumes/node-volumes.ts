@@ -11,6 +11,7 @@ import { isRival, rivalText, type WrittenVolume } from "../../model/standalone-c
 import { directoryOf } from "../../model/volume-directories.js";
 import { EngineClient } from "../engine/engine-client.js";
 import { chooseVolumeStore } from "./choose-store.js";
+import { ComposeProjects } from "./compose-projects.js";
 import {
   noSuchVolume,
   type RenameFolder,
@@ -64,6 +65,8 @@ export class NodeVolumes {
   /** The volumes whose copies a restore is renaming, so that the name may stand for no copy, or for an empty one. */
   readonly swaps: MoveClaims;
   readonly directories: DirectoryVolumes;
+  /** Undefined without an engine. */
+  readonly projects: ComposeProjects | undefined;
   readonly #tasks: () => readonly Task[];
   readonly #stateDir: string;
   readonly #folder: FolderVolumes;
@@ -91,6 +94,7 @@ export class NodeVolumes {
     this.#folder = new FolderVolumes(join(stateDir, VOLUMES), join(tasks, "folder"));
     if (engineSocket === undefined) return;
     this.#client = new EngineClient(engineSocket);
+    this.projects = new ComposeProjects(this.#client, assigned);
     this.#engine = new EngineVolumes(this.#client, nodeId, join(tasks, "engine"));
   }
 

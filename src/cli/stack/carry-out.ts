@@ -98,6 +98,7 @@ export async function carryOut(
     for (const change of undoChanges) display.undid(change as Change);
     if (state === State.SUCCEEDED) return ExitCode.success;
     if (state === State.OUTDATED && !interrupt.signal.aborted) return "outdated";
+    if (display.isTakeover) throw new CommandError(reason || "the deployment was interrupted");
     const stopped = state === State.SUPERSEDED ? "" : await stoppedNote(connection, plan);
     if (failure || !interrupt.signal.aborted)
       throw new CommandError(`${reason && `${reason}; `}${endText(deployment, display)}${stopped}`);

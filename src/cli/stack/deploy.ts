@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import type { DeploymentPlan } from "../../api/generated/tswarm/v1/deployments.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError, unlessFailed } from "../../client/failure.js";
 import { ambiguityLines } from "../../stacks/deploy/ambiguous-names.js";
@@ -45,7 +46,9 @@ export interface DeploymentStages {
   /** Runs once, when all checks have passed. */
   readonly beforeChanges?: () => Promise<void>;
   /** Wraps the writing of the services, when all checks have passed. It runs again after the outcome "outdated". */
-  readonly aroundRollout?: ((rollOut: () => Promise<Outcome>, display: StackDisplay) => Promise<Outcome>) | undefined;
+  readonly aroundRollout?:
+    | ((rollOut: () => Promise<Outcome>, display: StackDisplay, plan: DeploymentPlan) => Promise<Outcome>)
+    | undefined;
 }
 
 /** Reads the flags of a deployment. @param folder the project's, if no flag names it @throws UsageError */
@@ -108,7 +111,11 @@ export async function deployLoaded(
     await prepare(connection, plan, display, settings.rollsBack === true);
     const origin = originOf(plan, source, built !== undefined);
     const deployment = deploymentOfFiles(plan, live, [...display.changes], { ...own, origin });
-    const outcome = await aroundRollout(() => carryOut(invocation, connection, deployment, display), display);
+    const outcome = await aroundRollout(
+      () => carryOut(invocation, connection, deployment, display),
+      display,
+      deployment,
+    );
     if (outcome !== ExitCode.success) return outcome;
     display.conclude(summary(plan.stack, display, deployment.detach, isImagesOnly));
     checkStrict("the stack was deployed");

@@ -15,6 +15,8 @@ export class StackDisplay {
   readonly changes: (Change & { readonly undo?: Change["action"] })[] = [];
   /** Whether the command has got as far as making changes, so that its output lists them. */
   hasBegun = false;
+  /** A takeover from Compose keeps nothing of a failed deployment. */
+  isTakeover = false;
   readonly #invocation: Invocation;
   readonly #isQuiet: boolean;
   readonly #screen: Redraw | undefined;

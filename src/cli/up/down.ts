@@ -9,6 +9,7 @@ import { StackDisplay } from "../stack/display.js";
 import { STACK_RM_COMMAND } from "../stack/remove.js";
 import { checkProjectName } from "./project.js";
 import { addProjectFlags, readProject } from "./project-flags.js";
+import { undoUnfinished } from "./takeover-run.js";
 
 /** Implements `tsctl down`. */
 const down: Action = async (invocation) => {
@@ -21,6 +22,7 @@ const down: Action = async (invocation) => {
   // The name may be only that of a folder, and the stack another application's.
   if (meaningConflict(name, true, await listServices(connection)))
     throw new CommandError(`the stack ${name} was not made by "tsctl up": "tsctl stack rm ${name}" removes it`);
+  if (await undoUnfinished(invocation, name)) return ExitCode.success;
   if ((await findStack(connection, name)).length > 0) return STACK_RM_COMMAND.run({ ...invocation, args: [name] });
   const display = new StackDisplay(invocation, flags.isSet("--quiet"));
   display.conclude(`nothing to remove: there is no stack ${name}`);

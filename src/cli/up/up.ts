@@ -22,6 +22,8 @@ import { addFolderFlags, withProjectFolder } from "./folder.js";
 import { refuseObstacles } from "./obstacles.js";
 import { addProjectFlags, readProject } from "./project-flags.js";
 import { selected, withProfilesOf } from "./selection.js";
+import { findTakeover, folderOnNode, offerTakeover, withTakeoverObstacles } from "./takeover.js";
+import { aroundTakeover, takeoverRun } from "./takeover-run.js";
 import { loadProject } from "./variables.js";
 
 /** Implements `tsctl up`. */
@@ -38,8 +40,14 @@ const up: Action = async (given) => {
   checkMeaning(loaded, await listServices(connection, { labels: { [STACK_LABEL]: loaded.name } }));
 
   // Each stage returns the stack with its own changes and obstacles, and changes nothing in the cluster.
-  const folder = await withProjectFolder(loaded, { invocation, connection, directory: project.projectDirectory });
-  const whole: Stack = folder.stack;
+  const takeover = await findTakeover(invocation, connection, loaded);
+  const folder = await withProjectFolder(takeover.stack, {
+    inPlace: folderOnNode(takeover),
+    invocation,
+    connection,
+    directory: project.projectDirectory,
+  });
+  const whole: Stack = await withTakeoverObstacles(invocation, connection, takeover, folder.stack);
 
   const chosen = selected(whole, given.args, flags);
   const live = await readLiveObjects(connection, chosen);
@@ -52,11 +60,13 @@ const up: Action = async (given) => {
   };
   const plan = await refuseObstacles(invocation, connection, stack, live);
   folder.show();
-  if (flags.isSet("--dry-run")) return dryRun(run, connection, stack);
+  await offerTakeover(invocation, takeover);
+  if (flags.isSet("--dry-run")) return dryRun(takeoverRun(run, takeover), connection, stack);
   warnOfOrphans(invocation, plan);
-  const status = await deployLoaded(run, connection, stack, {
+  const status = await deployLoaded(takeoverRun(run, takeover), connection, stack, {
     builds: stack.services.some(({ build }) => build),
     beforeChanges: folder.remember,
+    aroundRollout: aroundTakeover(invocation, connection, takeover, stack),
   });
   if (status === ExitCode.success) await printAddresses(invocation, connection, stack.name);
   return status;
@@ -106,6 +116,7 @@ export const UP_COMMAND: CommandDefinition = {
       .option("--force-recreate", "Replace the tasks even if nothing has changed")
       .option("--remove-orphans", "Remove services, networks, secrets and configs that are no longer in the files")
       .option("--prune", "The same as --remove-orphans")
+      .option("--take-over", "Replace the project's containers of docker compose without asking")
       .option("--accept-defaults", "Deploy although a variable that was set is missing now")
       .option("--resolve-image <when>", "Resolve image digests: always, changed or never (default: changed)")
       .option("--with-registry-auth", "Send registry credentials to the nodes");

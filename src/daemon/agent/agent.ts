@@ -38,6 +38,7 @@ import { ProcessExecutor } from "../../agent/runtime/process/process-executor.js
 import { NO_LOGS } from "../../agent/runtime/task-logs.js";
 import { DispatcherSession } from "../../agent/session/dispatcher-session.js";
 import { Managers } from "../../agent/session/managers.js";
+import { projectAccess } from "../../agent/takeover/project-calls.js";
 import { NodeTraffic } from "../../agent/traffic/node-traffic.js";
 import { UsageSampler } from "../../agent/usage/usage-sampler.js";
 import { AnonymousData } from "../../agent/volumes/anonymous-data.js";
@@ -325,6 +326,7 @@ export class Agent {
         ...taskAccess(assigned.controller, assigned.tasks),
         filesCheck(volumes),
         ...volumeAccess(volumes, noHostAccess, () => this.ports.hostListeners),
+        ...projectAccess(volumes.projects, noHostAccess),
         ...imageAccess(this.#containers?.nodeImages),
         this.#reports.handler,
         usage.handler,

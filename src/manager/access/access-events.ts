@@ -5,6 +5,7 @@ import {
   type ForwardInput,
   TaskAccessService,
 } from "../../api/generated/tswarm/v1/access.js";
+import { type ChangeProjectRequest, ComposeProjectsService } from "../../api/generated/tswarm/v1/compose_projects.js";
 import { OneOffAccessService } from "../../api/generated/tswarm/v1/one_off.js";
 import { VolumeAccessService, type VolumeRemoveRequest } from "../../api/generated/tswarm/v1/volumes.js";
 import { ONE_OFF_LABEL, taskLabel } from "../../model/labels/task-label.js";
@@ -52,7 +53,20 @@ export const RECORDED_CALLS: Readonly<Record<string, RecordedCall>> = {
     describe: ({ name, nodeId }: VolumeRemoveRequest, read) =>
       directoryOf(name) === undefined ? volumeDeletion(read, name, nodeId) : undefined,
   },
+  [ComposeProjectsService.stop.path]: projectChange("takeover", "stopped for a takeover"),
+  [ComposeProjectsService.restore.path]: projectChange("takeover-undo", "restored"),
 };
+
+function projectChange(action: string, words: string): RecordedCall<ChangeProjectRequest> {
+  return {
+    when: "after",
+    describe({ project, nodeId }, read) {
+      const name = hostOf(read, nodeId);
+      const message = `the containers of Compose's project ${project} on ${name} were ${words}`;
+      return { type: "node", id: nodeId, action, attributes: { name }, message, nodeId };
+    },
+  };
+}
 
 /** Describes an access to a task. @param words what was done, up to the task: "exec opened in" */
 export function taskAccess(read: StoreReader, taskId: string, action: string, words: string): NewEvent | undefined {

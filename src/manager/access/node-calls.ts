@@ -8,6 +8,7 @@ import { TASK_ACCESS } from "../../api/access-services.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { CallAnswer } from "../../api/generated/tswarm/v1/access.js";
 import { AccessLogService } from "../../api/generated/tswarm/v1/access_log.js";
+import { ComposeProjectsService } from "../../api/generated/tswarm/v1/compose_projects.js";
 import { NodeDepartureService } from "../../api/generated/tswarm/v1/departure.js";
 import { FailureLogsService } from "../../api/generated/tswarm/v1/failure_logs.js";
 import { ImageAccessService } from "../../api/generated/tswarm/v1/images.js";
@@ -55,6 +56,7 @@ export const NODE_SERVICES: readonly ServiceDefinition[] = [
   NodeReportsService,
   NodeDepartureService,
   UsageHistoryService,
+  ComposeProjectsService,
 ];
 
 /** Their methods that change nothing. */

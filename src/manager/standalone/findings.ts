@@ -8,8 +8,10 @@ import {
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { FindUsersResponse } from "../../api/generated/tswarm/v1/volumes.js";
+import { hasComposeMeaning } from "../../model/compose-meaning.js";
 import { nodeMatches } from "../../model/constraint.js";
 import { describeShadowedPort } from "../../model/host-listeners.js";
+import { stackOf } from "../../model/labels/stack-labels.js";
 import { portKey, restrictionOf } from "../../model/publish-label.js";
 import {
   isRival,
@@ -36,6 +38,8 @@ export interface Claim {
   readonly spec: ServiceSpec;
   readonly volumes: readonly WrittenVolume[];
   readonly ports: readonly PortConfig[];
+  /** The project of Compose whose containers a takeover stops first. Only a dry run may count on that. */
+  readonly replaces?: string | undefined;
 }
 
 export interface Host extends FindUsersResponse {
@@ -54,11 +58,17 @@ export function claimsOf(changes: readonly SpecChange[], read: StoreReader): rea
   return changes.flatMap(({ spec, before }) => {
     const volumes = newlyWritten(spec, before);
     const ports = newlyPublished(spec, before).filter((port) => !published.has(portKey(port)));
-    return spec && volumes.length + ports.length > 0 ? { spec, volumes, ports } : [];
+    const replaces = !before && hasComposeMeaning(spec?.annotations?.labels) ? stackOf({ spec }) : undefined;
+    return spec && volumes.length + ports.length > 0 ? { spec, volumes, ports, replaces } : [];
   });
 }
 
-export function findingsOf({ spec, volumes, ports }: Claim, hosts: readonly Host[], read: StoreReader): Findings {
+export function findingsOf(
+  { spec, volumes, ports, replaces }: Claim,
+  all: readonly Host[],
+  read: StoreReader,
+): Findings {
+  const hosts = replaces ? all.map((host) => withoutProject(host, replaces)) : all;
   const constraints = readConstraints(spec.task?.placement?.constraints ?? []);
   const suitable = hosts.filter(({ node }) => !constraints || nodeMatches(constraints, node));
   const found = volumes.flatMap((volume) => {
@@ -80,6 +90,14 @@ export function findingsOf({ spec, volumes, ports }: Claim, hosts: readonly Host
     refusal: found.find(({ refusal }) => refusal)?.refusal,
     warnings: [...warnings.slice(0, MAX_WARNINGS), ...more],
   };
+}
+
+function withoutProject({ node, containers, listeners }: Host, project: string): Host {
+  // The engine listens on the ports that it publishes.
+  const ports = containers.flatMap((one) => (one.project === project ? one.ports : []));
+  const freed = ports.map(({ port }) => port.split("/").reverse().join("/"));
+  const others = listeners.split(",").filter((one) => !freed.includes(one));
+  return { node, containers: containers.filter((one) => one.project !== project), listeners: others.join() };
 }
 
 function volumeFindings(volume: WrittenVolume, { node, containers }: Host): { refusal?: string; warning?: string }[] {

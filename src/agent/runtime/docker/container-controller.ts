@@ -173,7 +173,9 @@ export class ContainerController implements TaskController {
       // Another agent process started it, or this one did so earlier; if it has ended, `wait` reports how.
       if (found && found.State.Status !== "created") return this.#started(found);
       if (isHostShuttingDown()) throw new TaskError(`${this.#task.label}: ${OUTSIDE_ENDS.hostShuttingDown}`, false);
-      const rival = await forTask(this.#task.label, this.#deps.volumes.rivalOf(servedVolumes(this.#task.task)));
+      const rival =
+        (await forTask(this.#task.label, this.#deps.volumes.rivalOf(servedVolumes(this.#task.task)))) ??
+        (await this.#deps.volumes.projects?.twinOf(this.#task.task));
       if (rival) throw new TaskError(`${this.#task.label}: ${rival}`, false);
       // The files are lost if the host was restarted since the container was created.
       if (!this.#files.areThere()) await this.#makeFiles();

@@ -1,0 +1,65 @@
+/** Reads the containers that `docker compose` has made. All functions throw EngineError. */
+import type { ProjectContainer } from "../../api/generated/tswarm/v1/compose_projects.js";
+import { TASK_LABEL } from "../../model/labels/spec-labels.js";
+import type { EngineClient } from "./engine-client.js";
+import { ignoreGone } from "./engine-error.js";
+
+const COMPOSE = "com.docker.compose";
+
+export type Member = Pick<ProjectContainer, "id" | "name" | "service" | "isOneOff" | "directory" | "isRunning">;
+
+interface Listed {
+  readonly Id: string;
+  readonly State: string;
+  readonly Names: readonly string[] | null;
+  readonly Labels: Readonly<Record<string, string>> | null;
+}
+
+export interface MemberDetails {
+  /** The id of the image. */
+  readonly Image: string;
+  readonly State: { readonly Health?: { readonly Status: string } };
+  readonly Config: { readonly Image: string; readonly Env: readonly string[] | null; readonly StopTimeout?: number };
+  readonly HostConfig: { readonly RestartPolicy: { readonly Name: string; readonly MaximumRetryCount: number } };
+  readonly Mounts:
+    | readonly {
+        readonly Type: string;
+        readonly Name?: string;
+        readonly Source: string;
+        readonly Destination: string;
+        readonly RW: boolean;
+      }[]
+    | null;
+}
+
+/** An image that Compose has built gives the labels of project and service to all its containers, but not `oneoff`. */
+export async function listMembers(client: EngineClient, project: string): Promise<readonly Member[]> {
+  const filters = JSON.stringify({ label: [`${COMPOSE}.project=${project}`, `${COMPOSE}.oneoff`] });
+  const listed = await client.json<readonly Listed[]>({ path: "/containers/json", query: { all: "1", filters } });
+  return listed.filter(({ Labels }) => !Labels?.[TASK_LABEL]).map(memberOf);
+}
+
+export function inspectMember(client: EngineClient, id: string): Promise<MemberDetails | undefined> {
+  return client.json<MemberDetails>({ path: `/containers/${id}/json` }).catch(ignoreGone);
+}
+
+/** Lists the running containers on the networks that Compose has made for a project. */
+export async function listNetworkUsers(client: EngineClient, project: string): Promise<readonly Member[]> {
+  const query = { filters: JSON.stringify({ label: [`${COMPOSE}.project=${project}`] }) };
+  const networks = await client.json<readonly { readonly Id: string }[] | null>({ path: "/networks", query });
+  if (!networks?.length) return [];
+  const filters = JSON.stringify({ network: networks.map(({ Id }) => Id) });
+  return (await client.json<readonly Listed[]>({ path: "/containers/json", query: { filters } })).map(memberOf);
+}
+
+function memberOf({ Id, State, Names, Labels }: Listed): Member {
+  return {
+    id: Id,
+    // A link adds a name such as /web/db.
+    name: Names?.find((name) => name.lastIndexOf("/") === 0)?.slice(1) ?? Id.slice(0, 12),
+    service: Labels?.[`${COMPOSE}.service`] ?? "",
+    isOneOff: Labels?.[`${COMPOSE}.oneoff`] === "True",
+    directory: Labels?.[`${COMPOSE}.project.working_dir`] ?? "",
+    isRunning: ["running", "paused", "restarting"].includes(State),
+  };
+}

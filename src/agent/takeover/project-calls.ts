@@ -1,0 +1,76 @@
+/** Implements tswarm.v1.ComposeProjects. */
+import {
+  ComposeProjectsService,
+  type FindProjectResponse,
+  type ProjectContainer,
+} from "../../api/generated/tswarm/v1/compose_projects.js";
+import { hostAccessRefusal } from "../../model/host-access.js";
+import { takeoverTag } from "../../model/takeover-tag.js";
+import { failedPrecondition, unavailable } from "../../rpc/status-error.js";
+import { type CallHandler, type CallMethod, unaryHandler } from "../calls/call-handler.js";
+import { inspectMember, listMembers, listNetworkUsers, type Member } from "../engine/compose-containers.js";
+import type { EngineClient } from "../engine/engine-client.js";
+import { EngineError } from "../engine/engine-error.js";
+import { EngineImages } from "../images/engine-images.js";
+import type { ComposeProjects } from "../volumes/compose-projects.js";
+
+const DEFAULT_STOP_SECONDS = 10;
+
+/** @param projects undefined on a node without an engine */
+export function projectAccess(projects: ComposeProjects | undefined, noHostAccess: boolean): readonly CallHandler[] {
+  if (!projects) return [];
+  const { client } = projects;
+  const handler = <Request, Response>(
+    method: CallMethod<Request, Response>,
+    answer: (request: Request) => Promise<Response>,
+  ): CallHandler =>
+    unaryHandler(method, async (request) => {
+      if (noHostAccess) throw failedPrecondition(hostAccessRefusal("a takeover from docker compose"));
+      return answer(request).catch((error: unknown) => {
+        if (!(error instanceof EngineError)) throw error;
+        throw (error.isTemporary ? unavailable : failedPrecondition)(error.message);
+      });
+    });
+  return [
+    handler(ComposeProjectsService.find, ({ project }) => find(client, project)),
+    handler(ComposeProjectsService.tagImages, async ({ project, containers }) => {
+      for (const one of (await find(client, project)).containers) {
+        if (containers.some(({ id }) => id === one.id))
+          await new EngineImages(client).tag(one.imageId, takeoverTag(one));
+      }
+      return {};
+    }),
+    handler(ComposeProjectsService.stop, (request) => projects.stop(request).then(() => ({}))),
+    handler(ComposeProjectsService.restore, (request) => projects.restore(request).then(() => ({}))),
+  ];
+}
+
+async function find(client: EngineClient, project: string): Promise<FindProjectResponse> {
+  const members = await listMembers(client, project);
+  const described = await Promise.all(members.map((member) => describe(client, member)));
+  const users = members.length > 0 ? await listNetworkUsers(client, project) : [];
+  return {
+    containers: described.filter((one) => one !== undefined),
+    neighbours: users.flatMap(({ id, name }) => (members.some((one) => one.id === id) ? [] : name)),
+  };
+}
+
+async function describe(client: EngineClient, member: Member): Promise<ProjectContainer | undefined> {
+  const details = await inspectMember(client, member.id);
+  if (!details) return undefined;
+  const { Config, HostConfig, Mounts } = details;
+  const { Name: policy, MaximumRetryCount: retries } = HostConfig.RestartPolicy;
+  const image = await new EngineImages(client).find(details.Image);
+  return {
+    ...member,
+    restart: retries > 0 ? `${policy}:${retries}` : policy || "no",
+    stopSeconds: Math.max(0, Config.StopTimeout ?? DEFAULT_STOP_SECONDS),
+    image: Config.Image,
+    imageId: image?.id ?? "",
+    imageNames: image?.names ?? [],
+    mounts: (Mounts ?? [])
+      .filter(({ Type }) => Type === "volume" || Type === "bind")
+      .map(({ Name, Source, Destination, RW }) => ({ source: Name || Source, target: Destination, isWritable: RW })),
+    env: Config.Env ?? [],
+  };
+}

@@ -1,0 +1,117 @@
+/** Carries a takeover out around the rollout, and undoes one that has failed. */
+import type { Connection } from "../../client/connection.js";
+import { ClientError } from "../../client/failure.js";
+import type { Stack } from "../../stacks/stack.js";
+import { readRecord, type StoredRecord, writeRecord } from "../../stacks/takeover/record.js";
+import { findContainers, prepareNode, stopContainers, undoTakeover } from "../../stacks/takeover/steps.js";
+import { CommandError, ExitCode } from "../failure.js";
+import type { Invocation } from "../invocation.js";
+import type { Outcome } from "../stack/carry-out.js";
+import type { DeploymentRun, DeploymentStages } from "../stack/deploy.js";
+import { StackDisplay } from "../stack/display.js";
+import type { Takeover } from "./takeover.js";
+
+/** The application is down meanwhile, so the wait has a limit also without --timeout. */
+const COME_UP_MS = 600_000;
+const RESTORED = "the containers of docker compose are as they were";
+
+/** Keeps a deployment from replacing the containers' images with what their tags stand for now. */
+export function takeoverRun(run: DeploymentRun, { plan }: Takeover): DeploymentRun {
+  if (!plan) return run;
+  const { invocation, settings } = run;
+  return {
+    ...run,
+    invocation: { ...invocation, flags: { ...invocation.flags, resolveImage: "never" } },
+    settings: { ...settings, timeoutMs: settings.timeoutMs ?? COME_UP_MS },
+  };
+}
+
+/** @param stack with its final mounts */
+export function aroundTakeover(
+  invocation: Invocation,
+  connection: Connection,
+  takeover: Takeover,
+  stack: Stack,
+): NonNullable<DeploymentStages["aroundRollout"]> {
+  const { terminal } = invocation;
+  const { plan } = takeover;
+  let { stored } = takeover;
+  const finish = async (): Promise<void> => {
+    if (stored?.record.isDone === false)
+      stored = await writeRecord(connection, stack.name, { ...stored.record, isDone: true }, stored);
+  };
+  // When the containers are gone, an unfinished takeover has no way back.
+  if (!plan) return (rollOut) => finish().then(rollOut);
+  return async (rollOut, display, deployment) => {
+    terminal.outlastHangUp?.();
+    stored = await writeRecord(connection, stack.name, plan.record, stored);
+    const interrupt = new AbortController();
+    const { signal } = interrupt;
+    const restore = terminal.onInterrupt(() => interrupt.abort());
+    let outcome: Outcome = ExitCode.interrupted;
+    let reason = "interrupted";
+    display.isTakeover = true;
+    try {
+      await prepareNode(connection, { ...plan, stack }, deployment, signal);
+      signal.throwIfAborted();
+      display.tell(`stopping the containers of docker compose on node ${plan.node}`);
+      await stopContainers(connection, plan);
+      signal.throwIfAborted();
+      outcome = await rollOut();
+    } catch (error) {
+      if (!signal.aborted) reason = (error as Error).message;
+    } finally {
+      restore();
+    }
+    if (outcome === ExitCode.interrupted) {
+      await undo(invocation, stack.name, stored, display, reason);
+      if (!signal.aborted) throw new CommandError(`${reason}; ${RESTORED}`);
+      display.conclude(RESTORED);
+    } else if (outcome === ExitCode.success) {
+      await finish();
+      display.tell(`remove the old containers on ${plan.node} with "docker compose down", without -v`);
+      display.tell(`the services stay on ${plan.node} until the next "tsctl up"`);
+    }
+    return outcome;
+  };
+}
+
+/** Removes a stack whose takeover was left unfinished, and restores the containers. @returns whether there was one */
+export async function undoUnfinished(invocation: Invocation, stack: string): Promise<boolean> {
+  const connection = await invocation.connect();
+  const stored = await readRecord(connection, stack);
+  if (!stored || stored.record.isDone) return false;
+  const { found, problems } = await findContainers(connection, stack, stored.record.nodeId);
+  // Without the containers, only the record knows their anonymous volumes.
+  if (problems.length === 0 && !found[0]?.containers.length) return false;
+  const display = new StackDisplay(invocation, invocation.flags.quiet === true);
+  await undo(invocation, stack, stored, display).finally(() => display.end());
+  display.conclude(RESTORED);
+  return true;
+}
+
+/**
+ * Ctrl-C ends the process here, which leaves the record for the next command.
+ * @param reason why this command's own takeover has failed
+ * @throws CommandError
+ */
+async function undo(
+  invocation: Invocation,
+  stack: string,
+  stored: StoredRecord,
+  display: StackDisplay,
+  reason?: string,
+): Promise<void> {
+  display.tell("undoing the takeover: the containers start when the tasks have ended");
+  await undoTakeover(await invocation.connect(), stack, stored, {
+    now: invocation.terminal.now,
+    signal: new AbortController().signal,
+    waitTimeoutMs: COME_UP_MS,
+    did: (change) => (reason ? display.undid(change) : display.did(change)),
+    tell: (text) => display.tell(text),
+  }).catch((error: unknown) => {
+    if (!(error instanceof ClientError)) throw error;
+    const text = `the takeover is not undone: ${error.message}; "tsctl up" continues it, and "tsctl down" undoes it`;
+    throw new CommandError(reason ? `${reason}; ${text}` : text);
+  });
+}

@@ -1,0 +1,123 @@
+/** Looks for the project's containers of `docker compose`, and offers to take them over. It changes nothing. */
+import type { Connection } from "../../client/connection.js";
+import { chooseByName, findByNames } from "../../client/image/short-names.js";
+import { listServices } from "../../client/objects.js";
+import { listPins } from "../../client/volumes/pins.js";
+import { shortReference } from "../../model/image-reference.js";
+import { ANONYMOUS_NAME } from "../../model/unpinned-data.js";
+import { cleanPath } from "../../model/volume-directories.js";
+import { containerOf } from "../../model/workload.js";
+import type { FolderOnNode } from "../../stacks/project/plan.js";
+import { STACK_LABEL, type Stack } from "../../stacks/stack.js";
+import { planTakeover, strandedData, type TakeoverPlan } from "../../stacks/takeover/plan.js";
+import { readRecord, type StoredRecord } from "../../stacks/takeover/record.js";
+import { afterTakeover } from "../../stacks/takeover/services.js";
+import { findContainers } from "../../stacks/takeover/steps.js";
+import { CommandError } from "../failure.js";
+import { confirmOnTerminal } from "../hosts/confirm.js";
+import type { Invocation } from "../invocation.js";
+import { visible } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
+
+export interface Takeover {
+  /** With what it gets from the containers, or has got from them earlier. */
+  readonly stack: Stack;
+  /** Undefined when there is nothing to take over. */
+  readonly plan?: TakeoverPlan;
+  readonly stored: StoredRecord | undefined;
+}
+
+/** @throws ClientError */
+export async function findTakeover(
+  { flags, terminal }: Invocation,
+  connection: Connection,
+  stack: Stack,
+): Promise<Takeover> {
+  const [stored, live] = await Promise.all([
+    readRecord(connection, stack.name),
+    listServices(connection, { labels: { [STACK_LABEL]: stack.name } }),
+  ]);
+  const record = stored?.record;
+  const begunOn = record?.isDone ? undefined : record?.nodeId;
+  const isDeployed = live.length > 0;
+  const kept = flags.resolveImage === "always" ? [] : live;
+  const without = { stored, stack: record ? afterTakeover(stack, record, kept) : stack };
+  if (isDeployed && !begunOn && !flags.takeOver) return without;
+  const { found, problems } = await findContainers(connection, stack.name, begunOn);
+  const images = found.flatMap(({ containers }) => containers.map(({ image }) => image));
+  const ofCluster = await findByNames(connection, images);
+  const pushed = images.filter((image) => chooseByName(image, ofCluster).found);
+  const plan = planTakeover(stack, { found, record, isDeployed, pushed });
+  if (plan) return { stored, plan, stack: plan.stack };
+  if (begunOn && problems.length > 0)
+    throw new CommandError(`nothing was changed: the takeover from docker compose cannot go on: ${problems[0]}`);
+  if (flags.takeOver && !record) {
+    const reason = problems[0] ?? 'compare its name with "docker compose ls", or leave out --take-over';
+    throw new CommandError(`nothing was changed: found no container of the project ${stack.name}: ${reason}`);
+  }
+  if (!record && problems.length > 0)
+    printWarnings(terminal, [`cannot tell whether ${stack.name} runs under docker compose: ${problems[0]}`]);
+  return without;
+}
+
+export function folderOnNode({ plan }: Takeover): FolderOnNode | undefined {
+  if (!plan) return undefined;
+  const sourceOf = (service: string, target: string) =>
+    plan.containers
+      .find((one) => one.service === service)
+      ?.mounts.find((one) => one.source.startsWith("/") && cleanPath(one.target) === cleanPath(target))?.source;
+  return { nodeId: plan.nodeId, directory: plan.directory, sourceOf };
+}
+
+/** @param stack with its final mounts */
+export async function withTakeoverObstacles(
+  { flags, args, terminal }: Invocation,
+  connection: Connection,
+  { plan }: Takeover,
+  stack: Stack,
+): Promise<Stack> {
+  if (!plan) return stack;
+  const obstacles = [...(stack.obstacles ?? []), ...strandedData(plan, stack, (await listPins(connection)).pins)];
+  if (args.length > 0) obstacles.push("a takeover replaces all containers: name no service");
+  if (flags.detach) obstacles.push("a takeover must see whether the stack comes up: leave out --no-wait");
+  if (flags.resolveImage === "always")
+    obstacles.push("a takeover keeps the containers' images: leave out --resolve-image");
+  if (!(plan.isBegun || flags.takeOver || flags.dryRun || terminal.input.isTerminal)) {
+    obstacles.push(
+      `node ${plan.node} has ${stack.name} under docker compose: add --take-over to replace its containers and keep their data, or choose another --project-name`,
+    );
+  }
+  return { ...stack, obstacles };
+}
+
+/** Shows the plan. @throws CommandError unless the user agrees */
+export async function offerTakeover(invocation: Invocation, { plan }: Takeover): Promise<void> {
+  if (!plan) return;
+  const { flags, terminal } = invocation;
+  const asks = !(plan.isBegun || flags.takeOver || flags.dryRun);
+  if (asks || !flags.quiet) for (const line of planLines(plan)) terminal.writeError(`${visible(line)}\n`);
+  printWarnings(terminal, plan.warnings);
+  if (asks) await confirmOnTerminal(invocation);
+}
+
+function planLines({ stack, node, containers, isBegun }: TakeoverPlan): readonly string[] {
+  const ofContainers = containers.flatMap(({ name, service, isRunning, mounts }) => {
+    const image = containerOf(stack.services.find((one) => one.name === service)?.spec.task)?.image;
+    if (image === undefined) return `  ${name} stays stopped: the files have no service ${service}`;
+    const data = mounts
+      .filter(({ isWritable }) => isWritable)
+      .map(
+        ({ source, target }) =>
+          `    ${target} stays in ${ANONYMOUS_NAME.test(source) ? "its anonymous volume" : source}`,
+      );
+    return [
+      `  ${name} ${isRunning ? "will stop" : "is stopped"}; a task will run ${shortReference(image)}`,
+      ...data.sort(),
+    ];
+  });
+  return [
+    `${isBegun ? "unfinished takeover" : "takeover"} of ${stack.name} from docker compose on node ${node}:`,
+    ...ofContainers,
+    "if the stack does not come up, the containers are restored",
+  ];
+}

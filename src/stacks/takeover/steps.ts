@@ -1,0 +1,99 @@
+/** The calls of a takeover. Each step can be repeated. All throw ClientError. */
+import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
+import { ComposeProjectsService } from "../../api/generated/tswarm/v1/compose_projects.js";
+import { type DeploymentPlan, DeploymentsService } from "../../api/generated/tswarm/v1/deployments.js";
+import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { askEachNode } from "../../client/ask-each-node.js";
+import { type Connection, hasStatus } from "../../client/connection.js";
+import { ClientError } from "../../client/failure.js";
+import { byName, listNodes } from "../../client/objects.js";
+import { patientConnection } from "../../client/patient-connection.js";
+import { Status } from "../../client/rpc/status.js";
+import { unlessOutdated } from "../../client/volumes/pins.js";
+import { isOver } from "../../model/deployments.js";
+import { deniesHostAccess } from "../../model/host-access.js";
+import { ENGINE_LABEL } from "../../model/labels/node-labels.js";
+import { ownerName } from "../../model/sidecars.js";
+import { takeoverTag } from "../../model/takeover-tag.js";
+import { containerOf } from "../../model/workload.js";
+import { findStack } from "../deploy/clean-up.js";
+import { removeStack } from "../deploy/remove-stack.js";
+import { prepareSuccessor } from "../rollout/prepare-successor.js";
+import { type FoundProject, pinnedVolumes, type TakeoverPlan } from "./plan.js";
+import { readRecord, type StoredRecord } from "./record.js";
+
+export type StepOptions = Omit<Parameters<typeof removeStack>[2], "detach">;
+
+/** What a node gets for each container, beyond its grace period. It covers the wait for its health. */
+const CONTAINER_MS = 90_000;
+
+/** @param nodeId the only node to ask @returns also why nodes have not answered */
+export async function findContainers(
+  connection: Connection,
+  project: string,
+  nodeId?: string,
+): Promise<{ readonly found: readonly FoundProject[]; readonly problems: readonly string[] }> {
+  const nodes = (await listNodes(connection)).filter(({ id, description }) =>
+    nodeId ? id === nodeId : description?.engine?.labels[ENGINE_LABEL] && !deniesHostAccess(description),
+  );
+  const ask = ({ id }: { readonly id: string }) =>
+    connection.call(ComposeProjectsService.find, { nodeId: id, project });
+  const replies = (await askEachNode(nodes, ask)).toSorted((a, b) => byName(a.location.node, b.location.node));
+  return {
+    found: replies.flatMap((reply) => ("answer" in reply ? { ...reply.answer, ...reply.location } : [])),
+    problems: replies.flatMap((reply) => ("problem" in reply ? reply.problem : [])),
+  };
+}
+
+/** Makes sure that each service has its image, its data and its place on the node, while the containers still run. */
+export async function prepareNode(
+  connection: Connection,
+  { stack, nodeId, containers, record }: TakeoverPlan,
+  deployment: DeploymentPlan,
+  signal: AbortSignal,
+): Promise<void> {
+  const images = stack.services.map(({ spec }) => containerOf(spec.task)?.image);
+  const tagged = record.containers.filter((_, at) => images.includes(takeoverTag(containers[at]!)));
+  await connection.call(ComposeProjectsService.tagImages, { nodeId, project: stack.name, containers: tagged });
+  // Other nodes may have volumes of the same names.
+  for (const name of pinnedVolumes(stack)) {
+    await connection.call(VolumePinsService.pin, { name, nodeId }).catch((error: unknown) => {
+      // It is new, or it turns out to be remote. Whatever else is wrong with it keeps its service from being placed.
+      if (!hasStatus(error, Status.NOT_FOUND) && !hasStatus(error, Status.FAILED_PRECONDITION)) throw error;
+    });
+  }
+  // A sidecar has no place until its owner has a task.
+  for (const service of deployment.services.filter(({ before, spec }) => !before && !ownerName(spec?.task))) {
+    await prepareSuccessor(connection, deployment, { service, predecessor: "Compose" }, signal, () => {});
+  }
+}
+
+export async function stopContainers(
+  connection: Connection,
+  { stack, containers, record }: TakeoverPlan,
+): Promise<void> {
+  const limitMs = containers.reduce((sum, { stopSeconds }) => sum + stopSeconds * 1000, CONTAINER_MS);
+  await connection.call(ComposeProjectsService.stop, { ...record, project: stack.name }, limitMs);
+}
+
+/** Removes the stack, and has the node restore the containers. The node does that only once the tasks have ended. */
+export async function undoTakeover(
+  given: Connection,
+  stack: string,
+  { record, config }: StoredRecord,
+  options: StepOptions,
+): Promise<void> {
+  const connection = patientConnection(given, options);
+  if ((await readRecord(connection, stack))?.config.meta?.version?.index !== config.meta?.version?.index)
+    throw new ClientError("another command has gone on with the takeover");
+  // A deployment outlives the client that has submitted it, and would create further services.
+  for (const { deployment } of (await unlessOutdated(given.call(DeploymentsService.list, { stack })))?.entries ?? []) {
+    const request = { id: deployment!.id, stack, cursor: "", hasSeenFailure: true, interrupts: true };
+    if (!isOver(deployment!)) await connection.call(DeploymentsService.follow, request);
+  }
+  if ((await findStack(connection, stack)).length > 0)
+    await removeStack(connection, stack, { ...options, detach: false });
+  const limitMs = record.containers.length * CONTAINER_MS;
+  await connection.call(ComposeProjectsService.restore, { ...record, project: stack }, limitMs);
+  await connection.call(ControlService.removeConfig, { configId: config.id });
+}

@@ -1,0 +1,152 @@
+import test from "ava";
+import { Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { ProjectContainer } from "../../src/api/generated/tswarm/v1/compose_projects.js";
+import { VolumePin } from "../../src/api/generated/tswarm/v1/volume_pins.js";
+import { containerOf } from "../../src/model/workload.js";
+import { loadStack } from "../../src/stacks/compose/load.js";
+import type { Stack } from "../../src/stacks/stack.js";
+import { type FoundProject, planTakeover, strandedData, type TakeoverFacts } from "../../src/stacks/takeover/plan.js";
+import { afterTakeover } from "../../src/stacks/takeover/services.js";
+
+type Container = Partial<ProjectContainer>;
+
+const DIGEST = `sha256:${"d".repeat(64)}`;
+const ANONYMOUS = "a".repeat(64);
+const OWN_TAG = "compose-111111111111";
+const PLAIN = "image: pg:15";
+
+function stackOf(db = PLAIN, others = ""): Stack {
+  const readFile = () => Buffer.from(`services: { db: { ${db} }, ${others} }\nvolumes: { data: {} }`);
+  const request = { name: "shop", files: ["compose.yaml"], envFile: [], env: {}, directory: "/laptop", readFile };
+  return loadStack({ ...request, meaning: "compose", readsBuilds: true });
+}
+
+function on(node: string, ...changes: readonly Container[]): FoundProject {
+  const image = { image: "pg:15", imageId: `sha256:${"1".repeat(64)}`, imageNames: ["pg:15"] };
+  const usual = { ...image, service: "db", isRunning: true, restart: "always" };
+  const containers = changes.map((one, at) =>
+    ProjectContainer.fromPartial({ ...usual, id: node + at, name: `c${at}`, ...one }),
+  );
+  return { node, nodeId: node, containers, neighbours: [] };
+}
+
+const planOf = (stack: Stack, found: readonly FoundProject[], facts: Partial<TakeoverFacts> = {}) =>
+  planTakeover(stack, { found, record: undefined, isDeployed: false, pushed: [], ...facts });
+const writing = (source: string): Container => ({ mounts: [{ source, target: "/data", isWritable: true }] });
+const sources = ({ services }: Stack) =>
+  services.flatMap(({ spec }) => containerOf(spec.task)!.mounts.map(({ source }) => source));
+
+for (const [title, file, container, image, pushed = []] of [
+  ["a pulled image whose tag has moved", PLAIN, { imageNames: [`pg@${DIGEST}`] }, `pg:15@${DIGEST}`],
+  ["an image with another repository's digest", PLAIN, { imageNames: [`other@${DIGEST}`] }, `pg:${OWN_TAG}`],
+  ["a local image", PLAIN, {}, "pg:15"],
+  ["a local image whose tag has moved", PLAIN, { imageNames: [] }, `pg:${OWN_TAG}`],
+  ["a local image that would be pulled", `${PLAIN}, pull_policy: always`, {}, `pg:${OWN_TAG}`],
+  ["a local image whose name the cluster has", PLAIN, {}, `pg:${OWN_TAG}`, ["pg:15"]],
+  ["an image that the file no longer names", "image: pg:16", {}, "pg:15"],
+  ["a built image", "build: .", { image: "shop-db", imageNames: [`shop-db@${DIGEST}`] }, `shop-db:${OWN_TAG}`],
+  ["an image without a name", PLAIN, { image: DIGEST }, `unnamed:${OWN_TAG}`],
+] satisfies [string, string, Container, string, string[]?][]) {
+  test(`a takeover keeps ${title}`, (t) => {
+    const { spec, build } = planOf(stackOf(file), [on("a", container)], { pushed })!.stack.services[0]!;
+    t.deepEqual([containerOf(spec.task)!.image, build], [image, undefined]);
+  });
+}
+
+const STOPPED = { isRunning: false, restart: "no" };
+const BEGUN = planOf(stackOf(), [on("a", {})])!.record;
+const DONE = { ...BEGUN, isDone: true };
+
+for (const [title, found, record, node] of [
+  ["no container", [on("a")], undefined, undefined],
+  ["only a one-off container", [on("a", { isOneOff: true })], undefined, undefined],
+  ["stopped containers", [on("a"), on("b", STOPPED)], undefined, "b"],
+  ["running and stopped containers", [on("a", STOPPED), on("b", {})], undefined, "b"],
+  ["containers that were taken over or passed over", [on("a", STOPPED), on("b", STOPPED)], DONE, undefined],
+  ["containers that were started again", [on("a", {})], DONE, "a"],
+  ["containers that were made anew", [on("a", { ...STOPPED, id: "new" })], DONE, "a"],
+  ["an unfinished takeover", [on("a", STOPPED), on("b", {})], BEGUN, "a"],
+] as const) {
+  test(`the node to take over from, with ${title}`, (t) => {
+    t.is(planOf(stackOf(), found, { record })?.node, node);
+  });
+}
+
+test("a takeover that goes on keeps the original policies", (t) => {
+  const plan = planOf(stackOf(), [on("a", STOPPED)], { record: BEGUN, isDeployed: true })!;
+  t.like(plan.record.containers, [{ restart: "always", wasRunning: true }]);
+  t.deepEqual(plan.stack.obstacles, []);
+});
+
+test("containers get their rounds from depends_on", (t) => {
+  const others =
+    "web: { image: a, depends_on: [api, db] }, api: { image: a, depends_on: { db: { condition: service_healthy } } }";
+  const { record } = planOf(stackOf(PLAIN, others), [on("a", { service: "web" }, { service: "api" }, {})])!;
+  t.deepEqual(
+    record.containers.map(({ round, isAwaited }) => `${round} ${isAwaited}`),
+    ["2 false", "1 false", "0 true"],
+  );
+});
+
+for (const [obstacle, found, isDeployed = false] of [
+  [/nodes a and b both have/, [on("a", {}), on("b", {})]],
+  [/is deployed already/, [on("a", {})], true],
+  [/c1 of "docker compose run"/, [on("a", {}, { isOneOff: true })]],
+  [/the files have no service cron/, [on("a", {}, { service: "cron" }, { ...STOPPED, service: "old" })]],
+  [/image is gone/, [on("a", { imageId: "" })]],
+  [/different images/, [on("a", {}, { imageId: DIGEST })]],
+  [/its own anonymous volumes/, [on("a", writing(ANONYMOUS), writing("b".repeat(64)))]],
+] satisfies [RegExp, FoundProject[], boolean?][]) {
+  test(`a takeover is refused: ${obstacle.source}`, (t) => {
+    t.deepEqual(
+      planOf(stackOf(), found, { isDeployed })!.stack.obstacles!.map((one) => obstacle.test(one)),
+      [true],
+    );
+  });
+}
+
+for (const [mounted, source, holder, problem] of [
+  ["data:/data/", "shop_data", "a", /^$/],
+  ["/srv/db/:/data", "/srv/db", "", /^$/],
+  ["/data", ANONYMOUS, "", /^$/],
+  ["", ANONYMOUS, "", /^$/],
+  ["data:/data", ANONYMOUS, "", /would have shop_data/],
+  ["/home/me/db:/data", "/root/db", "", /has \/root\/db at \/data/],
+  ["", "shop_data", "", /would have nothing/],
+  ["data:/data", "shop_data", "b", /pinned to node b/],
+] as const) {
+  test(`data in ${source.slice(0, 9)} with the mount "${mounted}" and the holder "${holder}"`, (t) => {
+    const plan = planOf(stackOf(`${PLAIN}, volumes: [${mounted}]`), [on("a", writing(source))])!;
+    const pin = VolumePin.fromPartial({ name: "shop_data", nodeId: holder, nodeName: holder });
+    t.regex(strandedData(plan, plan.stack, [pin]).join(), problem);
+  });
+}
+
+test("services keep sharing an anonymous volume, also after the stack was removed", (t) => {
+  const stack = stackOf(`${PLAIN}, volumes: [/data]`, "web: { image: a, volumes_from: [db] }");
+  const plan = planOf(stack, [on("a", writing(ANONYMOUS), { ...writing(ANONYMOUS), service: "web" })])!;
+  t.deepEqual(sources(plan.stack), [ANONYMOUS, ANONYMOUS]);
+  t.deepEqual(sources(afterTakeover(stack, plan.record, [])), [ANONYMOUS, ANONYMOUS]);
+});
+
+test("a takeover warns of what changes, without values", (t) => {
+  const found = { ...on("a", { env: ["PASSWORD=real", "SAME=1"] }, {}), neighbours: ["proxy"] };
+  t.deepEqual(planOf(stackOf(`${PLAIN}, environment: [PASSWORD=default, SAME=1]`), [found])!.warnings, [
+    "service db gets other values than its container has: PASSWORD",
+    "service db gets fewer tasks than its 2 containers: set deploy.replicas",
+    "container proxy is on a network of Compose, and will not reach the services there",
+  ]);
+});
+
+for (const [title, file, imageNames, constraints] of [
+  ["an image that only the node has", PLAIN, [], ["node.id==a"]],
+  ["a pulled image", PLAIN, [`pg@${DIGEST}`], []],
+  ["another image in the file", "image: pg:16", [], []],
+  ["a build", "build: .", [], []],
+] satisfies [string, string, string[], string[]][]) {
+  test(`the constraints of the deployment after a takeover, with ${title}`, (t) => {
+    const { stack, record } = planOf(stackOf(file), [on("a", { imageNames })])!;
+    const next = afterTakeover(stackOf(file), record, [Service.fromPartial({ spec: stack.services[0]!.spec })]);
+    t.deepEqual(next.services[0]!.spec.task?.placement?.constraints ?? [], constraints);
+  });
+}
