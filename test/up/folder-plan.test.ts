@@ -9,6 +9,7 @@ import { pinnedTargets } from "../../src/model/volume-directories.js";
 import { slotUser, volumeUses } from "../../src/model/volume-use.js";
 import { containerOf } from "../../src/model/workload.js";
 import { loadStack } from "../../src/stacks/compose/load.js";
+import { obsoleteObjects } from "../../src/stacks/deploy/clean-up.js";
 import { nameOf } from "../../src/stacks/deploy/live-stack.js";
 import { openCheckout } from "../../src/stacks/project/checkout.js";
 import type { Facts, PathState } from "../../src/stacks/project/facts.js";
@@ -16,6 +17,7 @@ import type { Decision } from "../../src/stacks/project/memory.js";
 import { pathOfName } from "../../src/stacks/project/names.js";
 import { type FolderPlan, planFolder } from "../../src/stacks/project/plan.js";
 import { findUses } from "../../src/stacks/project/uses.js";
+import { deployed, plan as planServices } from "../stacks/deploy/shop.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 
 type Mounts = Readonly<Record<string, readonly unknown[]>>;
@@ -215,6 +217,15 @@ test("too much is refused, unless it is left out", (t) => {
   t.deepEqual(plan(directory, DATA, { says: { data: "start-empty" } }).stack.obstacles, []);
 });
 
+test("tracked files that are too large to send stay in place on a node", (t) => {
+  const directory = checkoutWith(t, "+data/film");
+  const source = join(directory, "data");
+  truncateSync(join(source, "film"), MAX_PROJECT_BYTES + 1);
+  const origins = new Map([[source, { nodeId: "n1", source, isUsed: false }]]);
+  const done = plan(directory, { a: ["./data:/d:ro"] }, { origins, ...onNodes({ [source]: "data" }) });
+  t.deepEqual(outcome(done), [`a:/d ${source} ro pinned`]);
+});
+
 test("a volume stays in use however its mounts are edited", (t) => {
   const directory = checkoutWith(t);
   const after = running(plan(directory, { a: ["./x/y:/d"] }));
@@ -264,4 +275,14 @@ test("data on a node is used in place, also from another checkout after the stac
   t.deepEqual(outcome(first), expected);
   t.deepEqual(outcome(plan(checkoutWith(t, "+conf/f", "data/own"), mounts, removed(first))), expected);
   t.regex(outcome(plan(directory, DATA, { origins, ...onNodes(undefined) })).join(), /host1, which does not answer/);
+});
+
+test("the secrets of a path that is no longer mounted are obsolete without --prune", (t) => {
+  const directory = checkoutWith(t, "kept", "gone");
+  const live = deployed(plan(directory, { a: ["./kept:/k:ro", "./gone:/g:ro"] }).stack);
+  const next = planServices(plan(directory, { a: ["./kept:/k:ro"] }).stack, live);
+  t.deepEqual(
+    obsoleteObjects(next, live, false).map(({ name }) => name.split(".")[0]),
+    ["shop_gone"],
+  );
 });

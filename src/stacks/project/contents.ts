@@ -108,6 +108,8 @@ function followed(
   // A checkout that cannot tell what is followed must not remove it.
   const isBlind = kind === "folder" && store.decision !== "follow" && !trackedIn(store.path, checkout);
   if (deployed && (!kind || isBlind) && decisions.get(store.path) !== "start-empty") return deployed;
+  const isOptional = store.inPlace && !deployed && store.decision !== "follow";
+  if (isOptional && measure(ownEntries(root.path, layout, isFollowed)) === "unfit") return undefined;
   const blanks = store.inPlace ? [] : mountPoints(root.path, layout);
   // An empty archive removes the last files that the project had there.
   const isEmptied = deployed && kind === "folder" && !isBlind;
