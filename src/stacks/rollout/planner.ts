@@ -12,11 +12,12 @@ import { serviceName } from "../../client/objects.js";
 import { isPaused } from "../../model/last-converged.js";
 import { isStopped } from "../../model/stopped-service.js";
 import { isRolledBack } from "../deploy/concurrent-changes.js";
+import { replacesTasks } from "../deploy/service-change.js";
 import { progressOf, wasStopped } from "../deploy/service-progress.js";
 import { leftOverText, type StackView } from "../deploy/stack-view.js";
 import { taskFailure } from "../deploy/task-failure.js";
 import { AppliedServices } from "./applied-services.js";
-import { checkUnchanged, isWritten, removedError, specToWrite } from "./changed-services.js";
+import { checkUnchanged, differences, isWritten, removedError, specToWrite } from "./changed-services.js";
 import { Handovers } from "./handovers.js";
 import type { RolloutPlan, RolloutService, Round, ServiceState, Step } from "./steps.js";
 
@@ -28,7 +29,7 @@ export class RolloutPlanner {
   readonly #handovers: Handovers;
   /** The services whose dependencies have been met, in the order in which they are to be written. */
   readonly #ready = new Set<RolloutService>();
-  /** The specifications that give unchanged services another attempt. */
+  /** The specifications that give services another attempt. */
   readonly #retries = new Map<RolloutService, ServiceSpec>();
   /** The services that need no write, and whose budget is still to be overridden. */
   readonly #budgeted = new Set<Service>();
@@ -99,15 +100,16 @@ export class RolloutPlanner {
       const view = named.get(name);
       if (view && written.has(view.service.id)) {
         this.#applied.add(planned, origin?.restores ? view.service : asLeft(planned, view.service));
-      } else if (spec) {
-        if (!view && this.changes.some((one) => one.kind === "service" && one.name === name)) throw removedError(name);
+      } else if (spec && !view) {
+        if (this.changes.some((one) => one.kind === "service" && one.name === name)) throw removedError(name);
         continue;
       } else {
         const retry = retries && view && retrySpec(view);
         if (retry) {
-          this.#retries.set(planned, retry);
+          this.#retries.set(planned, spec ? withRetry(spec, retry) : retry);
           continue;
         }
+        if (spec) continue;
         const runs = view && progressOf({ ...view, rollbackWanted: true }).converged;
         this.#applied.add(planned, before!, !runs && !inherited.some((one) => one.name === name));
       }
@@ -140,7 +142,7 @@ export class RolloutPlanner {
     // These come first, so that no predecessor stops for a write that cannot be made.
     const steps = [...this.#ready].map((service): Step => {
       const present = named.get(service.name)?.service;
-      const spec = specToWrite(service, service.spec ?? this.#retries.get(service)!, present);
+      const spec = specToWrite(service, this.#retries.get(service) ?? service.spec!, present);
       return { kind: "write", service, present: service.before && present, spec };
     });
     const ofHandovers = this.#handovers.next(view, hasTurn, this.changes, nowMs);
@@ -220,6 +222,12 @@ function retrySpec(view: ServiceView): ServiceSpec | undefined {
   return hasFailed || wasStopped(view, progress)
     ? { ...spec, task: { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 } }
     : undefined;
+}
+
+/** A change that replaces no task, such as a new label, is no new attempt by itself. */
+function withRetry(spec: ServiceSpec, retry: ServiceSpec): ServiceSpec {
+  if (!spec.task || replacesTasks(differences(retry, spec))) return spec;
+  return { ...spec, task: { ...spec.task, forceUpdate: Math.max(spec.task.forceUpdate, retry.task!.forceUpdate) } };
 }
 
 /** Describes which services have not converged, and why. */
