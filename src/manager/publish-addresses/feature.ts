@@ -3,13 +3,22 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode as PublishMode } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { RESTRICTED_PORTS } from "../../model/docker-limits.js";
-import { PUBLISH_LABEL, PUBLISH_LABELS, portKey, restrictionOf, restrictsPorts } from "../../model/publish-label.js";
+import {
+  PUBLISH_LABEL,
+  PUBLISH_LABELS,
+  type PublishingSpec,
+  portKey,
+  publishingOf,
+  restrictionOf,
+  restrictsPorts,
+} from "../../model/publish-label.js";
 import { openingWarnings } from "../../model/publish-opening.js";
 import { isSameEndpoint } from "../../model/task-meaning.js";
 import { type DryRun, WITH_ROLLBACK } from "../control/hooks.js";
 import { serviceOpenings } from "../events/service-events.js";
 import type { Feature } from "../feature.js";
 import { serviceName } from "../names.js";
+import { hasEnded } from "../task-life.js";
 import { checkPublishAddresses } from "./checks.js";
 
 export const PUBLISH_ADDRESSES: Feature = {
@@ -29,21 +38,39 @@ export const PUBLISH_ADDRESSES: Feature = {
       })),
   },
   admission: [{ paths: WITH_ROLLBACK, check: checkPublishAddresses }],
-  reviewDryRun: takenPortWarnings,
+  reviewDryRun: (run) => [...new Set(takenPortWarnings(run))],
   openings: (changes) => serviceOpenings(changes, openingWarnings),
 };
 
-/** Names the restricted ports that another service takes and opens, as when a service is renamed. */
+/**
+ * Names the restricted ports that a service takes and opens: from another service, as when it is renamed, or from a
+ * task that still runs with a port which its service has given up.
+ */
 function takenPortWarnings({ writes, before }: DryRun): readonly string[] {
   const publishing = writes.filter(({ spec }) => spec.endpoint?.ports.length);
   const holders = publishing.length > 0 ? before.all("service").filter(({ spec }) => restrictsPorts(spec)) : [];
-  return publishing.flatMap(({ serviceId, spec }) =>
-    holders.flatMap(({ id, spec: held }) => {
-      const keys = new Set(id === serviceId ? [] : held!.endpoint?.ports.map(portKey));
-      const takes = spec.endpoint!.ports.some((port) => port.publishedPort !== 0 && keys.has(portKey(port)));
-      return (takes ? openingWarnings(held, spec) : []).map((text) => `service ${spec.annotations?.name}: ${text}`);
-    }),
-  );
+  const addsPort = publishing.some(({ spec, stored }) => newPorts(stored?.spec, spec).length > 0);
+  const tasks = addsPort ? before.all("task").filter((task) => !hasEnded(task)) : [];
+  const ofTasks = tasks.map(publishingOf).filter(restrictsPorts);
+  return publishing.flatMap(({ serviceId, spec, stored }) => {
+    const others = holders.filter(({ id }) => id !== serviceId).map((one) => one.spec!);
+    return [...having(others, newPorts(undefined, spec)), ...having(ofTasks, newPorts(stored?.spec, spec))]
+      .flatMap((held) => openingWarnings(held, spec))
+      .map((text) => `service ${spec.annotations?.name}: ${text}`);
+  });
+}
+
+/** Returns the keys of the ports with fixed numbers that a change adds. */
+function newPorts(before: PublishingSpec | undefined, after: PublishingSpec): readonly string[] {
+  const known = new Set(before?.endpoint?.ports.map(portKey));
+  return (after.endpoint?.ports ?? [])
+    .filter((port) => port.publishedPort !== 0 && !known.has(portKey(port)))
+    .map(portKey);
+}
+
+function having(specs: readonly PublishingSpec[], ports: readonly string[]): readonly PublishingSpec[] {
+  const keys = new Set(ports);
+  return specs.filter(({ endpoint }) => endpoint?.ports.some((port) => keys.has(portKey(port))));
 }
 
 function restrictsMeshPort({ spec }: Service): boolean {
