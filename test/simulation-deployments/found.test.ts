@@ -74,3 +74,26 @@ story(
   DEPLOY,
   { kind: "prune", nextMs: 10_000 },
 );
+story(
+  "a migration that a drain has stopped runs again with a change that replaces no task",
+  { migration: "service" },
+  edit({ web: "v1" }),
+  { ...DEPLOY, client: "docker", flags: ["--detach"], nextMs: 1000 },
+  ...["host1", "host2", "host3"].map((host): Step => ({ kind: "drain", host, forMs: 3000, nextMs: 1 })),
+);
+story(
+  "a port that comes back while its last task still runs does not open in silence",
+  { adminName: "admin", port: "host" },
+  edit({ port: "none" }),
+  { ...DEPLOY, nextMs: 100 },
+  edit({ port: "host", isPortLocal: false }),
+  DEPLOY,
+);
+story(
+  "a database that docker starts again during its renaming waits for its successor",
+  { dbName: "db" },
+  edit({ dbName: "postgres" }),
+  { ...DEPLOY, nextMs: 4000 },
+  edit({ dbName: "db" }),
+  { ...DEPLOY, client: "docker", flags: ["--detach"] },
+);

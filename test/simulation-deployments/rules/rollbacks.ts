@@ -53,7 +53,7 @@ export const rollbackRule: RuleMaker = (journal, broken) => {
       const now = services.flatMap((service) => stateOf(service, journal) ?? []);
       for (const state of acts[0]?.app.onFailure === "rollback" ? now : []) {
         const old = before.find(({ id }) => id === state.id);
-        if (old?.version) checkService(old, state);
+        if (old?.version && !(isDisplaced(state, now) && !soleWriter(journal))) checkService(old, state);
       }
       const act = soleWriter(journal);
       if (act) checkStack(act, now);
@@ -80,6 +80,11 @@ function stateOf(service: Service, { running }: Journal): State | undefined {
   const isUp =
     own.length >= (role === "web" ? replicasOf(service)! : 1) && own.every(({ version }) => version === wanted);
   return { id, name, role, version: isUp && canRun(wanted) ? wanted : undefined, message: updateStatus?.message ?? "" };
+}
+
+/** Whether a database, of which no update has failed, waits as rule 1 demands: it runs under its other name. */
+function isDisplaced({ role, version, message }: State, states: readonly State[]): boolean {
+  return role === "db" && !version && message === "" && states.some((one) => one.role === role && one.version);
 }
 
 function asksFor({ step, app }: Act, role: Role, version: string): boolean {
