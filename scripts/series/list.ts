@@ -102,6 +102,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "up/differential",
     "up/node-cluster",
     "up/node-unit",
+    "up/health-and-exits",
   ],
   /** `npm run replication`: replicated databases under random operations and power losses. */
   replication: ["cluster/replication"],

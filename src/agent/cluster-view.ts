@@ -5,6 +5,7 @@
 import {
   type Endpoint as EndpointRow,
   EndpointState,
+  RotationRole,
   type RowUpdate,
   type ServiceRow,
 } from "../api/generated/tswarm/v1/link.js";
@@ -20,6 +21,12 @@ export interface Endpoint extends EndpointRow {
 export function lifeState({ state, rotation }: Endpoint): EndpointState {
   if (!rotation) return state;
   return rotation.isStopping ? EndpointState.ENDPOINT_DRAINING : EndpointState.ENDPOINT_ACTIVE;
+}
+
+/** Whether a task will get traffic once its health check passes. That check may call the task's own service. */
+export function awaitsHealth({ state, rotation }: Endpoint): boolean {
+  if (!rotation) return state === EndpointState.ENDPOINT_CONNECTED;
+  return state === EndpointState.ENDPOINT_DRAINING && rotation.role === RotationRole.ROLE_UNHEALTHY;
 }
 
 /** Returns those of some interchangeable endpoints that this node can reach. If it seems to reach none, the probes may be wrong, so all are returned. */

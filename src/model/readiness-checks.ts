@@ -1,6 +1,8 @@
 /** Reads the labels that decide which running tasks of a service get its traffic. The module is pure. */
+import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { attempt } from "../async/attempt.js";
+import { hasComposeMeaning } from "./compose-meaning.js";
 import { containerLabel, type Label, oneOf } from "./labels/label.js";
 import { isJob } from "./service-spec.js";
 import { ownerName } from "./sidecars.js";
@@ -61,6 +63,15 @@ export function isReadinessLabel(name: string): boolean {
 /** Whether a task that fails its health check is left running. */
 export function keepsUnhealthy(task: TaskSpec | undefined): boolean {
   return containerLabelOf(task, ON_UNHEALTHY_LABEL) === "no-traffic";
+}
+
+export type CheckedTask = Partial<Pick<Task, "spec" | "serviceAnnotations">>;
+
+/** Says what becomes of a task that fails its health check. Under Compose nothing does: it is only reported. */
+export function whenUnhealthy({ spec, serviceAnnotations }: CheckedTask): "restart" | "no-traffic" | "report" {
+  if (keepsUnhealthy(spec)) return "no-traffic";
+  if (!hasComposeMeaning(serviceAnnotations?.labels) || containerLabelOf(spec, ON_UNHEALTHY_LABEL)) return "restart";
+  return primaryCheckOf(spec) ? "no-traffic" : "report";
 }
 
 /** Returns undefined for a task without a primary check, or with one that cannot be read. */

@@ -4,6 +4,7 @@
  */
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
+import { type CheckedTask, whenUnhealthy } from "./readiness-checks.js";
 
 export type Readiness =
   /** The task has no primary check, and gets traffic. */
@@ -12,7 +13,7 @@ export type Readiness =
   | "primary"
   /** It is healthy, but does not pass its primary check, and gets no traffic. */
   | "standby"
-  /** It fails its health check, but is left running, and gets no traffic. */
+  /** It fails its health check, but is left running. {@link whenUnhealthy} says whether it gets traffic. */
   | "unhealthy";
 
 const NOTE = /; (primary|standby|unhealthy)(?=;|$)/;
@@ -40,9 +41,16 @@ export function isSuperseded(task: Pick<Task, "status">): boolean {
   return readinessOf(task) === "standby" && task.status?.err === SUPERSEDED;
 }
 
+const UNHEALTHY = "task: unhealthy: ";
+
+/** Says how the health check has failed; undefined for a task that is not unhealthy. */
+export function illnessOf({ status }: Pick<Task, "status">): string | undefined {
+  return status?.err.startsWith(UNHEALTHY) ? status.err.slice(UNHEALTHY.length) : undefined;
+}
+
 /** Whether the error of a running task only says why it gets no traffic. */
 export function isReadinessError(err: string): boolean {
-  return err.startsWith("task: unhealthy: ") || err.startsWith(PRIMARY_FAULT);
+  return err.startsWith(UNHEALTHY) || err.startsWith(PRIMARY_FAULT);
 }
 
 export function withoutReadinessError(err: string): string {
@@ -55,7 +63,13 @@ export function readinessOf({ status }: Pick<Task, "status">): Readiness | undef
   return (NOTE.exec(status.message)?.[1] as Readiness | undefined) ?? "ready";
 }
 
-export function runsWithTraffic(task: Pick<Task, "status">): boolean {
+/** Returns the readiness that the load balancers know. */
+export function balancedAs(task: Pick<Task, "status"> & CheckedTask): Readiness | undefined {
   const readiness = readinessOf(task);
+  return readiness === "unhealthy" && whenUnhealthy(task) === "report" ? "ready" : readiness;
+}
+
+export function runsWithTraffic(task: Pick<Task, "status"> & CheckedTask): boolean {
+  const readiness = balancedAs(task);
   return readiness === "ready" || readiness === "primary";
 }

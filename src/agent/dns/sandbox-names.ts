@@ -33,6 +33,7 @@ export interface SandboxTask {
   readonly serviceId?: string;
   /** The name of its service's stack. */
   readonly stack?: string;
+  readonly hasComposeMeaning?: boolean;
   /** The task's own search domains; the host's when absent. */
   readonly searchDomains?: readonly string[];
   /** The IPv4 address of the task's own names where it is on no network that has names. */
@@ -162,9 +163,11 @@ export class SandboxNames {
   #lookupNearby(networkId: string, key: string): NameRecords | undefined {
     const zone = this.#zone(networkId);
     const sibling = zone.lookupInGroup(key, this.#task);
-    if (sibling || this.#task.stack === undefined) return sibling;
-    const own = zone.holders(key).filter((row) => this.#isOfStack(row));
-    return own.length > 0 ? zone.lookupAmong(key, own) : undefined;
+    if (sibling) return sibling;
+    const holders = zone.holders(key);
+    const own = holders.filter((row) => this.#isOfStack(row));
+    if (own.length === 0) return zone.lookupOwn(key, holders, this.#task);
+    return zone.lookupOwn(key, own, this.#task) ?? zone.lookupAmong(key, own);
   }
 
   /** Rows of earlier releases and of Docker name no stack. But a stack's service is called STACK_NAME, and has NAME as an alias. */

@@ -8,7 +8,7 @@
  *   3. a task's name or alias: the active tasks that have it, or else those that stop, or else those that start
  *
  * In 2 and 3, the starting tasks of a service that asks for it count too. They never do in 1, by which clients spread their requests.
- * The members of a group are the exception to 1: see {@link NetworkZone.lookupInGroup}.
+ * The exceptions to 1 are {@link NetworkZone.lookupInGroup} and {@link NetworkZone.lookupOwn}.
  * Tasks that this node cannot reach are left out, unless a name has no others.
  *
  * So no task can take over a service's name by using it as its own. A service's name is known as long as its row exists, with or
@@ -16,7 +16,14 @@
  */
 import { EndpointKind, EndpointState, RotationRole, ServiceResolution } from "../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { type ClusterView, type Endpoint, lifeState, preferReachable, type ServiceRow } from "../cluster-view.js";
+import {
+  awaitsHealth,
+  type ClusterView,
+  type Endpoint,
+  lifeState,
+  preferReachable,
+  type ServiceRow,
+} from "../cluster-view.js";
 import { nameKey } from "./name.js";
 import { isAddress, type NameRecords, NO_ADDRESSES, type RecordSet, recordSet } from "./record-set.js";
 
@@ -34,6 +41,12 @@ interface NameEntry {
   readonly endpoints: Set<string>;
   /** The records are built on demand, and dropped when something that they depend on changes. */
   records?: NameRecords;
+}
+
+interface Asker {
+  readonly id: string;
+  readonly serviceId?: string;
+  readonly hasComposeMeaning?: boolean;
 }
 
 /** The properties of the node that its zones depend on. */
@@ -87,7 +100,7 @@ export class NetworkZone {
    * one member leads to its task in any state. A name of several members does so only while none of them is healthy.
    * @returns undefined unless a service of the group has the name
    */
-  lookupInGroup(key: string, asker: { readonly id: string; readonly serviceId?: string }): NameRecords | undefined {
+  lookupInGroup(key: string, asker: Asker): NameRecords | undefined {
     const group = this.#services.get(asker.serviceId ?? "")?.group;
     const entry = this.#names.get(key);
     if (group === undefined || !entry) return undefined;
@@ -103,12 +116,24 @@ export class NetworkZone {
       return this.#records({ ...entry, services }, TASK_TTL_SECONDS);
     }
     const own = isOneMember && tasks.find(({ taskId }) => taskId === asker.id);
-    const chosen = own ? [own] : this.#namesakes(tasks);
-    const four = new AddressCollector(4);
-    const six = new AddressCollector(6);
-    four.addTasks(chosen, ({ address }) => address);
-    six.addTasks(chosen, ({ address6 }) => address6);
-    return { four: four.records(), six: six.records() };
+    return recordsOf(own ? [own] : this.#namesakes(tasks));
+  }
+
+  /**
+   * Gives a task its own address for a name of its service that has no other, so that its health check can call it. The
+   * only replica of a Compose service always gets it, since programs also listen on that name.
+   * @param holders those of the name's {@link holders} that count for the task
+   */
+  lookupOwn(key: string, holders: readonly ServiceRow[], asker: Asker): NameRecords | undefined {
+    const { id, serviceId = "", hasComposeMeaning } = asker;
+    if (!this.#names.get(key)?.services.has(serviceId)) return undefined;
+    const isEmpty = this.lookupAmong(key, holders) === NO_ADDRESSES;
+    if (!isEmpty && !hasComposeMeaning) return undefined;
+    const tasks = holders.flatMap((row) => this.#tasksOf(row.serviceId));
+    const own = tasks.find(({ taskId }) => taskId === id);
+    if (!own) return undefined;
+    const isOnly = hasComposeMeaning && tasks.every((task) => slotKey(task) === slotKey(own));
+    return isOnly || (isEmpty && awaitsHealth(own)) ? recordsOf([own]) : undefined;
   }
 
   /** Returns the name of the task or service that has an address. */
@@ -303,6 +328,14 @@ class AddressCollector {
   records(): RecordSet {
     return recordSet(this.addresses, this.#ttlSeconds, this.family);
   }
+}
+
+function recordsOf(tasks: readonly Endpoint[]): NameRecords {
+  const four = new AddressCollector(4);
+  const six = new AddressCollector(6);
+  four.addTasks(tasks, ({ address }) => address);
+  six.addTasks(tasks, ({ address6 }) => address6);
+  return { four: four.records(), six: six.records() };
 }
 
 /** Builds the zone of one network from scratch. Changes that are applied one by one must lead to the same result. */

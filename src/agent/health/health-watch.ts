@@ -107,7 +107,7 @@ export class HealthWatch implements HealthMonitor {
       state = afterCheck(state, times, result.status === 0, beganMs);
       if (result.status === 0) this.#onHealth?.(undefined);
       if (state.phase === "unhealthy" && this.#onHealth) {
-        if (phase === "healthy") this.#onHealth(unhealthyText(state.failures, result, times.timeoutMs));
+        this.#onHealth(unhealthyText(state.failures, result, times.timeoutMs));
         state = { phase, failures: state.failures };
       }
       if (state.phase === "healthy") this.#resolveHealthy();

@@ -41,6 +41,7 @@ import { servicePeers } from "./rows/service-peers.js";
 import {
   type SandboxSockets,
   silentPortsNote,
+  untilAlone,
   untilListening,
   untilServed,
   type WaitContext,
@@ -295,6 +296,10 @@ export class AgentNetwork implements TaskNetwork {
       if (options.signal?.aborted || !starting()) return;
     }
     await this.#admission.admit(task.id, options);
+  }
+
+  untilAlone(taskId: string, signal: AbortSignal): Promise<void> {
+    return untilAlone(() => this.#taskIn(taskId, EndpointState.ENDPOINT_CONNECTED), this.#waitContext(taskId), signal);
   }
 
   setReadiness(taskId: string, readiness: Readiness): void {

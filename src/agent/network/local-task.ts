@@ -7,6 +7,7 @@ import { PortConfig_Protocol, PortConfig_PublishMode } from "../../api/generated
 import type { HttpTarget } from "../../api/generated/tswarm/v1/ingress.js";
 import type { ListeningPorts } from "../../api/generated/tswarm/v1/link.js";
 import { bareAddress, canonicalPrefix, withPrefixLength } from "../../model/address.js";
+import { hasComposeMeaning } from "../../model/compose-meaning.js";
 import { mayAdministerNetwork, readHostPrivileges } from "../../model/host-privileges.js";
 import { askedTarget, portNumbers } from "../../model/http-targets.js";
 import { hasClosedDns } from "../../model/internal-dns.js";
@@ -77,6 +78,7 @@ export interface LocalTask {
   readonly name: string;
   readonly slot: number;
   readonly serviceId: string;
+  readonly hasComposeMeaning?: boolean;
   readonly serviceName: string;
   /** The name of its service's stack. */
   readonly stack?: string;
@@ -178,6 +180,7 @@ export function readTask(
       name: taskName(task),
       slot: task.slot,
       serviceId: task.serviceId,
+      ...(hasComposeMeaning(task.serviceAnnotations?.labels) && { hasComposeMeaning: true }),
       serviceName: task.serviceAnnotations?.name ?? "",
       ...(stack && { stack }),
       ...(ipv6Egress && { ipv6Egress }),

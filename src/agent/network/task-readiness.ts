@@ -127,6 +127,15 @@ export function untilServed(
   });
 }
 
+/** Waits until no other task of the service gets new connections. */
+export function untilAlone(
+  task: () => LocalTask | undefined,
+  context: WaitContext,
+  signal: AbortSignal,
+): Promise<void> {
+  return until(task, { ...context, signal }, (_, local) => !context.peers?.(local).isAnotherServing);
+}
+
 /** Polls until the wait is over, the task is removed, or the signal is aborted. */
 async function until(
   find: () => LocalTask | undefined,

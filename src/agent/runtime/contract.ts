@@ -85,7 +85,7 @@ export interface HealthOptions {
   /** Called after each check of a task that was never healthy, with one line that says why it is not healthy yet. */
   readonly onNotYet: (reason: string) => void;
   /**
-   * With it, the task is never unhealthy for good, and its checks go on. Once the task has been healthy, this is called with the reason when it is
+   * With it, the task is never unhealthy for good, and its checks go on. This is called with the reason when it is
    * unhealthy, and with undefined when it is healthy. A call may repeat the last one.
    */
   readonly onHealth?: ((reason: string | undefined) => void) | undefined;

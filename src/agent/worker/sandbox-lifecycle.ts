@@ -38,6 +38,8 @@ export interface TaskNetwork {
   connect(task: Task, hostname?: string): Promise<TaskSandbox>;
   /** Puts the running task into rotation, in DNS and in the load balancers, once it listens on its ports. Idempotent. */
   activate(task: Task, options?: ActivateOptions): Promise<void>;
+  /** Waits as long as the task is out of rotation while another one of its service is in, or until the signal is aborted. */
+  untilAlone?(taskId: string, signal: AbortSignal): Promise<void>;
   /**
    * Tells whether a task that runs gets its service's traffic, from now on or from its activation. Without this call, a new task is "ready", and one
    * that is adopted stays as it was.

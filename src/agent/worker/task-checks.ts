@@ -5,6 +5,7 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { aborted } from "../../async/timeout.js";
 import { taskLabel } from "../../model/labels/task-label.js";
 import { RESIGN_MS } from "../../model/primary-claims.js";
 import { withoutOutput } from "../../model/program-output.js";
@@ -18,20 +19,23 @@ import {
 } from "../../model/readiness.js";
 import {
   hasSinglePrimary,
-  keepsUnhealthy,
   type PrimaryCheck,
   primaryCheckOf,
   usesReadiness,
+  whenUnhealthy,
 } from "../../model/readiness-checks.js";
 import { ownerName } from "../../model/sidecars.js";
 import { execCheck } from "../health/exec-check.js";
 import { TaskHealth } from "../health/health-watch.js";
 import { PrimaryWatch } from "../health/primary-watch.js";
-import { type TaskController, TaskError } from "../runtime/contract.js";
+import { type HealthMonitor, type TaskController, TaskError } from "../runtime/contract.js";
 import type { TaskDependencies } from "./task-dependencies.js";
 import type { StepStatus } from "./task-step.js";
 
 export class TaskChecks extends TaskHealth {
+  /** Whether the task gets traffic whatever its health check says. */
+  readonly onlyReports: boolean;
+  readonly #fellIll = new AbortController();
   readonly #deps: Pick<TaskDependencies, "clock" | "log" | "network">;
   readonly #task: () => Task;
   readonly #amend: (change: Partial<StepStatus>) => void;
@@ -56,15 +60,17 @@ export class TaskChecks extends TaskHealth {
   constructor(dependencies: TaskDependencies, task: () => Task, amend: (change: Partial<StepStatus>) => void) {
     const { spec, status } = task();
     const onChange = (reason: string | undefined) => this.#setIllness(reason);
-    super(dependencies.clock, (reason) => this.notYet(reason), keepsUnhealthy(spec) ? onChange : undefined);
+    const action = whenUnhealthy(task());
+    super(dependencies.clock, (reason) => this.notYet(reason), action === "restart" ? undefined : onChange);
+    this.onlyReports = action === "report";
     this.#deps = dependencies;
     this.#task = task;
     this.#amend = amend;
-    this.#isUsed = usesReadiness(spec);
+    this.#isUsed = this.onlyReports || usesReadiness(spec);
     this.#isSidecar = ownerName(spec) !== undefined;
     this.#check = this.#isSidecar ? undefined : primaryCheckOf(spec);
     const recorded = readinessOf({ status });
-    const err = isReadinessError(status?.err ?? "") ? status!.err : "";
+    const err = recorded && isReadinessError(status?.err ?? "") ? status!.err : "";
     if (!this.#check) this.#role = "ready";
     else this.#role = recorded === "primary" ? "primary" : "standby";
     if (recorded === "unhealthy") this.#illness = err;
@@ -73,7 +79,12 @@ export class TaskChecks extends TaskHealth {
 
   /** Reports why the task is not healthy yet, while it is starting. */
   notYet(reason: string): void {
-    if (this.#task().status?.state === TaskState.STARTING) this.#amend({ err: reason });
+    if (this.#isStarting) this.#amend({ err: this.#illness ?? reason });
+  }
+
+  /** Resolves when the task counts as running: once it is healthy, or has a verdict that is only reported. */
+  untilRunning({ healthy }: HealthMonitor): Promise<void> {
+    return this.onlyReports ? Promise.race([healthy, aborted(this.#fellIll.signal)]) : healthy;
   }
 
   /** Must be called before the task is put into rotation, also when it is adopted. */
@@ -129,6 +140,10 @@ export class TaskChecks extends TaskHealth {
     };
   }
 
+  get #isStarting(): boolean {
+    return this.#task().status?.state === TaskState.STARTING;
+  }
+
   get #readiness(): Readiness {
     return this.#illness === undefined ? this.#role : "unhealthy";
   }
@@ -149,6 +164,11 @@ export class TaskChecks extends TaskHealth {
   }
 
   #setIllness(reason: string | undefined): void {
+    if (reason !== undefined) {
+      // It has no traffic to lose yet.
+      if (this.#isStarting && !this.#hasBegun && !this.onlyReports) return;
+      this.#fellIll.abort();
+    }
     // Later failures do not replace the reason, because each status is an entry in the managers' log.
     this.#illness = reason === undefined ? undefined : this.#illness || reason;
     // That a task is healthy does not confirm the role that an earlier agent has recorded.
@@ -170,7 +190,7 @@ export class TaskChecks extends TaskHealth {
   #tell(): void {
     if (this.#told === this.#readiness) return;
     this.#told = this.#readiness;
-    if (!this.#isSidecar) this.#deps.network.setReadiness?.(this.#task().id, this.#told);
+    if (!this.#isSidecar && !this.onlyReports) this.#deps.network.setReadiness?.(this.#task().id, this.#told);
   }
 }
 

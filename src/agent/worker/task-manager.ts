@@ -65,6 +65,7 @@ export class TaskManager {
   #isAbandoned = false;
   #isPreparationLost = false;
   #wasActivated = false;
+  #isChecked = false;
   #removing = false;
   #detached = false;
   #change = new AbortController();
@@ -92,7 +93,7 @@ export class TaskManager {
     );
     this.#shared = new SharedSandbox(task, dependencies.shared ?? new Map(), {
       controller: () => this.#controller,
-      sandbox: () => (this.#wasActivated || this.#state === TaskState.RUNNING ? this.#sandbox.current : undefined),
+      sandbox: () => (this.#isChecked || this.#state === TaskState.RUNNING ? this.#sandbox.current : undefined),
       wake: () => this.#wake(),
     });
   }
@@ -332,14 +333,31 @@ export class TaskManager {
     throw new TaskError(failure, true);
   }
 
-  /** Waits until the task is healthy. One with a health check gets no traffic, and does not count as running, before that. */
+  /** Waits until the task is healthy. As a rule, one with a health check gets no traffic, and does not count as running, before that. */
   async #awaitHealthy(controller: TaskController, change: AbortSignal): Promise<CallOutcome> {
     const watch = this.#checks.watch(controller, "starting");
     if (watch) {
-      const outcome = await this.#awaitExit(controller, watch, change, watch.healthy);
+      const early = this.#checks.onlyReports && (await this.#serveUnchecked(controller, watch, change));
+      const outcome = early || (await this.#awaitExit(controller, watch, change, this.#checks.untilRunning(watch)));
       if (outcome) return outcome;
     }
+    this.#isChecked = !this.#isUnwanted;
     return this.#activate(controller);
+  }
+
+  /** Gives a task traffic before it is healthy, as Compose does, unless another one serves. @returns what has prevented that */
+  async #serveUnchecked(
+    controller: TaskController,
+    watch: HealthMonitor,
+    change: AbortSignal,
+  ): Promise<CallOutcome | undefined> {
+    const over = new AbortController();
+    const due = Promise.race([watch.healthy, this.#deps.network.untilAlone?.(this.#task.id, over.signal)]);
+    const outcome = await this.#awaitExit(controller, watch, change, due).finally(() => over.abort(CHANGED));
+    if (outcome || (await this.#activate(controller)) === INTERRUPTED) return outcome ?? INTERRUPTED;
+    // This status has the process, for which the dependents wait.
+    this.#amend({ message: "waiting for its health check" });
+    return undefined;
   }
 
   async #activate(controller: TaskController): Promise<CallOutcome> {

@@ -181,6 +181,7 @@ export function replicasText(service: Service, counts: Counts): string {
       // Nodes on which the job has completed no longer count as desired.
       return `${running} (${completedTasks}/${desiredTasks + completedTasks} completed)`;
     default: {
+      if (completedTasks > 0) return `${running} (${completedTasks} completed)`;
       const maxReplicas = spec?.task?.placement?.maxReplicas ?? 0;
       return maxReplicas > 0 ? `${running} (max ${maxReplicas} per node)` : running;
     }

@@ -86,7 +86,7 @@ export function taskJson(task: Task, nodeOf: NameOf, nodeStateOf: NameOf): Recor
     since: timestampText(task.status?.timestamp),
     message: task.status?.message ?? "",
     error: taskError(task),
-    ...(usesReadiness(task.spec) && { role: roleOf(task) }),
+    ...(hasRole(task) && { role: roleOf(task) }),
     runs: runtimeText(task.spec),
     addresses: task.networks.flatMap(({ addresses }) => addresses),
     ports: taskPorts(task),
@@ -127,15 +127,19 @@ function imageColumn(tasks: readonly Task[], isFull: boolean): Column<TaskRow>[]
   ];
 }
 
-/** The column is there only for tasks that may run without getting traffic. */
+function hasRole(task: Task): boolean {
+  return usesReadiness(task.spec) || (isWanted(task) && readinessOf(task) === "unhealthy");
+}
+
+/** The column is there only for tasks that are unhealthy, or may run without getting traffic. */
 function roleColumn(tasks: readonly Task[]): Column<TaskRow>[] {
-  return tasks.some(({ spec }) => usesReadiness(spec)) ? [{ title: "ROLE", value: ({ task }) => roleOf(task) }] : [];
+  return tasks.some(hasRole) ? [{ title: "ROLE", value: ({ task }) => roleOf(task) }] : [];
 }
 
 /** A task that was given up with its node keeps its last status for good. */
 function roleOf(task: Task): string {
   if (isWanted(task) && isSuperseded(task)) return "superseded";
-  return (usesReadiness(task.spec) && isWanted(task) && readinessOf(task)) || "";
+  return (hasRole(task) && isWanted(task) && readinessOf(task)) || "";
 }
 
 /** Returns a task's image, with the ids of a local one: "app:1 (id 0123456789ab)". */

@@ -36,7 +36,7 @@ export async function untilRunning(
   const waitTimeoutMs = Math.min(options.waitTimeoutMs ?? RESTART_MS, RESTART_MS);
   const running = await poll({ ...options, waitTimeoutMs }, async () => {
     const { statuses } = await connection.call(ControlService.listServiceStatuses, { services: [...serviceIds] });
-    return statuses.every(({ runningTasks, desiredTasks }) => runningTasks >= desiredTasks) || undefined;
+    return statuses.every((one) => one.runningTasks + one.completedTasks >= one.desiredTasks) || undefined;
   });
   return running ?? false;
 }

@@ -6,7 +6,7 @@ import { serviceRouting } from "../../model/http-routes.js";
 import { MAY_BE_AWAY } from "../../model/member-budget.js";
 import { awaitedStep } from "../../model/pre-start.js";
 import { conflictNoteOf } from "../../model/project-files-note.js";
-import { readinessOf } from "../../model/readiness.js";
+import { illnessOf, readinessOf, runsWithTraffic } from "../../model/readiness.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
 import { silentRouteText, updateBlocker, waitsForRoute } from "../../model/silent-routes.js";
@@ -48,9 +48,9 @@ export function assess(view: ServiceView): Progress {
   const silence = current.map(silenceOf).find(Boolean);
   const conflicts = current.map(conflictNoteOf).find(Boolean);
   const ofEngine = current.map(engineWarningOf).find(Boolean);
-  const isUnhealthy = current.some((task) => readinessOf(task) === "unhealthy");
+  const unhealthy = current.find((task) => readinessOf(task) === "unhealthy");
   const warning = [
-    isUnhealthy && "that is unhealthy and gets no traffic",
+    unhealthy && unhealthyText(unhealthy),
     silence && `that ${silence}`,
     conflicts && `that lacks the project's version of ${conflicts}, which the application has changed`,
     ofEngine && `of which Docker warns: ${ofEngine}`,
@@ -73,6 +73,10 @@ export function assess(view: ServiceView): Progress {
     converged: !busy && running === wanted && slots.length === wanted && stopping === 0,
     failure: failureOf(service, rollbackWanted) ?? (busy ? updateFailure(view) : convergenceFailure(view)),
   };
+}
+
+function unhealthyText(task: Task): string {
+  return `that is unhealthy${runsWithTraffic(task) ? `: ${illnessOf(task)}` : " and gets no traffic"}`;
 }
 
 /** Shows what an update waits for at the slot whose turn it is. */
@@ -140,6 +144,7 @@ function slotsOf(
       nodeId: (current ?? active[0]!).nodeId,
       state: wait ? TaskState.STARTING : (current?.status?.state ?? (current ? TaskState.NEW : undefined)),
       reason: wait ? `it ${wait}` : current ? reasonOf(current, inSlot, upToDate) : "",
+      ...(current?.status?.runtimeStatus && { hasProcess: true }),
     });
   }
   return slots.sort((a, b) => a.slot - b.slot || (a.key < b.key ? -1 : 1));

@@ -2,6 +2,7 @@
 
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { mayFinish } from "../../model/runs-once.js";
 import { isJob } from "../../model/service-spec.js";
 import { atMostOneSetting, namesVolumes } from "../../model/volume-use.js";
 import type { Connection } from "../connection.js";
@@ -10,6 +11,7 @@ import { listNodes, listTasks, nodeName, serviceName } from "../objects.js";
 import { withFailover } from "../patient-connection.js";
 import { type PollOptions, poll } from "../poll.js";
 import { assess, isUpdating } from "./assess.js";
+import { progressOf } from "./assess-completed.js";
 import { FailedAttempts } from "./failed-attempts.js";
 import { StopWatch } from "./unstopped.js";
 import { isStopping, type Progress, type ServiceView } from "./view.js";
@@ -47,7 +49,7 @@ export async function untilConverged(
   const stops = new StopWatch();
   const attempt = async () => {
     const seen = await view(withFailover(connection, polling), awaited, nodeNames);
-    const progress = assess(seen);
+    const progress = mayFinish(seen.service.spec) ? progressOf(seen) : assess(seen);
     // A task may fail and be replaced between two polls.
     if (attempts.note(seen)) convergedAtMs = undefined;
     const failure = progress.failure ?? repeatedFailure(seen, attempts) ?? stops.failure(seen, polling.now());

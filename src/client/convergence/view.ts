@@ -15,6 +15,8 @@ export interface SlotProgress {
   readonly state: TaskState | undefined;
   /** The reason why the task is not running; empty when nothing is known. */
   readonly reason: string;
+  /** Whether the task's program has been started. A task is STARTING both before that and until it is healthy. */
+  readonly hasProcess?: boolean;
 }
 
 /** The prefix of a reason that comes from the previous task of the slot, because the present one has none yet. */

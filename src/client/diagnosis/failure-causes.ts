@@ -195,7 +195,7 @@ export function givenUpCause(serviceCase: ServiceCase, task: Task): Cause {
 export function stuckCause(serviceCase: ServiceCase, task: Task): Cause {
   const { snapshot } = serviceCase;
   const err = errorText(snapshot, task);
-  const checkResult = readNotHealthyYet(err);
+  const checkResult = readNotHealthyYet(err) ?? readUnhealthy(err);
   if (checkResult !== undefined) return healthCause(serviceCase, task, "has not passed yet", checkResult);
   if (err) return quotingStartCause(serviceCase, task, err);
   const node = snapshot.nodes.get(task.nodeId);

@@ -23,8 +23,11 @@ export function takesTraffic({ state, tasks }: Slot): boolean {
 export function unhealthyCause(serviceCase: ServiceCase, task: Task): Cause {
   const { snapshot } = serviceCase;
   const { text, output } = taskError(snapshot, task);
+  const effect = runsWithTraffic(task)
+    ? "keeps running and gets traffic, as under Compose, but"
+    : "gets no traffic while";
   const cause = {
-    text: `${placed(serviceCase, task)} gets no traffic while its health check fails: ${readUnhealthy(text) ?? text}`,
+    text: `${placed(serviceCase, task)} ${effect} its health check fails: ${readUnhealthy(text) ?? text}`,
     output,
     command: tsctl("task logs --tail 50", task.id),
   };

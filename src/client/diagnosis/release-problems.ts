@@ -50,7 +50,7 @@ export function releaseProblems(snapshot: ClusterSnapshot, nowMs: number): reado
               .filter(({ name }) => lacking.has(name)),
         summary: `it ${isGuess ? "may have" : "has"} only a part of release ${number}`,
         cause: cause.join("; "),
-        command: canGoBack ? tsctl("stack rollback", stack) : deployCommand(stack),
+        command: canGoBack ? tsctl("stack rollback", stack) : deployCommand(snapshot, stack),
         sinceMs: timestampMs(half.time),
       },
     ];

@@ -7,10 +7,12 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import { withoutValues } from "../../model/hidden-values.js";
 import { awaitedStep, isPausedByStep, PRE_START_OF_LABEL } from "../../model/pre-start.js";
 import { splitOutput } from "../../model/program-output.js";
+import { mayFinish } from "../../model/runs-once.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { readFailedTask, readHold } from "../../model/sentences.js";
 import { isJob } from "../../model/service-spec.js";
 import { waitsForRoute } from "../../model/silent-routes.js";
+import { isSameTask } from "../../model/task-meaning.js";
 import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
 import { serviceName } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
@@ -67,10 +69,19 @@ export function diagnoseService(serviceCase: ServiceCase, only?: Task): ServiceD
       ? slotProblems(serviceCase, slots, counts.summary)
       : emptyGlobalProblems(serviceCase, counts.summary);
   const ofPrimary = primaryProblems(serviceCase, slots, counts.summary).map((problem) => ({ problem }));
+  // A seed's first attempt may have paused its update, which has nothing left to do.
+  const isFinished =
+    mayFinish(service.spec) &&
+    slots.length > 0 &&
+    slots.every(({ state, tasks }) => state === "done" && isSameTask(tasks[0]!.spec, service.spec?.task));
   return {
     ...counts,
     slots,
-    problems: [...withUpdate(serviceCase, ofSlots, counts), ...ofPrimary, ...ofSchedule(serviceCase)],
+    problems: [
+      ...(isFinished ? [] : withUpdate(serviceCase, ofSlots, counts)),
+      ...ofPrimary,
+      ...ofSchedule(serviceCase),
+    ],
   };
 }
 

@@ -56,8 +56,8 @@ export function withStackAdvice(snapshot: ClusterSnapshot, problems: readonly Pr
     if (!stack) return problem;
     const advice =
       (verb === "rollback" && rollbackAdvice(snapshot, stack, name)) ||
-      (verb === "scale" && changeAdvice(stack, name, ["--replicas"])) ||
-      (verb === "update" && changeAdvice(stack, name, args));
+      (verb === "scale" && changeAdvice(snapshot, stack, name, ["--replicas"])) ||
+      (verb === "update" && changeAdvice(snapshot, stack, name, args));
     if (!advice) return problem;
     const { notes, command = problem.command } = advice;
     return { ...problem, cause: [problem.cause, ...notes].join("; "), command, hasStackAdvice: true };
@@ -71,12 +71,17 @@ function rollbackAdvice(snapshot: ClusterSnapshot, stack: string, name: string):
   return wayBack?.services.includes(name) ? { notes, command: tsctl("stack rollback", stack) } : { notes };
 }
 
-function changeAdvice(stack: string, name: string, [flag = "", value = ""]: readonly string[]): Advice | undefined {
+function changeAdvice(
+  snapshot: ClusterSnapshot,
+  stack: string,
+  name: string,
+  [flag = "", value = ""]: readonly string[],
+): Advice | undefined {
   // These belong in no file.
   if (flag === "--force" || flag === "--with-registry-auth" || value.startsWith(`${ALLOW_LABEL}=`)) return undefined;
   const place = `of ${name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name} in the Compose file`;
   const edit = LABEL_EDITS[flag]?.(value);
-  if (edit) return { notes: [`${edit} deploy.labels ${place}`], command: deployCommand(stack) };
+  if (edit) return { notes: [`${edit} deploy.labels ${place}`], command: deployCommand(snapshot, stack) };
   return {
     notes: [
       `also change ${COMPOSE_KEYS[flag] ?? "that setting"} ${place}, or the next deployment of ${stack} undoes the command`,

@@ -1,6 +1,7 @@
 /** Small questions about the stacks of a snapshot. This module is pure. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ListDeploymentsResponse_Entry as Entry, WayBack } from "../../api/generated/tswarm/v1/deployments.js";
+import { hasComposeMeaning } from "../../model/compose-meaning.js";
 import { isOver } from "../../model/deployments.js";
 import { stackOf } from "../../model/labels/stack-labels.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
@@ -37,6 +38,7 @@ export function migrationNotes(wayBack: WayBack | undefined): readonly string[] 
   ];
 }
 
-export function deployCommand(stack: string): string {
-  return tsctl("stack deploy -c FILE", stack);
+export function deployCommand(snapshot: ClusterSnapshot, stack: string): string {
+  const isProject = servicesOfStack(snapshot, stack).some(({ spec }) => hasComposeMeaning(spec?.annotations?.labels));
+  return tsctl(isProject ? "up -p" : "stack deploy -c FILE", stack);
 }

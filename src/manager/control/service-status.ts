@@ -3,9 +3,12 @@
 import type { ListServiceStatusesResponse_ServiceStatus as ServiceStatus } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { hasFinished, mayFinish } from "../../model/runs-once.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import type { StoreReader } from "../../store/tables.js";
 import { iterationOf } from "../orchestrator/new-task.js";
+import { isOpen, newestTask } from "../orchestrator/slot.js";
+import { SlotTable } from "../orchestrator/slot-table.js";
 import { isWanted, stateOf } from "../task-life.js";
 
 /** Counts the tasks of a service; all counts are zero when the service does not exist. */
@@ -19,8 +22,16 @@ export function serviceStatus(serviceId: string, read: StoreReader): ServiceStat
     serviceId,
     desiredTasks: desiredTasks(service, tasks, read),
     runningTasks: tasks.filter((task) => stateOf(task) === TaskState.RUNNING && isReachable(task, read)).length,
-    completedTasks: iteration === undefined ? 0 : tasks.filter(isCompleted).length,
+    completedTasks: iteration === undefined ? finishedSlots(service, read) : tasks.filter(isCompleted).length,
   };
+}
+
+/** Counts the slots that have done their work, and so lack no task. */
+export function finishedSlots({ id, spec }: Pick<Service, "id" | "spec">, read: StoreReader): number {
+  if (!mayFinish(spec)) return 0;
+  const table = new SlotTable(spec?.mode?.$case === "global");
+  for (const task of read.find("task", "service", id)) table.put(task);
+  return [...table.slots()].filter((slot) => isOpen(slot) && hasFinished(newestTask(slot)!)).length;
 }
 
 /** A scheduled job wants only the tasks of its runs that are under way, and so lacks none between them. */

@@ -17,6 +17,7 @@ import {
   lastWorking,
   previousRelease,
 } from "../../model/releases.js";
+import { mayFinish, wouldRunAgain } from "../../model/runs-once.js";
 import { asWritten } from "../../model/service-images.js";
 import { failedPrecondition, notFound } from "../../rpc/status-error.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
@@ -141,7 +142,9 @@ export function planService(read: StoreReader, release: Release, { name, id, rev
   const spec = present ? withPresentState(old, present.spec!, isScaledSince) : old;
   const changes = present ? serviceChanges({ spec: withoutCredentials(present.spec!) }, { spec }, read) : [];
   // An old migration must not run against the present data. What was found has no file that tells which services are.
-  const isSkipped = runsOnce(spec, release.state === State.FOUND ? [release, ...later] : [release]);
+  const isSkipped =
+    runsOnce(spec, release.state === State.FOUND ? [release, ...later] : [release]) ||
+    (mayFinish(spec) && wouldRunAgain({ spec, specVersion: kept.specVersion }, read.find("task", "service", id)));
   const write = present ? Action.UPDATE : Action.CREATE;
   const action = present && changes.length === 0 ? Action.KEEP : isSkipped ? Action.SKIP : write;
   return { action, spec, changes, present, specVersion: present?.id === id ? kept.specVersion : undefined };

@@ -4,7 +4,7 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type Release, type ReleasedService, ReleaseOrigin } from "../../api/generated/tswarm/v1/releases.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { hasRunToEnd, isMigration } from "../../model/runs-once.js";
+import { hasRunToEnd, isMigration, mayFinish, wouldRunAgain } from "../../model/runs-once.js";
 import { hasSchedule, PAUSED_LABEL } from "../../model/schedules/labels.js";
 import { specChanges } from "../../model/spec-changes.js";
 import { heldNode, withHold } from "../../model/volume-hold.js";
@@ -83,7 +83,23 @@ export function withMigrations(read: StoreReader, release: Release, earlier: rea
     const tasks = read.find("task", "service", id);
     const same = earlier.filter((one) => isDeepStrictEqual(releasedAs(one, name), { name, id, revision }));
     const isUnnamed = runsOnce(spec, same, hasRunToEnd(spec, tasks) ? tasks : []) && !runsOnce(spec, [plain]);
-    return isUnnamed ? { service: "", needs: name, condition: "completed", isOptional: false } : [];
+    return isUnnamed ? unnamedMigration(name) : [];
   });
   return further.length > 0 ? having([...named, ...further]) : plain;
+}
+
+/** Adds the services that have finished since the release was made, since a deployment does not wait for their end. */
+export function withFinished(read: StoreReader, release: Release): Release {
+  const finished = release.services.filter(({ id }) => {
+    const service = read.get("service", id);
+    if (!service?.spec || !mayFinish(service.spec) || runsOnce(service.spec, [release])) return false;
+    return isAsIn(read, service, release) && wouldRunAgain(service, read.find("task", "service", id));
+  });
+  if (finished.length === 0) return release;
+  const dependencies = [...(release.origin?.dependencies ?? []), ...finished.map(({ name }) => unnamedMigration(name))];
+  return { ...release, origin: ReleaseOrigin.fromPartial({ ...release.origin, dependencies }) };
+}
+
+function unnamedMigration(needs: string): ReleaseOrigin["dependencies"][number] {
+  return { service: "", needs, condition: "completed", isOptional: false };
 }

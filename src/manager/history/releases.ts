@@ -24,7 +24,7 @@ import { withImageCommit } from "./release-commit.js";
 import { judgedReleases, unrecorded } from "./release-convergence.js";
 import { releasedSpecs } from "./release-needs.js";
 import { allKeptReleases, RELEASES, releasesOf, removeReleases, servicesOf, stackOf } from "./release-records.js";
-import { withMigrations } from "./release-versions.js";
+import { withFinished, withMigrations } from "./release-versions.js";
 import { orphanedRevisions, removeRevisions, storePresentRevision } from "./revision-records.js";
 
 /** Enough for a stack of a thousand services. */
@@ -71,6 +71,10 @@ export function beginRelease(tx: Transaction, request: BeginReleaseRequest, auth
 
 /** Makes a release of what the stack runs, whoever has written it. @returns the number of the newest release */
 function recordPresent(tx: Transaction, stack: string): number {
+  for (const release of releasesOf(tx, stack)) {
+    const marked = withFinished(tx, release);
+    if (marked !== release) save(tx, marked);
+  }
   const releases = judgedReleases(tx, stack);
   const newest = releases.at(-1);
   const last = newest?.number ?? 0;

@@ -5,7 +5,7 @@ import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/do
 import { Endpoint, EndpointKind, EndpointState } from "../../api/generated/tswarm/v1/link.js";
 import { TUNNEL_ADDRESS_LABEL } from "../../model/labels/node-labels.js";
 import { taskName } from "../../model/labels/task-label.js";
-import { readinessOf } from "../../model/readiness.js";
+import { balancedAs } from "../../model/readiness.js";
 import { getsTraffic, rotatedRow } from "../../model/rotation.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isOnNode, isWanted, stateOf } from "../task-life.js";
@@ -22,7 +22,7 @@ export function storedRows(read: StoreReader, nodeId: string, ingressId: string 
     const ofTask = task && { taskName: taskName(task), slot: task.slot };
     const mac = macFromAddress(own.address);
     const row = Endpoint.fromPartial({ ...own, ...ofTask, id, nodeId, mac, tunnelAddress, state: rowState(task) });
-    const readiness = (task && readinessOf(task)) ?? "ready";
+    const readiness = (task && balancedAs(task)) ?? "ready";
     // The status may be old, so the term is lower than any that a node has claimed.
     return readiness === "ready" ? row : rotatedRow(row, { readiness, term: 0, hasPrimaryCheck: true });
   });
@@ -47,7 +47,7 @@ export function unreplacedRows(read: StoreReader, rows: readonly Endpoint[]): re
 /** Returns those rows of a node that is down whose services have no task that gets traffic on any node that is up. */
 export function neededRows(read: StoreReader, rows: readonly Endpoint[]): readonly Endpoint[] {
   const serves = (task: Task) =>
-    runs(task) && getsTraffic(readinessOf(task)!) && read.get("node", task.nodeId)?.status?.state !== NodeState.DOWN;
+    runs(task) && getsTraffic(balancedAs(task)!) && read.get("node", task.nodeId)?.status?.state !== NodeState.DOWN;
   return withGateway(rows, ({ serviceId }) => !read.find("task", "service", serviceId).some(serves));
 }
 

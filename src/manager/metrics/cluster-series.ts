@@ -13,7 +13,7 @@ import type { Exposition } from "../../model/metrics/exposition.js";
 import { pathNotesOf } from "../../model/path-notes.js";
 import { isJob } from "../../model/service-spec.js";
 import type { StoreReader } from "../../store/tables.js";
-import { serviceStatus } from "../control/service-status.js";
+import { finishedSlots, serviceStatus } from "../control/service-status.js";
 import { isWanted, stateOf } from "../task-life.js";
 import type { TaskCounts } from "./task-counts.js";
 
@@ -40,7 +40,9 @@ export function addServices(page: Exposition, read: StoreReader, counts: TaskCou
     // A job that has completed runs no task, and is not missing any.
     if (isJob(spec) || jobStatus) continue;
     const desired =
-      spec?.mode?.$case === "replicated" ? spec.mode.value.replicas : serviceStatus(id, read).desiredTasks;
+      spec?.mode?.$case === "replicated"
+        ? spec.mode.value.replicas - finishedSlots({ id, spec }, read)
+        : serviceStatus(id, read).desiredTasks;
     page.add("tswarm_service_replicas_desired", desired, labels);
     page.add("tswarm_service_replicas_running", running.get(id) ?? 0, labels);
   }

@@ -12,6 +12,7 @@ import { askedTarget, isSameTarget, lacksTarget } from "../../model/http-targets
 import { isMadeByDocker } from "../../model/labels/task-label.js";
 import { publishesAlike, publishingOf } from "../../model/publish-label.js";
 import { allowedIn } from "../../model/rehearsal.js";
+import { hasFinished } from "../../model/runs-once.js";
 import { isSameEndpoint, isSameTask, meaningOf } from "../../model/task-meaning.js";
 import { stateOf } from "../task-life.js";
 import { specOf } from "./new-task.js";
@@ -53,6 +54,8 @@ export class DirtyCheck {
     const enough = ["http-routes", routeCapability(this.#service.spec?.annotations?.labels)];
     if (!enough.includes(awaited) && !enough.includes("route-conditions")) return true;
     if (difference === "equal") return false;
+    // Work that is done needs neither a node nor a registry.
+    if (hasFinished(task)) return false;
     // The scheduler follows the task's own placement, so one that waits for a node would never get the new one.
     if (task.nodeId === "") return true;
     // Once the image is pulled, it does not matter which registry credentials were used.

@@ -1,6 +1,7 @@
 /** Pure functions that select the tasks that need not be kept any longer. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { hasFinished } from "../../model/runs-once.js";
 import { isOver, isWanted, stateOf } from "../task-life.js";
 import { volumeDonor } from "../task-succession.js";
 import { restartRules, restarts } from "./restart.js";
@@ -36,11 +37,13 @@ function surplusHistory(slot: Slot, historyLimit: number, update: string | undef
   const counted = new Set(attempts.map(({ ended }) => ended));
   // Its container is all that holds the anonymous volumes until the next task has started.
   const donor = volumeDonor(slot.tasks);
+  // It keeps a rollback from running its version again, however often the next one fails.
+  const finished = slot.tasks.findLast((task) => task !== newest && hasFinished(task));
   return slot.tasks
     .slice(0, slot.tasks.length - Math.max(limit, least))
     .filter((task) => isOver(task) && isPast(task) && task.desiredState !== TaskState.REMOVE && !counted.has(task))
     .filter((task) => update === undefined || !(isMadeBy(task, update) || hasFailedIn(task, update)))
-    .filter((task) => task !== donor && !isOnTrialIn(task, update) && !completesSlot(task, newest))
+    .filter((task) => task !== donor && task !== finished && !isOnTrialIn(task, update) && !completesSlot(task, newest))
     .map(({ id }) => id);
 }
 

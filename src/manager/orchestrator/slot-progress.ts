@@ -3,6 +3,7 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { pausesOnPreStop } from "../../model/early-pre-stop.js";
 import { readinessOf } from "../../model/readiness.js";
+import { hasFinished } from "../../model/runs-once.js";
 import { hasEnded, isWanted, stateOf } from "../task-life.js";
 import { isAnswering, isAvailable, isUp } from "./node-condition.js";
 import { mayRestart, wasInterrupted } from "./restart.js";
@@ -95,6 +96,8 @@ export function isSpare(slot: Slot, { awaited }: SlotProgress, historyLimit: num
 function progressOfInherited(slot: Slot, rules: ProgressRules, context: ClusterContext): SlotProgress {
   const task = currentTask(slot);
   if (task && !rules.isClean(task)) return progressOfOther(slot, rules, context);
+  const last = task ?? newestTask(slot)!;
+  if (hasFinished(last) && rules.isClean(last)) return settled({ progressMs: changedMs(last) }, context);
   if (!task || hasEnded(task) || !isOnTrialIn(task, rules.update)) return OLD_IDLE;
   const changed = changedMs(task);
   if (isAvailable(task, context)) return settled({ watchedFromMs: changed, progressMs: changed }, context);
@@ -185,7 +188,7 @@ function progressOfUpdated(
 /** Whether the task failed in the update: the update created it, and it ended by itself before it came up or too soon afterwards. */
 export function isFailure(slot: Slot, task: Task, { lastUpdate, settings }: ProgressRules): boolean {
   if (lastUpdate === undefined || !isMadeBy(task, lastUpdate) || !hasEnded(task) || !isWanted(task)) return false;
-  if (wasInterrupted(task)) return false;
+  if (wasInterrupted(task) || hasFinished(task)) return false;
   const upMs = upSinceMs(slot, task);
   return upMs === undefined || changedMs(task) - upMs <= settings.monitorMs;
 }

@@ -2,6 +2,7 @@
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { hasFinished } from "../../model/runs-once.js";
 import { drainAllowanceMs, drainTimeoutMs } from "../../model/service-traffic.js";
 import { ownerTaskId } from "../../model/sidecars.js";
 import { stopGraceMs } from "../../model/task-limits.js";
@@ -134,7 +135,7 @@ export function restartElsewhere(
 ): void {
   const task = tx.get("task", taskId);
   const service = task && tx.get("service", task.serviceId);
-  if (!task || !isWanted(task)) return;
+  if (!task || !isWanted(task) || hasFinished(task)) return;
   evict(tx, task, reason, passesVolumes ? { [PASSES_VOLUMES]: "true" } : {});
   const next = service && planResumption(tx, service, task, nowMs);
   if (!next) return;

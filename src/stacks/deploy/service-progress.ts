@@ -1,60 +1,20 @@
 /** Determines the progress of a stack's service, and whether its dependents may start. The module is pure. */
 
-import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { RestartPolicy_RestartCondition as Restart, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { assess } from "../../client/convergence/assess.js";
-import { type Progress, type ServiceView, slotKey } from "../../client/convergence/view.js";
-import { createdMs } from "../../client/objects.js";
+import type { Progress, ServiceView } from "../../client/convergence/view.js";
+import { hasComposeMeaning } from "../../model/compose-meaning.js";
 import { isUnfinished } from "../../model/last-converged.js";
-import { isScheduled } from "../../model/schedules/labels.js";
-import { isJob } from "../../model/service-spec.js";
 import { readWorkload } from "../../model/workload.js";
 import type { Dependency } from "../stack.js";
 
-/**
- * Returns the progress of a service. A task that has completed and is not to be restarted is a success, as Compose files have it for migrations and the
- * like; elsewhere only the tasks of jobs are meant to complete.
- */
-export function progressOf(view: ServiceView): Progress {
-  const done = isJob(view.service.spec) || isScheduled(view.service) ? [] : completedSlots(view);
-  if (done.length === 0) return assess(view);
-  const slots = new Set(done.map(slotKey));
-  const tasks = view.tasks.filter((task) => !slots.has(slotKey(task)));
-  const rest = assess({ ...view, service: withFewer(view.service, done.length), tasks });
-  const wanted = (rest.wanted ?? 0) + done.length;
-  // An update takes a task that ends soon for a failure, and pauses; when all tasks have completed, nothing is left to be done.
-  const isAllDone = (rest.wanted ?? 0) === 0 && rest.stopping === 0;
-  const outcome = isAllDone ? { converged: true, failure: undefined } : {};
-  return { ...rest, completed: done.length, wanted, ...outcome };
-}
+export { progressOf } from "../../client/convergence/assess-completed.js";
 
 /** Whether a drain or a lost node has ended a service that is never restarted. Its tasks report no failure then. */
 export function wasStopped({ service, tasks, upToDate }: ServiceView, progress: Progress): boolean {
   if (service.spec?.task?.restart?.condition !== Restart.NONE || isUnfinished(service)) return false;
   if (progress.converged || progress.completed || progress.slots.length > 0) return false;
   return tasks.some(({ id, desiredState }) => upToDate.has(id) && desiredState === TaskState.SHUTDOWN);
-}
-
-/** Finds the newest task of each slot that has completed for good. */
-function completedSlots({ service, tasks, upToDate }: ServiceView): readonly Task[] {
-  const condition = service.spec?.task?.restart?.condition ?? Restart.ANY;
-  if (condition === Restart.ANY) return [];
-  const newest = new Map<string, Task>();
-  for (const task of tasks) {
-    const before = newest.get(slotKey(task));
-    if (upToDate.has(task.id) && (!before || createdMs(task) > createdMs(before))) newest.set(slotKey(task), task);
-  }
-  return [...newest.values()].filter(
-    ({ status, desiredState }) => status?.state === TaskState.COMPLETE && desiredState < TaskState.REMOVE,
-  );
-}
-
-/** Returns the service as if the slots that are done were not part of it. */
-function withFewer(service: Service, done: number): Service {
-  const mode = service.spec?.mode;
-  if (!service.spec || mode?.$case !== "replicated") return service;
-  const replicas = Math.max(0, mode.value.replicas - done);
-  return { ...service, spec: { ...service.spec, mode: { $case: "replicated", value: { replicas } } } };
 }
 
 /** Returns whether a service meets a `depends_on` condition. */
@@ -64,7 +24,10 @@ export function isConditionMet(condition: Dependency["condition"], service: Serv
   if (condition === "completed") return completed >= wanted;
   // A task with a health check runs only once it is healthy. Before that, it starts.
   const hasCheck = (readWorkload(service.spec?.task).settings.healthcheck?.test.length ?? 0) > 0;
-  const starting = slots.filter(({ state }) => state === TaskState.STARTING).length;
-  const begun = condition === "started" && hasCheck ? running + starting : running;
+  const isCompose = hasComposeMeaning(service.spec?.annotations?.labels);
+  const starting = slots.filter(
+    (slot) => slot.state === TaskState.STARTING && (isCompose ? slot.hasProcess : hasCheck),
+  );
+  const begun = condition === "started" ? running + starting.length : running;
   return begun + completed >= wanted;
 }

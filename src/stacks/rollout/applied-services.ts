@@ -1,6 +1,7 @@
 /** Judges the services that a rollout has written, or that need no write: how far they are, and which have failed. */
 
-import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { StopWatch } from "../../client/convergence/unstopped.js";
 import type { Progress, ServiceView } from "../../client/convergence/view.js";
 import { isJob } from "../../model/service-spec.js";
@@ -13,6 +14,7 @@ import { taskFailure } from "../deploy/task-failure.js";
 import type { Dependency } from "../stack.js";
 import { BY_ID, differences, removedError } from "./changed-services.js";
 import { hasReleased } from "./handovers.js";
+import { HealthWait, unhealthyTask } from "./health-wait.js";
 import { RolloutError, type RolloutPlan, type RolloutService, type ServiceState } from "./steps.js";
 
 interface Applied {
@@ -33,6 +35,7 @@ interface Assessed {
   readonly isOld: boolean;
   /** Whether its update is being rolled back, so that its tasks are not those that dependents wait for. */
   readonly isLost: boolean;
+  readonly unhealthy: Task | undefined;
 }
 
 const GOALS: Readonly<Record<string, string>> = {
@@ -50,6 +53,7 @@ export class AppliedServices {
   readonly #applied = new Map<string, Applied>();
   readonly #crashLoops = new CrashLoops();
   readonly #stops = new StopWatch();
+  readonly #health = new HealthWait();
 
   constructor(plan: RolloutPlan) {
     this.#plan = plan;
@@ -70,6 +74,7 @@ export class AppliedServices {
 
   add({ key }: RolloutService, left: Service, isOld = false): void {
     this.#applied.set(key, { left, isOld, rollbackWanted: isRolledBack(left) });
+    this.#health.extend();
   }
 
   /** @returns the states of all services of the plan @throws ClientError when one that matters has failed */
@@ -85,6 +90,7 @@ export class AppliedServices {
       if (!first) return assessed.has(service) || (condition === "released" && view.leftOver.length > 0);
       if (this.givenUp.has(service)) return false;
       if (condition === "released") return !hasReleased(first.view);
+      if (condition === "healthy" && first.unhealthy) return true;
       return first.isLost || !isConditionMet(condition as Dependency["condition"], first.view.service, first.progress);
     };
     return services.map(({ key, dependsOn }) => {
@@ -115,9 +121,11 @@ export class AppliedServices {
     // A migration has to complete even if those that wait for it need no write.
     const isMigrating =
       planned.runsOnce && !isJob(view.service.spec) && !isConditionMet("completed", view.service, found);
-    const progress = isMigrating ? { ...found, converged: false } : found;
+    // A migration often has the check of the application whose definition it shares, and never passes it.
+    const unhealthy = planned.runsOnce ? undefined : unhealthyTask(view);
+    const progress = isMigrating || (unhealthy && (planned.spec || isOld)) ? { ...found, converged: false } : found;
     const isLost = isRolledBack(view.service) && !rollbackWanted;
-    return { planned, view, isOld, progress, isLost };
+    return { planned, view, isOld, progress, isLost, unhealthy };
   }
 
   #checkFailures(assessed: readonly Assessed[], nowMs: number): void {
@@ -128,8 +136,11 @@ export class AppliedServices {
     const counted = assessed.filter(
       ({ planned, isOld }) => awaited.has(planned.key) || (!detach && (this.isComplete || !isOld)),
     );
+    const slots = assessed.flatMap(({ progress }) => progress.slots);
+    if (slots.some(({ state, reason }) => state === TaskState.PREPARING && reason === "")) this.#health.extend();
     for (const one of counted) {
-      const failure = one.progress.failure ?? this.#stops.failure(one.view, nowMs);
+      const failure =
+        one.progress.failure ?? this.#stops.failure(one.view, nowMs) ?? this.#healthFailure(one, waiting, nowMs);
       if (failure !== undefined) this.#giveUp(one, failure);
       else if (!isJob(one.view.service.spec) && wasStopped(one.view, one.progress))
         this.#giveUp(one, `service ${one.planned.name} has lost its node, and is not restarted: deploy again`);
@@ -138,6 +149,18 @@ export class AppliedServices {
       !this.givenUp.has(planned.key) || (this.isComplete && !this.#plan.isUndo);
     const loop = this.#crashLoops.find(counted.filter(goesOn));
     if (loop) this.#giveUp(loop.service, `service ${loop.service.planned.name} failed to start: ${loop.reason}`);
+  }
+
+  /** An unhealthy service does not keep those from being started that do not wait for its health. */
+  #healthFailure(
+    { planned, progress, unhealthy }: Assessed,
+    waiting: readonly RolloutService[],
+    nowMs: number,
+  ): string | undefined {
+    if (!unhealthy) return undefined;
+    const needs = waiting.flatMap(({ dependsOn }) => dependsOn).filter(({ service }) => service === planned.key);
+    const holdsUp = this.isComplete ? !progress.converged : needs.some(({ condition }) => condition === "healthy");
+    return holdsUp ? this.#health.failure(planned.name, unhealthy, nowMs) : undefined;
   }
 
   /** @throws RolloutError unless others are still to be started, and all of them can do without the service */

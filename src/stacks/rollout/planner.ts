@@ -10,6 +10,8 @@ import type { StackChange } from "../../api/generated/tswarm/v1/deployments.js";
 import type { ServiceView } from "../../client/convergence/view.js";
 import { serviceName } from "../../client/objects.js";
 import { isPaused } from "../../model/last-converged.js";
+import { isComposeServer } from "../../model/runs-once.js";
+import { isJob } from "../../model/service-spec.js";
 import { isStopped } from "../../model/stopped-service.js";
 import { isRolledBack } from "../deploy/concurrent-changes.js";
 import { replacesTasks } from "../deploy/service-change.js";
@@ -104,7 +106,7 @@ export class RolloutPlanner {
         if (this.changes.some((one) => one.kind === "service" && one.name === name)) throw removedError(name);
         continue;
       } else {
-        const retry = retries && view && retrySpec(view);
+        const retry = retries && view && retrySpec(view, planned);
         if (retry) {
           this.#retries.set(planned, spec ? withRetry(spec, retry) : retry);
           continue;
@@ -210,7 +212,7 @@ function asLeft({ before, spec }: RolloutService, present: Service): Service {
 }
 
 /** Returns what gives a service another attempt, if the cluster has given up on it. */
-function retrySpec(view: ServiceView): ServiceSpec | undefined {
+function retrySpec(view: ServiceView, { runsOnce }: RolloutService): ServiceSpec | undefined {
   const { service, tasks, upToDate } = view;
   const { spec } = service;
   if (!spec?.task) return undefined;
@@ -219,7 +221,8 @@ function retrySpec(view: ServiceView): ServiceSpec | undefined {
   if (failure !== undefined && isPaused(service)) return spec;
   const own = tasks.filter(({ id }) => upToDate.has(id));
   const hasFailed = failure !== undefined && taskFailure({ tasks: own }) !== undefined;
-  return hasFailed || wasStopped(view, progress)
+  const hasExited = Boolean(progress.completed) && isComposeServer(spec) && !isJob(spec) && !runsOnce;
+  return hasFailed || hasExited || wasStopped(view, progress)
     ? { ...spec, task: { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 } }
     : undefined;
 }

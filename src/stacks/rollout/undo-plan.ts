@@ -9,8 +9,10 @@ import {
 } from "../../api/generated/tswarm/v1/deployments.js";
 import { ClientError } from "../../client/failure.js";
 import { lastConverged } from "../../model/last-converged.js";
+import { wouldRunAgain } from "../../model/runs-once.js";
 import { safeRollback } from "../../model/safe-rollback.js";
 import { isStopped } from "../../model/stopped-service.js";
+import { isSameTask } from "../../model/task-meaning.js";
 import { isRolledBack } from "../deploy/concurrent-changes.js";
 import type { StackView } from "../deploy/stack-view.js";
 import { differences } from "./changed-services.js";
@@ -61,7 +63,7 @@ export function planUndo(
   const notes = failed.services
     .filter(({ runsOnce, before, spec }) => runsOnce && spec && changes.some(({ id }) => id === before?.id))
     .filter(({ name, before }) => view.services.has(before!.id) && !targets.some((one) => one.name === name))
-    .map(({ name }) => `service ${name} stays as it is, since migrations are not undone`);
+    .map(({ name }) => keptMigration(name));
   const networkOf = (target: string) => networks.find(({ id }) => id === target)?.spec;
   const services = targets.flatMap((target): RolloutService[] => {
     const { id, name, hasReplicas, successors } = target;
@@ -69,6 +71,14 @@ export function planUndo(
     if (!target.spec || !before?.spec) return [];
     const earlier = hasReplicas || isStopped(before.spec) ? target.spec : { ...target.spec, mode: before.spec.mode };
     const isHandover = isStopped(before.spec) || isStopped(earlier);
+    if (
+      !isHandover &&
+      !isSameTask(before.spec.task, earlier.task) &&
+      wouldRunAgain(target, view.services.get(id)!.tasks)
+    ) {
+      notes.push(keptMigration(name));
+      return [];
+    }
     const { spec, note } = isHandover
       ? { spec: earlier, note: "" }
       : safeRollback(before.spec, earlier, false, networkOf);
@@ -89,4 +99,8 @@ export function planUndo(
     plan: { ...DeploymentPlan.fromPartial({ stack, timeoutMs }), services, removals, obsolete, isUndo: true },
     notes,
   };
+}
+
+function keptMigration(name: string): string {
+  return `service ${name} stays as it is, since migrations are not undone`;
 }

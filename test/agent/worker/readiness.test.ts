@@ -5,6 +5,7 @@ import test, { type ExecutionContext } from "ava";
 import { until } from "../../../scripts/fabric/poll.js";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { HealthConfig, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { MEANING_LABEL } from "../../../src/model/compose-meaning.js";
 import { HOOK_LABEL } from "../../../src/model/lifecycle-hooks.js";
 import { ON_UNHEALTHY_LABEL, PRIMARY_CHECK_LABEL } from "../../../src/model/readiness-checks.js";
 import { makeTaskBed, processTask } from "../runtime/task-bed.js";
@@ -22,14 +23,19 @@ const HEALTH = HealthConfig.fromPartial({
 const UNHEALTHY = "task: unhealthy: 2 checks in a row failed, the last exited with status 1: no quorum";
 
 /** Starts a worker with one task. @param files those that the checks find at first */
-async function begin(t: ExecutionContext, env: readonly string[], files: readonly string[] = ["healthy"]) {
+async function begin(
+  t: ExecutionContext,
+  env: readonly string[],
+  files: readonly string[] = ["healthy"],
+  more: Partial<Task> = {},
+) {
   const bed = makeTaskBed(t);
   const path = (name: string) => join(bed.stateDir, name);
   const add = (name: string) => writeFileSync(path(name), "");
   const count = (name: string) => (existsSync(path(name)) ? readFileSync(path(name)).length : 0);
   files.forEach(add);
   const spec = { env: [...env], dir: bed.stateDir, healthcheck: HEALTH };
-  const task: Task = { ...processTask("one", ["sleep", "611"], spec), desiredState: TaskState.RUNNING };
+  const task: Task = { ...processTask("one", ["sleep", "611"], spec), desiredState: TaskState.RUNNING, ...more };
   const agent = await startWorker(t, bed);
   agent.worker.apply(complete([task]));
   return {
@@ -73,6 +79,26 @@ test("an unhealthy task keeps running without traffic, and returns", async (t) =
   await says("started");
   t.like(statuses.get("one"), { err: "", timestamp, runtimeStatus });
   t.is(told(journal), "ready activate unhealthy ready");
+});
+
+const COMPOSE = { serviceAnnotations: { name: "web", labels: { [MEANING_LABEL]: "compose" }, indices: [] } };
+
+test("with Compose's meaning, a task runs and gets traffic whatever its check says", async (t) => {
+  const { journal, statuses, add, remove, says } = await begin(t, [], [], COMPOSE);
+  await says("started; unhealthy");
+  t.like(statuses.get("one"), { state: TaskState.RUNNING, err: UNHEALTHY });
+  add("healthy");
+  await says("started");
+  t.is(statuses.get("one")!.err, "");
+  remove("healthy");
+  await says("started; unhealthy");
+  t.is(told(journal), "activate");
+});
+
+test("the label has an unhealthy task with Compose's meaning replaced", async (t) => {
+  const { journal } = await begin(t, [`${ON_UNHEALTHY_LABEL}=restart`], [], COMPOSE);
+  await journal.seen("FAILED one");
+  t.is(told(journal), "");
 });
 
 test("a task is a standby until it passes, and unhealthy whatever its role", async (t) => {

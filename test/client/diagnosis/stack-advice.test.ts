@@ -6,6 +6,7 @@ import { stackTarget } from "../../../src/client/diagnosis/find-target.js";
 import { gapsOf } from "../../../src/client/diagnosis/gaps.js";
 import type { Problem } from "../../../src/client/diagnosis/problem.js";
 import { withStackAdvice } from "../../../src/client/diagnosis/stack-advice.js";
+import { MEANING_LABEL } from "../../../src/model/compose-meaning.js";
 import { STACK_LABEL } from "../../../src/model/labels/stack-labels.js";
 import { ALLOW_LABEL } from "../../../src/model/rehearsal.js";
 import { node, service } from "./sample-cluster.js";
@@ -53,4 +54,11 @@ test("the page of a stack says when its deployments are unknown", (t) => {
   t.true(
     gapsOf(snapshotOf({ services }), { kind: "stack", id: "shop" }).some(({ source }) => source === "deployments"),
   );
+});
+
+test("a stack with Compose's meaning is deployed with up", (t) => {
+  const annotations = { name: "shop_web", labels: { [STACK_LABEL]: "shop", [MEANING_LABEL]: "compose" } };
+  const snapshot = snapshotOf({ services: [service("shop_web", {}, { spec: { annotations } })] });
+  const problem = { cause: "", command: "tsctl service update --http-port 80 shop_web" } as Problem;
+  t.is(withStackAdvice(snapshot, [problem])[0]!.command, "tsctl up -p shop");
 });

@@ -119,7 +119,8 @@ export class SandboxServices {
     if (row.networkId === meshNetworkId) return meshService(row, marks.of(key), shared.of(key));
     const sourceAddress = sources.get(row.networkId);
     if (sourceAddress === undefined) return undefined;
-    return clientService(key, marks.of(key), { address: row.virtualAddress, sourceAddress }, shared.of(key));
+    const backends = shared.seenFrom(sourceAddress, key, "address");
+    return clientService(key, marks.of(key), { address: row.virtualAddress, sourceAddress }, backends);
   }
 
   #make6(row: ServiceRow): VirtualService | undefined {
@@ -134,7 +135,8 @@ export class SandboxServices {
     const sourceAddress = sources6.get(row.networkId);
     // A service without a virtual IPv6 address needs no mark for it either.
     if (sourceAddress === undefined || row.virtualAddress6 === "") return undefined;
-    return clientService(id, marks.of(id), { address: row.virtualAddress6, sourceAddress }, shared.of6(key));
+    const backends = shared.seenFrom(sourceAddress, key, "address6");
+    return clientService(id, marks.of(id), { address: row.virtualAddress6, sourceAddress }, backends);
   }
 }
 

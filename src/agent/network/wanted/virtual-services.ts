@@ -6,7 +6,7 @@ import { isIpv6 } from "../../../../overlay/ipv6.js";
 import { EndpointKind, EndpointState, RotationRole } from "../../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
 import { rowPorts } from "../../../model/publish-rows.js";
-import type { Endpoint, ServiceRow } from "../../cluster-view.js";
+import { awaitsHealth, type Endpoint, type ServiceRow } from "../../cluster-view.js";
 import { isBackend, type RowTable, serviceKey } from "../rows/row-table.js";
 import { addressNumber } from "../rules/mesh-return.js";
 
@@ -69,6 +69,18 @@ export class SharedDestinations {
   /** Returns the destinations of a service by their IPv6 addresses. */
   of6(key: string): readonly Destination[] {
     return getOrAdd(this.#byKey6, key, () => destinations6(this.rows.endpointsOfService(key).values()));
+  }
+
+  /**
+   * Returns the destinations for the sandbox that has an address. While no task of a service gets traffic, each reaches
+   * itself by the virtual address, or a health check that calls the service's name could never pass.
+   */
+  seenFrom(address: string, key: string, family: "address" | "address6"): readonly Destination[] {
+    const shared = family === "address" ? this.of(key) : this.of6(key);
+    if (shared.some(({ weight }) => weight > 0)) return shared;
+    const own = [...this.rows.endpointsOfService(key).values()].find((task) => task[family] === address);
+    if (!own || !awaitsHealth(own)) return shared;
+    return [{ address, weight: 1 }, ...shared.filter((one) => one.address !== address)].slice(0, DESTINATIONS_MAX);
   }
 
   forget(keys: Iterable<string>): void {

@@ -3,6 +3,7 @@
 import { totalmem } from "node:os";
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { abortable } from "../../../async/timeout.js";
+import { hasComposeMeaning } from "../../../model/compose-meaning.js";
 import { readHostPrivileges, wantedPrivileges } from "../../../model/host-privileges.js";
 import type { Privilege } from "../../../model/labels/spec-labels.js";
 import { isOneOff, VOLUMES_FROM_LABEL } from "../../../model/labels/task-label.js";
@@ -489,7 +490,10 @@ export class ContainerController implements TaskController {
     if ("code" in found) return found;
     void this.#releaseNetworks();
     const by = this.#isStopping ? "itself" : await containers.whoEnded(found);
-    const cause = by === "somebody" && isHostShuttingDown() ? "host" : by;
+    // The engine does not see a signal that systemd sends, and under Compose a server that exits with 0 would stay away.
+    const { task } = this.#task;
+    const mayBeServer = by === "itself" && !runsOnce(task) && hasComposeMeaning(task.serviceAnnotations?.labels);
+    const cause = (by === "somebody" || mayBeServer) && isHostShuttingDown() ? "host" : by;
     const exit = containerExit(found.State, this.#task.memoryLimitBytes, cause, this.#isStopping);
     return exit.code === 0 || this.#platformNote === undefined ? exit : { message: this.#platformNote, ...exit };
   }

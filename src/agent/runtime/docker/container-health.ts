@@ -107,7 +107,7 @@ export class ContainerHealthMonitor implements HealthMonitor {
         this.#resolveUnhealthy(reason);
         return true;
       }
-      if (this.#phase === "healthy") onHealth(reason);
+      onHealth(reason);
     }
     if (health.Status === "healthy") {
       if (this.#isCurrent(health, spec)) onHealth?.(undefined);
@@ -118,7 +118,8 @@ export class ContainerHealthMonitor implements HealthMonitor {
     if (this.#phase === "healthy") return this.#source.mayForgetChecks() ? spec.times.intervalMs : false;
     this.#checkEarly(container);
     if (health.Log?.length) this.#options.onNotYet(notYetText(lastResult(health), spec.times.timeoutMs));
-    return POLL_INTERVAL_MS;
+    // A broken check fails for ever, and the engine sends an event when one passes.
+    return Math.max(POLL_INTERVAL_MS, isUnhealthy(container) ? spec.times.intervalMs : 0);
   }
 
   /** Checks the container until it is healthy, if its engine has dropped the start interval. The engine still decides when it is unhealthy. */

@@ -19,7 +19,7 @@ import { nodeLocalDriver } from "../../../model/node-local-networks.js";
 import { portRanges, publishedText } from "../../../model/port-ranges.js";
 import { restrictionOf } from "../../../model/publish-label.js";
 import { nativeAddress, openAddresses } from "../../../model/publish-nodes.js";
-import { readinessOf } from "../../../model/readiness.js";
+import { balancedAs } from "../../../model/readiness.js";
 import { getsTraffic } from "../../../model/rotation.js";
 import { isInternalOnly } from "../../../model/service-spec.js";
 import { servicePorts } from "../../service/list.js";
@@ -178,7 +178,7 @@ class Planner {
   ports(service: Service, isInternal: boolean): void {
     const { addressesOf } = restrictionOf(service.spec);
     const serves = this.#running.some(
-      (task) => task.serviceId === service.id && getsTraffic(readinessOf(task) ?? "ready"),
+      (task) => task.serviceId === service.id && getsTraffic(balancedAs(task) ?? "ready"),
     );
     for (const port of portRanges(servicePorts(service), addressesOf)) {
       if (port.publishedPort === 0 || port.protocol === Protocol.SCTP) continue;

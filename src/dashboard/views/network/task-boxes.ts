@@ -5,7 +5,9 @@ import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { currentPortNote } from "../../../client/current-port-note.js";
 import { bareAddress } from "../../../model/address.js";
 import { readinessOf, runsWithTraffic } from "../../../model/readiness.js";
+import { hasFinished } from "../../../model/runs-once.js";
 import { isJob } from "../../../model/service-spec.js";
+import { isWanted } from "../../../model/task-states.js";
 import { isRunning } from "../task-rows.js";
 import type { Status } from "../tone.js";
 import { driftTone, type NetworkState } from "./network-state.js";
@@ -29,5 +31,6 @@ export function taskStatus(state: NetworkState, task: Task): Status {
 /** Whether a service should have a task that serves, and has none. */
 export function isUnserved({ spec, jobStatus }: Service, tasks: readonly Task[]): boolean {
   if (isJob(spec) || jobStatus || (spec?.mode?.$case === "replicated" && !spec.mode.value.replicas)) return false;
+  if (tasks.some(hasFinished) && !tasks.some(isWanted)) return false;
   return !tasks.some((task) => runsWithTraffic(task) && task.desiredState === TaskState.RUNNING);
 }

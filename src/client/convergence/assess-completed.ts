@@ -1,0 +1,55 @@
+/** Determines the progress of a service that is no job, and whose tasks may complete all the same. The module is pure. */
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { RestartPolicy_RestartCondition as Restart, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { isComposeServer } from "../../model/runs-once.js";
+import { isScheduled } from "../../model/schedules/labels.js";
+import { isJob } from "../../model/service-spec.js";
+import { createdMs, serviceName } from "../objects.js";
+import { assess } from "./assess.js";
+import { type Progress, type ServiceView, slotKey } from "./view.js";
+
+/**
+ * Returns the progress of a service. A task that has completed and is not to be restarted is a success, as Compose files have it for migrations and the
+ * like; elsewhere only the tasks of jobs are meant to complete.
+ */
+export function progressOf(view: ServiceView): Progress {
+  const done = isJob(view.service.spec) || isScheduled(view.service) ? [] : completedSlots(view);
+  if (done.length === 0) return assess(view);
+  const slots = new Set(done.map(slotKey));
+  const tasks = view.tasks.filter((task) => !slots.has(slotKey(task)));
+  const rest = assess({ ...view, service: withFewer(view.service, done.length), tasks });
+  const wanted = (rest.wanted ?? 0) + done.length;
+  // An update takes a task that ends soon for a failure, and pauses; when all tasks have completed, nothing is left to be done.
+  const isAllDone = (rest.wanted ?? 0) === 0 && rest.stopping === 0;
+  const outcome = isAllDone ? { converged: true, failure: undefined } : {};
+  const warning = `service ${serviceName(view.service)} has exited with status 0 and is not restarted, though it has a port or a route`;
+  return {
+    ...rest,
+    completed: done.length,
+    wanted,
+    ...outcome,
+    ...(isComposeServer(view.service.spec) && { warning }),
+  };
+}
+
+/** Finds the newest task of each slot that has completed for good. */
+function completedSlots({ service, tasks, upToDate }: ServiceView): readonly Task[] {
+  const condition = service.spec?.task?.restart?.condition ?? Restart.ANY;
+  if (condition === Restart.ANY) return [];
+  const newest = new Map<string, Task>();
+  for (const task of tasks) {
+    const before = newest.get(slotKey(task));
+    if (upToDate.has(task.id) && (!before || createdMs(task) > createdMs(before))) newest.set(slotKey(task), task);
+  }
+  return [...newest.values()].filter(
+    ({ status, desiredState }) => status?.state === TaskState.COMPLETE && desiredState < TaskState.REMOVE,
+  );
+}
+
+/** Returns the service as if the slots that are done were not part of it. */
+function withFewer(service: Service, done: number): Service {
+  const mode = service.spec?.mode;
+  if (!service.spec || mode?.$case !== "replicated") return service;
+  const replicas = Math.max(0, mode.value.replicas - done);
+  return { ...service, spec: { ...service.spec, mode: { $case: "replicated", value: { replicas } } } };
+}
