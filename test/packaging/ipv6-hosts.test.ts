@@ -75,7 +75,7 @@ async function deploy({ laptop, type }: Day): Promise<void> {
   for (const [name, contents] of Object.entries(files)) writeFileSync(join(laptop.bed.shared, name), contents);
   await laptop.startEngine();
   await type("cp /bed/Dockerfile /bed/compose.yaml .; docker load -i /bed/busybox.tar");
-  await type("tsctl stack deploy --build -c compose.yaml shop");
+  await type("tsctl up");
 }
 
 async function reachTasks({ t, hosts, type }: Day): Promise<void> {

@@ -97,7 +97,7 @@ test("three commands lead from plain hosts to one's own code behind HTTPS, with 
   // The other steps fill the minute that a problem must last.
   const endNotification = await beginNotification(t, cluster);
   await checkPackagedNode(t, cluster);
-  await type("sed -i 's/Hello from/Welcome to/' Dockerfile; tsctl stack deploy --build -c compose.yaml shop");
+  await type("sed -i 's/Hello from/Welcome to/' Dockerfile; tsctl up");
   await everyHostAnswers("Welcome to the shop");
   await checkProtectedRoute(t, cluster);
   await endNotification();
