@@ -232,6 +232,7 @@ if [ "$mode" = promises ] || [ "$mode" = soak ]; then
   imaging=$!
   [ "$mode" != promises ] || bash scripts/setup/fetch-engine.sh trixie 9>&-
   bash scripts/setup/fetch-miniflux.sh trixie 9>&-
+  bash scripts/setup/fetch-compose.sh 9>&-
   bash scripts/setup/fetch-haproxy.sh 9>&-
   bash scripts/setup/fetch-package.sh libfaketime usr/lib 9>&-
   bash scripts/setup/fetch-node.sh >/dev/null 9>&-
