@@ -23,6 +23,8 @@ import { temporaryDirectory } from "../temporary-directory.js";
 type Mounts = Readonly<Record<string, readonly unknown[]>>;
 
 interface Given extends Partial<Facts> {
+  /** Further keys of services. */
+  readonly keys?: Readonly<Record<string, object>>;
   readonly says?: Readonly<Record<string, Decision>>;
 }
 
@@ -41,8 +43,10 @@ function checkoutWith(t: ExecutionContext, ...files: readonly string[]): string 
   return directory;
 }
 
-function plan(directory: string, mounts: Mounts, { says = {}, ...known }: Given = {}): FolderPlan {
-  const services = Object.fromEntries(Object.entries(mounts).map(([name, volumes]) => [name, { image: "a", volumes }]));
+function plan(directory: string, mounts: Mounts, { says = {}, keys = {}, ...known }: Given = {}): FolderPlan {
+  const services = Object.fromEntries(
+    Object.entries(mounts).map(([name, volumes]) => [name, { image: "a", volumes, ...keys[name] }]),
+  );
   const above = dirname(directory);
   const env = { PATH: process.env.PATH, PWD: directory, HOME: join(above, "home"), GIT_CEILING_DIRECTORIES: above };
   const readFile = (path: string) => (path === "-" ? Buffer.from(JSON.stringify({ services })) : readFileSync(path));
@@ -254,6 +258,21 @@ test("a checkout without ignored files, or without git, removes nothing", (t) =>
   for (const name of ["keys", "token", ".git"]) rmSync(join(directory, name), { recursive: true });
   t.like(plan(directory, mounts, running(first)).stack, { services: first.stack.services });
   t.deepEqual(plan(directory, mounts, running(first)).stack.secrets, []);
+});
+
+test("volumes_from shares an anonymous volume", (t) => {
+  const done = plan(checkoutWith(t), { a: ["/www"], b: [] }, { keys: { b: { volumes_from: ["a"] } } });
+  const [ofOwner, shared] = outcome(done);
+  t.regex(ofOwner!, /^a:\/www shop_a\./);
+  t.is(shared, ofOwner!.replace("a:", "b:"));
+});
+
+test("a fixed address in a file that is sent is an obstacle", (t) => {
+  const directory = checkoutWith(t, "conf/site");
+  writeFileSync(join(directory, "conf/site"), "proxy_pass http://172.20.0.5;");
+  const keys = { b: { networks: { default: { ipv4_address: "172.20.0.5" } } } };
+  const done = plan(directory, { a: ["./conf:/c:ro"], b: [] }, { keys });
+  t.regex(outcome(done).join(), /but conf\/site has 172.20.0.5: write the name b there$/);
 });
 
 test("data on a node is used in place, also from another checkout after the stack was removed", (t) => {
