@@ -3,7 +3,7 @@ import type { NetworkSpec } from "../../../api/generated/docker/swarmkit/v1/spec
 import { IPAMConfig_AddressFamily as Family } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { isEveryAddress } from "../../../model/host-address.js";
 import { isLanNetwork } from "../../../model/lan-networks.js";
-import { MTU_OPTION } from "../../../model/network-mtu.js";
+import { MTU_OPTION } from "../../../model/mtu-settings.js";
 import type { Field } from "../field.js";
 import type { ComposeWarnings } from "../warnings.js";
 
