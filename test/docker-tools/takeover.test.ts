@@ -200,7 +200,7 @@ test.serial("the data outlives the old containers and the stack", async (t) => {
   await tsctl(t, 0, "down");
   const before = starts();
   writeFileSync(pathOf("laptop/compose.yaml"), PROJECT.replace("build: .", "profiles: [off]\n    image: app:1"));
-  await tsctl(t, 0, "up");
+  await tsctl(t, 0, "up", "--resolve-image", "never");
   await checkData(t);
   t.is(starts(), `${before}new\n`);
 });
