@@ -5,6 +5,7 @@ import { ControlLoop } from "../loop/control-loop.js";
 import { adoptCluster } from "./adoption.js";
 import { CopyIdentifier } from "./copy-identifier.js";
 import { PinReconciler } from "./pin-reconciler.js";
+import { RemovedStacks } from "./removed-stacks.js";
 import { Surveyor } from "./survey.js";
 import { VolumeMover } from "./volume-mover.js";
 import type { VolumePinsOptions } from "./volume-pins-service.js";
@@ -28,7 +29,12 @@ export class LeaderVolumes {
     const { store, caller, log } = options;
     this.surveyor = new Surveyor(store, caller);
     this.mover = new VolumeMover(options);
-    this.loop = new ControlLoop(store, store.clock, [new PinReconciler(store, this.surveyor)], log);
+    this.loop = new ControlLoop(
+      store,
+      store.clock,
+      [new RemovedStacks(store), new PinReconciler(store, this.surveyor)],
+      log,
+    );
     this.identities = new ControlLoop(store, store.clock, [new CopyIdentifier(store, caller)], log);
     this.pins = new VolumePins({ ...options, surveyor: this.surveyor, mover: this.mover });
     this.adopt = () => adoptCluster(store);

@@ -1,13 +1,12 @@
 /** Recognizes a new stack that is probably another one under a new name. The names of its volumes change with it, so it starts without the data. Pure. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { getOrAdd } from "../../async/get-or-add.js";
+import { getOrAdd, groupBy } from "../../async/get-or-add.js";
 import { tsctl } from "../../client/diagnosis/wording.js";
 import type { Pins } from "../../client/volumes/pins.js";
-import { normalizedName, parseImage } from "../../model/image-reference.js";
-import { shownContainer } from "../../model/process-container.js";
+import { applicationOf } from "../../model/stack-application.js";
 import { slotUser, tasksAtOnce, type VolumeUse, volumeBinding, volumeUses } from "../../model/volume-use.js";
-import { nameOf, stackOf } from "./live-stack.js";
+import { stackOf } from "./live-stack.js";
 
 /** A volume that starts empty, and the one that has the same name in another stack. */
 export interface LeftVolume {
@@ -27,7 +26,7 @@ const MAX_NAMED = 4;
 const MAX_SLOTS = 100;
 
 /**
- * Many stacks have a volume "data", so one that is deployed counts only if its service of the same name runs the same image, in any version.
+ * Many stacks have a volume "data" and a service "db" with the same image, so all services have to match.
  * @param specs the services of the new stack
  * @returns the likeliest first
  */
@@ -37,20 +36,20 @@ export function formerStacks(
   services: readonly Service[],
   { pins, uses }: Pins,
 ): readonly FormerStack[] {
-  const deployed = new Set(services.map(stackOf));
+  const deployed = groupBy(services, stackOf);
   if (deployed.has(stack)) return [];
-  const withData = pins.filter(({ hasData }) => hasData).map(({ name }) => name);
+  const withData = pins.filter(({ hasData }) => hasData);
+  const own = applicationOf(stack, specs);
   const found = new Map<string, Map<string, LeftVolume>>();
   for (const spec of specs) {
-    const key = spec.annotations!.name.slice(stack.length);
     for (const { name: to, isPerSlot } of pinnedUses(spec)) {
-      if (!to.startsWith(`${stack}_`) || withData.includes(to)) continue;
+      if (!to.startsWith(`${stack}_`) || withData.some(({ name }) => name === to)) continue;
       const suffix = to.slice(stack.length);
-      for (const from of withData.filter((name) => name.endsWith(suffix))) {
+      for (const { name: from, application } of withData.filter(({ name }) => name.endsWith(suffix))) {
         const other = from.slice(0, -suffix.length);
-        const twin = services.find((service) => stackOf(service) === other && nameOf(service) === other + key);
-        const isLeft = !deployed.has(other) && !uses.some(({ volume }) => volume === from);
-        if (isLeft || (twin && repositoryOf(twin.spec!) === repositoryOf(spec))) {
+        const running = deployed.get(other)?.map((service) => service.spec!);
+        const isLeft = application === own && !uses.some(({ volume }) => volume === from);
+        if (running ? applicationOf(other, running) === own : isLeft) {
           getOrAdd(found, other, () => new Map()).set(to, { from, to, isPerSlot });
         }
       }
@@ -89,9 +88,4 @@ function pinnedUses(spec: ServiceSpec): readonly VolumeUse[] {
   const slots = Array.from({ length: Math.min(tasksAtOnce(spec) || 1, MAX_SLOTS) }, (_, index) => index + 1);
   const uses = slots.flatMap((slot) => volumeUses(slotUser("", spec, slot)));
   return uses.filter((use) => volumeBinding(use, spec) === "pinned");
-}
-
-function repositoryOf({ task }: ServiceSpec): string | undefined {
-  const image = parseImage((task && shownContainer(task)?.image) ?? "");
-  return image && normalizedName(image);
 }

@@ -3,24 +3,31 @@ import test from "ava";
 import { Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ListPinsResponse } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
+import { applicationOf } from "../../../src/model/stack-application.js";
 import { formerStacks, renameWarning } from "../../../src/stacks/deploy/renamed-stack.js";
 import { STACK_LABEL } from "../../../src/stacks/stack.js";
 
-function service(stack: string, { key = "db", image = "postgres:17", source = `${stack}_data`, replicas = 1 } = {}) {
+function service(
+  stack: string,
+  { key = "db", image = "postgres:17", source = `${stack}_data`, replicas = 1, env = "A=1" } = {},
+) {
   const mounts = [{ type: MountType.VOLUME, source, target: "/data" }];
   return Service.fromPartial({
     spec: {
       annotations: { name: `${stack}_${key}`, labels: { [STACK_LABEL]: stack } },
-      task: { runtime: { $case: "container", value: { image, mounts } } },
+      task: { runtime: { $case: "container", value: { image, mounts, env: [env] } } },
       mode: { $case: "replicated", value: { replicas } },
     },
   });
 }
 
 function find(volumes: readonly string[], live: readonly Service[], wanted = service("store"), used = "") {
-  const pins = volumes.map((name) => ({ name, hasData: true }));
+  const application = applicationOf("shop", [service("shop").spec!]);
+  const pins = volumes.map((name) => ({ name, hasData: true, application }));
   return formerStacks("store", [wanted.spec!], live, ListPinsResponse.fromPartial({ pins, uses: [{ volume: used }] }));
 }
+
+const built = (stack: string, env: string) => service(stack, { image: `registry.test/${stack}_db`, env });
 
 for (const [what, found, names] of [
   ["a stack that was removed", find(["shop_data"], []), ["shop"]],
@@ -28,6 +35,10 @@ for (const [what, found, names] of [
   ["a removed one before a deployed one", find(["blog_data", "shop_data"], [service("blog")]), ["shop", "blog"]],
   ["none with another image", find(["shop_data"], [service("shop", { image: "redis" })]), []],
   ["none with another service", find(["shop_data"], [service("shop", { key: "main" })]), []],
+  ["none that only has the same database", find(["wiki_data"], [service("wiki"), service("wiki", { key: "app" })]), []],
+  ["no other application that was removed", find(["shop_data"], [], service("store", { image: "mysql" })), []],
+  ["one that is built alike", find(["shop_data"], [built("shop", "A=1")], built("store", "A=2")), ["shop"]],
+  ["none that is built otherwise", find(["shop_data"], [built("shop", "A=1")], built("store", "B=1")), []],
   ["none with other volumes", find(["shop_uploads", "data"], []), []],
   ["none whose volume another service uses", find(["shop_data"], [], service("store"), "shop_data"), []],
   ["none if it has its own data", find(["shop_data", "store_data"], []), []],
