@@ -201,13 +201,18 @@ const MANAGER: readonly Folder[] = [
     reason: "requests leave the cluster as those of ACME do, and the diagnosis reads the history",
   },
   {
+    folder: "deployments/records.ts",
+    imports: "history",
+    reason: "new volumes are placed with regard to stored plans",
+  },
+  {
     folder: "volumes backups pre-start",
-    imports: `${CORE} schedules ingress cluster-images history`,
+    imports: `${CORE} schedules ingress cluster-images history deployments/records.ts`,
     reason: "backups and steps use pinned volumes, whose moves restart tasks and whose advice names backups",
   },
   {
     folder: "deployments",
-    imports: `${CORE} serving history volumes`,
+    imports: `${CORE} serving history deployments/records.ts volumes`,
     reason: "a deployment has its author's rights, makes a release, and waits for pre-start steps",
   },
   { folder: "budgets", imports: `${CORE} volumes`, reason: "the budget can be overridden for a volume's operation" },
@@ -238,7 +243,7 @@ function checkFolders(layer: string, table: readonly Folder[]): void {
   const sources = projectFiles(layer).filter((path) => /\.tsx?$/.test(path));
   const folderOf = (path: string): string | undefined => {
     const below = path.slice(layer.length + 1);
-    if (!below.includes("/")) return rows.get(below) ?? TOP;
+    if (rows.has(below) || !below.includes("/")) return rows.get(below) ?? TOP;
     const [closest] = [...rows.keys()]
       .filter((name) => below.startsWith(`${name}/`))
       .sort((a, b) => b.length - a.length);

@@ -10,6 +10,7 @@ export const PHRASE = {
   notHealthyYet: "not healthy yet",
   notRestarted: "not restarted",
   volumeMissing: "is missing on this node",
+  volumesApart: "are on different nodes",
   rivalContainer: "and a second server would corrupt the data",
   pullFailed: "cannot be pulled",
   pullDenied: "registry access denied",

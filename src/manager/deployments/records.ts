@@ -6,7 +6,7 @@ import {
   Deployment_State as State,
 } from "../../api/generated/tswarm/v1/deployments.js";
 import { compareTimes, timestampMs } from "../../api/time.js";
-import { groupBy } from "../../async/get-or-add.js";
+import { getOrAdd, groupBy } from "../../async/get-or-add.js";
 import { isOver, releaseState } from "../../model/deployments.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
@@ -59,6 +59,14 @@ export function partsOf(id: string, plan: DeploymentPlan): readonly DeploymentPl
 export function readPlan(read: StoreReader, id: string): DeploymentPlan {
   const parts = PLAN_PARTS.all(read).filter((part) => part.id === id);
   return DeploymentPlan.decode(Buffer.concat(parts.sort((a, b) => a.number - b.number).map(({ data }) => data)));
+}
+
+const decoded = new WeakMap<Deployment, DeploymentPlan>();
+
+export function runningPlans(read: StoreReader): readonly DeploymentPlan[] {
+  return DEPLOYMENTS.all(read)
+    .filter(({ state }) => state === State.RUNNING)
+    .map((one) => getOrAdd(decoded, one, () => readPlan(read, one.id)));
 }
 
 /** Stores a deployment. Its release ends in the same transaction as its rollout. */

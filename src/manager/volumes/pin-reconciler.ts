@@ -13,6 +13,7 @@ import type { Selector } from "../../store/watch-hub.js";
 import type { Reconciler } from "../loop/control-loop.js";
 import { hasEnded, isWanted, stateOf } from "../task-life.js";
 import { adoptTask } from "./adoption.js";
+import { stackArrivesUntil, unknownBeside } from "./expected-volumes.js";
 import { type Asker, planPin } from "./pin-plan.js";
 import { KEPT_START_FIRST, PINS } from "./records.js";
 import { keepsStartFirst } from "./slot-rules.js";
@@ -92,9 +93,16 @@ export class PinReconciler implements Reconciler {
     const questions = this.#store.view((read) => this.#questions(read));
     const nowMs = this.#store.clock.now();
     for (const name of this.#inquiries.keys()) if (!questions.has(name)) this.#inquiries.delete(name);
-    const due = [...questions].filter(([name, askers]) => this.#isDue(name, askers, nowMs));
-    if (due.length > 0) await this.#inquire(due, nowMs);
     let nextMs: number | undefined;
+    const due = [...questions].filter(([name, askers]) => {
+      const notBeforeMs = this.#store.view((read) =>
+        PINS.get(read, name) ? 0 : stackArrivesUntil(read, askers[0]!.service, nowMs),
+      );
+      if (notBeforeMs <= nowMs) return this.#isDue(name, askers, nowMs);
+      nextMs = Math.min(nextMs ?? notBeforeMs, notBeforeMs);
+      return false;
+    });
+    if (due.length > 0) await this.#inquire(due, nowMs);
     for (const { dueMs } of this.#inquiries.values()) nextMs = Math.min(nextMs ?? dueMs, dueMs);
     return nextMs;
   }
@@ -158,7 +166,13 @@ export class PinReconciler implements Reconciler {
   async #inquire(due: readonly (readonly [string, readonly Asker[]])[], nowMs: number): Promise<void> {
     const store = this.#store;
     const seen = store.view((read) => new Map(due.map(([name]) => [name, PINS.get(read, name)])));
-    const survey = await this.#surveyor.survey([...seen.keys()], true, "keep");
+    const beside = store.view((read) => unknownBeside([...seen.keys()], read));
+    const survey = await this.#surveyor.survey([...seen.keys(), ...beside.keys()], true, "keep");
+    // A node may have the volume of a service that comes later. The new volumes have to go there.
+    await store.batch([...beside], (tx, [name, asker]) => {
+      const pin = planPin({ name, pin: undefined, askers: [asker], survey: survey(name), isPatient: true }, tx);
+      if (pin.nodeId !== "" && !PINS.get(tx, name)) PINS.put(tx, { ...pin, serviceIds: [] });
+    });
     const isPatient = (name: string) => nowMs < (this.#inquiries.get(name)?.sinceMs ?? nowMs) + PATIENCE_MS;
     const overtaken = new Set<string>();
     await store.batch(due, (tx, [name, askers]) => {

@@ -100,7 +100,7 @@ export function releasedReason({ name, copies }: VolumePin): string {
 }
 
 export function splitReason(one: string, other: string): string {
-  return `volume ${one} and volume ${other} are on different nodes: bring them together with ${moving(other)}`;
+  return `volume ${one} and volume ${other} ${PHRASE.volumesApart}: bring them together with ${moving(other)}`;
 }
 
 export function frozenReason(name: string, target: string): string {

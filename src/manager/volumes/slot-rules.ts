@@ -2,8 +2,8 @@
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { UpdateConfig_UpdateOrder as UpdateOrder } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { VolumeCopy_Kind as CopyKind, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { serverVolumes } from "../../model/database-servers.js";
+import { isUnpinned } from "../../model/joined-volumes.js";
 import { atMostOneSetting, slotUser, type VolumeUse, volumeBinding, volumeUses } from "../../model/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { SlotVolumes } from "../orchestrator/task-hooks.js";
@@ -14,10 +14,7 @@ export function pinnedUses({ id, spec }: Pick<Service, "id" | "spec">, slot: num
   return volumeUses(slotUser(id, spec, slot)).filter((use) => volumeBinding(use, spec) === "pinned");
 }
 
-/** Whether the nodes have reported that the volume is remote or per-node, which its mounts need not say. */
-export function isUnpinned(pin: VolumePin | undefined): boolean {
-  return pin?.copies.some(({ kind }) => kind === CopyKind.REMOTE || kind === CopyKind.PER_NODE) ?? false;
-}
+export { isUnpinned };
 
 /**
  * Whether a task of the slot may start only when all others are known to have ended.

@@ -2,6 +2,7 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import type { JoinedVolumes } from "../../model/joined-volumes.js";
 import { bindsData } from "../../model/unpinned-data.js";
 import { namesVolumes, volumeUses } from "../../model/volume-use.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";
@@ -12,15 +13,18 @@ import { ACCEPTED, FILTERS, FilterSet } from "../scheduler/filters.js";
 import type { NodeEntry } from "../scheduler/node-entry.js";
 import { rulesOf } from "../scheduler/pending-group.js";
 import { groupKey } from "../scheduler/pending-tasks.js";
+import { GroupPlacement } from "../scheduler/placement.js";
 import { placementView } from "../scheduler/plan-placement.js";
-import type { RankingRules } from "../scheduler/ranking.js";
+import { Ranking, type RankingRules } from "../scheduler/ranking.js";
 import { MOVED_FROM } from "../scheduler/rebalance-steps.js";
 import { failureRank } from "../scheduler/recent-failures.js";
-import { type Requirements, requirementsOf } from "../scheduler/requirements.js";
+import { type Requirements, readConstraints, requirementsOf } from "../scheduler/requirements.js";
 import type { Strategy } from "../scheduler/strategy.js";
 import type { PlacementView, VolumeDecision } from "../scheduler/volume-binding.js";
 import { ANY_NODE } from "../scheduler/volume-tasks.js";
+import { WorkBudget } from "../scheduler/work-budget.js";
 import { isOnNode, isWanted } from "../task-life.js";
+import { ExpectedVolumes, expectedTasks } from "./expected-volumes.js";
 import { predecessor, type Rival } from "./one-writer.js";
 import { releasedReason, remoteReason, rivalReason, strandedReason } from "./reasons.js";
 import { PINS } from "./records.js";
@@ -29,6 +33,8 @@ import { isUnpinned } from "./slot-rules.js";
 import { allowsNode, type VolumeDemand } from "./task-demand.js";
 
 const ANYWHERE: VolumeDecision = { kind: "anywhere" };
+
+type Merit = (entry: NodeEntry) => boolean;
 
 interface GroupFacts {
   readonly wanted: Requirements;
@@ -42,6 +48,7 @@ export class VolumePlacement {
   readonly #strategy: Strategy;
   readonly #read: StoreReader;
   readonly #groups = new Map<string, GroupFacts>();
+  #expected: ExpectedVolumes | undefined;
 
   constructor(read: StoreReader, { state, strategy }: PlacementView) {
     this.#state = state;
@@ -54,6 +61,8 @@ export class VolumePlacement {
     const { waits, blocker, only, released, rivals = [] } = demand;
     if (waits !== undefined) return this.#waits(task, waits, blocker ? [blocker.nodeId] : rivals.flatMap(keysOf));
     const obstacle = rivals.find(({ nodeId }) => (only?.nodeIds.includes(nodeId) ?? true) && this.#takes(task, nodeId));
+    const joined = only ? undefined : this.#withJoinedVolumes(task, demand);
+    if (joined) return joined;
     if (!only && !released && !obstacle) {
       const mayHaveData = namesVolumes(task.spec, task.serviceAnnotations) || bindsData(task.spec);
       return (mayHaveData && (this.#besidePredecessor(task) ?? this.#apartFromGroup(task))) || ANYWHERE;
@@ -66,6 +75,80 @@ export class VolumePlacement {
     if (entries.some((entry) => this.#isFreedSoon(task, entry))) return this.#waits(task, "", keys);
     const reason = obstacle ? rivalReason(this.#read, task, obstacle) : this.#refusal(task, { ...demand, rivals: [] });
     return this.#waits(task, reason, [...keys, ...rivals.flatMap(keysOf)]);
+  }
+
+  /** Chooses the node of new volumes that other services need too, or need beside theirs. */
+  #withJoinedVolumes(task: Task, demand: VolumeDemand): VolumeDecision | undefined {
+    if (demand.volumes.length === 0) return undefined;
+    this.#expected ??= new ExpectedVolumes(this.#read);
+    const set = this.#expected.joinedWith(demand.volumes[0]!.pin.name);
+    if (!set) return undefined;
+    let entries = [...this.#state.entries()].filter(
+      (entry) => allowsNode(demand, entry.id) && (this.#takes(task, entry.id) || this.#isFreedSoon(task, entry)),
+    );
+    if (entries.length === 0) return undefined;
+    for (const merit of this.#merits(task, demand, set, this.#expected.apartFrom(set))) {
+      const better = entries.length > 1 ? entries.filter(merit) : entries;
+      if (better.length > 0) entries = better;
+    }
+    const placed = entries.length > 1 ? this.#ranked(task, entries) : this.on(task, entries[0]!);
+    return placed ?? this.#waits(task, "", [ANY_NODE]);
+  }
+
+  /** Lists what speaks for a node as the holder of joined volumes, the most important first. */
+  #merits(
+    task: Task,
+    { volumes }: VolumeDemand,
+    set: JoinedVolumes,
+    apart: readonly JoinedVolumes[],
+  ): readonly Merit[] {
+    const holders = new Set(this.#holdersOf(set));
+    const siblings = new Set(apart.flatMap((other) => this.#holdersOf(other)));
+    const before = predecessor(this.#read, task)?.nodeId;
+    const hasOtherData = bindsData(task.spec) || volumeUses(task).length > volumes.length;
+    const isMember = set.slots.some(({ service, memberOf }) => service.id === task.serviceId && memberOf);
+    let tasks: readonly Task[] | undefined;
+    const all = () => (tasks ??= expectedTasks(set, this.#read));
+    return [
+      ({ id }) => hasOtherData && id === before,
+      ({ id }) => isMember && !siblings.has(id),
+      ({ id }) => holders.has(id),
+      (entry) => all().every((one) => this.#factsOf(one).filters.factsVerdict(entry) === ACCEPTED),
+      ({ id }) => !siblings.has(id),
+      (entry) => this.#takesAll(all(), entry),
+      ({ id }) => id === before,
+    ];
+  }
+
+  /** Lists the nodes that have one of the volumes, or get one by a decision that is not yet in the store. */
+  #holdersOf({ names, slots }: JoinedVolumes): readonly string[] {
+    const decided = slots
+      .flatMap(({ service }) => this.#read.find("task", "service", service.id))
+      .filter((task) => task.nodeId === "" && volumeUses(task).some(({ name }) => names.includes(name)));
+    return [
+      ...names.flatMap((name) => PINS.get(this.#read, name)?.nodeId || []),
+      ...decided.flatMap(({ id }) => this.#state.place(id)?.entry.id ?? []),
+    ];
+  }
+
+  #takesAll(tasks: readonly Task[], entry: NodeEntry): boolean {
+    const fits = tasks.every((task) => this.on(task, entry));
+    for (const { id } of tasks) this.#state.forget(id);
+    return fits;
+  }
+
+  /** Chooses among some nodes by the service's strategy and preferences. */
+  #ranked(task: Task, entries: readonly NodeEntry[]): VolumeDecision | undefined {
+    const { wanted, rules } = this.#factsOf(task);
+    const allowed = new Set(entries);
+    const others = [...this.#state.entries()].filter((entry) => entry.node && !allowed.has(entry));
+    const constraints = readConstraints(others.map(({ id }) => `node.id!=${id}`));
+    const ranking = new Ranking(this.#state, { ...wanted, constraints }, rules);
+    ranking.advance(WorkBudget.unlimited());
+    const run = new GroupPlacement(this.#state, ranking, rules, true);
+    const decision = run.place(task);
+    run.end();
+    return decision.entry && { kind: "placed", decision };
   }
 
   #takes(task: Task, nodeId: string): boolean {

@@ -1,14 +1,20 @@
 /** Checks what a deployment means for volumes and restricted ports, before its first change. */
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type Connection, RpcError } from "../../client/connection.js";
+import { unlessFailed } from "../../client/failure.js";
+import { listNodes } from "../../client/objects.js";
 import { type CheckOptions, volumeWarnings } from "../../client/volumes/check-service.js";
+import { listPins } from "../../client/volumes/pins.js";
 import { openingWarnings } from "../../model/publish-opening.js";
+import { PHRASE } from "../../model/sentences.js";
+import { slotUser, volumeUses } from "../../model/volume-use.js";
 import { processRuntime, readWorkload } from "../../model/workload.js";
-import type { LiveObjects } from "./live-stack.js";
+import { type LiveObjects, stackOf } from "./live-stack.js";
 import type { Plan, ServicePlan } from "./plan.js";
 import { namingOf, referencesOf, withIds } from "./references.js";
 import { Refusal } from "./refusal.js";
 import { mergedSpec } from "./service-change.js";
+import { findSplits, type Split } from "./split-volumes.js";
 
 /** How many services are checked at once; each check may ask all nodes. */
 const AT_ONCE = 8;
@@ -24,13 +30,18 @@ export async function checkVolumes(
   options: CheckOptions,
 ): Promise<readonly string[]> {
   const stopped = { serviceIds: (plan.handovers ?? []).map(({ predecessor }) => predecessor.id) };
+  const changed = plan.services.filter(({ action }) => action !== "keep");
+  const splits = await splitsOf(connection, changed, plan, live);
   const check = async (service: ServicePlan) => {
     const named = (text: string) => `service ${service.name}: ${text}`;
+    // The leader sees one service at a time, and names only two of its volumes.
+    const isNews = (text: string) =>
+      !text.includes(PHRASE.volumesApart) || !splits.some(({ services }) => services.includes(service.name));
     try {
       const change = { current: service.live, spec: specToCheck(service, plan, live), stopped };
       const ofPorts = openingWarnings(service.live?.spec, service.wanted.spec);
       return {
-        warnings: [...(await volumeWarnings(connection, change, options)), ...ofPorts].map(named),
+        warnings: [...(await volumeWarnings(connection, change, options)), ...ofPorts].filter(isNews).map(named),
         refusals: [],
       };
     } catch (error) {
@@ -38,14 +49,28 @@ export async function checkVolumes(
       return { warnings: [], refusals: [named(error.message)] };
     }
   };
-  const changed = plan.services.filter(({ action }) => action !== "keep");
   const results: Awaited<ReturnType<typeof check>>[] = [];
   for (let at = 0; at < changed.length; at += AT_ONCE) {
     results.push(...(await Promise.all(changed.slice(at, at + AT_ONCE).map(check))));
   }
   const refusals = results.flatMap((result) => result.refusals);
   if (refusals.length > 0) throw new Refusal(refusals);
-  return results.flatMap(({ warnings }) => warnings);
+  return [...results.flatMap(({ warnings }) => warnings), ...splits.map(({ warning }) => warning)];
+}
+
+async function splitsOf(
+  connection: Connection,
+  changed: readonly ServicePlan[],
+  plan: Plan,
+  live: LiveObjects,
+): Promise<readonly Split[]> {
+  if (!changed.some(({ wanted }) => volumeUses(slotUser("", wanted.spec, 1)).length > 1)) return [];
+  const found = await unlessFailed(Promise.all([listPins(connection), listNodes(connection)]));
+  if (!found) return [];
+  const kept = plan.services.flatMap((one) => (one.action === "keep" && one.live) || []);
+  const others = live.services.filter((one) => stackOf(one) !== plan.stack);
+  const written = changed.map((one) => ({ id: one.live?.id ?? "", spec: specToCheck(one, plan, live) }));
+  return findSplits(written, [...kept, ...others], found[0].pins, found[1]);
 }
 
 /**
