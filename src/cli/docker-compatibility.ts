@@ -26,7 +26,7 @@ const ALTERNATIVES: Readonly<Record<string, string>> = {
   ps: 'use "tsctl task ls" for all tasks, "tsctl node ps" for this node, or "tsctl service ps SERVICE" for a service',
   pull: 'nodes pull images when tasks need them; use "docker pull" on a node to pull one in advance',
   push: 'use "tsctl image push IMAGE" to send an image to the cluster',
-  restart: 'use "tsctl service update --force SERVICE" for a rolling restart',
+  restart: 'use "tsctl service restart SERVICE" for a rolling restart',
   rm: 'specify the object type: "tsctl service rm NAME", or node, network, secret, config, volume',
   rmi: 'use "tsctl image prune" for unused images, or "docker rmi" on a node for any image',
   scale: 'use "tsctl service scale SERVICE=REPLICAS"',

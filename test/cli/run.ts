@@ -25,17 +25,19 @@ export interface StartOptions {
   readonly uid?: number;
   /** The standard input, empty by default. */
   readonly input?: string;
+  readonly cwd?: string;
 }
 
 /** Starts tsctl with an environment of its own. */
 export function start(
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
-  { uid, input }: StartOptions = {},
+  { uid, input, cwd }: StartOptions = {},
 ): Running {
   const child = spawn(process.execPath, [MAIN, ...args], {
     env: { PATH: process.env.PATH, ...env },
     stdio: ["pipe", "pipe", "pipe"],
+    cwd,
     ...(uid === undefined ? {} : { uid }),
   });
   // The process may exit without reading its input.

@@ -8,6 +8,7 @@ import {
 import { DEPLOYMENTS, PLAN_PARTS, partsOf } from "../../src/manager/deployments/records.js";
 import { addExtension } from "../../src/manager/resource-records.js";
 import { PINS } from "../../src/manager/volumes/records.js";
+import { MEANING_LABEL } from "../../src/model/compose-meaning.js";
 import { STACK_IMAGE_LABEL, STACK_LABEL } from "../../src/model/labels/stack-labels.js";
 import { GROUP_LABEL } from "../../src/model/members.js";
 import { applicationOf } from "../../src/model/stack-application.js";
@@ -48,6 +49,10 @@ const CASES: Readonly<Record<string, readonly [Wishes, RegExp, ((world: VolumeWo
   "a service joins four others": [{ ...FOUR, all: mounts("w x y z") }, /^(.)\1{4}$/],
   "a chain joins them": [{ ...FOUR, p: mounts("w x"), q: mounts("y z"), r: mounts("x y") }, /^(.)\1{6}$/],
   "replicas join them": [{ ...FOUR, all: mounts("w x y z", { replicas: 2 }) }, /^(.)\1{5}$/],
+  "replicas with Compose's meaning share one": [
+    { x: mounts("x", { replicas: 3, labels: { [MEANING_LABEL]: "compose" } }) },
+    /^(.)\1\1$/,
+  ],
   "the last one's constraint counts": [{ ...FOUR, all: mounts("w x y z", { task: on("b") }) }, /^b{5}$/],
   "a volume that a node has counts": [{ ...FOUR, all: mounts("w x y z") }, /^b{5}$/, (world) => world.put("b", "z")],
   "the node has room for all": [

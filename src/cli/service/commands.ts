@@ -48,6 +48,13 @@ export const SERVICE_GROUP: GroupEntry = {
       load: async () => (await import("./update.js")).SERVICE_UPDATE_COMMAND,
     },
     {
+      usage: "restart <service...>",
+      summary: "Replace the tasks of one or more services",
+      details:
+        "It follows their update settings, and keeps their images. Files outside of named volumes and bind mounts are lost",
+      load: async () => (await import("./restart.js")).SERVICE_RESTART_COMMAND,
+    },
+    {
       usage: "plan <service> [command...]",
       summary: "Preview an update without applying it",
       details: "It shows how many tasks would be replaced, and on which nodes the new tasks would run",

@@ -2,15 +2,16 @@
 import { TASK_ACCESS } from "../../api/access-services.js";
 import type { CommandDefinition } from "../command-maker.js";
 import type { Action } from "../invocation.js";
+import { fullName } from "../up/short-name.js";
 import { addCommandFlags, followCommand, readCommand } from "./remote-command.js";
 import { findAnyTask } from "./running.js";
 
 export { readStdioMode } from "./remote-command.js";
 
 const execInTask: Action = async (invocation) => {
-  const [argument = ""] = invocation.args;
   const command = readCommand(invocation, "tsctl exec TASK COMMAND [ARG…]");
   const connection = await invocation.connect();
+  const argument = await fullName(invocation, invocation.args[0] ?? "");
   const { id: taskId, nodeId } = await findAnyTask(connection, argument, invocation.terminal.writeError);
   const call = await connection.exchange(TASK_ACCESS.exec);
   return await followCommand(call, nodeId, { ...command, taskId }, invocation.terminal);

@@ -14,6 +14,7 @@ import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { visible } from "../render/table.js";
 import type { Terminal } from "../terminal.js";
+import { fullName } from "../up/short-name.js";
 import { addCommandFlags, followCommand, readCommand } from "./remote-command.js";
 
 /** How long to wait for the reason why a command was killed, which comes by way of the managers. */
@@ -30,7 +31,7 @@ const runOneOff: Action = async (invocation) => {
   const entrypoint = new FlagReader(invocation.flags).value("--entrypoint", parseEntrypoint);
   const command = { ...given, command: [...(entrypoint ?? []), ...given.command] };
   const connection = await invocation.connect();
-  const service = await findRunnable(connection, args[0] ?? "");
+  const service = await findRunnable(connection, await fullName(invocation, args[0] ?? ""));
   const done = new AbortController();
   const request = { serviceId: service.id, skipsEntrypoint: entrypoint !== undefined };
   const task = new HeldTask(connection.stream(OneOffTasksService.hold, request, done.signal), terminal);
@@ -65,7 +66,9 @@ const runOneOff: Action = async (invocation) => {
 /** Defines `tsctl run` and its flags. */
 export const RUN_COMMAND: CommandDefinition = {
   configure(command) {
-    addCommandFlags(command).option("--entrypoint <command>", 'Override the entrypoint; "" for none');
+    addCommandFlags(command)
+      .option("--entrypoint <command>", 'Override the entrypoint; "" for none')
+      .option("--rm", "Remove the task afterwards, which is always done");
   },
   helpText: `
 The task has the service's image, variables, secrets, configs and networks, and COMMAND is passed to its entrypoint. It gets no traffic, named volumes are read-only, and it is removed when the command or tsctl ends. Flags must come before SERVICE.

@@ -1,7 +1,5 @@
 /** Finds a project's files, variables and name as `docker compose` does. Other commands use it, so it loads no service. */
-import { statSync } from "node:fs";
-import { basename, dirname, join, relative, resolve } from "node:path";
-import { attempt } from "../../async/attempt.js";
+import { basename, dirname, relative, resolve } from "node:path";
 import { Field } from "../../stacks/compose/field.js";
 import { ProjectReader, type ReadFile } from "../../stacks/compose/project.js";
 import { readVariables, type StackRequest } from "../../stacks/compose/request.js";
@@ -9,15 +7,7 @@ import type { Variables } from "../../stacks/compose/variables.js";
 import { ComposeWarnings } from "../../stacks/compose/warnings.js";
 import { UsageError } from "../failure.js";
 import { cachedFiles, checkStackName } from "../stack/files.js";
-
-/** Both are in the order of Compose's preference. Any override file goes with any file. */
-const FILES = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
-const OVERRIDES = [
-  "compose.override.yml",
-  "compose.override.yaml",
-  "docker-compose.override.yml",
-  "docker-compose.override.yaml",
-];
+import { defaultFiles, existing, FILES, OVERRIDES } from "./default-files.js";
 
 export interface ProjectSearch {
   /** The working directory. */
@@ -97,22 +87,10 @@ function filesNamedBy(variables: Variables): readonly string[] | undefined {
   return split(variables.get("COMPOSE_FILE"), variables.get("COMPOSE_PATH_SEPARATOR") || ":");
 }
 
-/** Returns the candidates for the file and for its override, from the nearest folder that has a file. */
-function defaultFiles(folder: string): readonly (readonly string[])[] {
-  const files = existing(folder, FILES);
-  if (files.length > 0) return [files, existing(folder, OVERRIDES)];
-  return dirname(folder) === folder ? [] : defaultFiles(dirname(folder));
-}
-
 function envFilesIn(folders: readonly string[], { envFiles, env, directory }: ProjectSearch): readonly string[] {
   const given = envFiles ?? split(env.COMPOSE_ENV_FILES, ",");
   if (given || /^(1|t|true)$/i.test(env.COMPOSE_DISABLE_ENV_FILE ?? "")) return given ?? [];
   return [...new Set(folders)].flatMap((folder) => existing(folder, [".env"])).map((path) => relative(directory, path));
-}
-
-/** A folder does not count: `.env` is also a usual name for Python's virtual environments. */
-function existing(folder: string, names: readonly string[]): readonly string[] {
-  return names.map((name) => join(folder, name)).filter((path) => attempt(() => !statSync(path).isDirectory()));
 }
 
 function split(text: string | undefined, separator: string): readonly string[] | undefined {

@@ -1,0 +1,54 @@
+/** Implements `tsctl service restart SERVICE…`. */
+
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { ResolveImages } from "../../api/generated/tswarm/v1/service_images.js";
+import { changeService } from "../../client/change-service.js";
+import { findService, serviceName } from "../../client/objects.js";
+import { isScheduled } from "../../model/schedules/labels.js";
+import { tasksAtOnce } from "../../model/volume-use.js";
+import { addBudgetFlag, applyBudgetFlag } from "../budget-flag.js";
+import type { CommandDefinition } from "../command-maker.js";
+import { CommandError } from "../failure.js";
+import type { Action } from "../invocation.js";
+import { warnOfUpdate } from "../member-warnings.js";
+import { printChanged } from "../render/list.js";
+import { fullName } from "../up/short-name.js";
+import { addWaitFlags, readWaitFlags, waitForService } from "./progress/wait.js";
+import { warnOfVolumes } from "./volume-warnings.js";
+
+const restartServices: Action = async (invocation) => {
+  const waiting = readWaitFlags(invocation.flags);
+  const connection = await invocation.connect();
+  const find = async (argument: string) => findService(connection, await fullName(invocation, argument));
+  const services = new Map((await Promise.all(invocation.args.map(find))).map((one) => [one.id, one]));
+  for (const service of services.values()) {
+    const name = serviceName(service);
+    if (isScheduled(service)) throw new CommandError(`job ${name} has a schedule: use "tsctl job run ${name}"`);
+    if (tasksAtOnce(service.spec) === 0)
+      throw new CommandError(`service ${name} has no replicas: start it with "tsctl service scale ${name}=1"`);
+    const spec = forced(service.spec!);
+    await warnOfVolumes(invocation, connection, { current: service, spec });
+    await warnOfUpdate(invocation, connection, service, spec, "update");
+  }
+  for (const [id, service] of services) {
+    await changeService(connection, service, forced, { resolve: ResolveImages.WHEN_NEW });
+    await applyBudgetFlag(invocation, connection, { $case: "serviceId", value: id });
+  }
+  const changed = [...services].map(([id, service]) => ({ id, name: serviceName(service) }));
+  printChanged(invocation, changed, "name");
+  for (const one of waiting.detach ? [] : changed) {
+    const status = await waitForService(invocation, connection, { ...one, rollbackWanted: false }, waiting);
+    if (status) return status;
+  }
+  return undefined;
+};
+
+function forced(spec: ServiceSpec): ServiceSpec {
+  return { ...spec, task: { ...spec.task!, forceUpdate: spec.task!.forceUpdate + 1 } };
+}
+
+export const SERVICE_RESTART_COMMAND: CommandDefinition = {
+  configure: (command) => addWaitFlags(addBudgetFlag(command)),
+  helpText: "\nExample:\n  tsctl service restart web worker",
+  run: restartServices,
+};

@@ -1,0 +1,47 @@
+/** Lets `web` stand for `shop_web` in the folder of the project shop. */
+import { attempt } from "../../async/attempt.js";
+import { ClientError } from "../../client/failure.js";
+import { listServices, serviceName } from "../../client/objects.js";
+import { stackOf } from "../../model/labels/stack-labels.js";
+import type { Invocation } from "../invocation.js";
+import { printWarnings } from "../render/warnings.js";
+import { defaultFiles, existing } from "./default-files.js";
+
+/**
+ * Returns the argument with the project's name, if it means a service of the project or a task such as `web.2`. That
+ * comes before an id that begins like it, as one may with `db`.
+ */
+export async function fullName(
+  { connect, terminal }: Pick<Invocation, "connect" | "terminal">,
+  argument: string,
+): Promise<string> {
+  const [short = ""] = argument.split(".", 1);
+  const directory = attempt(() => process.cwd());
+  if (short === "" || directory === undefined || !mayBeProject(directory, terminal.env)) return argument;
+  const connection = await connect();
+  const named = async (name: string) =>
+    (await listServices(connection, { names: [name] })).find((one) => serviceName(one) === name);
+  if (await named(short)) return argument;
+  const { findProject } = await import("./project.js");
+  let project: string | undefined;
+  try {
+    project = findProject({ directory, env: terminal.env })?.name;
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    printWarnings(terminal, [`short names do not work here: ${error.message}`]);
+  }
+  if (project === undefined) return argument;
+  const names = new (await import("../../stacks/compose/names.js")).StackNames(project, "compose");
+  // A name in the file may have dots of its own, as in wazuh.manager.1.
+  for (let end = argument.length; end > 0; end = argument.lastIndexOf(".", end - 1)) {
+    const service = await named(names.fit(`${project}_${argument.slice(0, end)}`));
+    if (service && stackOf(service) === project) return serviceName(service) + argument.slice(end);
+  }
+  return argument;
+}
+
+/** Spares other folders a call and the reader of Compose files. A `.env` may name the files. */
+function mayBeProject(directory: string, env: Invocation["terminal"]["env"]): boolean {
+  if (env.COMPOSE_FILE || env.COMPOSE_ENV_FILES) return true;
+  return existing(directory, [".env"]).length + defaultFiles(directory).length > 0;
+}
