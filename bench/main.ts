@@ -37,6 +37,7 @@ const GROUPS = [
   "beside-swarm",
   "slow-pull",
   "source-deploy",
+  "compose-up",
   "volume-move",
   "database-move",
   "backup",
