@@ -36,3 +36,8 @@ export function wantedTasks({ mode }: ServiceSpec): number | undefined {
       return undefined;
   }
 }
+
+/** Returns a specification that replaces the tasks of an otherwise equal one. */
+export function forced(spec: ServiceSpec): ServiceSpec {
+  return { ...spec, task: { ...spec.task!, forceUpdate: spec.task!.forceUpdate + 1 } };
+}

@@ -1,10 +1,10 @@
 /** Implements `tsctl service restart SERVICE…`. */
 
-import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { ResolveImages } from "../../api/generated/tswarm/v1/service_images.js";
 import { changeService } from "../../client/change-service.js";
 import { findService, serviceName } from "../../client/objects.js";
 import { isScheduled } from "../../model/schedules/labels.js";
+import { forced } from "../../model/service-spec.js";
 import { tasksAtOnce } from "../../model/volume-use.js";
 import { addBudgetFlag, applyBudgetFlag } from "../budget-flag.js";
 import type { CommandDefinition } from "../command-maker.js";
@@ -42,10 +42,6 @@ const restartServices: Action = async (invocation) => {
   }
   return undefined;
 };
-
-function forced(spec: ServiceSpec): ServiceSpec {
-  return { ...spec, task: { ...spec.task!, forceUpdate: spec.task!.forceUpdate + 1 } };
-}
 
 export const SERVICE_RESTART_COMMAND: CommandDefinition = {
   configure: (command) => addWaitFlags(addBudgetFlag(command)),

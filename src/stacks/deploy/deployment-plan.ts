@@ -5,11 +5,12 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import { DeploymentPlan, type PlannedService, type StackChange } from "../../api/generated/tswarm/v1/deployments.js";
 import { ResolveImages } from "../../api/generated/tswarm/v1/service_images.js";
 import { isMigration } from "../../model/runs-once.js";
+import { forced } from "../../model/service-spec.js";
 import { obsoleteObjects } from "./clean-up.js";
 import type { LiveObjects } from "./live-stack.js";
 import type { Plan, ServicePlan } from "./plan.js";
 import { namingOf, type References, referencesOf, withIds } from "./references.js";
-import { forced, mergedSpec } from "./service-change.js";
+import { mergedSpec } from "./service-change.js";
 import type { Naming } from "./service-fields.js";
 
 export interface DeploymentSettings

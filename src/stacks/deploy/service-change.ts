@@ -91,11 +91,6 @@ export function mergedSpec(
   };
 }
 
-/** Returns a specification that replaces the tasks of an otherwise equal one. */
-export function forced(spec: ServiceSpec): ServiceSpec {
-  return { ...spec, task: { ...spec.task!, forceUpdate: spec.task!.forceUpdate + 1 } };
-}
-
 /** Returns the runtime with the new credentials for its registry, or else with those that the service has. */
 function withCredentials(runtime: TaskSpec["runtime"], wanted: TaskSpec, live: TaskSpec): TaskSpec["runtime"] {
   if (runtime?.$case !== "container") return runtime;

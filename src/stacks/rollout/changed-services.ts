@@ -7,9 +7,10 @@ import type { DeploymentPlan, PlannedService } from "../../api/generated/tswarm/
 import { ClientError } from "../../client/failure.js";
 import { serviceName } from "../../client/objects.js";
 import { safeRollback } from "../../model/safe-rollback.js";
+import { forced } from "../../model/service-spec.js";
 import { isStopped } from "../../model/stopped-service.js";
 import { checkSpec, isRolledBack } from "../deploy/concurrent-changes.js";
-import { changesBetween, type FieldChange, forced, mergedSpec } from "../deploy/service-change.js";
+import { changesBetween, type FieldChange, mergedSpec } from "../deploy/service-change.js";
 import type { Naming } from "../deploy/service-fields.js";
 
 export const BY_ID: Naming = { network: (id) => id, payload: (id) => id };

@@ -11,7 +11,7 @@ import type { ServiceView } from "../../client/convergence/view.js";
 import { serviceName } from "../../client/objects.js";
 import { isPaused } from "../../model/last-converged.js";
 import { isComposeServer } from "../../model/runs-once.js";
-import { isJob } from "../../model/service-spec.js";
+import { forced, isJob } from "../../model/service-spec.js";
 import { isStopped } from "../../model/stopped-service.js";
 import { isRolledBack } from "../deploy/concurrent-changes.js";
 import { replacesTasks } from "../deploy/service-change.js";
@@ -222,9 +222,7 @@ function retrySpec(view: ServiceView, { runsOnce }: RolloutService): ServiceSpec
   const own = tasks.filter(({ id }) => upToDate.has(id));
   const hasFailed = failure !== undefined && taskFailure({ tasks: own }) !== undefined;
   const hasExited = Boolean(progress.completed) && isComposeServer(spec) && !isJob(spec) && !runsOnce;
-  return hasFailed || hasExited || wasStopped(view, progress)
-    ? { ...spec, task: { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 } }
-    : undefined;
+  return hasFailed || hasExited || wasStopped(view, progress) ? forced(spec) : undefined;
 }
 
 /** A change that replaces no task, such as a new label, is no new attempt by itself. */
