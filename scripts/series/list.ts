@@ -30,6 +30,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "packaging/three-commands",
     "simulation/planted",
     "simulation-cluster/planted",
+    "up/guide",
   ],
   /** The first part of `npm run test:promises`: these depend on a time, so nothing runs beside them. */
   timed: ["cluster/failover-time", "cluster/postgres-ha", "cluster/upgrade-under-load", "interop/migration"],

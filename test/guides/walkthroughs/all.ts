@@ -37,5 +37,6 @@ export const WALKTHROUGHS: Readonly<Record<string, Walkthrough>> = {
 
 export const SKIPPED_GUIDES: Readonly<Record<string, Skip>> = {
   "first-application": { reason: "another test runs all its commands, under load", test: "https/first-application" },
+  compose: { reason: "it needs Compose, and a folder that only one host has", test: "up/guide" },
   "network-software": { reason: "its image needs Debian's programs", test: "cluster/network-recipes" },
 };
