@@ -91,9 +91,7 @@ test.serial("containers see the same variables, commands, files, names, order an
   for (let seed = SEED; seed < SEED + rounds(2, 12); seed++) {
     const { files, services } = drawProject(`p${seed}`, new Draw(seed));
     const [onHost, onLaptop] = [writeProject(t, files), writeProject(t, files)];
-    const [program, ...hide] = cluster.engines
-      .of("host1")
-      .hostCommand(["mount", "--bind", writeProject(t, {}), onLaptop]);
+    const [program, ...hide] = cluster.engines.of("host1").hostCommand(["mount", "-t", "tmpfs", "none", onLaptop]);
     execFileSync(program!, hide);
     const [theirs, ours] = [onHost, onLaptop].map((folder) => `-p p${seed} --project-directory ${folder}`);
     const tsctl = async (command: string) => {

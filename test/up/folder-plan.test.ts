@@ -3,9 +3,10 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, readFileSync, rmSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import { VolumeListResponse } from "../../src/api/generated/tswarm/v1/volumes.js";
 import { mountAt, partsOf, projectFilesProblem, projectMounts } from "../../src/model/project-files.js";
 import { MAX_PROJECT_BYTES, type ProjectFile, unpackFiles } from "../../src/model/project-files-archive.js";
-import { pinnedTargets } from "../../src/model/volume-directories.js";
+import { directoryVolumeName, pinnedTargets } from "../../src/model/volume-directories.js";
 import { slotUser, volumeUses } from "../../src/model/volume-use.js";
 import { containerOf } from "../../src/model/workload.js";
 import { loadStack } from "../../src/stacks/compose/load.js";
@@ -15,6 +16,7 @@ import { openCheckout } from "../../src/stacks/project/checkout.js";
 import type { Facts, PathState } from "../../src/stacks/project/facts.js";
 import type { Decision } from "../../src/stacks/project/memory.js";
 import { pathOfName } from "../../src/stacks/project/names.js";
+import { pathState } from "../../src/stacks/project/observe.js";
 import { type FolderPlan, planFolder } from "../../src/stacks/project/plan.js";
 import { findUses } from "../../src/stacks/project/uses.js";
 import { deployed, plan as planServices } from "../stacks/deploy/shop.js";
@@ -295,6 +297,25 @@ test("data on a node is used in place, also from another checkout after the stac
   t.deepEqual(outcome(plan(checkoutWith(t, "+conf/f", "data/own"), mounts, removed(first))), expected);
   t.regex(outcome(plan(directory, DATA, { origins, ...onNodes(undefined) })).join(), /host1, which does not answer/);
 });
+
+const ON_SHARE = directoryVolumeName("/mnt/nfs/x");
+const IN_PLACE = ["a:/x /mnt/nfs/x", "node.id==n1"];
+
+for (const [title, file, answer, expected] of [
+  ["a missing file is sent", "x", {}, ["a:/x shop_dir--x x follow(.)"]],
+  ["a missing folder needs a decision", "x/db", {}, ["./x? follow,copy-once,start-empty"]],
+  ["data is used in place", "x/db", { volumes: [{ name: ON_SHARE }] }, IN_PLACE],
+  ["what does not answer may be data", "x/db", { problem: "no answer" }, IN_PLACE],
+] satisfies [string, string, object, string[]][]) {
+  test(`on a node's share or tmpfs, ${title}, and nothing is pinned there`, (t) => {
+    const [directory, source] = [checkoutWith(t, file), "/mnt/nfs/x"];
+    const listed = VolumeListResponse.fromPartial({ directories: {}, ...answer });
+    const nodes = onNodes({ [source]: pathState(source, { local: [], missing: [] }, listed) });
+    const origins = new Map([[join(directory, "x"), { nodeId: "n1", source, isUsed: false }]]);
+    t.deepEqual(outcome(plan(directory, { a: ["./x:/x"] }, { origins, ...nodes })), expected);
+    t.deepEqual(outcome(plan(directory, { a: [`${source}:/x`] }, nodes)), [`a:/x ${source}`]);
+  });
+}
 
 test("the secrets of a path that is no longer mounted are obsolete without --prune", (t) => {
   const directory = checkoutWith(t, "kept", "gone");

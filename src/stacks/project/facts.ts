@@ -13,8 +13,7 @@ export interface FolderOnNode {
 
 /** Where a path of the project may be on a node already. */
 export interface Origin {
-  /** Absent when it may be any node. */
-  readonly nodeId?: string;
+  readonly nodeId: string;
   readonly source: string;
   /** Whether containers are known to mount it. */
   readonly isUsed: boolean;
@@ -22,9 +21,9 @@ export interface Origin {
 
 /**
  * What a node has at a path. "data" and "empty" are directories that can be pinned. A "barred" path is missing, and
- * could not be pinned. A "shared" one is not on the node's own disks.
+ * could not be pinned. A "shared" one is not on the node's own disks, and a "missing-shared" one would not be.
  */
-export type PathState = "data" | "empty" | "unpinnable" | "file" | "shared" | "missing" | "barred";
+export type PathState = "data" | "empty" | "unpinnable" | "file" | "shared" | "missing" | "missing-shared" | "barred";
 
 export interface Facts {
   readonly memory: Memory;

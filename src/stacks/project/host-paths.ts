@@ -75,7 +75,7 @@ function needsPin({ service, mount, path }: Bind, all: readonly Bind[], facts: F
     if (silentNodes(facts).length > 0) return false;
   }
   if (facts.pins.get(directoryVolumeName(path))?.nodeId) return true;
-  if (nodesWith(facts, path, "file", "shared", "unpinnable", "barred").length > 0) return false;
+  if (nodesWith(facts, path, "file", "shared", "missing-shared", "unpinnable", "barred").length > 0) return false;
   const isWritten = all.some((other) => !other.mount.readonly && overlaps(other.path, path));
   return isWritten || nodesWith(facts, path, "data").length === 1;
 }
@@ -85,13 +85,16 @@ function joinsOuter({ service, mount, path }: Bind, outer: string, facts: Facts)
   if (mountsOf(service.spec).some(({ source }) => cleanPath(source) === outer)) return false;
   if (facts.pins.has(directoryVolumeName(path))) return false;
   const before = mountAt(mountsOf(facts.live.get(nameOf(service))), mount.target);
-  return before?.source === outer || nodesWith(facts, path, "data", "file", "shared", "unpinnable").length === 0;
+  return (
+    before?.source === outer ||
+    nodesWith(facts, path, "data", "file", "shared", "missing-shared", "unpinnable").length === 0
+  );
 }
 
 /** Returns the one node that has what cannot be pinned. Any other would create an empty directory in its place. */
 function onlyHolder({ service, path }: Bind, facts: Facts): string | undefined {
   const constraints = facts.live.get(nameOf(service))?.task?.placement?.constraints ?? [];
-  const holders = nodesWith(facts, path, "file", "unpinnable", "shared");
+  const holders = nodesWith(facts, path, "file", "unpinnable", "shared", "missing-shared");
   const isLacking = nodesWith(facts, path, "missing", "barred").length > 0;
   if (service.spec.task?.placement?.constraints.length) return undefined;
   const earlier = [...holders, ...silentNodes(facts)].find((id) => constraints.includes(nodeConstraint(id)));

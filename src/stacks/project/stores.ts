@@ -3,7 +3,7 @@ import { posix } from "node:path";
 import { MAX_PROJECT_BYTES, MAX_PROJECT_FILES } from "../../model/project-files-archive.js";
 import { directoryVolumeName, isWithin } from "../../model/volume-directories.js";
 import type { Checkout, Entry } from "./checkout.js";
-import { type Facts, hasVolume, nodesWith, onNodeText, silentNodes } from "./facts.js";
+import { type Facts, hasVolume, onNodeText, type PathState, silentNodes } from "./facts.js";
 import { DECISIONS, type Decision, type InPlace, type KeptPath } from "./memory.js";
 import { pathOfName, volumeName } from "./names.js";
 import { isBelow, type Use } from "./uses.js";
@@ -45,6 +45,7 @@ export interface Findings {
 
 /** These only make git keep a folder. */
 const PLACEHOLDER = /\/\.(?:gitkeep|keep|gitignore)$/;
+const PRESENT: readonly PathState[] = ["data", "file", "unpinnable", "shared"];
 
 /** Stores that exist stay as they are, however the mounts have changed. @returns outer stores before inner ones */
 export function planStores(project: Project, findings: Findings): Store[] {
@@ -138,7 +139,7 @@ function findInPlace(
   const { facts, stack } = project;
   const origin = facts.origins.get(path);
   if (!origin) return undefined;
-  const { source, isUsed } = origin;
+  const { nodeId, source, isUsed } = origin;
   if (!isWritten) {
     const size = measure(contentOf(path, apart, project));
     if (size === "fits" || (size === "nothing" && !isUsed)) return undefined;
@@ -146,23 +147,20 @@ function findInPlace(
     const isVolume = decisionFor(path, project) || hasVolume(facts, volumeName(stack, name));
     if (isVolume || !firstUntracked(path, apart, project)) return undefined;
   }
-  const isMeant = (id: string): boolean => id === (origin.nodeId ?? id);
-  const holders = nodesWith(facts, source, "data", "file", "unpinnable", "shared").filter(isMeant);
+  const state = facts.onNodes.get(nodeId)?.get(source) ?? "missing";
   // A running container may yet write into an empty directory.
-  const [first] = isUsed ? [...holders, ...nodesWith(facts, source, "empty").filter(isMeant)] : holders;
-  if (!first) {
-    const silent = isUsed && silentNodes(facts).find(isMeant);
-    if (silent) obstacles.push(`${name} may have data${onNodeText(facts, silent)}, which does not answer: try again`);
+  if (state === "empty" ? !isUsed : !PRESENT.includes(state)) {
+    if (isUsed && silentNodes(facts).includes(nodeId))
+      obstacles.push(`${name} may have data${onNodeText(facts, nodeId)}, which does not answer: try again`);
     return undefined;
   }
   const pinned = facts.pins.get(directoryVolumeName(source))?.nodeId;
-  const state = facts.onNodes.get(first)?.get(source);
   const isPinned = state === "data" || state === "empty";
-  if (pinned ? !isMeant(pinned) : isPinned && holders.length > 1) {
+  if (pinned && pinned !== nodeId) {
     const choice = `"tsctl volume pin ${directoryVolumeName(source)} --node NODE"`;
     obstacles.push(`${name} is ${source}, which several nodes have: choose the one with the data by ${choice}`);
   }
-  return { inPlace: { nodeId: pinned || first, source, isPinned }, isFile: state === "file" };
+  return { inPlace: { nodeId: pinned || nodeId, source, isPinned }, isFile: state === "file" };
 }
 
 function decide(store: Store, apart: readonly string[], project: Project, findings: Findings): Decision | undefined {
