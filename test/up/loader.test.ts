@@ -148,6 +148,16 @@ test("a fixed address is an obstacle only when something relies on it", (t) => {
   t.regex(load({ db }, "networks: { default: { driver: macvlan } }").obstacles!.join(), /others on default may use it/);
 });
 
+for (const kind of ["secrets", "configs"] as const) {
+  test(`volumes_from passes on the ${kind} that Compose mounts from files, and a service's own wins`, (t) => {
+    const web = `volumes_from: [db], ${kind}: [{ source: own, target: b }]`;
+    const rest = `${kind}: { a: { file: f }, b: { file: f }, c: { environment: SET }, own: { file: f } }`;
+    const { secrets, configs } = started(load({ web, db: `volumes: [/data], ${kind}: [a, b, c]` }, rest, { f: "x" }));
+    const names = [...secrets.map((one) => one.secretName), ...configs.map((one) => one.configName)];
+    t.deepEqual(names, ["shop_a", "shop_own"]);
+  });
+}
+
 test("all that cannot work is collected", (t) => {
   const { obstacles } = load(
     {

@@ -41,6 +41,8 @@ export class Payloads {
   readonly #used = new Set<string>();
   /** The names of those that services use and that exist already. */
   readonly external = new Set<string>();
+  /** The names of those with `file` that services list. To Compose they are bind mounts. */
+  readonly mounted = new Set<string>();
 
   constructor(kind: PayloadKind, section: Field | undefined, names: StackNames, notes: ComposeWarnings) {
     this.#kind = kind;
@@ -88,8 +90,10 @@ export class Payloads {
         uid: get("uid")?.text() ?? "0",
         gid: get("gid")?.text() ?? "0",
       };
+      const name = this.nameOfUsed(source, one);
+      if (this.#section?.get(source)?.get("file")) this.mounted.add(name);
       references.set(file.name, {
-        name: this.nameOfUsed(source, one),
+        name,
         target: { $case: "file", value: { ...file, mode: this.#modeOf(get("mode"), service) } },
       });
     }

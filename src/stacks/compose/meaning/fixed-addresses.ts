@@ -45,7 +45,9 @@ export function relianceOn(addresses: readonly FixedAddress[], contents: readonl
     const whole = new RegExp(`(?<!${digit})${address.replace(/\W/g, "\\$&")}(?!${digit})`, "i");
     const user = contents.find(({ data }) => whole.test(Buffer.from(data).toString("latin1")));
     if (!user) return [];
-    const edit = user.where.endsWith(".dns") ? "remove it from each dns:" : `write the name ${service} there`;
+    const edit = user.where.endsWith(".dns")
+      ? "remove it from the dns of each service"
+      : `write the name ${service} there`;
     return `${refusal}, but ${user.where} has ${address}: ${edit}`;
   });
 }

@@ -78,7 +78,7 @@ export function withComposeMeaning(
     const literal = withTask(service, asText(service.spec.task!));
     return withImpliedDependencies(withEntrypoint(withRestart(literal, isAwaited), written), written, section);
   });
-  return withAliases(withVolumesFrom(each, section, context.notes), section, context);
+  return withAliases(withVolumesFrom(each, section, context), section, context);
 }
 
 /** Without `restart` a crash is still repaired, unless others wait for the result: then it fails the deployment. */
