@@ -326,3 +326,19 @@ test("the secrets of a path that is no longer mounted are obsolete without --pru
     ["shop_gone"],
   );
 });
+
+for (const mount of ["./keys:/keys:ro", "./keys:/keys"]) {
+  test(`a clone without the untracked files of ${mount} removes them only when asked to`, (t) => {
+    const [mounts, says] = [{ web: [mount] }, { "./keys": "follow" }] as const;
+    const first = running(plan(checkoutWith(t, "+keys/.gitkeep", "keys/old.pem"), mounts, { says }));
+    const clone = checkoutWith(t, "+keys/.gitkeep");
+    t.regex(plan(clone, mounts, first).stack.obstacles!.join(), /such as old\.pem, and has none here/);
+    t.deepEqual(plan(clone, mounts, { ...first, says }).stack.obstacles, []);
+    t.deepEqual(plan(checkoutWith(t, "+keys/.gitkeep", "keys/new.pem"), mounts, first).stack.obstacles, []);
+  });
+}
+
+test("a mistyped read-only path gets a warning", (t) => {
+  const { warnings } = plan(checkoutWith(t, "site.conf"), { web: ["./site.cnf:/site.conf:ro"] }).stack;
+  t.deepEqual(warnings, ["./site.cnf does not exist, so service web gets an empty folder"]);
+});

@@ -1,4 +1,5 @@
 /** Describes the plan of a rollback for people and for programs. The module is pure. */
+
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
 import { ServiceRollback_Action as Action } from "../../api/generated/tswarm/v1/releases.js";
@@ -12,6 +13,7 @@ import { portKey } from "../../model/publish-label.js";
 import { openingWarnings } from "../../model/publish-opening.js";
 import { formatEnum } from "../../model/text/format.js";
 import { readWorkload } from "../../model/workload.js";
+import { pathOfPart } from "../project/names.js";
 import { handoverText } from "./handover-plan.js";
 import { isWritten, type RollbackPlan, type RollbackStep } from "./release-rollback.js";
 
@@ -50,7 +52,7 @@ export function rollbackJson({ release, steps, notes = [] }: RollbackPlan): Reco
 function stepLines({ name, action, spec, changes }: RollbackStep, linesOf: typeof changeLines): readonly string[] {
   switch (action) {
     case Action.UPDATE:
-      return [`update service ${name}`, ...changes.flatMap(linesOf)];
+      return [`update service ${name}`, ...new Set(changes.flatMap(linesOf))];
     case Action.CREATE:
       return [`create service ${name}${stepsOf(spec).length > 0 ? ": its pre-start steps run" : ""}`];
     case Action.REMOVE:
@@ -65,6 +67,8 @@ function stepLines({ name, action, spec, changes }: RollbackStep, linesOf: typeo
 /** Leaves out the label that repeats the image, and shortens images, secrets and configs to what tells them apart. */
 function changeLines(change: FieldChange): readonly string[] {
   if (change.field === `label ${STACK_IMAGE_LABEL}`) return [];
+  const path = pathOfPart(change.field);
+  if (path !== undefined) return [`  the files of ${path}`];
   const text = changeText(change);
   if (change.field === "image") return [`  ${text.replace(/tswarm\.internal\/|sha256:(\w{12})\w*/g, "$1")}`];
   return [`  ${/^(secret|config) /.test(change.field) ? text.replace(/source=|,id=\w+/g, "") : text}`];

@@ -15,14 +15,15 @@ export async function withConflicts(
 ): Promise<Stack> {
   const obstacles: string[] = [];
   const warnings: string[] = [];
-  const check = async ({ use, nodeId, place, files }: Followed): Promise<void> => {
+  const check = async ({ use, nodeId, place, files, isDeployed }: Followed): Promise<void> => {
     try {
       const { conflicts } = await checkProjectFiles(connection, nodeId, place, files);
       if (conflicts.length === 0) return;
       const names = conflicts.map((path) => (path ? `${use.name}/${path}` : use.name));
       const copy = `tsctl cp ${use.service.name}:${posix.join(use.mount.target, conflicts[0]!)} ${names[0]}`;
+      const first = isDeployed ? "" : 'run "tsctl up" without your change, and then ';
       obstacles.push(
-        `both the project and the application have changed ${shortList(names)}: take the application's version with "${copy}", or copy yours the other way`,
+        `both the project and the application have changed ${shortList(names)}: ${first}take the application's version with "${copy}", or copy yours the other way`,
       );
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;

@@ -37,6 +37,8 @@ export interface KeptPath {
 
 export interface Memory {
   readonly paths: readonly KeptPath[];
+  /** For each folder that was sent with files that git does not track, one of them. */
+  readonly untracked?: Readonly<Record<string, string>>;
 }
 
 const LABEL = "com.tswarm.project-paths";

@@ -1,4 +1,5 @@
 /** Plans what becomes of each path that a Compose project mounts. It changes nothing, and reads only the checkout. */
+
 import { posix } from "node:path";
 import { Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../async/get-or-add.js";
@@ -6,6 +7,7 @@ import { type ProjectPlace, placeOf } from "../../model/project-files.js";
 import type { ProjectFile } from "../../model/project-files-archive.js";
 import { isWithin } from "../../model/volume-directories.js";
 import { type Readable, relianceOn } from "../compose/meaning/fixed-addresses.js";
+import { nameOf } from "../deploy/live-stack.js";
 import { STACK_LABEL, type Stack } from "../stack.js";
 import { planAnonymous } from "./anonymous.js";
 import { Archives } from "./archives.js";
@@ -16,6 +18,7 @@ import { hostBinds, planHostPaths } from "./host-paths.js";
 import type { Memory } from "./memory.js";
 import { pathName } from "./names.js";
 import { type Findings, type Project, planStores, type Question, type Store, storeAt } from "./stores.js";
+import { planUntracked } from "./untracked.js";
 import { hiddenPaths, isBelow, shows, type Use } from "./uses.js";
 
 export type { FolderOnNode } from "./facts.js";
@@ -25,6 +28,8 @@ export interface Followed {
   readonly use: Use;
   readonly nodeId: string;
   readonly place: ProjectPlace;
+  /** Whether its service exists, so that files can be copied from a task. */
+  readonly isDeployed: boolean;
   readonly files: readonly ProjectFile[];
 }
 
@@ -56,11 +61,18 @@ export function planFolder(stack: Stack, given: Omit<Project, "stack" | "hidden"
       const files = content.archives.follow?.files;
       if (files && store?.nodeId) {
         const place = placeOf({ target: edit.target, ...edit.files }, edit.mount!);
-        followed.set(use.name, { use, nodeId: store.nodeId, place, files });
+        followed.set(use.name, {
+          use,
+          nodeId: store.nodeId,
+          place,
+          files,
+          isDeployed: facts.live.has(nameOf(use.service)),
+        });
       }
       return edit;
     });
   findings.obstacles.push(...relianceOn(stack.fixedAddresses ?? [], sentFiles(contents)));
+  const untracked = planUntracked(contents, project, findings.obstacles);
   const ofHosts = planHostPaths(stack, facts);
   const anonymous = planAnonymous(stack);
   const edits = [...ofProject, ...ofHosts.edits, ...anonymous];
@@ -86,6 +98,7 @@ export function planFolder(stack: Stack, given: Omit<Project, "stack" | "hidden"
     questions: findings.questions,
     followed: [...followed.values()],
     memory: {
+      ...untracked,
       paths: stores.map(({ name, isFile, decision, inPlace }) => ({ name, isFile, decision, inPlace })),
     },
     pins: stores.flatMap(({ volume: name, nodeId, inPlace }) => {
@@ -167,9 +180,11 @@ function* pathObstacles(layout: Layout, contents: ReadonlyMap<string, Content>):
   }
 }
 
-function* pathWarnings(stack: Stack, { uses, stores, checkout, facts }: Layout): Generator<string> {
+function* pathWarnings(stack: Stack, { uses, stores, checkout, facts, archives }: Layout): Generator<string> {
   for (const { service, path, name } of uses) {
     const store = storeAt(path, stores);
+    if (!store && !checkout.entry(path) && !archives.deployed("readOnly", { path, name }))
+      yield `${name} does not exist, so service ${service.name} gets an empty folder`;
     if (store && !store.inPlace && isPerNode(service))
       yield `service ${service.name} has a separate ${name} on each node`;
   }
