@@ -24,7 +24,7 @@ test("a service has the names of its container and of links to it, which also or
   const stack = load({ web: "links: ['db:sql'], expose: [80], platform: ''", db: "container_name: my.db" });
   t.deepEqual(aliases(stack), [
     ["web", "shop-web-1"],
-    ["db", "my.db", "sql"],
+    ["db", "my.db", "sql", "db-1", "shop-db-1"],
   ]);
   t.like(stack.services[0]!.dependsOn, [{ service: "db", condition: "started" }]);
   t.deepEqual([stack.warnings, stack.obstacles], [[], []]);

@@ -84,6 +84,8 @@ export function drawProject(project: string, draw: Draw): Project {
     ...["", "-box", "-host", "-alias", `.${project}_default`, `.${project}_meet.example`].map((end) => name + end),
     `${project}-${name}-1`,
   ]);
+  const linkers: string[] = [];
+  const ofLinks = ["db-1"];
   const services = NAMES.map((name, at) => {
     const isSeed = name === "seed";
     const restart = draw.one([undefined, "no", "on-failure", ...(isSeed ? [] : ["always", "unless-stopped"])]);
@@ -117,10 +119,17 @@ export function drawProject(project: string, draw: Draw): Project {
       ),
       ...(!isSeed && { healthcheck: { test: `test -e /shared/${name}.ready`, interval: "1s", retries: 100 } }),
     };
+    if ("links" in keys) linkers.push(name);
+    if (name === "db" && "container_name" in keys) ofLinks.push(`${project}-db-1`);
     files[`${name}.env`] = draw.envFile();
     files["compose.yaml"] += `  ${name}: ${JSON.stringify(keys)}\n`;
     files["compose.override.yaml"] += `  ${name}: { environment: ${draw.environment()} }\n`;
-    return { name, isSeed, restart, exitCode: draw.one([0, 3]), calls: [...calls, `${name}-link`] };
+    return { name, isSeed, restart, exitCode: draw.one([0, 3]), calls: [...calls, "db-1", `${name}-link`] };
   });
+  // The reference lists this difference: a service without the link has its names too.
+  for (const one of services) {
+    if (linkers.length > 0 && !linkers.includes(one.name))
+      one.calls = one.calls.filter((call) => !ofLinks.includes(call));
+  }
   return { files, services };
 }

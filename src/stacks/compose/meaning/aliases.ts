@@ -31,10 +31,16 @@ export function withAliases(services: readonly StackService[], section: Field, c
   for (const { name, spec } of services) {
     const near = members.filter((one) => spec.task!.networks.some(({ target }) => target === one.target));
     for (const { service, alias, field } of readLinks(section.child(name)!.get("links"))) {
-      const rival = near.find((one) => one.name !== service && one.aliases.has(alias));
+      const rivalFor = (wanted: string) => near.find((one) => one.name !== service && one.aliases.has(wanted));
+      const rival = rivalFor(alias);
+      const numbered = [`${service}-1`, `${names.stack}-${service}-1`].filter((one) => !rivalFor(one));
       if (rival && alias !== service) {
         notes.refuse(field.error(`${alias} also names ${rival.name}, and names hold for a whole network: use another`));
-      } else for (const one of near) if (one.name === service) one.aliases.add(alias);
+        continue;
+      }
+      for (const { aliases } of near.filter((one) => one.name === service)) {
+        for (const one of [alias, ...numbered]) aliases.add(one);
+      }
     }
   }
   return services.map((service) =>
