@@ -12,6 +12,7 @@ import { byName, listNodes, listServices, listTasks, serviceMode, serviceName } 
 import { openAddresses, pendingRestrictions } from "../../model/open-addresses.js";
 import { whyStepsAreSkipped } from "../../model/pre-start.js";
 import { type AddressesOf, restrictsPorts } from "../../model/publish-label.js";
+import { mayFinish } from "../../model/runs-once.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
 import type { CommandDefinition } from "../command-maker.js";
@@ -181,7 +182,7 @@ export function replicasText(service: Service, counts: Counts): string {
       // Nodes on which the job has completed no longer count as desired.
       return `${running} (${completedTasks}/${desiredTasks + completedTasks} completed)`;
     default: {
-      if (completedTasks > 0) return `${running} (${completedTasks} completed)`;
+      if (completedTasks > 0 && mayFinish(spec)) return `${running} (${completedTasks} completed)`;
       const maxReplicas = spec?.task?.placement?.maxReplicas ?? 0;
       return maxReplicas > 0 ? `${running} (max ${maxReplicas} per node)` : running;
     }
