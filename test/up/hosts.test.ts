@@ -1,12 +1,15 @@
-/** Tests which bind mounts count as missing, and which addresses are printed. */
+/** Tests which bind mounts count as missing, which files would be lost, and which addresses are printed. */
+
 import test from "ava";
-import { Node, Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { Node, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { VolumeAccessService } from "../../src/api/generated/tswarm/v1/volumes.js";
 import { addressLines } from "../../src/cli/up/addresses.js";
+import { lostVolumes } from "../../src/cli/up/image-volumes.js";
 import type { Connection } from "../../src/client/connection.js";
 import { ClientError } from "../../src/client/failure.js";
 import { MEANING_OF_UP, whyNotOnDocker } from "../../src/model/docker-limits.js";
+import { ANONYMOUS_DATA_LABEL } from "../../src/model/labels/node-labels.js";
 import { loadStack } from "../../src/stacks/compose/load.js";
 import { missingBinds } from "../../src/stacks/deploy/node-obstacles.js";
 import { planDeployment } from "../../src/stacks/deploy/plan.js";
@@ -66,4 +69,21 @@ test("a route is an address only while the proxy is enabled", (t) => {
   const services = [Service.fromPartial({ spec: { annotations: { name: "web", labels } } })];
   t.deepEqual(addressLines(services, [], [], true), ["web answers at https://shop.example.com/"]);
   t.deepEqual(addressLines(services, [], [], false), []);
+});
+
+test("files in an image's volume count as lost only when their task is replaced", (t) => {
+  const stackWith = (image: string) => {
+    const readFile = () => Buffer.from(`services: { db: { image: "${image}" } }`);
+    return loadStack({ name: "shop", files: ["-"], directory: "/", env: {}, envFile: [], readFile });
+  };
+  const services = [Service.fromPartial({ id: "db", spec: stackWith("db:1").services[0]!.spec })];
+  const labels = { [ANONYMOUS_DATA_LABEL]: '{"task":["/data"]}' };
+  const lostBy = (image: string) =>
+    lostVolumes(
+      planDeployment(stackWith(image), { ...EMPTY, services }, new Map()),
+      [Task.fromPartial({ id: "task", serviceId: "db", nodeId: "node" })],
+      [Node.fromPartial({ id: "node", description: { engine: { labels } } })],
+    );
+  t.deepEqual(lostBy("db:1"), []);
+  t.deepEqual(lostBy("db:2"), ["service db would lose its files in /data, a VOLUME of its image"]);
 });

@@ -44,7 +44,7 @@ export interface DeploymentRun {
 export interface DeploymentStages {
   readonly builds: boolean;
   /** Runs once, when all checks have passed. */
-  readonly beforeChanges?: () => Promise<void>;
+  readonly beforeChanges?: (plan: Plan) => Promise<void>;
   /** Wraps the writing of the services, when all checks have passed. It runs again after the outcome "outdated". */
   readonly aroundRollout?:
     | ((rollOut: () => Promise<Outcome>, display: StackDisplay, plan: DeploymentPlan) => Promise<Outcome>)
@@ -107,7 +107,7 @@ export async function deployLoaded(
     printWarnings(given.terminal, await habitWarnings(connection, stack, plan, live, !settings.detach));
     await warnOfDeployment(given, connection, plan);
     printWarnings(given.terminal, await renamedStackWarnings(connection, plan, live));
-    if (!display.hasBegun) await beforeChanges?.();
+    if (!display.hasBegun) await beforeChanges?.(plan);
     await prepare(connection, plan, display, settings.rollsBack === true);
     const origin = originOf(plan, source, built !== undefined);
     const deployment = deploymentOfFiles(plan, live, [...display.changes], { ...own, origin });

@@ -19,6 +19,7 @@ import { readOrRefuse } from "../stack/files.js";
 import type { LoadedStack } from "../stack/load.js";
 import { readAddresses } from "./addresses.js";
 import { addFolderFlags, withProjectFolder } from "./folder.js";
+import { refuseLostVolumes } from "./image-volumes.js";
 import { refuseObstacles } from "./obstacles.js";
 import { addProjectFlags, readProject } from "./project-flags.js";
 import { selected, withProfilesOf } from "./selection.js";
@@ -65,7 +66,11 @@ const up: Action = async (given) => {
   warnOfOrphans(invocation, plan);
   const status = await deployLoaded(takeoverRun(run, takeover), connection, stack, {
     builds: stack.services.some(({ build }) => build),
-    beforeChanges: folder.remember,
+    // Only after the builds is it known which tasks are replaced.
+    async beforeChanges(planned) {
+      if (!flags.isSet("--drop-image-volumes")) await refuseLostVolumes(connection, planned);
+      await folder.remember();
+    },
     aroundRollout: aroundTakeover(invocation, connection, takeover, stack),
   });
   if (status === ExitCode.success) await printAddresses(invocation, connection, stack.name);
@@ -117,6 +122,7 @@ export const UP_COMMAND: CommandDefinition = {
       .option("--remove-orphans", "Remove services, networks, secrets and configs that are no longer in the files")
       .option("--prune", "The same as --remove-orphans")
       .option("--take-over", "Replace the project's containers of docker compose without asking")
+      .option("--drop-image-volumes", "Replace tasks although they have files in a VOLUME that is not mounted")
       .option("--accept-defaults", "Deploy although a variable that was set is missing now")
       .option("--resolve-image <when>", "Resolve image digests: always, changed or never (default: changed)")
       .option("--with-registry-auth", "Send registry credentials to the nodes");
