@@ -2,6 +2,7 @@
  * How a service says which files of a Compose project its mounts have. The files are archives in secrets of the
  * service. The label names those by their targets, which stay the same when a secret is replaced. The module is pure.
  */
+
 import { posix } from "node:path";
 import type { Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ContainerSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
@@ -10,15 +11,13 @@ import {
   Mount_Type as MountType,
   type SecretReference,
 } from "../api/generated/docker/swarmkit/v1/types.js";
+import { OUTDATED_LABEL } from "./labels/task-label.js";
 import { jsonOf } from "./text/decode.js";
 import { cleanPath, directoryVolumeName } from "./volume-directories.js";
 import { containerOf } from "./workload.js";
 
 /** A label of the container, with a JSON list of {@link ProjectMount}. */
 export const PROJECT_FILES_LABEL = "com.tswarm.project-files";
-
-/** A label of a task that was created from an earlier version of its service, as during a paused update. */
-export const OUTDATED_LABEL = "tswarm.outdated-files";
 
 /** The file at the top of a volume or directory in which the node records what it has put there. */
 export const PROJECT_RECORD = ".tswarm-files";

@@ -1,4 +1,5 @@
 /** What managers do with a service that has files of a project. */
+
 import { status } from "@grpc/grpc-js";
 import test from "ava";
 import { reportedStep } from "../../src/agent/worker/status-texts.js";
@@ -11,9 +12,9 @@ import { FEATURES } from "../../src/manager/features.js";
 import { stepTask } from "../../src/manager/pre-start/step-job.js";
 import { PROJECT_FILE } from "../../src/model/docker-limits.js";
 import { engineWarningOf } from "../../src/model/engine-warnings.js";
+import { OUTDATED_LABEL } from "../../src/model/labels/task-label.js";
 import {
   markOutdatedFiles,
-  OUTDATED_LABEL,
   type ProjectMount,
   projectFilesLabel,
   projectMounts,

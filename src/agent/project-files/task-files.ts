@@ -1,20 +1,14 @@
 /** Gives the container of one task the files of its project. See docs/design/project-files.md. */
+
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ContainerSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { readIfExists } from "../../host/missing-file.js";
-import { ONE_OFF_LABEL } from "../../model/labels/task-label.js";
+import { ONE_OFF_LABEL, OUTDATED_LABEL } from "../../model/labels/task-label.js";
 import { PRE_START_OF_LABEL } from "../../model/pre-start.js";
-import {
-  mountAt,
-  OUTDATED_LABEL,
-  type ProjectMount,
-  partsOf,
-  placeOf,
-  projectMounts,
-} from "../../model/project-files.js";
+import { mountAt, type ProjectMount, partsOf, placeOf, projectMounts } from "../../model/project-files.js";
 import { cleanPath } from "../../model/volume-directories.js";
 import { bindMount } from "../engine/container-files.js";
 import type { EngineClient } from "../engine/engine-client.js";

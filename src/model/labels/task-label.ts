@@ -31,6 +31,8 @@ export const TASK_EGRESS_LABEL = "tswarm.ipv6-egress";
 export const TASK_REHEARSAL_LABEL = "tswarm.rehearsal";
 /** The label of a task of `tsctl run`, which belongs to no service. Its value is the id of the service whose settings it has. */
 export const ONE_OFF_LABEL = "tswarm.one-off-of";
+/** A label of a task that was created from an earlier version of its service, as during a paused update. */
+export const OUTDATED_LABEL = "tswarm.outdated-files";
 
 export function isOneOff({ annotations }: Task): boolean {
   return annotations?.labels[ONE_OFF_LABEL] !== undefined;
