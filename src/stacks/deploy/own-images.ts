@@ -63,8 +63,8 @@ export function chooseOwnImages(stack: Stack, { live, kept, built, resolve }: Ow
     if (text === undefined) return service;
     const present = live.find((one) => nameOf(one) === nameOf(service))?.spec;
     const found = builtAs(text) ?? choose(service, text, present);
-    // Only a dry run reads a build without making it.
-    if (service.build && !builtAs(text))
+    // Only a dry run of `up` reads a build without making it.
+    if (stack.meaning && service.build && !builtAs(text))
       images.set(service.name, unchangedImage(service.spec, present) ?? { image: text, platforms: [] });
     else if (found && (service.buildKey === "alone" || isClusterImage(found.image))) images.set(service.name, found);
     else if (service.buildKey === "alone" || (service.buildKey && !isClusterImage(text)))
