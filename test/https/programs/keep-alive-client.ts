@@ -9,7 +9,7 @@ import type { IncomingMessage } from "node:http";
 import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
 import { Agent, request } from "node:https";
 import { text } from "node:stream/consumers";
-import { setTimeout as pause } from "node:timers/promises";
+import { setTimeout as pause, setImmediate } from "node:timers/promises";
 import type { Echo } from "./backend.js";
 
 export interface KeepAliveReport {
@@ -53,6 +53,8 @@ function overHttp1(address: string): Send {
 function overHttp2(address: string): Send {
   let session: ClientHttp2Session | undefined;
   return async (method, path, body) => {
+    // Timers run before input is read, so a GOAWAY may have arrived that the session does not know of yet.
+    await setImmediate();
     if (!session || session.closed || session.destroyed) {
       // The error of a session is also that of its request.
       session = connectHttp2(`https://${address}`, { servername: name }).on("error", () => undefined);
