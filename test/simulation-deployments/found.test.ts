@@ -97,3 +97,10 @@ story(
   edit({ dbName: "db" }),
   { ...DEPLOY, client: "docker", flags: ["--detach"] },
 );
+story(
+  "an undo passes over a version whose update had not begun when the deployment was planned",
+  {},
+  edit({ web: "v1-crashing" }),
+  { kind: "service update", role: "web", version: "v2-broken", nextMs: 15 },
+  OR_UNDO,
+);

@@ -8,7 +8,7 @@ import {
   UndoTarget,
 } from "../../api/generated/tswarm/v1/deployments.js";
 import { ClientError } from "../../client/failure.js";
-import { lastConverged } from "../../model/last-converged.js";
+import { lastConverged, previousVersion } from "../../model/last-converged.js";
 import { wouldRunAgain } from "../../model/runs-once.js";
 import { safeRollback } from "../../model/safe-rollback.js";
 import { isStopped } from "../../model/stopped-service.js";
@@ -44,6 +44,19 @@ function goodVersion(service: Service): Pick<UndoTarget, "spec" | "specVersion">
 }
 
 /**
+ * A client may have planned between a write and the start of its update, and taken that version for good. The leader
+ * knew better when the deployment replaced it, and has kept an earlier one to return to.
+ */
+function confirmed(target: UndoTarget, present: Service | undefined): UndoTarget {
+  if (!present || !target.spec || isStopped(target.spec)) return target;
+  const wanted = target.specVersion?.index ?? 0;
+  const isReplaced = (present.specVersion?.index ?? 0) > wanted;
+  const { spec, specVersion } = isReplaced ? previousVersion(present) : lastConverged(present);
+  const isPassedOver = spec && (specVersion?.index ?? 0) < wanted;
+  return isPassedOver ? { ...target, spec: { ...spec, mode: target.spec.mode }, specVersion } : target;
+}
+
+/**
  * Handovers are undone first, because the other services may need the predecessors in order to start.
  * @returns the rollout, and a line for each service that keeps something of the deployment
  * @throws ClientError when a predecessor is gone, or when the undo would open access
@@ -54,7 +67,7 @@ export function planUndo(
   view: StackView,
   networks: readonly Network[] = [],
 ): { readonly plan: RolloutPlan; readonly notes: readonly string[] } {
-  const targets = undoTargets(failed, changes);
+  const targets = undoTargets(failed, changes).map((one) => confirmed(one, view.services.get(one.id)?.service));
   const predecessors = targets.filter(({ successors }) => successors.length > 0);
   const pruned = predecessors.find(({ id }) => !view.services.has(id));
   if (pruned) throw new ClientError(`service ${pruned.name} is already removed`);
