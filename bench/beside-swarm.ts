@@ -8,7 +8,7 @@ import { resolve } from "node:path";
 import { Cluster } from "../scripts/fabric/cluster.js";
 import { makeImage } from "../scripts/fabric/image.js";
 import { EngineClient } from "../src/agent/engine/engine-client.js";
-import { localSockets } from "../src/model/local-sockets.js";
+import { localSockets } from "../src/model/nodes/local-sockets.js";
 import { type LossTimes, loseLeader, untilHealthy } from "./containers/leader-loss.js";
 import { type LifeTimes, PARALLELISM, ServiceLife, startAlone } from "./containers/service-life.js";
 import { BESIDE_PEER, SwarmPeer } from "./containers/swarm-peer.js";

@@ -8,7 +8,7 @@ import { commandLine } from "../scripts/fabric/host-processes.js";
 import { NodeClient } from "../scripts/fabric/node-client.js";
 import { until } from "../scripts/fabric/poll.js";
 import { DAEMON } from "../scripts/fabric/programs.js";
-import { localSockets } from "../src/model/local-sockets.js";
+import { localSockets } from "../src/model/nodes/local-sockets.js";
 import { removeOnSignal } from "./remove-on-signal.js";
 import { printFigures, spread } from "./table.js";
 

@@ -11,7 +11,7 @@ import { promisify } from "node:util";
 import { Cluster } from "../scripts/fabric/cluster.js";
 import { joinTokens } from "../scripts/fabric/control-client.js";
 import { EngineClient } from "../src/agent/engine/engine-client.js";
-import { localSockets } from "../src/model/local-sockets.js";
+import { localSockets } from "../src/model/nodes/local-sockets.js";
 import { BESIDE_PEER, PORT, SwarmPeer } from "./containers/swarm-peer.js";
 import { eventTimes } from "./engine-api/listeners.js";
 import type { LoadOrder, LoadResult } from "./engine-api/load.js";

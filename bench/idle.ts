@@ -11,7 +11,7 @@ import { memoryOf, procText } from "../scripts/fabric/host-processes.js";
 import { makeImage } from "../scripts/fabric/image.js";
 import { until } from "../scripts/fabric/poll.js";
 import { EngineClient } from "../src/agent/engine/engine-client.js";
-import { localSockets } from "../src/model/local-sockets.js";
+import { localSockets } from "../src/model/nodes/local-sockets.js";
 import { removeOnSignal } from "./remove-on-signal.js";
 import { type Figure, median, printFigures, spread } from "./table.js";
 

@@ -1,7 +1,7 @@
 /** The step of the demo in which Docker's own command deploys a Compose file; tsctl does where there is no engine. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { areFair, readAnswers, sharesOf, shareTable } from "./answers.js";
 import { askAsProcess } from "./services.js";
 import { type Shop, tsctl } from "./shop.js";

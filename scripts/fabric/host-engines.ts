@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { RUNTIME_FOLDER } from "../../src/model/local-sockets.js";
+import { RUNTIME_FOLDER } from "../../src/model/nodes/local-sockets.js";
 import { Engine, type EngineSettings } from "./engine.js";
 import { EngineHost } from "./engine-host.js";
 import { type FabricHost, inNamespaceCommand } from "./host-fabric.js";

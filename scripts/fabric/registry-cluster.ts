@@ -1,7 +1,7 @@
 /** A cluster whose hosts have Docker Engines, and a registry on a further host that they all reach. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { Cluster } from "./cluster.js";
 import type { ClusterOptions } from "./cluster-options.js";
 import { REGISTRY_USER, Registry, type RegistryOptions, type RegistryPassword } from "./registry.js";

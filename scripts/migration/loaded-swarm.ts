@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { Postgres } from "../database/postgres.js";
 import type { Cluster } from "../fabric/cluster.js";
 import { DockerSwarm } from "../fabric/docker-swarm.js";

@@ -1,6 +1,6 @@
 /** The flag by which the rollback of a service or of a stack may start on empty volumes. */
 import type { Command } from "commander";
-import { EMPTY_VOLUMES_FLAG } from "../model/releases.js";
+import { EMPTY_VOLUMES_FLAG } from "../model/stacks/releases.js";
 import type { Invocation } from "./invocation.js";
 
 export function addEmptyVolumesFlag(command: Command): void {

@@ -5,7 +5,7 @@ import type { Connection, Hints } from "../client/connection.js";
 import { formatSshHost } from "../client/ssh/host.js";
 import type { SshLogin } from "../client/ssh/login.js";
 import type { SshSettings } from "../client/ssh/manager-dialer.js";
-import { DEFAULT_CONTROL_SOCKET } from "../model/local-sockets.js";
+import { DEFAULT_CONTROL_SOCKET } from "../model/nodes/local-sockets.js";
 import { CommandError } from "./failure.js";
 import { visible } from "./render/table.js";
 import { infoSocket, isThisNode, nodeSocket, type Settings } from "./settings.js";

@@ -10,7 +10,7 @@ import { unlessFailed } from "../client/failure.js";
 import { groupWarnings, lacksBudget } from "../client/member-warnings.js";
 import { listServices, nodeName } from "../client/objects.js";
 import { fits, stopWarnings, updateStop } from "../client/stop-warnings.js";
-import { volumeUses } from "../model/volume-use.js";
+import { volumeUses } from "../model/volumes/volume-use.js";
 import type { Plan } from "../stacks/deploy/plan.js";
 import type { Invocation } from "./invocation.js";
 import { printWarnings } from "./render/warnings.js";

@@ -2,7 +2,7 @@ import { Command, type Option } from "commander";
 import type { TlsSettings } from "../client/rpc/channel.js";
 import { formatSocketAddress, type SocketAddress } from "../client/socket-address.js";
 import { sshDestination } from "../client/ssh/host.js";
-import { DEFAULT_CONTROL_SOCKET, localSockets } from "../model/local-sockets.js";
+import { DEFAULT_CONTROL_SOCKET, localSockets } from "../model/nodes/local-sockets.js";
 import { clientTls } from "./client-certificate.js";
 import { addressesOf, contextNamed, DEFAULT_CONTEXT, readContexts } from "./context/contexts.js";
 import { CommandError, UsageError } from "./failure.js";

@@ -1,7 +1,7 @@
 /** Asks many nodes through a manager. A node that does not answer does not affect the others. */
 import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../api/generated/docker/swarmkit/v1/types.js";
-import { isDockerLeaderRefusal } from "../model/docker-leader.js";
+import { isDockerLeaderRefusal } from "../model/docker/docker-leader.js";
 import { type Connection, TimeoutError } from "./connection.js";
 import { ClientError } from "./failure.js";
 import { findNode, listNodes, nodeName } from "./objects.js";

@@ -1,5 +1,5 @@
 /** Names the person for whom a client calls, so that the history can tell who made a change. */
-import type { AuthorName } from "../model/author.js";
+import type { AuthorName } from "../model/history/author.js";
 import type { Connection } from "./connection.js";
 
 /**

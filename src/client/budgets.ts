@@ -2,8 +2,8 @@
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
 import { BudgetsService, type OverrideBudgetRequest } from "../api/generated/tswarm/v1/budgets.js";
-import { budgetWait, type MemberView } from "../model/member-budget.js";
-import { hasBudget } from "../model/members.js";
+import { budgetWait, type MemberView } from "../model/budgets/member-budget.js";
+import { hasBudget } from "../model/budgets/members.js";
 import { isWanted, stateOf } from "../model/task-states.js";
 import type { ClusterSnapshot } from "./cluster-snapshot.js";
 import type { Connection } from "./connection.js";

@@ -5,7 +5,7 @@ import {
 } from "../api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
-import { EMPTY_VOLUMES_MARK } from "../model/releases.js";
+import { EMPTY_VOLUMES_MARK } from "../model/stacks/releases.js";
 import type { Connection } from "./connection.js";
 import { ClientError } from "./failure.js";
 import { asOwnClient, type ImageOptions, type Written, writeService } from "./image/service-writes.js";

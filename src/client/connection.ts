@@ -1,6 +1,6 @@
 import { resolve as resolvePath } from "node:path";
 import { humanDuration } from "../api/time.js";
-import { type AuthorName, encodeAuthor } from "../model/author.js";
+import { type AuthorName, encodeAuthor } from "../model/history/author.js";
 import { ClientError } from "./failure.js";
 import { localUser } from "./local-user.js";
 import { Channel, LEADERLESS_TRAILER, type TlsSettings } from "./rpc/channel.js";

@@ -1,9 +1,9 @@
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_Protocol as Protocol } from "../api/generated/docker/swarmkit/v1/types.js";
-import { serviceRouting } from "../model/http-routes.js";
-import { askedTarget, lacksTarget, portNumbers } from "../model/http-targets.js";
-import { type PortNote, portNoteOf } from "../model/port-notes.js";
-import { isRangeTarget } from "../model/port-ranges.js";
+import { serviceRouting } from "../model/ingress/http-routes.js";
+import { askedTarget, lacksTarget, portNumbers } from "../model/ingress/http-targets.js";
+import { isRangeTarget } from "../model/ports/port-ranges.js";
+import { type PortNote, portNoteOf } from "../model/status/port-notes.js";
 import type { ClusterSnapshot } from "./cluster-snapshot.js";
 
 /** Reads a task's note without the ports of routes that were removed. The task is not replaced for that, so its node goes on reporting them. */

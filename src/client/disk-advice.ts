@@ -1,9 +1,9 @@
 /** Words what a node reports about a file system, for `tsctl why` and `tsctl doctor`. This module is pure. */
 import type { FileSystem, FolderUsage } from "../api/generated/tswarm/v1/host_report.js";
-import { type FaultyDisk, isOfInodes, isPlainPath } from "../model/disk-faults.js";
+import { type FaultyDisk, isOfInodes, isPlainPath } from "../model/nodes/disk-faults.js";
 import { formatBytes } from "../model/text/format.js";
 import { quote } from "../model/text/shell-quote.js";
-import { directoryOf } from "../model/volume-directories.js";
+import { directoryOf } from "../model/volumes/volume-directories.js";
 import { nameList } from "./name-list.js";
 
 const CONTENTS = new Map([

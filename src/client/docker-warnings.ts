@@ -2,9 +2,9 @@
 import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
-import { newServiceLimits } from "../model/docker-limits.js";
+import { newServiceLimits } from "../model/docker/docker-limits.js";
 import { isDockerNode } from "../model/labels/node-labels.js";
-import { hostnamesText } from "../model/load-balancing.js";
+import { hostnamesText } from "../model/network/load-balancing.js";
 import type { Connection } from "./connection.js";
 import { listNodes } from "./objects.js";
 

@@ -2,8 +2,8 @@
 import type { Network, Node, Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Membership as Membership } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
-import { authorText } from "../model/author.js";
-import { networkDriver, predefinedNetwork } from "../model/node-local-networks.js";
+import { authorText } from "../model/history/author.js";
+import { networkDriver, predefinedNetwork } from "../model/network/node-local-networks.js";
 import { runtimeName } from "../model/workload.js";
 import { type ClusterEvent, EVENT_TYPES } from "./events/describe.js";
 import { networkName, nodeName, serviceMode, serviceName } from "./objects.js";

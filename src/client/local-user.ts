@@ -1,5 +1,5 @@
 import { userInfo } from "node:os";
-import type { AuthorName } from "../model/author.js";
+import type { AuthorName } from "../model/history/author.js";
 
 /** Returns the user of this process, or the one who has started it through sudo. */
 export function localUser(): AuthorName {

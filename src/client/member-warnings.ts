@@ -2,12 +2,12 @@
 import type { Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { groupBy } from "../async/get-or-add.js";
-import { mentionedNames } from "../model/ambiguous-names.js";
-import { normalizedName, parseImage } from "../model/image-reference.js";
-import { type MemberView, membersOf } from "../model/member-budget.js";
-import { BUDGET_LABEL, GROUP_LABEL, groupOf, hasBudget } from "../model/members.js";
+import { type MemberView, membersOf } from "../model/budgets/member-budget.js";
+import { BUDGET_LABEL, GROUP_LABEL, groupOf, hasBudget } from "../model/budgets/members.js";
+import { normalizedName, parseImage } from "../model/images/image-reference.js";
+import { mentionedNames } from "../model/network/ambiguous-names.js";
 import { serviceNetworks } from "../model/service-spec.js";
-import { slotUser, type VolumeUse, volumeBinding, volumeUses } from "../model/volume-use.js";
+import { slotUser, type VolumeUse, volumeBinding, volumeUses } from "../model/volumes/volume-use.js";
 import { containerOf, readWorkload } from "../model/workload.js";
 import { nameList } from "./name-list.js";
 

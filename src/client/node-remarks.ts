@@ -1,7 +1,6 @@
 /** Describes the problems that a node reports in its labels: subnet clashes, unsupported encryption and disk pressure. */
 
 import type { Network, Node } from "../api/generated/docker/swarmkit/v1/objects.js";
-import { faultText, faultyDisksOf } from "../model/disk-faults.js";
 import {
   DISK_PRESSURE_LABEL,
   ENCRYPTION_LABEL,
@@ -9,7 +8,8 @@ import {
   isTswarmAgent,
   ROUTES_LABEL,
 } from "../model/labels/node-labels.js";
-import { describeClash, type NetworkSubnet, subnetClashes } from "../model/subnet-clash.js";
+import { describeClash, type NetworkSubnet, subnetClashes } from "../model/network/subnet-clash.js";
+import { faultText, faultyDisksOf } from "../model/nodes/disk-faults.js";
 import { networkName } from "./objects.js";
 
 /**

@@ -23,7 +23,7 @@ import type {
 import { LocalManagerService, type ManagerStatusResponse } from "../api/generated/tswarm/v1/manager.js";
 import { timestampMs } from "../api/time.js";
 import { isOneOff } from "../model/labels/task-label.js";
-import { nodeName } from "../model/node-name.js";
+import { nodeName } from "../model/nodes/node-name.js";
 import { compareBytes } from "../model/text/format.js";
 import { type Connection, unlessStatus } from "./connection.js";
 import { ClientError } from "./failure.js";

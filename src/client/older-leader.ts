@@ -4,15 +4,15 @@
  */
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { usesBackupLabels } from "../model/backups/labels.js";
-import { chosenSocket, READ_ONLY_SOCKET_LABEL } from "../model/docker-socket.js";
-import { askedEgress, CONTAINER_EGRESS_LABEL } from "../model/ipv6-egress.js";
-import { ALGORITHM_LABEL, algorithmOf } from "../model/load-balancing.js";
-import { BUDGET_LABEL, GROUP_LABEL, groupOf, statedBudget } from "../model/members.js";
-import { hasNativeIpv6, NATIVE_IPV6_LABEL } from "../model/native-ipv6.js";
-import { PRE_START_LABEL, preStartLabel } from "../model/pre-start.js";
-import { PUBLISH_LABEL } from "../model/publish-label.js";
-import { PIN_LABEL } from "../model/volume-directories.js";
-import { AT_MOST_ONE_LABEL, atMostOneSetting } from "../model/volume-use.js";
+import { BUDGET_LABEL, GROUP_LABEL, groupOf, statedBudget } from "../model/budgets/members.js";
+import { chosenSocket, READ_ONLY_SOCKET_LABEL } from "../model/docker/docker-socket.js";
+import { PRE_START_LABEL, preStartLabel } from "../model/hooks/pre-start.js";
+import { askedEgress, CONTAINER_EGRESS_LABEL } from "../model/network/ipv6-egress.js";
+import { ALGORITHM_LABEL, algorithmOf } from "../model/network/load-balancing.js";
+import { hasNativeIpv6, NATIVE_IPV6_LABEL } from "../model/ports/native-ipv6.js";
+import { PUBLISH_LABEL } from "../model/ports/publish-label.js";
+import { PIN_LABEL } from "../model/volumes/volume-directories.js";
+import { AT_MOST_ONE_LABEL, atMostOneSetting } from "../model/volumes/volume-use.js";
 import { containerOf } from "../model/workload.js";
 
 /** Each has the subject of a sentence, and reads a value that is truthy where the service has the setting. */

@@ -1,7 +1,7 @@
 /** The changes of a service's specification that both tsctl and the dashboard make. This module is pure. */
 import type { ContainerSpec, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { Platform } from "../api/generated/docker/swarmkit/v1/types.js";
-import { parseImage } from "../model/image-reference.js";
+import { parseImage } from "../model/images/image-reference.js";
 
 export interface ResolvedImage {
   /** The image, with its digest when it is known. */

@@ -2,8 +2,8 @@
 import type { Node, Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { attempt } from "../async/attempt.js";
+import type { MemberView } from "../model/budgets/member-budget.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "../model/constraint.js";
-import type { MemberView } from "../model/member-budget.js";
 import { DEFAULT_UPDATE } from "../model/policy-defaults.js";
 import { memberView } from "./budgets.js";
 import { snapshotOf } from "./cluster-snapshot.js";

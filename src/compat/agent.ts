@@ -5,8 +5,12 @@ import { DirectMountRepair, SystemdMountRepair } from "../agent/runtime/process/
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { Timeout } from "../async/timeout.js";
 import type { Log } from "../log/log.js";
-import { expandTask as currentExpandTask, type TemplateNode, templateContextOf } from "../model/task-template.js";
 import { TemplateError } from "../model/template/syntax.js";
+import {
+  expandTask as currentExpandTask,
+  type TemplateNode,
+  templateContextOf,
+} from "../model/template/task-template.js";
 import { Template } from "../model/template/template.js";
 
 export class Deadline extends Timeout {

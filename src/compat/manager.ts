@@ -19,7 +19,7 @@ import { nodeCondition } from "../manager/orchestrator/node-condition.js";
 import { type Pass as CurrentPass, ServiceReconciler } from "../manager/orchestrator/service-reconciler.js";
 import type { ServiceStoreView } from "../manager/orchestrator/service-store-view.js";
 import { labelsAt } from "../model/labels/label-faults.js";
-import { LOAD_BALANCING_LABELS } from "../model/load-balancing.js";
+import { LOAD_BALANCING_LABELS } from "../model/network/load-balancing.js";
 import type { Clock } from "../store/clock.js";
 import type { Store } from "../store/store.js";
 import type { ObjectTypes, StoreReader } from "../store/tables.js";

@@ -1,6 +1,6 @@
 /** Released functions whose work src/model has taken over. Built modules of the product pass them on, so this file imports little. */
 import type { TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
-import { type IpRange, includes, rangeAround, overlaps as rangesOverlap } from "../model/address.js";
+import { type IpRange, includes, rangeAround, overlaps as rangesOverlap } from "../model/network/address.js";
 import { readWorkload, type WorkloadSettings } from "../model/workload.js";
 
 export const PROCESS_KIND = "process";

@@ -17,8 +17,8 @@ import {
   runningEngine,
 } from "../host/installed-engines.js";
 import { readIfExists, unlessMissing } from "../host/missing-file.js";
-import { OCI_RUNTIME } from "../model/oci-runtime.js";
-import { SNAP_DATA, unsupportedEngine, unsupportedText } from "../model/unsupported-engines.js";
+import { OCI_RUNTIME } from "../model/nodes/oci-runtime.js";
+import { SNAP_DATA, unsupportedEngine, unsupportedText } from "../model/nodes/unsupported-engines.js";
 import { replaceFileSync } from "../security/at-rest/replace-file.js";
 
 export const DEFAULT_ENGINE_PID_FILE = "/var/run/docker.pid";

@@ -8,7 +8,7 @@ import { useSmallBufferPool } from "../async/buffer-pool.js";
 import { optimizeOnlyHotCode } from "../async/optimizer.js";
 import { captureStrayOutput, isJournal, logTo } from "../log/log.js";
 import { logLine } from "../log/log-line.js";
-import { DEFAULT_CONTROL_SOCKET, localSockets } from "../model/local-sockets.js";
+import { DEFAULT_CONTROL_SOCKET, localSockets } from "../model/nodes/local-sockets.js";
 import { setUpEngine } from "./engine-setup.js";
 import { localContainersService } from "./local-api/local-containers-service.js";
 import { localMigrationService } from "./local-api/local-migration-service.js";

@@ -7,9 +7,9 @@ import { packageVersion } from "../host/installation.js";
 import { DEFAULT_ENGINE_CONFIG, DEFAULT_ENGINE_SOCKET } from "../host/installed-engines.js";
 import { WrappingCommand } from "../host/wrapping-command.js";
 import { DEFAULT_LOG_LEVEL, LOG_LEVELS, type LogLevel } from "../log/level.js";
-import { DEFAULT_DATA_PATH_PORT } from "../model/data-path.js";
 import type { Privilege } from "../model/labels/spec-labels.js";
-import { DEFAULT_CONTROL_SOCKET, type TaskSockets } from "../model/local-sockets.js";
+import { DEFAULT_DATA_PATH_PORT } from "../model/network/data-path.js";
+import { DEFAULT_CONTROL_SOCKET, type TaskSockets } from "../model/nodes/local-sockets.js";
 import { DEFAULT_LISTEN, type RequestedAddresses } from "./addresses/choose.js";
 import type { EngineSetup } from "./engine-setup.js";
 import {

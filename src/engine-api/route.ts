@@ -1,6 +1,6 @@
 /** The interface between the server of the Engine API and its routes. */
 import type { IncomingHttpHeaders } from "node:http";
-import type { AuthorName } from "../model/author.js";
+import type { AuthorName } from "../model/history/author.js";
 
 /** One request, as a route sees it. */
 export interface ApiCall {

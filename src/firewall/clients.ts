@@ -1,5 +1,5 @@
 /** Divides all client addresses into ranges that a set of rules treats alike. The module is pure. */
-import { formatIp, type IpFamily, type IpRange, rangeOf } from "../model/address.js";
+import { formatIp, type IpFamily, type IpRange, rangeOf } from "../model/network/address.js";
 
 export interface Span {
   readonly first: bigint;

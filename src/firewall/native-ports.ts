@@ -7,8 +7,8 @@ import { outerAddresses } from "../../netns/host-firewall/other-bridges.js";
 import { PacketFilterError } from "../../netns/packet-filter/rules.js";
 import { pairedIpv6 } from "../../overlay/paired-ipv6.js";
 import type { NativePort, NativePortChange } from "../api/generated/tswarm/v1/probe.js";
-import { scopeOf } from "../model/address.js";
-import { coversAddress } from "../model/host-address.js";
+import { scopeOf } from "../model/network/address.js";
+import { coversAddress } from "../model/ports/host-address.js";
 import { closingRule, type InterfaceAddress, isMoreOpen, outcomeOf, type Path, rangesOn } from "./outcome.js";
 
 export interface Ipv6Host {

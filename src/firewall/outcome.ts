@@ -2,7 +2,7 @@
 import { type FirewallRule, type ProbePacket, type Trace, tracePacket } from "../../netns/host-firewall/evaluate.js";
 import type { ObservedFirewall } from "../../netns/host-firewall/firewalls.js";
 import { describeBlockingRule } from "../../netns/host-firewall/traffic-paths.js";
-import type { IpFamily, IpRange } from "../model/address.js";
+import type { IpFamily, IpRange } from "../model/network/address.js";
 import { addressesIn, type ClientRanges, clientRanges } from "./clients.js";
 
 /** An address of the host, with the interface by which clients reach it. */

@@ -5,9 +5,9 @@
 import type { Node, Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../api/time.js";
+import { budgetServices, budgetWait, isServing, type MemberView } from "../model/budgets/member-budget.js";
+import { hasBudget } from "../model/budgets/members.js";
 import { OVERRIDE_LABEL } from "../model/labels/task-label.js";
-import { budgetServices, budgetWait, isServing, type MemberView } from "../model/member-budget.js";
-import { hasBudget } from "../model/members.js";
 import type { StoreReader } from "../store/tables.js";
 import { sidecarsOf, sidecarTasks, tasksBeside } from "./shared-sandboxes.js";
 import { isWanted, stateOf } from "./task-life.js";

@@ -1,11 +1,11 @@
-/** Guards a cluster with Docker's managers against the features that they cannot honor; `src/model/docker-limits.ts` lists them. */
+/** Guards a cluster with Docker's managers against the features that they cannot honor; `src/model/docker/docker-limits.ts` lists them. */
 
 import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { NetworkSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
-import { networkLimits } from "../model/docker-limits.js";
+import { networkLimits } from "../model/docker/docker-limits.js";
 import { isDockerNode } from "../model/labels/node-labels.js";
-import { hostnamesText } from "../model/load-balancing.js";
+import { hostnamesText } from "../model/network/load-balancing.js";
 import { failedPrecondition } from "../rpc/status-error.js";
 import type { StoreReader } from "../store/tables.js";
 

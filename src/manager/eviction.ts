@@ -6,7 +6,7 @@
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
 import { EVICTED_LABEL } from "../model/labels/task-label.js";
-import { readinessOf, withReadinessNote } from "../model/readiness.js";
+import { readinessOf, withReadinessNote } from "../model/readiness/readiness.js";
 import type { Transaction } from "../store/transaction.js";
 
 type Labels = Readonly<Record<string, string>>;

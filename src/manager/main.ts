@@ -15,7 +15,7 @@ import { optimizeOnlyHotCode } from "../async/optimizer.js";
 import { readLogLevel } from "../log/level.js";
 import { captureStrayOutput, isJournal, type Log, logTo } from "../log/log.js";
 import { stackOf } from "../log/stack-trace.js";
-import { DEFAULT_DATA_PATH_PORT } from "../model/data-path.js";
+import { DEFAULT_DATA_PATH_PORT } from "../model/network/data-path.js";
 import { DEFAULT_SETTINGS } from "../raft/node/settings.js";
 import { portOf } from "./address.js";
 import { Manager } from "./manager.js";

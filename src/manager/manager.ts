@@ -6,7 +6,7 @@ import { Server, type UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../log/log.js";
-import { DEFAULT_DATA_PATH_PORT } from "../model/data-path.js";
+import { DEFAULT_DATA_PATH_PORT } from "../model/network/data-path.js";
 import { systemClock as steadyClock } from "../raft/node/clock.js";
 import { RaftError } from "../raft/node/raft.js";
 import { localAdmission } from "../rpc/admission.js";

@@ -5,8 +5,8 @@ import { NodeSpec_Availability as Availability, type ClusterSpec } from "../api/
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { InitClusterRequest } from "../api/generated/tswarm/v1/node.js";
 import { durationOf } from "../api/time.js";
-import { DEFAULT_ADDRESS_POOL, DEFAULT_SUBNET_LENGTH, parseRange } from "../model/address.js";
-import { IPV6_EGRESS_LABEL } from "../model/ipv6-egress.js";
+import { DEFAULT_ADDRESS_POOL, DEFAULT_SUBNET_LENGTH, parseRange } from "../model/network/address.js";
+import { IPV6_EGRESS_LABEL } from "../model/network/ipv6-egress.js";
 import { invalidArgument } from "../rpc/status-error.js";
 import type { NodeCertificate } from "../security/node-certificate/node-certificate.js";
 import { makeCsr } from "../security/pki/csr.js";

@@ -6,8 +6,8 @@ import { isDeepStrictEqual } from "node:util";
 import type { Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ContainerSpec, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { getOrAdd } from "../async/get-or-add.js";
-import { parseImage } from "../model/image-reference.js";
-import { asWritten } from "../model/service-images.js";
+import { parseImage } from "../model/images/image-reference.js";
+import { asWritten } from "../model/images/service-images.js";
 import { containerOf } from "../model/workload.js";
 
 /** Results are cached by specification, because very many tasks share one. */

@@ -7,8 +7,8 @@ import { createdMs } from "../client/objects.js";
 import { isWanted, stateOf } from "../manager/task-life.js";
 import { isUnpinned } from "../manager/volumes/slot-rules.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "../model/constraint.js";
-import { withHold } from "../model/volume-hold.js";
-import { slotUser, tasksAtOnce, type VolumeUse, volumeBinding, volumeUses } from "../model/volume-use.js";
+import { withHold } from "../model/volumes/volume-hold.js";
+import { slotUser, tasksAtOnce, type VolumeUse, volumeBinding, volumeUses } from "../model/volumes/volume-use.js";
 import { hostsOf } from "./order.js";
 import type { Survey } from "./survey.js";
 

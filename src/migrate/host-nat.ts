@@ -1,8 +1,8 @@
 /** Finds the addresses that this host's node announces although the host does not have them, as behind 1:1 NAT. */
 import { networkInterfaces } from "node:os";
 import { attempt } from "../async/attempt.js";
-import { canonicalIp } from "../model/address.js";
-import { ipv4Of } from "../model/nat.js";
+import { canonicalIp } from "../model/network/address.js";
+import { ipv4Of } from "../model/network/nat.js";
 import { type DockerSettings, readDockerSettings } from "./docker-state/settings.js";
 import { MigrationFolder } from "./move/move-folder.js";
 import { swarmFolderOf, type ThisHost } from "./this-host.js";

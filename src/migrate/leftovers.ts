@@ -4,7 +4,7 @@ import { labelRegistry } from "../manager/control/validation/service-labels.js";
 import { FEATURES } from "../manager/features.js";
 import type { LabelPlace } from "../model/labels/label.js";
 import { quote } from "../model/text/shell-quote.js";
-import { heldNode, holdConstraint } from "../model/volume-hold.js";
+import { heldNode, holdConstraint } from "../model/volumes/volume-hold.js";
 import { containerOf } from "../model/workload.js";
 import { hostsOf } from "./order.js";
 import { type Survey, sideOf } from "./survey.js";

@@ -7,7 +7,7 @@ import { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { type Connection, unlessStatus } from "../client/connection.js";
 import { Status } from "../client/rpc/status.js";
 import { withoutCredentials } from "../manager/registry-credentials.js";
-import { isHoldChange, PREVIOUS_SPECS_KIND as KIND } from "../model/volume-hold.js";
+import { isHoldChange, PREVIOUS_SPECS_KIND as KIND } from "../model/volumes/volume-hold.js";
 
 const named = (name: string) => ({ name, labels: {}, indices: [] });
 

@@ -6,7 +6,7 @@
 import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole, type Platform } from "../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../async/get-or-add.js";
-import { contains, parseAddress, rangeOf } from "./address.js";
+import { contains, parseAddress, rangeOf } from "./network/address.js";
 
 export interface Constraint {
   readonly key: string;

@@ -6,8 +6,8 @@ import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { RestartPolicy_RestartCondition as Restart, TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
 import { durationMs, timestampMs } from "../api/time.js";
 import { FIRST_FAILURE_LABEL } from "./labels/task-label.js";
-import { endedFromOutside } from "./outside-ends.js";
 import { DEFAULT_RESTART } from "./policy-defaults.js";
+import { endedFromOutside } from "./status/outside-ends.js";
 import { hasEnded, stateOf } from "./task-states.js";
 
 export interface FirstFailure {

@@ -6,14 +6,14 @@ import { posix } from "node:path";
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { type Annotations, type Mount, Mount_Type as MountType } from "../api/generated/docker/swarmkit/v1/types.js";
-import { isSocketMount, readsSocketOnly } from "./docker-socket.js";
-import { mayAdministerNetwork, readHostPrivileges } from "./host-privileges.js";
+import { isSocketMount, readsSocketOnly } from "./docker/docker-socket.js";
 import { internalLabel, type Label, serviceLabel } from "./labels/label.js";
 import { IMAGE_VOLUME_DRIVER } from "./labels/spec-labels.js";
 import { isOneOff, TASK_REHEARSAL_LABEL } from "./labels/task-label.js";
-import { lanNetworksOf } from "./lan-networks.js";
-import { networkOfNode } from "./node-local-networks.js";
-import { volumeKind } from "./volume-use.js";
+import { lanNetworksOf } from "./network/lan-networks.js";
+import { networkOfNode } from "./network/node-local-networks.js";
+import { mayAdministerNetwork, readHostPrivileges } from "./privileges/host-privileges.js";
+import { volumeKind } from "./volumes/volume-use.js";
 import { containerOf, readWorkload } from "./workload.js";
 
 /** Its value is the id of the rehearsal's cluster, so that a label which was written for any other cluster allows nothing. */

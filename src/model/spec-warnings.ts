@@ -2,8 +2,8 @@
 import type { Network } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { labelFaults, labelsOfService } from "./labels/label-faults.js";
-import { unguardedCheckWarning } from "./postgres-checks.js";
-import { openingWarnings } from "./publish-opening.js";
+import { openingWarnings } from "./ports/publish-opening.js";
+import { unguardedCheckWarning } from "./readiness/postgres-checks.js";
 import { settingsWithoutEffect } from "./without-effect.js";
 import { containerOf } from "./workload.js";
 

@@ -8,15 +8,15 @@ import {
   Mount_Type as MountType,
   PortConfig_PublishMode as PublishMode,
 } from "../api/generated/docker/swarmkit/v1/types.js";
-import { PRE_STOP_FAILURE_LABEL, pausesOnPreStop } from "./early-pre-stop.js";
-import { isLanNetwork } from "./lan-networks.js";
-import { hooksOf } from "./lifecycle-hooks.js";
-import { algorithmOf } from "./load-balancing.js";
-import { asksForNativeIpv6, hasNativeIpv6, NATIVE_IPV6_LABEL } from "./native-ipv6.js";
-import { PREDEFINED_NETWORKS, predefinedNetwork } from "./node-local-networks.js";
-import { portRanges, publishedText, targetText } from "./port-ranges.js";
-import { readinessWithoutEffect } from "./readiness-checks.js";
-import { SANDBOX_SYSCTLS, sysctlPath } from "./sandbox-sysctls.js";
+import { PRE_STOP_FAILURE_LABEL, pausesOnPreStop } from "./hooks/early-pre-stop.js";
+import { hooksOf } from "./hooks/lifecycle-hooks.js";
+import { isLanNetwork } from "./network/lan-networks.js";
+import { algorithmOf } from "./network/load-balancing.js";
+import { PREDEFINED_NETWORKS, predefinedNetwork } from "./network/node-local-networks.js";
+import { SANDBOX_SYSCTLS, sysctlPath } from "./network/sandbox-sysctls.js";
+import { asksForNativeIpv6, hasNativeIpv6, NATIVE_IPV6_LABEL } from "./ports/native-ipv6.js";
+import { portRanges, publishedText, targetText } from "./ports/port-ranges.js";
+import { readinessWithoutEffect } from "./readiness/readiness-checks.js";
 import { isJob, serviceNetworks } from "./service-spec.js";
 import { containerOf } from "./workload.js";
 

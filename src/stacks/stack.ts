@@ -2,9 +2,9 @@
 
 import type { ConfigSpec, NetworkSpec, SecretSpec, ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { Platform } from "../api/generated/docker/swarmkit/v1/types.js";
-import type { Meaning } from "../model/compose-meaning.js";
+import type { HookKey } from "../model/hooks/lifecycle-hooks.js";
 import { STACK_IMAGE_LABEL } from "../model/labels/stack-labels.js";
-import type { HookKey } from "../model/lifecycle-hooks.js";
+import type { Meaning } from "../model/stacks/compose-meaning.js";
 
 export { STACK_LABEL } from "../model/labels/stack-labels.js";
 /** The label with the image of a service as the file has it, before its digest was looked up. */

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import test from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { procText } from "../../scripts/fabric/host-processes.js";
-import { directoryVolumeName } from "../../src/model/volume-directories.js";
+import { directoryVolumeName } from "../../src/model/volumes/volume-directories.js";
 import { heartbeatSeconds, running } from "../cluster/with-cluster.js";
 import { PROJECT } from "../sources.js";
 

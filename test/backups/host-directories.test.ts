@@ -6,7 +6,7 @@ import test from "ava";
 import { CommitRecord, DATABASE_CLIENT } from "../../scripts/database/commit-record.js";
 import { Postgres } from "../../scripts/database/postgres.js";
 import { witnessImage } from "../../scripts/database/witness.js";
-import { directoryVolumeName } from "../../src/model/volume-directories.js";
+import { directoryVolumeName } from "../../src/model/volumes/volume-directories.js";
 import { running, STEADY_LEADER, tasks, withCluster } from "../cluster/with-cluster.js";
 
 const HOSTS = ["host1", "host2"];

@@ -8,7 +8,7 @@ import { eventText } from "../../src/cli/events/event-text.js";
 import { historyTable } from "../../src/cli/service/history.js";
 import { clusterEventOf } from "../../src/client/history/describe.js";
 import { localUser } from "../../src/client/local-user.js";
-import { heldNode, withHold } from "../../src/model/volume-hold.js";
+import { heldNode, withHold } from "../../src/model/volumes/volume-hold.js";
 import { containerOf } from "../../src/model/workload.js";
 import { ManualClock } from "../manager/manual-clock.js";
 import { nodeId, processService, TestCluster } from "../manager/test-cluster.js";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Server, type ServerUnaryCall, type sendUnaryData, status } from "@grpc/grpc-js";
 import { NodeMembersService } from "../../src/api/generated/tswarm/v1/members.js";
 import { LocalNodeService, LocalNodeState, NodeInfoResponse } from "../../src/api/generated/tswarm/v1/node.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { Refusal, selfMadeCredentials } from "./peer.js";
 
 type Handler = (request: never) => object | Promise<object>;

@@ -4,8 +4,8 @@ import { Network, Node } from "../../src/api/generated/docker/swarmkit/v1/object
 import { ClusterSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { assessEncryption } from "../../src/cli/doctor/encryption.js";
 import { allPairs, kindsToTry, lackOf } from "../../src/cli/setup/encryption.js";
-import { DEFAULT_ENCRYPTION_LABEL } from "../../src/model/default-encryption.js";
-import { isPublicAddress } from "../../src/model/public-address.js";
+import { DEFAULT_ENCRYPTION_LABEL } from "../../src/model/encryption/default-encryption.js";
+import { isPublicAddress } from "../../src/model/network/public-address.js";
 
 function node(hostname: string, address: string, kinds = "ipsec,wireguard"): Node {
   const labels = {

@@ -8,7 +8,7 @@ import { portWarnings } from "../../src/cli/service/port-warnings.js";
 import { draftService } from "../../src/cli/service/spec/create.js";
 import { readServiceUpdate } from "../../src/cli/service/spec/update.js";
 import { formatPorts } from "../../src/cli/values/port.js";
-import { restrictionOf } from "../../src/model/publish-label.js";
+import { restrictionOf } from "../../src/model/ports/publish-label.js";
 
 const created = (...publish: readonly string[]) => draftService({ name: "db", publish }, ["server"], {}).spec;
 const shown = (spec: ServiceSpec) => formatPorts(spec.endpoint!.ports, restrictionOf(spec).addressesOf).join(" ");

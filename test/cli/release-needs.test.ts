@@ -9,7 +9,7 @@ import { NodeVolume, VolumeAccessService } from "../../src/api/generated/tswarm/
 import { isOnNode } from "../../src/manager/task-life.js";
 import { PINS } from "../../src/manager/volumes/records.js";
 import { EXISTING_VOLUMES_LABEL } from "../../src/model/labels/task-label.js";
-import { volumeUses } from "../../src/model/volume-use.js";
+import { volumeUses } from "../../src/model/volumes/volume-use.js";
 import { startApi } from "../engine-api/swarm/api-user.js";
 import { nodeId, type TestCluster } from "../manager/test-cluster.js";
 import { pair, startReleasedShop } from "./released-shop.js";

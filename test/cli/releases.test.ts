@@ -8,7 +8,7 @@ import { RELEASES } from "../../src/manager/history/release-records.js";
 import { keptSpecs } from "../../src/manager/history/releases.js";
 import { REVISIONS } from "../../src/manager/history/revision-records.js";
 import { namedImages } from "../../src/manager/images/image-needs.js";
-import { imageKey } from "../../src/model/image-key.js";
+import { imageKey } from "../../src/model/images/image-key.js";
 import { Peer } from "./peer.js";
 import { pair, startReleasedShop } from "./released-shop.js";
 import { execute, start } from "./run.js";

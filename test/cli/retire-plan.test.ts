@@ -11,7 +11,7 @@ import {
 import { DrainPlan } from "../../src/api/generated/tswarm/v1/drains.js";
 import { withoutNode } from "../../src/cli/context/forget-node.js";
 import { type RetirementFacts, retirementRefusal } from "../../src/cli/node/retire-plan.js";
-import { siblingRefusal } from "../../src/model/sibling-refusal.js";
+import { siblingRefusal } from "../../src/model/volumes/sibling-refusal.js";
 
 /** @param text a name, and any of "manager", "down" and "drained" */
 function node(text: string): Node {

@@ -1,5 +1,5 @@
 /** Tests that a pre-start label without effect is shown. */
-import { PRE_START_LABEL } from "../../src/model/pre-start.js";
+import { PRE_START_LABEL } from "../../src/model/hooks/pre-start.js";
 import { processService } from "./fixtures.js";
 import { output } from "./output.js";
 import { tsctl } from "./run.js";

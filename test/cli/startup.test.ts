@@ -50,7 +50,7 @@ test("the list of commands is loaded without the wire types and the native bindi
       "src/client/ssh/host.js",
       "src/host/wrapping-command.js",
       "src/log/stack-trace.js",
-      "src/model/local-sockets.js",
+      "src/model/nodes/local-sockets.js",
       "src/model/text/amount.js",
       "src/model/text/decode.js",
       "src/model/text/duration.js",

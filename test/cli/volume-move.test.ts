@@ -11,7 +11,7 @@ import {
 } from "../../src/api/generated/tswarm/v1/volume_pins.js";
 import type { Terminal } from "../../src/cli/terminal.js";
 import { MoveDisplay } from "../../src/cli/volume/move-display.js";
-import { siblingRefusal } from "../../src/model/sibling-refusal.js";
+import { siblingRefusal } from "../../src/model/volumes/sibling-refusal.js";
 import { HOST1, HOST2, taskOf } from "./fixtures.js";
 import { Refusal } from "./peer.js";
 import { DB, MOVE, PIN, USE } from "./pinned-shop.js";

@@ -4,7 +4,7 @@ import { Endpoint, NetworkAttachment, type Service } from "../../src/api/generat
 import { snapshotOf } from "../../src/client/cluster-snapshot.js";
 import { currentPortNote } from "../../src/client/current-port-note.js";
 import { findProblems } from "../../src/client/diagnosis/problems.js";
-import { portNoteText } from "../../src/model/port-notes.js";
+import { portNoteText } from "../../src/model/status/port-notes.js";
 import { NOW_MS, service, task } from "./diagnosis/sample-cluster.js";
 import { routed, serving } from "./diagnosis/sample-ingress.js";
 

@@ -11,7 +11,7 @@ import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
 import { pseudoIpv4 } from "../../src/agent/ipv6-clients/client-source.js";
-import { PRIMARY_CHECK_LABEL } from "../../src/model/readiness-checks.js";
+import { PRIMARY_CHECK_LABEL } from "../../src/model/readiness/readiness-checks.js";
 import { virtualIp } from "../deployments/request-load.js";
 import { kernelTest } from "../kernel/kernel-test.js";
 import {

@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { makeImage } from "../../scripts/fabric/image.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { serve, succeeds } from "../agent/mesh/differential/exchange.js";
 import { nextSource } from "../kernel/source-port.js";
 import { running, tasks, withCluster } from "./with-cluster.js";

@@ -2,7 +2,7 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
-import { PRIMARY_CHECK_LABEL } from "../../src/model/readiness-checks.js";
+import { PRIMARY_CHECK_LABEL } from "../../src/model/readiness/readiness-checks.js";
 import { releasedBuild } from "./released-build.js";
 import { ask, Rotation } from "./rotation.js";
 import { withCluster } from "./with-cluster.js";

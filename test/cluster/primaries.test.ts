@@ -9,8 +9,12 @@ import { sandboxOfTask } from "../../scripts/demo/task-process.js";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { DOUBT_MS } from "../../src/agent/link/primary-directory.js";
 import { resolveIn } from "../../src/agent/probe/dns-probe.js";
-import { RESIGN_MS } from "../../src/model/primary-claims.js";
-import { ON_UNHEALTHY_LABEL, PRIMARY_CHECK_LABEL, SINGLE_PRIMARY_LABEL } from "../../src/model/readiness-checks.js";
+import { RESIGN_MS } from "../../src/model/readiness/primary-claims.js";
+import {
+  ON_UNHEALTHY_LABEL,
+  PRIMARY_CHECK_LABEL,
+  SINGLE_PRIMARY_LABEL,
+} from "../../src/model/readiness/readiness-checks.js";
 import { ask, Rotation } from "./rotation.js";
 import { running, withCluster } from "./with-cluster.js";
 

@@ -9,7 +9,7 @@ import { CommitRecord, DATABASE_CLIENT } from "../../scripts/database/commit-rec
 import { Postgres } from "../../scripts/database/postgres.js";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { imageParts } from "../../scripts/fabric/image.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { openChannel } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { DockerCliUser } from "../engine-api/docker-cli-user.js";

@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { makeImage } from "../../scripts/fabric/image.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { running, withCluster } from "./with-cluster.js";
 
 const DATA = "/var/lib/postgresql/data";

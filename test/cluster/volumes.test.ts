@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import test, { type ExecutionContext } from "ava";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { makeImage } from "../../scripts/fabric/image.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { DockerCliUser } from "../engine-api/docker-cli-user.js";
 import { withCluster } from "./with-cluster.js";
 

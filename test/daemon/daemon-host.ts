@@ -20,7 +20,7 @@ import { type FabricHost, HostFabric, inNamespaceCommand } from "../../scripts/f
 import { NodeClient } from "../../scripts/fabric/node-client.js";
 import { until } from "../../scripts/fabric/poll.js";
 import { DAEMON } from "../../scripts/fabric/programs.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 
 export class DaemonHost {
   readonly stateDir: string;

@@ -10,7 +10,7 @@ import type { Lane } from "../../src/dashboard/views/network/drawing.js";
 import { drawNetwork, selectServices } from "../../src/dashboard/views/network/network-view.js";
 import type { TrafficAnswer } from "../../src/dashboard/views/traffic/traffic-source.js";
 import { trafficData } from "../../src/dashboard/views/traffic/traffic-view.js";
-import { portNoteText } from "../../src/model/port-notes.js";
+import { portNoteText } from "../../src/model/status/port-notes.js";
 
 type Reports = Readonly<Record<string, Parameters<typeof TrafficReport.fromPartial>[0] | string>>;
 

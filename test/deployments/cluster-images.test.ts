@@ -6,7 +6,7 @@ import { Cluster } from "../../scripts/fabric/cluster.js";
 import { imageParts } from "../../scripts/fabric/image.js";
 import { IMAGE_BLOBS } from "../../src/agent/images/cluster-images.js";
 import { ClusterImagesService } from "../../src/api/generated/tswarm/v1/cluster_images.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { openChannel } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { seededContent } from "../chance.js";

@@ -7,7 +7,7 @@ import { json } from "node:stream/consumers";
 import type { ExecutionContext } from "ava";
 import { askEngine } from "../../scripts/fabric/engine-api.js";
 import type { RegistryCluster } from "../../scripts/fabric/registry-cluster.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { running } from "../cluster/with-cluster.js";
 import { DockerCliUser } from "../engine-api/docker-cli-user.js";
 

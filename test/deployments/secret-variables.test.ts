@@ -7,7 +7,7 @@ import test, { type ExecutionContext } from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { procText } from "../../scripts/fabric/host-processes.js";
 import { makeImage } from "../../scripts/fabric/image.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { running, STEADY_LEADER, tasks } from "../cluster/with-cluster.js";
 import { contentsOf, everythingIn } from "../security/secrets-search.js";
 

@@ -5,7 +5,7 @@ import test, { type ExecutionContext } from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { releasedBuild } from "../cluster/released-build.js";
 import { DockerCliUser } from "../engine-api/docker-cli-user.js";
 

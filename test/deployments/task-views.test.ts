@@ -2,7 +2,7 @@
 import test from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { makeImage } from "../../scripts/fabric/image.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { DockerCliUser } from "../engine-api/docker-cli-user.js";
 
 const HOSTS = ["host1", "host2"] as const;

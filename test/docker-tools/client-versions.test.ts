@@ -4,7 +4,7 @@ import test from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { dockerToolsEnvironment } from "../../scripts/fabric/docker-tools.js";
 import { makeImage } from "../../scripts/fabric/image.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { IMAGE } from "../engine-api/comparison/comparison.js";
 import { DockerCliUser } from "../engine-api/docker-cli-user.js";
 

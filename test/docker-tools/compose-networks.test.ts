@@ -5,7 +5,7 @@ import test, { type ExecutionContext } from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { dockerToolsEnvironment } from "../../scripts/fabric/docker-tools.js";
 import { makeImage } from "../../scripts/fabric/image.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { DockerCliUser } from "../engine-api/docker-cli-user.js";
 
 const SERVE = "hostname >/name; exec httpd -f -p 80 -h /";

@@ -9,7 +9,7 @@ import { Cluster } from "../../scripts/fabric/cluster.js";
 import { dockerToolsEnvironment } from "../../scripts/fabric/docker-tools.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { DockerCliUser } from "../engine-api/docker-cli-user.js";
 import { postgresImage } from "../https/application/images.js";
 

@@ -5,7 +5,7 @@ import test from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { dockerTool, dockerToolsEnvironment } from "../../scripts/fabric/docker-tools.js";
 import { makeImage } from "../../scripts/fabric/image.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { DockerCliUser } from "../engine-api/docker-cli-user.js";
 
 /** Nothing in it is written for tswarm. Only the refresh interval is shorter than usual. */

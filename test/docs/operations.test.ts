@@ -12,8 +12,8 @@ import { LOSS_WINDOW_MS, maxLosses } from "../../src/manager/dispatcher/partitio
 import { DEFAULT_PROGRESS_DEADLINE_MS } from "../../src/manager/orchestrator/progress-deadline.js";
 import { historyLimitOf } from "../../src/manager/orchestrator/service-store-view.js";
 import { MANY_FAILURES } from "../../src/manager/scheduler/recent-failures.js";
+import { DEFAULT_DRAIN_TIMEOUT_MS } from "../../src/model/network/service-traffic.js";
 import { DEFAULT_RESTART, DEFAULT_UPDATE } from "../../src/model/policy-defaults.js";
-import { DEFAULT_DRAIN_TIMEOUT_MS } from "../../src/model/service-traffic.js";
 import { stopGraceMs } from "../../src/model/task-limits.js";
 import { sourceText } from "../sources.js";
 import { chapters, rows } from "./markdown.js";

@@ -1,7 +1,7 @@
 /** Checks that the files in the pages on stacks can be deployed, and that the keys which the reference lists really have no effect. */
 
 import test from "ava";
-import { IGNORED_BY_DOCKER } from "../../src/model/ignored-by-docker.js";
+import { IGNORED_BY_DOCKER } from "../../src/model/stacks/ignored-by-docker.js";
 import { loadStack } from "../../src/stacks/compose/load.js";
 import type { Stack } from "../../src/stacks/stack.js";
 import { sourceText } from "../sources.js";

@@ -8,7 +8,7 @@ import { openConnection } from "../../src/client/connection.js";
 import { swarmRoutes } from "../../src/engine-api/swarm/routes.js";
 import { CHANGES } from "../../src/manager/history/lanes.js";
 import { routeTable } from "../../src/manager/ingress/route-table.js";
-import { routeOfRequest } from "../../src/model/route-paths.js";
+import { routeOfRequest } from "../../src/model/ingress/route-paths.js";
 import { ownerName } from "../../src/model/sidecars.js";
 import { execute } from "../cli/run.js";
 import { TestCluster } from "../manager/test-cluster.js";

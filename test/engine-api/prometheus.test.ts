@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import test from "ava";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { withCluster } from "../cluster/with-cluster.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 

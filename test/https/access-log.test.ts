@@ -10,7 +10,7 @@ import { accessLogPath } from "../../src/agent/ingress/access-log/log-file.js";
 import { openConnection } from "../../src/client/connection.js";
 import { readAccessLogs } from "../../src/client/ingress/access-log.js";
 import { BUILD } from "../../src/host/installation.js";
-import type { RequestLine } from "../../src/model/access-log.js";
+import type { RequestLine } from "../../src/model/ingress/access-log.js";
 import { CLIENT } from "./bed.js";
 import { useHttpsBed } from "./use-bed.js";
 

@@ -5,7 +5,7 @@ import type { Socket } from "node:net";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { connectTcp, openNamespace } from "../../netns/index.js";
-import { PRIMARY_CHECK_LABEL } from "../../src/model/readiness-checks.js";
+import { PRIMARY_CHECK_LABEL } from "../../src/model/readiness/readiness-checks.js";
 import { address6 } from "../agent/mesh/native-web.js";
 import { kernelTest } from "../kernel/kernel-test.js";
 import { CLIENT, HttpsBed } from "./bed.js";

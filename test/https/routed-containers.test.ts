@@ -3,7 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import test from "ava";
 import { sandboxNamespace } from "../../overlay/names.js";
 import { makeImage } from "../../scripts/fabric/image.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { ask } from "../agent/mesh/ask.js";
 import { running, withCluster } from "../cluster/with-cluster.js";
 

@@ -7,7 +7,7 @@ import { joinTokens } from "../../scripts/fabric/control-client.js";
 import type { DockerSwarm } from "../../scripts/fabric/docker-swarm.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { type VolumePin, VolumePinsService } from "../../src/api/generated/tswarm/v1/volume_pins.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { callUnary, openChannel } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { seededContent } from "../chance.js";

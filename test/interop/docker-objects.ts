@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import type { DockerSwarm } from "../../scripts/fabric/docker-swarm.js";
 import { makeImage } from "../../scripts/fabric/image.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { MixedManagers } from "./mixed-managers.js";
 
 export const IMAGE = "busybox:local";

@@ -9,7 +9,7 @@ import type { DockerSwarm } from "../../scripts/fabric/docker-swarm.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { BUILD, DAEMON } from "../../scripts/fabric/programs.js";
 import { LOG_FOLDER } from "../../src/migrate/docker-state/raft-files.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { withHosts } from "./with-hosts.js";
 
 /** Each start of the service adds a line to a page in its volume. */

@@ -9,7 +9,7 @@ import { askEngine } from "../../scripts/fabric/engine-api.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { NodeClient } from "../../scripts/fabric/node-client.js";
 import { until } from "../../scripts/fabric/poll.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { MovingHosts } from "./moving-hosts.js";
 import type { Hosts } from "./with-hosts.js";
 

@@ -4,7 +4,7 @@ import { Node, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/
 import { EndpointSpec_ResolutionMode as Mode } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { DirtyCheck } from "../../src/manager/orchestrator/dirty.js";
 import { markDockerServices } from "../../src/manager/sockets/docker-sockets.js";
-import { expectsSwarmSocket, hasSocketMark } from "../../src/model/docker-socket.js";
+import { expectsSwarmSocket, hasSocketMark } from "../../src/model/docker/docker-socket.js";
 import { MemoryProposer } from "../../src/store/proposer.js";
 import { Store } from "../../src/store/store.js";
 import { ManualClock } from "./manual-clock.js";

@@ -7,7 +7,12 @@ import { ClusterSpec, NetworkSpec } from "../../src/api/generated/docker/swarmki
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { attachedNetworkToJson, networkToJson } from "../../src/engine-api/swarm/convert/network.js";
 import { neededPlugins } from "../../src/manager/scheduler/plugins.js";
-import { hasClosedDns, INTERNAL_DNS_LABEL, withDnsMark, withInternalDns } from "../../src/model/internal-dns.js";
+import {
+  hasClosedDns,
+  INTERNAL_DNS_LABEL,
+  withDnsMark,
+  withInternalDns,
+} from "../../src/model/network/internal-dns.js";
 import { networkDrift } from "../../src/stacks/deploy/network-drift.js";
 import { OLDER_AGENT } from "../load-balancer-labels.js";
 import { refusedAs } from "./control/refused-as.js";

@@ -6,14 +6,14 @@ import { Node, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.j
 import { ClusterSpec, NetworkSpec, ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { hasPlugins, neededPlugins } from "../../src/manager/scheduler/plugins.js";
-import { serviceLimits } from "../../src/model/docker-limits.js";
+import { serviceLimits } from "../../src/model/docker/docker-limits.js";
 import {
   CONTAINER_EGRESS_LABEL,
   IPV6_EGRESS_LABEL,
   ipv6EgressOf,
   withEgressDecision,
   withEgressMark,
-} from "../../src/model/ipv6-egress.js";
+} from "../../src/model/network/ipv6-egress.js";
 import { networkDrift } from "../../src/stacks/deploy/network-drift.js";
 import { OLDER_AGENT } from "../load-balancer-labels.js";
 import { refusedAs } from "./control/refused-as.js";

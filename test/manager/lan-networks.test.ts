@@ -9,10 +9,10 @@ import { checkNetworkSpec } from "../../src/manager/control/validation/network-s
 import { checkPromotion } from "../../src/manager/feature-use.js";
 import { FEATURES } from "../../src/manager/features.js";
 import { hasPlugins, neededPlugins } from "../../src/manager/scheduler/plugins.js";
-import { DEFAULT_ENCRYPTION_LABEL } from "../../src/model/default-encryption.js";
-import { whyNotOnDocker } from "../../src/model/docker-limits.js";
+import { whyNotOnDocker } from "../../src/model/docker/docker-limits.js";
+import { DEFAULT_ENCRYPTION_LABEL } from "../../src/model/encryption/default-encryption.js";
 import { FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../src/model/labels/node-labels.js";
-import { CONFIG_PLUGIN } from "../../src/model/lan-networks.js";
+import { CONFIG_PLUGIN } from "../../src/model/network/lan-networks.js";
 import { settingsWithoutEffect } from "../../src/model/without-effect.js";
 import { processService, TestCluster } from "./test-cluster.js";
 

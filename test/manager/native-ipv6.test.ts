@@ -12,7 +12,7 @@ import { FEATURES } from "../../src/manager/features.js";
 import { DirtyCheck } from "../../src/manager/orchestrator/dirty.js";
 import { hasPlugins, neededPlugins } from "../../src/manager/scheduler/plugins.js";
 import { requirementsOf } from "../../src/manager/scheduler/requirements.js";
-import { NATIVE_IPV6_LABEL } from "../../src/model/native-ipv6.js";
+import { NATIVE_IPV6_LABEL } from "../../src/model/ports/native-ipv6.js";
 import { specWarnings } from "../../src/model/spec-warnings.js";
 import { OLDER_AGENT } from "../load-balancer-labels.js";
 import { refusedAs } from "./control/refused-as.js";

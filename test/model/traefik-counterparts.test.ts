@@ -1,7 +1,7 @@
 /** Tests when a routed service is said to lack its Traefik middlewares. */
 import test from "ava";
 import { Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
-import type { HttpSettings } from "../../src/model/http-settings.js";
+import type { HttpSettings } from "../../src/model/ingress/http-settings.js";
 import { lackingMiddlewares, middlewareLookUp } from "../../src/model/traefik/counterparts.js";
 
 type Labels = Readonly<Record<string, string>>;

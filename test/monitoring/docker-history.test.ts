@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { makeImage } from "../../scripts/fabric/image.js";
-import { localSockets } from "../../src/model/local-sockets.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { running, withCluster } from "../cluster/with-cluster.js";
 import { DockerCliUser } from "../engine-api/docker-cli-user.js";
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import test from "ava";
 import { until } from "../../scripts/fabric/poll.js";
-import { localSockets, taskSockets } from "../../src/model/local-sockets.js";
+import { localSockets, taskSockets } from "../../src/model/nodes/local-sockets.js";
 import { type DaemonHost, DaemonHosts } from "../daemon/daemon-host.js";
 import { everythingIn } from "./secrets-search.js";
 

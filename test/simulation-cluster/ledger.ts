@@ -21,7 +21,7 @@ import {
 import { isAllocated } from "../../src/manager/allocator/published-ports.js";
 import { hasEnded, isOver, isWanted, stateOf } from "../../src/manager/task-life.js";
 import { startsAfter } from "../../src/manager/task-succession.js";
-import { nodeLocalDriver } from "../../src/model/node-local-networks.js";
+import { nodeLocalDriver } from "../../src/model/network/node-local-networks.js";
 import type { StoreEvent } from "../../src/store/change.js";
 import type { Store } from "../../src/store/store.js";
 import { Claims } from "./claims.js";

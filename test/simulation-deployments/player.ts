@@ -2,7 +2,7 @@
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import { SecretSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { readEvents } from "../../src/client/history/events.js";
-import { APPLY_FLAG } from "../../src/model/ignored-by-docker.js";
+import { APPLY_FLAG } from "../../src/model/stacks/ignored-by-docker.js";
 import { type Application, type Client, isGood, PLAIN, servicesOf, writeCompose } from "./application.js";
 import type { Act } from "./journal.js";
 import { Judge } from "./judge.js";

@@ -9,7 +9,7 @@ import { NODE_SERVICES } from "../../src/manager/access/node-calls.js";
 import type { Features, LeaderContext } from "../../src/manager/feature.js";
 import { FEATURES } from "../../src/manager/features.js";
 import { routeTable } from "../../src/manager/ingress/route-table.js";
-import { publishingOf, restrictionOf } from "../../src/model/publish-label.js";
+import { publishingOf, restrictionOf } from "../../src/model/ports/publish-label.js";
 import { unimplemented } from "../../src/rpc/status-error.js";
 import type { StoreEvent } from "../../src/store/change.js";
 import { CommittedState } from "../../src/store/committed-state.js";

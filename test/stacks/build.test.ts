@@ -3,7 +3,7 @@ import test from "ava";
 import { Node, Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { ClusterImage } from "../../src/api/generated/tswarm/v1/cluster_images.js";
-import { stepsOf } from "../../src/model/pre-start.js";
+import { stepsOf } from "../../src/model/hooks/pre-start.js";
 import { containerOf } from "../../src/model/workload.js";
 import { planBuilds } from "../../src/stacks/deploy/build-plan.js";
 import { chooseOwnImages, type OwnImageFacts } from "../../src/stacks/deploy/own-images.js";

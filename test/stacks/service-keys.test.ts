@@ -3,7 +3,7 @@
 import test from "ava";
 import type { ContainerSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { draftService } from "../../src/cli/service/spec/create.js";
-import { preStartLabel, readPreStart } from "../../src/model/pre-start.js";
+import { preStartLabel, readPreStart } from "../../src/model/hooks/pre-start.js";
 import { containerOf } from "../../src/model/workload.js";
 import type { Stack } from "../../src/stacks/stack.js";
 import { loadFiles, loadKeys, loadText } from "./load-text.js";

@@ -1,6 +1,6 @@
 /** Tests that what a Compose file says of volumes reaches the mount, or is warned of. */
 import test from "ava";
-import { slotUser, volumeUses } from "../../src/model/volume-use.js";
+import { slotUser, volumeUses } from "../../src/model/volumes/volume-use.js";
 import { loadText } from "./load-text.js";
 
 function load(service: string, volume = "{}") {

@@ -3,7 +3,7 @@ import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import test from "ava";
 import { buildPackage } from "../../scripts/package/build-package.js";
-import { PREDEFINED_LABEL } from "../../src/model/node-local-networks.js";
+import { PREDEFINED_LABEL } from "../../src/model/network/node-local-networks.js";
 import { BED_ADDRESS, SystemdBed } from "../packaging/systemd-bed.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 import { RELEASED, releasedPackage } from "./released.js";

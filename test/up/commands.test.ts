@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { MEANING_LABEL } from "../../src/model/compose-meaning.js";
+import { MEANING_LABEL } from "../../src/model/stacks/compose-meaning.js";
 import { containerOf } from "../../src/model/workload.js";
 import { nameOf } from "../../src/stacks/deploy/live-stack.js";
 import { STACK_LABEL } from "../../src/stacks/stack.js";

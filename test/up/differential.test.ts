@@ -7,7 +7,7 @@ import test, { type ExecutionContext } from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { dockerToolsEnvironment } from "../../scripts/fabric/docker-tools.js";
 import { runTsctl } from "../../scripts/fabric/tsctl.js";
-import { expandTask, SAMPLE_NODE, sampleTask } from "../../src/model/task-template.js";
+import { expandTask, SAMPLE_NODE, sampleTask } from "../../src/model/template/task-template.js";
 import { containerOf } from "../../src/model/workload.js";
 import { SEED } from "../chance.js";
 import { DockerCliUser } from "../engine-api/docker-cli-user.js";

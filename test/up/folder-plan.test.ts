@@ -4,10 +4,10 @@ import { chmodSync, mkdirSync, readFileSync, rmSync, symlinkSync, truncateSync, 
 import { dirname, join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { VolumeListResponse } from "../../src/api/generated/tswarm/v1/volumes.js";
-import { mountAt, partsOf, projectFilesProblem, projectMounts } from "../../src/model/project-files.js";
-import { MAX_PROJECT_BYTES, type ProjectFile, unpackFiles } from "../../src/model/project-files-archive.js";
-import { directoryVolumeName, pinnedTargets } from "../../src/model/volume-directories.js";
-import { slotUser, volumeUses } from "../../src/model/volume-use.js";
+import { mountAt, partsOf, projectFilesProblem, projectMounts } from "../../src/model/stacks/project-files.js";
+import { MAX_PROJECT_BYTES, type ProjectFile, unpackFiles } from "../../src/model/stacks/project-files-archive.js";
+import { directoryVolumeName, pinnedTargets } from "../../src/model/volumes/volume-directories.js";
+import { slotUser, volumeUses } from "../../src/model/volumes/volume-use.js";
 import { containerOf } from "../../src/model/workload.js";
 import { loadStack } from "../../src/stacks/compose/load.js";
 import { obsoleteObjects } from "../../src/stacks/deploy/clean-up.js";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import test from "ava";
 import { runCommandLine } from "../../src/cli/command-line.js";
 import { processTerminal } from "../../src/cli/terminal.js";
-import { slotUser, volumeBinding, volumeUses } from "../../src/model/volume-use.js";
+import { slotUser, volumeBinding, volumeUses } from "../../src/model/volumes/volume-use.js";
 import { TestCluster } from "../manager/test-cluster.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 

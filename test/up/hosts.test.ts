@@ -8,7 +8,7 @@ import { addressLines } from "../../src/cli/up/addresses.js";
 import { lostVolumes } from "../../src/cli/up/image-volumes.js";
 import type { Connection } from "../../src/client/connection.js";
 import { ClientError } from "../../src/client/failure.js";
-import { MEANING_OF_UP, whyNotOnDocker } from "../../src/model/docker-limits.js";
+import { MEANING_OF_UP, whyNotOnDocker } from "../../src/model/docker/docker-limits.js";
 import { ANONYMOUS_DATA_LABEL } from "../../src/model/labels/node-labels.js";
 import { loadStack } from "../../src/stacks/compose/load.js";
 import { missingBinds } from "../../src/stacks/deploy/node-obstacles.js";

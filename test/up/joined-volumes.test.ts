@@ -8,10 +8,10 @@ import {
 import { DEPLOYMENTS, PLAN_PARTS, partsOf } from "../../src/manager/deployments/records.js";
 import { addExtension } from "../../src/manager/resource-records.js";
 import { PINS } from "../../src/manager/volumes/records.js";
-import { MEANING_LABEL } from "../../src/model/compose-meaning.js";
+import { GROUP_LABEL } from "../../src/model/budgets/members.js";
 import { STACK_IMAGE_LABEL, STACK_LABEL } from "../../src/model/labels/stack-labels.js";
-import { GROUP_LABEL } from "../../src/model/members.js";
-import { applicationOf } from "../../src/model/stack-application.js";
+import { MEANING_LABEL } from "../../src/model/stacks/compose-meaning.js";
+import { applicationOf } from "../../src/model/stacks/stack-application.js";
 import { findSplits } from "../../src/stacks/deploy/split-volumes.js";
 import { on, specOf, VolumeWorld, type Wish } from "../manager/volumes/volume-world.js";
 

@@ -5,8 +5,8 @@ import test from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { chosenEngine } from "../../scripts/fabric/engine-choice.js";
 import { makeImage } from "../../scripts/fabric/image.js";
-import { PROJECT_FILES_LABEL, partTarget } from "../../src/model/project-files.js";
-import { packFiles } from "../../src/model/project-files-archive.js";
+import { PROJECT_FILES_LABEL, partTarget } from "../../src/model/stacks/project-files.js";
+import { packFiles } from "../../src/model/stacks/project-files-archive.js";
 import { filesOf } from "./node-files.js";
 
 const IMAGE = makeImage({

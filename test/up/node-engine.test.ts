@@ -12,8 +12,8 @@ import type { Payloads } from "../../src/agent/runtime/contract.js";
 import type { DockerExecutor } from "../../src/agent/runtime/docker/docker-executor.js";
 import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { Mount, Mount_Type as MountType } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { type ProjectMount, projectFilesLabel } from "../../src/model/project-files.js";
-import { packFiles } from "../../src/model/project-files-archive.js";
+import { type ProjectMount, projectFilesLabel } from "../../src/model/stacks/project-files.js";
+import { packFiles } from "../../src/model/stacks/project-files-archive.js";
 import { EngineBed } from "../agent/runtime/engine-bed.js";
 import { filesOf, partReference, type Tree } from "./node-files.js";
 

@@ -8,7 +8,7 @@ import test, { type ExecutionContext } from "ava";
 import { SafeFolder } from "../../src/agent/project-files/safe-folder.js";
 import { checkFiles, type Delivery, deliverFiles } from "../../src/agent/project-files/volume-files.js";
 import { attempt } from "../../src/async/attempt.js";
-import { fileDigest, packFiles, unpackFiles } from "../../src/model/project-files-archive.js";
+import { fileDigest, packFiles, unpackFiles } from "../../src/model/stacks/project-files-archive.js";
 import { filesOf, type Tree } from "./node-files.js";
 
 function deliveryOf(tree: Tree, more: Partial<Delivery> = {}): Delivery {

@@ -1,7 +1,7 @@
 /** Builds the files of a project, and the part of a container's specification that carries them. */
 import { SecretReference } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { partTarget } from "../../src/model/project-files.js";
-import { asTree, type ProjectFile } from "../../src/model/project-files-archive.js";
+import { partTarget } from "../../src/model/stacks/project-files.js";
+import { asTree, type ProjectFile } from "../../src/model/stacks/project-files-archive.js";
 
 /** Contents by path: "/" is a folder, "->x" a link, and a script is for its owner alone. */
 export type Tree = Readonly<Record<string, string>>;

@@ -10,16 +10,16 @@ import { Mount_Type as MountType, TaskState } from "../../src/api/generated/dock
 import { dockerLimitsOf } from "../../src/manager/feature-use.js";
 import { FEATURES } from "../../src/manager/features.js";
 import { stepTask } from "../../src/manager/pre-start/step-job.js";
-import { PROJECT_FILE } from "../../src/model/docker-limits.js";
-import { engineWarningOf } from "../../src/model/engine-warnings.js";
+import { PROJECT_FILE } from "../../src/model/docker/docker-limits.js";
 import { OUTDATED_LABEL } from "../../src/model/labels/task-label.js";
 import {
   markOutdatedFiles,
   type ProjectMount,
   projectFilesLabel,
   projectMounts,
-} from "../../src/model/project-files.js";
-import { conflictNoteOf } from "../../src/model/project-files-note.js";
+} from "../../src/model/stacks/project-files.js";
+import { engineWarningOf } from "../../src/model/status/engine-warnings.js";
+import { conflictNoteOf } from "../../src/model/status/project-files-note.js";
 import { containerOf } from "../../src/model/workload.js";
 import { refusedAs } from "../manager/control/refused-as.js";
 import { outcomeOf, placeAll, ready, stateOf, tasks } from "../manager/scheduler/sample-cluster.js";

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { runJob } from "../../src/agent/project-files/files-thread.js";
 import { stagePath } from "../../src/agent/project-files/stage.js";
-import { packFiles } from "../../src/model/project-files-archive.js";
+import { packFiles } from "../../src/model/stacks/project-files-archive.js";
 import { filesOf } from "./node-files.js";
 
 const parts = packFiles(filesOf({ "": "#!/bin/sh\necho hello" })).map(({ data }) => data);

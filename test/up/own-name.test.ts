@@ -6,8 +6,8 @@ import { buildZone } from "../../src/agent/dns/zone.js";
 import { RowTable } from "../../src/agent/network/rows/row-table.js";
 import { SharedDestinations } from "../../src/agent/network/wanted/virtual-services.js";
 import { type Endpoint, EndpointState, RowUpdate, ServiceResolution } from "../../src/api/generated/tswarm/v1/link.js";
-import type { Readiness } from "../../src/model/readiness.js";
-import { rotatedRow } from "../../src/model/rotation.js";
+import type { Readiness } from "../../src/model/readiness/readiness.js";
+import { rotatedRow } from "../../src/model/readiness/rotation.js";
 import { rows, task } from "../agent/dns/sandbox.js";
 import { serviceRow } from "../agent/network/rows.js";
 

@@ -11,7 +11,7 @@ import { RELAY_SOCKET_OPTIONS, relaySocket, resetSocket } from "../../async/sock
 import { abortable } from "../../async/timeout.js";
 import { unlessMissing } from "../../host/missing-file.js";
 import { taskLabel } from "../../model/labels/task-label.js";
-import { networkOfNode } from "../../model/node-local-networks.js";
+import { networkOfNode } from "../../model/network/node-local-networks.js";
 import { ownerTaskId } from "../../model/sidecars.js";
 import { failedPrecondition, invalidArgument, notFound, unavailable } from "../../rpc/status-error.js";
 import type { CallStream } from "../calls/call-handler.js";

@@ -12,13 +12,13 @@ import type {
   NetworkMembersResponse,
   TaskNetworks,
 } from "../../api/generated/tswarm/v1/local_networks.js";
-import { bareAddress, formatIp, rangeAround } from "../../model/address.js";
-import { isInterface } from "../../model/host-address.js";
-import { ingressAttachment } from "../../model/ingress-attachment.js";
 import { taskName } from "../../model/labels/task-label.js";
-import { networkOfNode, nodeLocalDriver } from "../../model/node-local-networks.js";
-import { publishingOf, restrictionOf } from "../../model/publish-label.js";
-import { assignedPorts } from "../../model/publish-rows.js";
+import { bareAddress, formatIp, rangeAround } from "../../model/network/address.js";
+import { ingressAttachment } from "../../model/network/ingress-attachment.js";
+import { networkOfNode, nodeLocalDriver } from "../../model/network/node-local-networks.js";
+import { isInterface } from "../../model/ports/host-address.js";
+import { publishingOf, restrictionOf } from "../../model/ports/publish-label.js";
+import { assignedPorts } from "../../model/ports/publish-rows.js";
 import { type ClusterView, lifeState } from "../cluster-view.js";
 import { savedGatewayAddresses } from "../network/gateway-addresses.js";
 import { type LocalTask, protocolName } from "../network/local-task.js";

@@ -6,7 +6,7 @@
 import { dirname } from "node:path";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { ContainerSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { mayAdministerNetwork } from "../../model/host-privileges.js";
+import { mayAdministerNetwork } from "../../model/privileges/host-privileges.js";
 import type { ContainerDetails } from "../engine/engine-types.js";
 import type { ContainerNamespace, PublishedPort } from "../network/local-task.js";
 

@@ -1,7 +1,7 @@
 /** Plans the sandbox of a standalone container from its attachments and from what its engine has set up. This module is pure. */
 import { sharedSandboxId } from "../../../overlay/names.js";
 import type { NetworkAttachment, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { bareAddress, canonicalIp } from "../../model/address.js";
+import { bareAddress, canonicalIp } from "../../model/network/address.js";
 import type { ResolverConfig } from "../dns/resolv-conf.js";
 import type { NameFiles } from "../network/data-plane/data-plane-protocol.js";
 import { type LocalTask, readTask } from "../network/local-task.js";

@@ -12,7 +12,7 @@ import {
 import { timestampOf } from "../../api/time.js";
 import { FETCH_STALL_MS } from "../../model/backups/files.js";
 import { jsonOf } from "../../model/text/decode.js";
-import { volumeNameProblem } from "../../model/volume-name.js";
+import { volumeNameProblem } from "../../model/volumes/volume-name.js";
 import {
   failedPrecondition,
   invalidArgument,

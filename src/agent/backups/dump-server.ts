@@ -2,7 +2,7 @@
 import { constants } from "node:os";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { abortable, pause } from "../../async/timeout.js";
-import { withLoadOutput } from "../../model/program-output.js";
+import { withLoadOutput } from "../../model/status/program-output.js";
 import { readWorkload } from "../../model/workload.js";
 import { systemClock } from "../clock.js";
 import type { StartedTask, TaskController, TaskExit } from "../runtime/contract.js";

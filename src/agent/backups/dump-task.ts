@@ -9,8 +9,8 @@ import {
 import { ISOLATED_LABEL, taskLabel } from "../../model/labels/task-label.js";
 import { inRehearsal, rehearsalOf } from "../../model/rehearsal.js";
 import { stopGraceMs } from "../../model/task-limits.js";
-import { directoryOf, isWithin } from "../../model/volume-directories.js";
-import { volumeUses } from "../../model/volume-use.js";
+import { directoryOf, isWithin } from "../../model/volumes/volume-directories.js";
+import { volumeUses } from "../../model/volumes/volume-use.js";
 import { processRuntime, readWorkload } from "../../model/workload.js";
 import { isVolume } from "../volumes/mounted-volume.js";
 

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { rmSync } from "node:fs";
 import { ResticService, type ResticStepRequest, ResticStepResponse } from "../../api/generated/tswarm/v1/restic.js";
 import { within } from "../../async/timeout.js";
-import { volumeNameProblem } from "../../model/volume-name.js";
+import { volumeNameProblem } from "../../model/volumes/volume-name.js";
 import { failedPrecondition, invalidArgument, unavailable } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { Semaphore } from "../concurrency.js";

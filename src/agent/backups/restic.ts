@@ -15,8 +15,8 @@ import {
   repositoryHostAccess,
   settingsProblem,
 } from "../../model/backups/repository-settings.js";
-import { hostAccessRefusal } from "../../model/host-access.js";
-import { directoryOf } from "../../model/volume-directories.js";
+import { hostAccessRefusal } from "../../model/privileges/host-access.js";
+import { directoryOf } from "../../model/volumes/volume-directories.js";
 import { readLines, ScriptRunner } from "../volumes/transfer/script-runner.js";
 import { isProblem, ResticError, resticFailure, shownLocation } from "./restic-errors.js";
 import { findKeyHint, type KeyedRun, settleKeys } from "./restic-keys.js";

@@ -6,7 +6,7 @@ import {
   RestoreStepsService,
 } from "../../api/generated/tswarm/v1/restores.js";
 import { within } from "../../async/timeout.js";
-import { volumeNameProblem } from "../../model/volume-name.js";
+import { volumeNameProblem } from "../../model/volumes/volume-name.js";
 import { failedPrecondition, invalidArgument, StatusError, unavailable } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { type TransferId, transferKey } from "../volumes/transfer/move-marks.js";

@@ -2,7 +2,7 @@
  * Puts a restored copy in the place of a node's own. That takes several renames, so the node records on its disk that it is at it, and gives the volume
  * to no task meanwhile. Whatever interrupts it, it is undone.
  */
-import { directoryOf } from "../../model/volume-directories.js";
+import { directoryOf } from "../../model/volumes/volume-directories.js";
 import { type Volume, VolumeError } from "../volumes/contract.js";
 import { activeUsers } from "../volumes/plain-volume.js";
 import { MOVED_IN_LABEL, MOVED_OUT_LABEL, ownLabels, stagingName } from "../volumes/transfer/move-marks.js";

@@ -7,7 +7,7 @@ import type {
   RestoreStepRequest,
   RestoreStepResponse,
 } from "../../api/generated/tswarm/v1/restores.js";
-import { directoryNameReason, directoryOf } from "../../model/volume-directories.js";
+import { directoryNameReason, directoryOf } from "../../model/volumes/volume-directories.js";
 import { unavailable } from "../../rpc/status-error.js";
 import { VolumeError } from "../volumes/contract.js";
 import { mountPoints, notPlainReason } from "../volumes/plain-volume.js";

@@ -4,7 +4,7 @@ import { dirname } from "node:path";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { readIfExists, unlessMissing } from "../../host/missing-file.js";
-import { networkOfNode } from "../../model/node-local-networks.js";
+import { networkOfNode } from "../../model/network/node-local-networks.js";
 import { runtimeName } from "../../model/workload.js";
 
 /** Matches the path of a listening socket in /proc/net/unix, whose fields are Num, RefCount, Protocol, Flags, Type, St, Inode and Path. */

@@ -2,7 +2,7 @@
  * Reads names below in-addr.arpa (RFC 1035 §3.5) and ip6.arpa (RFC 3596 §2.5): "4.1.0.10.in-addr.arpa" is 10.0.1.4,
  * "1.0.10.in-addr.arpa" all of 10.0.1.0/24. In IPv6 each label is four bits: "1.0.0.0.0.0.d.f.ip6.arpa" is all of fd00:1::/32.
  */
-import { formatIp, type IpFamily, type IpRange } from "../../model/address.js";
+import { formatIp, type IpFamily, type IpRange } from "../../model/network/address.js";
 
 const IPV4_SUFFIX = ".in-addr.arpa";
 const IPV6_SUFFIX = ".ip6.arpa";

@@ -6,8 +6,8 @@
  * with that name. The ingress network has no names. IPv6 addresses are looked up first on the networks that have IPv6: a network without it can only say that a name exists.
  */
 
-import { bareAddress, type IpRange, includes, rangeAround } from "../../model/address.js";
-import type { Ipv6Egress } from "../../model/ipv6-egress.js";
+import { bareAddress, type IpRange, includes, rangeAround } from "../../model/network/address.js";
+import type { Ipv6Egress } from "../../model/network/ipv6-egress.js";
 import type { ServiceRow } from "../cluster-view.js";
 import { CLASS_ANY, CLASS_IN, TYPE } from "./constants.js";
 import { nameKey } from "./name.js";

@@ -1,6 +1,6 @@
 /** Chooses the name servers of a sandbox, and from where each is asked. The module is pure. */
 import { isIPv4 } from "node:net";
-import { contains, parseAddress, rangeAround, scopeOf } from "../../model/address.js";
+import { contains, parseAddress, rangeAround, scopeOf } from "../../model/network/address.js";
 import { RESOLVER_ADDRESS } from "./constants.js";
 import { seenFromSandbox, type Upstream, upstreamsAt } from "./resolv-conf.js";
 import type { SandboxNetwork, SandboxTask } from "./sandbox-names.js";

@@ -2,7 +2,7 @@
  * Passes anonymous volumes from one container to another, which mounts them by their names. An engine removes a volume only with the container that
  * it was created for, and only if no other container mounts it. So the others list such volumes in a label, and the last one removes them.
  */
-import { ANONYMOUS_NAME } from "../../model/unpinned-data.js";
+import { ANONYMOUS_NAME } from "../../model/volumes/unpinned-data.js";
 import type { AnonymousVolume } from "../runtime/contract.js";
 import type { EngineClient } from "./engine-client.js";
 import { ignoreGone, isStatus } from "./engine-error.js";

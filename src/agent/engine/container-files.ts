@@ -20,7 +20,7 @@ import { join } from "node:path";
 import type { ContainerSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { readIfExists, unlessMissing } from "../../host/missing-file.js";
 import { jsonOf } from "../../model/text/decode.js";
-import { cleanPath } from "../../model/volume-directories.js";
+import { cleanPath } from "../../model/volumes/volume-directories.js";
 import type { PayloadFile, TaskSandbox } from "../runtime/contract.js";
 import { type ContainerMount, HOST_ROOT, type RootIds } from "./engine-types.js";
 import { VARIABLES_SUFFIX, variablesScript } from "./runtime-script.js";

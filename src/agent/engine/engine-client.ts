@@ -5,7 +5,7 @@
 
 import { Agent, type ClientRequest, type IncomingMessage, request as openRequest } from "node:http";
 import { type Duplex, Readable } from "node:stream";
-import { PHRASE } from "../../model/sentences.js";
+import { PHRASE } from "../../model/status/sentences.js";
 import { jsonOf } from "../../model/text/decode.js";
 import { ReadCoalescer } from "../concurrency.js";
 import { EngineAbsentError, EngineError, NO_ANSWER } from "./engine-error.js";
@@ -202,7 +202,7 @@ export class EngineClient {
     return new EngineError(this.#unreachable(error), NO_ANSWER);
   }
 
-  /** Managers recognize "does not run" and "does not answer": see src/model/outside-ends.ts. */
+  /** Managers recognize "does not run" and "does not answer": see src/model/status/outside-ends.ts. */
   #unreachable({ code, message }: NodeJS.ErrnoException): string {
     // An engine removes its socket when it stops.
     if (code === "ECONNREFUSED" || code === "ENOENT") {

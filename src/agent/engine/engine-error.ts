@@ -1,7 +1,7 @@
 /** The errors of requests that a Docker Engine did not fulfil. */
 
 import { type InstalledEngines, installedEngines } from "../../host/installed-engines.js";
-import { unsupportedText } from "../../model/unsupported-engines.js";
+import { unsupportedText } from "../../model/nodes/unsupported-engines.js";
 
 /** The status of a request that the engine did not answer. */
 export const NO_ANSWER = 0;

@@ -4,7 +4,7 @@
  */
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Log } from "../../log/log.js";
-import { engineNetworkBody } from "../../model/lan-networks.js";
+import { engineNetworkBody } from "../../model/network/lan-networks.js";
 import { Semaphore } from "../concurrency.js";
 import type { EngineClient } from "./engine-client.js";
 import { isStatus } from "./engine-error.js";

@@ -1,6 +1,6 @@
 /** The parts of the Engine API's answers that the agent reads. See https://docs.docker.com/reference/api/engine/ */
 
-import type { EngineIdentity } from "../../model/unsupported-engines.js";
+import type { EngineIdentity } from "../../model/nodes/unsupported-engines.js";
 
 export interface EngineInfo extends EngineIdentity {
   readonly ServerVersion: string;

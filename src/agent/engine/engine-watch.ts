@@ -6,7 +6,7 @@
 
 import type { IncomingMessage } from "node:http";
 import type { Log } from "../../log/log.js";
-import { says } from "../../model/sentences.js";
+import { says } from "../../model/status/sentences.js";
 import { backOffMs, type Clock } from "../clock.js";
 import type { EngineClient } from "./engine-client.js";
 import { EngineAbsentError, EngineError, NO_ANSWER } from "./engine-error.js";

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readIfExists } from "../../host/missing-file.js";
-import { OCI_RUNTIME } from "../../model/oci-runtime.js";
+import { OCI_RUNTIME } from "../../model/nodes/oci-runtime.js";
 import { replaceFileSync } from "../../security/at-rest/replace-file.js";
 import { AGENT, ATTACHED, ENGINE_CONTAINERS, LINK, runtimeScript } from "./runtime-script.js";
 

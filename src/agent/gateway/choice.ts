@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { readIfExists } from "../../host/missing-file.js";
-import { invalidGatewaySubnet } from "../../model/gateway-subnet.js";
+import { invalidGatewaySubnet } from "../../model/network/gateway-subnet.js";
 import { replaceFileSync } from "../../security/at-rest/replace-file.js";
 import { savedGatewaySubnet } from "../network/gateway-addresses.js";
 

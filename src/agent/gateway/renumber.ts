@@ -4,7 +4,7 @@ import { ConntrackSocket } from "../../../native-bindings/conntrack/index.js";
 import { deleteLink, RouteSocket } from "../../../native-bindings/route/index.js";
 import { gatewayPortName, sandboxNamespace } from "../../../overlay/names.js";
 import { PAIRED_RANGE } from "../../../overlay/paired-ipv6.js";
-import { overlaps, rangeOf } from "../../model/address.js";
+import { overlaps, rangeOf } from "../../model/network/address.js";
 import { GatewayAddresses, gatewayAddressesFile } from "../network/gateway-addresses.js";
 
 /**

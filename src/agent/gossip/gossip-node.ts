@@ -2,7 +2,7 @@
 import { isIPv4, isIPv6 } from "node:net";
 import { exponentialBackoffMs } from "../../async/exponential-backoff.js";
 import type { Log } from "../../log/log.js";
-import { canonicalIp } from "../../model/address.js";
+import { canonicalIp } from "../../model/network/address.js";
 import { type GossipKey, GossipKeys } from "./gossip-keys.js";
 import { GossipSockets } from "./gossip-sockets.js";
 import { GOSSIP_PORT, type GroupMember, type TableGroup } from "./group.js";

@@ -2,7 +2,7 @@
  * The gossip group as the rest of the agent uses it. Every node has the group's keys, so nothing that arrives here proves who sent it.
  */
 
-export { GOSSIP_PORT } from "../../model/gossip-port.js";
+export { GOSSIP_PORT } from "../../model/network/gossip-port.js";
 
 export interface GroupMember {
   /** The node's id. */

@@ -2,9 +2,9 @@
 
 import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { oneLine } from "../../log/one-line.js";
-import { withoutOutput } from "../../model/program-output.js";
-import { hasSecretVariables } from "../../model/secret-variables.js";
-import { PHRASE } from "../../model/sentences.js";
+import { hasSecretVariables } from "../../model/secrets/secret-variables.js";
+import { withoutOutput } from "../../model/status/program-output.js";
+import { PHRASE } from "../../model/status/sentences.js";
 
 /** The result of one check. */
 export interface CheckResult {

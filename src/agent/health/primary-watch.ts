@@ -1,6 +1,6 @@
 /** Runs a task's primary check again and again, one at a time, and says which role follows from it. */
-import { PRIMARY_FAULT } from "../../model/readiness.js";
-import type { PrimaryCheck } from "../../model/readiness-checks.js";
+import { PRIMARY_FAULT } from "../../model/readiness/readiness.js";
+import type { PrimaryCheck } from "../../model/readiness/readiness-checks.js";
 import type { Clock } from "../clock.js";
 import { TaskError } from "../runtime/contract.js";
 import { type CheckResult, describeResult } from "./health-text.js";

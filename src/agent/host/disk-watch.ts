@@ -20,9 +20,9 @@ import {
   isOfInodes,
   MAX_FILE_SYSTEMS,
   spaceFault,
-} from "../../model/disk-faults.js";
+} from "../../model/nodes/disk-faults.js";
 import { jsonOf } from "../../model/text/decode.js";
-import { volumeKind } from "../../model/volume-use.js";
+import { volumeKind } from "../../model/volumes/volume-use.js";
 import type { EngineInfo } from "../engine/engine-types.js";
 import { imageFolder } from "../images/image-disk.js";
 import { largestFolders } from "./largest-folders.js";

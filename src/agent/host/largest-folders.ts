@@ -2,7 +2,7 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { FolderUsage } from "../../api/generated/tswarm/v1/host_report.js";
-import { isWithin } from "../../model/volume-directories.js";
+import { isWithin } from "../../model/volumes/volume-directories.js";
 import { runDu } from "../volumes/volume-usage.js";
 import type { WatchedFolder } from "./watched-folders.js";
 

@@ -1,8 +1,8 @@
 /** Lists the folders whose file systems a node watches. This module is pure. */
 import { join } from "node:path";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { boundDevice, directoryOf } from "../../model/volume-directories.js";
-import { volumeUses } from "../../model/volume-use.js";
+import { boundDevice, directoryOf } from "../../model/volumes/volume-directories.js";
+import { volumeUses } from "../../model/volumes/volume-use.js";
 import { IMAGE_BLOBS } from "../images/cluster-images.js";
 
 export interface WatchedFolder {

@@ -1,5 +1,5 @@
 /** Reads and removes the images of a Docker Engine, with either of its image stores. */
-import { familiarText, parseImage } from "../../model/image-reference.js";
+import { familiarText, parseImage } from "../../model/images/image-reference.js";
 import type { EngineClient } from "../engine/engine-client.js";
 import { ignoreGone } from "../engine/engine-error.js";
 import { engineName, fromEngineName } from "./engine-names.js";

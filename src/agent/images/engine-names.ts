@@ -2,8 +2,8 @@
  * Translates between the names of the cluster's images and those that they have on an engine. An engine keeps a digest only with the address from which
  * it has pulled the image, and that address changes with each pull. So the digest is kept as a tag. This module is pure.
  */
-import { CLUSTER_DOMAIN } from "../../model/cluster-images.js";
-import { familiarText, type ImageReference, parseImage } from "../../model/image-reference.js";
+import { CLUSTER_DOMAIN } from "../../model/images/cluster-images.js";
+import { familiarText, type ImageReference, parseImage } from "../../model/images/image-reference.js";
 
 /** The registries of pulls listen here. Docker 20.10 accepts plain HTTP from this address without configuration, but not from ::1. */
 export const LOOPBACK = "127.0.0.1";

@@ -1,7 +1,7 @@
 /** Decides what keeps each image on its node, and which images may be removed. This module is pure. */
 import { type NamedImage, NodeImage_State as State } from "../../api/generated/tswarm/v1/images.js";
-import { imageKey } from "../../model/image-key.js";
-import { familiarText, parseImage } from "../../model/image-reference.js";
+import { imageKey } from "../../model/images/image-key.js";
+import { familiarText, parseImage } from "../../model/images/image-reference.js";
 import type { EngineImage, ImageUse } from "./engine-images.js";
 import type { PulledImage } from "./pulled-images.js";
 

@@ -5,9 +5,9 @@
 
 import { join } from "node:path";
 import type { Log } from "../../log/log.js";
-import { isClusterImage } from "../../model/cluster-images.js";
-import { familiarText, parseImage, withDigest } from "../../model/image-reference.js";
-import { PHRASE } from "../../model/sentences.js";
+import { isClusterImage } from "../../model/images/cluster-images.js";
+import { familiarText, parseImage, withDigest } from "../../model/images/image-reference.js";
+import { PHRASE } from "../../model/status/sentences.js";
 import { formatBytes } from "../../model/text/format.js";
 import { Semaphore } from "../concurrency.js";
 import type { EngineClient } from "../engine/engine-client.js";

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import type { Log } from "../../log/log.js";
-import { normalizedText, parseImage, withDefaultTag } from "../../model/image-reference.js";
+import { normalizedText, parseImage, withDefaultTag } from "../../model/images/image-reference.js";
 import { replaceStateFileSync } from "../state-file.js";
 
 /** The name of the file in the state folder. */

@@ -1,5 +1,5 @@
 /** Explains why an image cannot be pulled, in one line that names the image and says what to do. This module is pure. */
-import { PHRASE } from "../../model/sentences.js";
+import { PHRASE } from "../../model/status/sentences.js";
 
 const LOG_IN = `run "docker login", then "tsctl service update --with-registry-auth"`;
 

@@ -10,7 +10,7 @@ import { type BackoffRange, exponentialBackoffMs } from "../../async/exponential
 import { Timeout } from "../../async/timeout.js";
 import type { Log } from "../../log/log.js";
 import { logLine } from "../../log/log-line.js";
-import { ingressAttachment } from "../../model/ingress-attachment.js";
+import { ingressAttachment } from "../../model/network/ingress-attachment.js";
 import type { Endpoint, EndpointDirectory } from "../cluster-view.js";
 import { WriteCoalescer } from "../concurrency.js";
 import type { NetworkFacts } from "../network/network-facts.js";

@@ -1,7 +1,7 @@
 /** Chooses the tasks to which a proxy sends new requests, as the load balancers choose theirs. This module is pure. */
 import { EndpointKind, EndpointState } from "../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { withPorts } from "../../model/http-targets.js";
+import { withPorts } from "../../model/ingress/http-targets.js";
 import { type Endpoint, preferReachable } from "../cluster-view.js";
 import type { NetworkFacts } from "../network/network-facts.js";
 import { type RowContext, usableRows } from "../network/wanted/usable-rows.js";

@@ -1,8 +1,8 @@
 /** Decides at which of the host's IPv6 addresses the proxy listens for ports that are published on some addresses only. The module is pure. */
 
 import { getOrAdd } from "../../async/get-or-add.js";
-import { formatIp } from "../../model/address.js";
-import { coversAddress, type InterfaceAddress, isInterface } from "../../model/host-address.js";
+import { formatIp } from "../../model/network/address.js";
+import { coversAddress, type InterfaceAddress, isInterface } from "../../model/ports/host-address.js";
 import type { BoundPort } from "./port-proxy.js";
 
 export interface Ipv6Address extends InterfaceAddress {

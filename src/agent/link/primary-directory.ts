@@ -4,8 +4,8 @@
  */
 import { EndpointState, type PrimaryClaim, RotationRole, type RowUpdate } from "../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { newestClaim } from "../../model/primary-claims.js";
-import { highestTerm } from "../../model/rotation.js";
+import { newestClaim } from "../../model/readiness/primary-claims.js";
+import { highestTerm } from "../../model/readiness/rotation.js";
 import type { Endpoint, EndpointDirectory } from "../cluster-view.js";
 import { isBackend, serviceKey } from "../network/rows/row-table.js";
 import { AmendedDirectory } from "./amended-directory.js";

@@ -7,12 +7,12 @@ import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.
 import { PortConfig_PublishMode, type PortStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { EndpointState, type RowUpdate } from "../../api/generated/tswarm/v1/link.js";
 import type { Log } from "../../log/log.js";
-import { bareAddress, withPrefixLength } from "../../model/address.js";
-import { ingressAttachment } from "../../model/ingress-attachment.js";
-import { networkOfNode } from "../../model/node-local-networks.js";
-import type { PrimaryAnswer } from "../../model/primary-claims.js";
-import { assignedPorts } from "../../model/publish-rows.js";
-import type { Readiness } from "../../model/readiness.js";
+import { bareAddress, withPrefixLength } from "../../model/network/address.js";
+import { ingressAttachment } from "../../model/network/ingress-attachment.js";
+import { networkOfNode } from "../../model/network/node-local-networks.js";
+import { assignedPorts } from "../../model/ports/publish-rows.js";
+import type { PrimaryAnswer } from "../../model/readiness/primary-claims.js";
+import type { Readiness } from "../../model/readiness/readiness.js";
 import type { EndpointDirectory } from "../cluster-view.js";
 import { hostResolverConfig } from "../dns/resolv-conf.js";
 import { TaskError, type TaskSandbox } from "../runtime/contract.js";

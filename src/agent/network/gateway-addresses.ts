@@ -5,8 +5,8 @@
 import { mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { formatIpv4 } from "../../../native-bindings/address-text.js";
-import { bareAddress, overlaps, rangeOf } from "../../model/address.js";
-import { DEFAULT_GATEWAY_SUBNETS } from "../../model/gateway-subnet.js";
+import { bareAddress, overlaps, rangeOf } from "../../model/network/address.js";
+import { DEFAULT_GATEWAY_SUBNETS } from "../../model/network/gateway-subnet.js";
 import { readStateFile, replaceStateFileSync } from "../state-file.js";
 import { addressNumber } from "./rules/mesh-return.js";
 

@@ -3,9 +3,9 @@
 import { isIpv6 } from "../../../overlay/ipv6.js";
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type IPAMConfig, IPAMConfig_AddressFamily } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { canonicalPrefix, withPrefixLength } from "../../model/address.js";
-import { type Encryption, encryptionOf } from "../../model/network-encryption.js";
-import { MTU_OPTION } from "../../model/network-mtu.js";
+import { type Encryption, encryptionOf } from "../../model/encryption/network-encryption.js";
+import { canonicalPrefix, withPrefixLength } from "../../model/network/address.js";
+import { MTU_OPTION } from "../../model/network/network-mtu.js";
 import { TaskError } from "../runtime/contract.js";
 
 export interface NetworkFacts {

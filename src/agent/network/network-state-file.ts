@@ -5,7 +5,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { type EndpointState, RowUpdate } from "../../api/generated/tswarm/v1/link.js";
-import type { Standing } from "../../model/rotation.js";
+import type { Standing } from "../../model/readiness/rotation.js";
 import { readStateFile, replaceStateFile, replaceStateFileSync } from "../state-file.js";
 import type { IngressFacts } from "./data-plane/data-plane-protocol.js";
 import type { LocalTask } from "./local-task.js";

@@ -1,6 +1,6 @@
 /** Writes the text of a task's /etc/resolv.conf and /etc/hosts. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { withGateway } from "../../model/extra-hosts.js";
+import { withGateway } from "../../model/network/extra-hosts.js";
 import { readWorkload } from "../../model/workload.js";
 import { RESOLVER_ADDRESS } from "../dns/constants.js";
 import type { ResolverConfig } from "../dns/resolv-conf.js";

@@ -3,8 +3,8 @@
  * sandbox.
  */
 import type { ListeningPorts } from "../../api/generated/tswarm/v1/link.js";
-import { IPV6_MARK, portNoteText } from "../../model/port-notes.js";
-import { isRangeTarget } from "../../model/port-ranges.js";
+import { isRangeTarget } from "../../model/ports/port-ranges.js";
+import { IPV6_MARK, portNoteText } from "../../model/status/port-notes.js";
 import { type Clock, systemClock } from "../clock.js";
 import type { ActivateOptions, DrainOptions } from "../worker/sandbox-lifecycle.js";
 import { type LocalTask, type PublishedPort, routedPorts, servingPorts } from "./local-task.js";

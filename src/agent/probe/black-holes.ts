@@ -6,7 +6,7 @@ import { EchoSocket } from "../../../netns/echo-socket.js";
 import { inNamespace, openNamespace } from "../../../netns/index.js";
 import { sandboxNamespace } from "../../../overlay/names.js";
 import type { BlackHole } from "../../api/generated/tswarm/v1/network_report.js";
-import { ipv4PathMtu, networkMtu } from "../../model/network-mtu.js";
+import { ipv4PathMtu, networkMtu } from "../../model/network/network-mtu.js";
 import { findPaths, type Path, type PathSources } from "../gossip/paths/paths.js";
 import type { MembersView } from "./members.js";
 import { linkMtu } from "./probes.js";

@@ -1,7 +1,7 @@
 /** Implements VolumeAccess.CheckFiles. */
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
-import { isInnerPath } from "../../model/project-files.js";
-import { MAX_PROJECT_FILES } from "../../model/project-files-archive.js";
+import { isInnerPath } from "../../model/stacks/project-files.js";
+import { MAX_PROJECT_FILES } from "../../model/stacks/project-files-archive.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import type { NodeVolumes } from "../volumes/node-volumes.js";

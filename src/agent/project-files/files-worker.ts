@@ -1,6 +1,6 @@
 /** The thread that runs the jobs on projects' files. Under systemd, the daemon's own mounts of volumes are read-only. */
 import { parentPort } from "node:worker_threads";
-import { ArchiveError } from "../../model/project-files-archive.js";
+import { ArchiveError } from "../../model/stacks/project-files-archive.js";
 import { enterHostMountNamespace, isUnitProcess } from "../daemon-unit.js";
 import { JOBS } from "./jobs.js";
 

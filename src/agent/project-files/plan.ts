@@ -1,5 +1,5 @@
 /** Compares what a project has, what it had last time, and what is in the volume. The module is pure. */
-import { parentOf } from "../../model/project-files-archive.js";
+import { parentOf } from "../../model/stacks/project-files-archive.js";
 
 /** Digests by the paths in a volume. */
 export type Digests = ReadonlyMap<string, { readonly digest: string }>;

@@ -2,7 +2,7 @@
  * What the project has put into a volume. The record is a file in that volume, so that moves, backups and restores keep
  * both together. The application can change it, so it is checked like any input.
  */
-import { isInnerPath, PROJECT_RECORD } from "../../model/project-files.js";
+import { isInnerPath, PROJECT_RECORD } from "../../model/stacks/project-files.js";
 import { jsonOf } from "../../model/text/decode.js";
 import type { SafeFolder } from "./safe-folder.js";
 

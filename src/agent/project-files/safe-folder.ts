@@ -5,7 +5,7 @@
 import * as fs from "node:fs";
 import { basename } from "node:path";
 import { unlessMissing } from "../../host/missing-file.js";
-import { fileDigest, MAX_PROJECT_BYTES, type ProjectFile, parentOf } from "../../model/project-files-archive.js";
+import { fileDigest, MAX_PROJECT_BYTES, type ProjectFile, parentOf } from "../../model/stacks/project-files-archive.js";
 import type { RootIds } from "../engine/engine-types.js";
 
 /** Opens an entry itself, without the effects that opening a device or a pipe has. */

@@ -1,8 +1,8 @@
 /** Brings the files of a project into a volume, and leaves alone what the application has written. */
 import type { CheckFilesRequest, CheckFilesResponse } from "../../api/generated/tswarm/v1/volumes.js";
-import { PROJECT_RECORD } from "../../model/project-files.js";
-import { fileDigest, type ProjectFile } from "../../model/project-files-archive.js";
-import { isWithin } from "../../model/volume-directories.js";
+import { PROJECT_RECORD } from "../../model/stacks/project-files.js";
+import { fileDigest, type ProjectFile } from "../../model/stacks/project-files-archive.js";
+import { isWithin } from "../../model/volumes/volume-directories.js";
 import type { RootIds } from "../engine/engine-types.js";
 import { planFiles } from "./plan.js";
 import { type FilesRecord, readRecord, writeRecord } from "./record.js";

@@ -2,8 +2,8 @@
 import { realpath } from "node:fs/promises";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Mount } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { volumeHostAccess } from "../../model/host-access.js";
-import { createdDirectories, directoryOf } from "../../model/volume-directories.js";
+import { volumeHostAccess } from "../../model/privileges/host-access.js";
+import { createdDirectories, directoryOf } from "../../model/volumes/volume-directories.js";
 import { VolumeError } from "../volumes/contract.js";
 import type { NodeVolumes } from "../volumes/node-volumes.js";
 import { runJob } from "./files-thread.js";

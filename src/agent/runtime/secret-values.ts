@@ -7,7 +7,7 @@ import {
   valueProblem,
   variableProblem,
   variableValue,
-} from "../../model/secret-variables.js";
+} from "../../model/secrets/secret-variables.js";
 import { readWorkload } from "../../model/workload.js";
 import { type PayloadReference, type Payloads, payloadData, TaskError } from "./contract.js";
 

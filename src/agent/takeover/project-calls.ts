@@ -4,8 +4,8 @@ import {
   type FindProjectResponse,
   type ProjectContainer,
 } from "../../api/generated/tswarm/v1/compose_projects.js";
-import { hostAccessRefusal } from "../../model/host-access.js";
-import { takeoverTag } from "../../model/takeover-tag.js";
+import { hostAccessRefusal } from "../../model/privileges/host-access.js";
+import { takeoverTag } from "../../model/stacks/takeover-tag.js";
 import { failedPrecondition, unavailable } from "../../rpc/status-error.js";
 import { type CallHandler, type CallMethod, unaryHandler } from "../calls/call-handler.js";
 import { inspectMember, listMembers, listNetworkUsers, type Member } from "../engine/compose-containers.js";

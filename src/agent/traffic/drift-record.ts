@@ -1,6 +1,6 @@
 /** Remembers what a node has repaired, and what it cannot repair. The class is pure. */
 import type { Drift } from "../../api/generated/tswarm/v1/link.js";
-import { MAX_DRIFT_TEXT, TRAFFIC_STEP_MS, TRAFFIC_STEPS } from "../../model/traffic.js";
+import { MAX_DRIFT_TEXT, TRAFFIC_STEP_MS, TRAFFIC_STEPS } from "../../model/network/traffic.js";
 import type { DataPlaneProblem, DriftKind, Repair } from "../network/data-plane/data-plane-protocol.js";
 import { INGRESS_SANDBOX } from "../network/wanted/node-wanted.js";
 

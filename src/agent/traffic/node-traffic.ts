@@ -5,7 +5,7 @@
 import type { TrafficQuery, TrafficReport } from "../../api/generated/tswarm/v1/link.js";
 import { within } from "../../async/timeout.js";
 import type { Log } from "../../log/log.js";
-import { TRAFFIC_STEP_MS } from "../../model/traffic.js";
+import { TRAFFIC_STEP_MS } from "../../model/network/traffic.js";
 import type { ClusterView } from "../cluster-view.js";
 import type { RelayDirectory } from "../link/relay-directory.js";
 import type { DataPlaneClient } from "../network/data-plane/data-plane-client.js";

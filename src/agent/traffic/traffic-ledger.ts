@@ -12,7 +12,7 @@ import type {
   TrafficRequest,
 } from "../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { addAmounts, busiestFirst, NO_AMOUNTS, TRAFFIC_STEP_MS, TRAFFIC_STEPS } from "../../model/traffic.js";
+import { addAmounts, busiestFirst, NO_AMOUNTS, TRAFFIC_STEP_MS, TRAFFIC_STEPS } from "../../model/network/traffic.js";
 import type { ClusterView } from "../cluster-view.js";
 import { serviceKey } from "../network/rows/row-table.js";
 import { rowKeyOf } from "../network/wanted/virtual-services.js";

@@ -1,6 +1,6 @@
 /** Keeps the samples of the last hour. A tick is the number of a sampling interval on the monotonic clock. This module is pure. */
 import type { UsageGraph } from "../../api/generated/tswarm/v1/usage.js";
-import { HISTORY_SAMPLES } from "../../model/usage-history.js";
+import { HISTORY_SAMPLES } from "../../model/nodes/usage-history.js";
 
 /** The limit on the tasks, and on the services, whose samples are kept after their end. Each takes 3 KiB. */
 const MAX_ENDED = 250;

@@ -1,6 +1,6 @@
 /** Follows one task from sample to sample: its rates, and which limits it reaches. */
 import type { TaskResources } from "../../api/generated/tswarm/v1/resource_report.js";
-import { NOTABLE_THROTTLED_PERCENT } from "../../model/usage-history.js";
+import { NOTABLE_THROTTLED_PERCENT } from "../../model/nodes/usage-history.js";
 import { EpisodeTracker, EVENT, STATE } from "./episode.js";
 import type { TaskCgroups, TaskCounters } from "./task-counters.js";
 

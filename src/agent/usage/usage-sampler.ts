@@ -13,14 +13,14 @@ import {
 import { getOrAdd } from "../../async/get-or-add.js";
 import { everyTick } from "../../async/shared-tick.js";
 import { readIfExists } from "../../host/missing-file.js";
-import { resourceLimits } from "../../model/task-limits.js";
-import { stateOf } from "../../model/task-states.js";
 import {
   fullestPercent,
   HISTORY_SAMPLES,
   NOTABLE_THROTTLED_PERCENT,
   SAMPLE_INTERVAL_MS,
-} from "../../model/usage-history.js";
+} from "../../model/nodes/usage-history.js";
+import { resourceLimits } from "../../model/task-limits.js";
+import { stateOf } from "../../model/task-states.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { cgroupFolders } from "./cgroup-folders.js";

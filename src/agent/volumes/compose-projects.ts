@@ -4,10 +4,10 @@ import type { ChangeProjectRequest, TakenContainer } from "../../api/generated/t
 import { groupBy } from "../../async/get-or-add.js";
 import { KeyedQueue } from "../../async/keyed-queue.js";
 import { pause } from "../../async/timeout.js";
-import { hasComposeMeaning } from "../../model/compose-meaning.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { taskLabel } from "../../model/labels/task-label.js";
-import { PHRASE } from "../../model/sentences.js";
+import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
+import { PHRASE } from "../../model/status/sentences.js";
 import { hasEnded } from "../../model/task-states.js";
 import { containerOf } from "../../model/workload.js";
 import { aborted, failedPrecondition } from "../../rpc/status-error.js";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { StandaloneContainer } from "../../api/generated/tswarm/v1/volumes.js";
 import { NODE_LABEL, TASK_LABEL, TASK_NAME_LABEL } from "../../model/labels/spec-labels.js";
-import { boundDevice, cleanPath, directoryOf, isWithin } from "../../model/volume-directories.js";
+import { boundDevice, cleanPath, directoryOf, isWithin } from "../../model/volumes/volume-directories.js";
 import { syncFolder } from "../../security/at-rest/durable-folder.js";
 import { Semaphore } from "../concurrency.js";
 import { keepAnonymousVolumes } from "../engine/anonymous-volumes.js";

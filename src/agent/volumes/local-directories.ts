@@ -5,7 +5,7 @@ import { posix } from "node:path";
 import type { FindDirectoriesResponse } from "../../api/generated/tswarm/v1/volumes.js";
 import { within } from "../../async/timeout.js";
 import { unescapeMountPath } from "../../host/cgroup-hierarchies.js";
-import { volumeKind } from "../../model/volume-use.js";
+import { volumeKind } from "../../model/volumes/volume-use.js";
 
 /** The limit on the paths of one request. */
 const MAX_PATHS = 256;

@@ -4,8 +4,8 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type Mount, Mount_Type as Type } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { IMAGE_VOLUME_DRIVER } from "../../model/labels/spec-labels.js";
 import { EXISTING_VOLUMES_LABEL } from "../../model/labels/task-label.js";
-import { directoryOf } from "../../model/volume-directories.js";
-import { volumeUses } from "../../model/volume-use.js";
+import { directoryOf } from "../../model/volumes/volume-directories.js";
+import { volumeUses } from "../../model/volumes/volume-use.js";
 import { type VolumeDraft, VolumeError } from "./contract.js";
 
 /** Returns the volume of a mount of type volume. */

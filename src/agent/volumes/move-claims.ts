@@ -4,7 +4,7 @@
  */
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { volumeNameProblem } from "../../model/volume-name.js";
+import { volumeNameProblem } from "../../model/volumes/volume-name.js";
 import { makeFolder, syncFolder } from "../../security/at-rest/durable-folder.js";
 import { replaceFileSync } from "../../security/at-rest/replace-file.js";
 

@@ -13,8 +13,8 @@ import {
   hostPathOf,
   isWithin,
   PIN_LABEL,
-} from "../../model/volume-directories.js";
-import { volumeUses } from "../../model/volume-use.js";
+} from "../../model/volumes/volume-directories.js";
+import { volumeUses } from "../../model/volumes/volume-use.js";
 import { readWorkload } from "../../model/workload.js";
 import { LOCAL_DRIVER, type Volume, type VolumeReference } from "./contract.js";
 

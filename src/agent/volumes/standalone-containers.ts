@@ -3,11 +3,11 @@ import { isDeepStrictEqual } from "node:util";
 import { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Annotations, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { StandaloneContainer, StandaloneContainer_Mount } from "../../api/generated/tswarm/v1/volumes.js";
-import { databaseAt } from "../../model/database-programs.js";
-import { serverMounts } from "../../model/server-mounts.js";
-import { programDigest } from "../../model/standalone-containers.js";
-import { directoryVolumeName } from "../../model/volume-directories.js";
-import { AT_MOST_ONE_LABEL } from "../../model/volume-use.js";
+import { databaseAt } from "../../model/volumes/database-programs.js";
+import { serverMounts } from "../../model/volumes/server-mounts.js";
+import { programDigest } from "../../model/volumes/standalone-containers.js";
+import { directoryVolumeName } from "../../model/volumes/volume-directories.js";
+import { AT_MOST_ONE_LABEL } from "../../model/volumes/volume-use.js";
 import type { EngineClient } from "../engine/engine-client.js";
 import { ignoreGone } from "../engine/engine-error.js";
 

@@ -2,7 +2,7 @@
 import { status } from "@grpc/grpc-js";
 import { type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { timestampOf } from "../../api/time.js";
-import { hostAccessRefusal, volumeHostAccess } from "../../model/host-access.js";
+import { hostAccessRefusal, volumeHostAccess } from "../../model/privileges/host-access.js";
 import { failedPrecondition, StatusError } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { type Volume, VolumeError, type VolumeProblem } from "./contract.js";

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { mountState } from "../../../netns/mount-point.js";
 import { within } from "../../async/timeout.js";
-import { volumeKind } from "../../model/volume-use.js";
+import { volumeKind } from "../../model/volumes/volume-use.js";
 import { SETUP_PATH } from "../shell.js";
 import { LOCAL_DRIVER, type Volume } from "./contract.js";
 

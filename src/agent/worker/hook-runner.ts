@@ -6,11 +6,11 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { aborted } from "../../async/timeout.js";
-import { answeredFailure, preStopAnswer, preStopRequest } from "../../model/early-pre-stop.js";
-import { withoutValues } from "../../model/hidden-values.js";
+import { answeredFailure, preStopAnswer, preStopRequest } from "../../model/hooks/early-pre-stop.js";
+import { type Hook, type HookKey, hookLimitMs, hooksOf } from "../../model/hooks/lifecycle-hooks.js";
 import { taskLabel } from "../../model/labels/task-label.js";
-import { type Hook, type HookKey, hookLimitMs, hooksOf } from "../../model/lifecycle-hooks.js";
-import { withoutOutput } from "../../model/program-output.js";
+import { withoutValues } from "../../model/secrets/hidden-values.js";
+import { withoutOutput } from "../../model/status/program-output.js";
 import { type CheckResult, describeResult } from "../health/health-text.js";
 import type { TaskController } from "../runtime/contract.js";
 import type { TaskDependencies } from "./task-dependencies.js";
@@ -73,7 +73,7 @@ export class HookRunner {
     return failure;
   }
 
-  /** Begins the `pre_stop` of a running task if the leader waits for it: see src/model/early-pre-stop.ts. */
+  /** Begins the `pre_stop` of a running task if the leader waits for it: see src/model/hooks/early-pre-stop.ts. */
   answerRequest(controller: TaskController): void {
     const request = preStopRequest(this.#task());
     if (request === undefined || this.#requested || answeredFailure(this.#task(), request) !== undefined) return;

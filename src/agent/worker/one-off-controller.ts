@@ -2,7 +2,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { abortable, within } from "../../async/timeout.js";
 import { taskLabel } from "../../model/labels/task-label.js";
-import { containerVariables, variableLabels } from "../../model/secret-variables.js";
+import { containerVariables, variableLabels } from "../../model/secrets/secret-variables.js";
 import { containerOf } from "../../model/workload.js";
 import {
   type ExecSession,

@@ -4,7 +4,7 @@
  */
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../log/log.js";
-import { withoutPortNote } from "../../model/port-notes.js";
+import { withoutPortNote } from "../../model/status/port-notes.js";
 import type { Clock } from "../clock.js";
 import type { StepStatus } from "./task-step.js";
 

@@ -3,10 +3,10 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { PortStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../log/log.js";
-import { taskTarget } from "../../model/http-targets.js";
-import type { PrimaryAnswer } from "../../model/primary-claims.js";
-import { assignedPorts } from "../../model/publish-rows.js";
-import type { Readiness } from "../../model/readiness.js";
+import { taskTarget } from "../../model/ingress/http-targets.js";
+import { assignedPorts } from "../../model/ports/publish-rows.js";
+import type { PrimaryAnswer } from "../../model/readiness/primary-claims.js";
+import type { Readiness } from "../../model/readiness/readiness.js";
 import { backOffMs, type Clock } from "../clock.js";
 import type { TaskSandbox } from "../runtime/contract.js";
 import { PortWatch } from "./port-watch.js";

@@ -5,7 +5,7 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { aborted } from "../../async/timeout.js";
-import { networkOfNode } from "../../model/node-local-networks.js";
+import { networkOfNode } from "../../model/network/node-local-networks.js";
 import { ownerName, ownerTaskId } from "../../model/sidecars.js";
 import { hasEnded } from "../../model/task-states.js";
 import type { TaskController, TaskSandbox } from "../runtime/contract.js";

@@ -1,8 +1,8 @@
 /** Decides what the message and the error of a task's status say, and how often progress changes them. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { withEngineWarning } from "../../model/engine-warnings.js";
-import { withConflictNote } from "../../model/project-files-note.js";
+import { withEngineWarning } from "../../model/status/engine-warnings.js";
+import { withConflictNote } from "../../model/status/project-files-note.js";
 import type { Clock } from "../clock.js";
 import { reportedText } from "../health/health-text.js";
 import type { StartedTask } from "../runtime/contract.js";

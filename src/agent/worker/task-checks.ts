@@ -7,8 +7,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { aborted } from "../../async/timeout.js";
 import { taskLabel } from "../../model/labels/task-label.js";
-import { RESIGN_MS } from "../../model/primary-claims.js";
-import { withoutOutput } from "../../model/program-output.js";
+import { RESIGN_MS } from "../../model/readiness/primary-claims.js";
 import {
   isReadinessError,
   type Readiness,
@@ -16,15 +15,16 @@ import {
   SUPERSEDED,
   withoutReadinessError,
   withReadinessNote,
-} from "../../model/readiness.js";
+} from "../../model/readiness/readiness.js";
 import {
   hasSinglePrimary,
   type PrimaryCheck,
   primaryCheckOf,
   usesReadiness,
   whenUnhealthy,
-} from "../../model/readiness-checks.js";
+} from "../../model/readiness/readiness-checks.js";
 import { ownerName } from "../../model/sidecars.js";
+import { withoutOutput } from "../../model/status/program-output.js";
 import { execCheck } from "../health/exec-check.js";
 import { TaskHealth } from "../health/health-watch.js";
 import { PrimaryWatch } from "../health/primary-watch.js";

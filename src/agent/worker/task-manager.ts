@@ -13,10 +13,10 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { aborted } from "../../async/timeout.js";
-import { withoutValues } from "../../model/hidden-values.js";
 import { EXCLUSIVE_LABEL, taskLabel } from "../../model/labels/task-label.js";
-import { withoutOutput } from "../../model/program-output.js";
+import { withoutValues } from "../../model/secrets/hidden-values.js";
 import { ownerName } from "../../model/sidecars.js";
+import { withoutOutput } from "../../model/status/program-output.js";
 import { KILLED_STATUS } from "../../model/task-states.js";
 import { backOffMs, MAX_RETRY_BACKOFF_MS } from "../clock.js";
 import { firstEvent } from "../health/health-watch.js";

@@ -2,8 +2,8 @@
 
 import type { PortStatus, TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { withoutReadinessError } from "../../model/readiness.js";
-import { PHRASE } from "../../model/sentences.js";
+import { withoutReadinessError } from "../../model/readiness/readiness.js";
+import { PHRASE } from "../../model/status/sentences.js";
 import type { StartedTask, TaskExit } from "../runtime/contract.js";
 import type { StepStatus } from "./task-step.js";
 

@@ -8,7 +8,7 @@ import { listNodes } from "../../client/objects.js";
 import { findVolumes } from "../../client/volumes/find-volumes.js";
 import { listPins } from "../../client/volumes/pins.js";
 import { isNear } from "../../model/text/is-near.js";
-import { volumeNameProblem } from "../../model/volume-name.js";
+import { volumeNameProblem } from "../../model/volumes/volume-name.js";
 import { UsageError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { LIST_WORDS } from "../list-words.js";

@@ -1,12 +1,12 @@
 import { Cluster } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
 import { timestampOf } from "../../api/time.js";
 import { clusterName, currentCluster, findCluster } from "../../client/objects.js";
-import { addressPoolsOf } from "../../model/address.js";
-import { encryptionDefaultOf } from "../../model/default-encryption.js";
-import { internalDnsOf } from "../../model/internal-dns.js";
-import { egressSettingOf } from "../../model/ipv6-egress.js";
-import { driverChoiceOf } from "../../model/load-balancing.js";
-import { keysRotatedAtMs } from "../../model/network-encryption.js";
+import { encryptionDefaultOf } from "../../model/encryption/default-encryption.js";
+import { keysRotatedAtMs } from "../../model/encryption/network-encryption.js";
+import { addressPoolsOf } from "../../model/network/address.js";
+import { internalDnsOf } from "../../model/network/internal-dns.js";
+import { egressSettingOf } from "../../model/network/ipv6-egress.js";
+import { driverChoiceOf } from "../../model/network/load-balancing.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { clusterShape } from "../docker-json.js";
 import { inspectEach } from "../inspect.js";

@@ -7,7 +7,7 @@ import {
 import { type Connection, unlessStatus } from "../../client/connection.js";
 import { listNetworks, listServices, serviceName } from "../../client/objects.js";
 import { Status } from "../../client/rpc/status.js";
-import { serviceHostAccess } from "../../model/image-change.js";
+import { serviceHostAccess } from "../../model/images/image-change.js";
 import { type ClientLimit, isWithin } from "../../model/labels/client-labels.js";
 import { CommandError, UsageError } from "../failure.js";
 import { type FlagReader, nonEmpty } from "../flag-reader.js";

@@ -14,7 +14,7 @@ import {
   LOAD_BALANCER_LABEL,
   LOAD_BALANCER_PROBLEM_LABEL,
 } from "../../model/labels/node-labels.js";
-import { algorithmOf, type DriverChoice, hostnamesText, namesByText } from "../../model/load-balancing.js";
+import { algorithmOf, type DriverChoice, hostnamesText, namesByText } from "../../model/network/load-balancing.js";
 import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";

@@ -1,6 +1,6 @@
 import { clusterName } from "../../client/objects.js";
-import { internalDnsOf } from "../../model/internal-dns.js";
-import { egressSettingOf } from "../../model/ipv6-egress.js";
+import { internalDnsOf } from "../../model/network/internal-dns.js";
+import { egressSettingOf } from "../../model/network/ipv6-egress.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";

@@ -1,7 +1,7 @@
 /** Derives what can be typed where from the command tree, for all shells alike. */
 
 import type { Argument, Command, Option } from "commander";
-import { ALGORITHMS, DRIVER_CHOICES } from "../../model/load-balancing.js";
+import { ALGORITHMS, DRIVER_CHOICES } from "../../model/network/load-balancing.js";
 import { OVERLAPS } from "../../model/schedules/labels.js";
 
 export const NAMED_KINDS = [

@@ -7,7 +7,7 @@ import { formatSocketAddress, type SshSocket, sshAddress } from "../../client/so
 import { lastLine } from "../../client/ssh/failure.js";
 import { sshUrl } from "../../client/ssh/host.js";
 import { socketGroup } from "../../host/socket-group.js";
-import { DEFAULT_CONTROL_SOCKET, localSockets } from "../../model/local-sockets.js";
+import { DEFAULT_CONTROL_SOCKET, localSockets } from "../../model/nodes/local-sockets.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError } from "../failure.js";
 import type { Action, Invocation } from "../invocation.js";

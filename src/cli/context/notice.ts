@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import { formatSocketAddress } from "../../client/socket-address.js";
-import { DEFAULT_CONTROL_SOCKET } from "../../model/local-sockets.js";
+import { DEFAULT_CONTROL_SOCKET } from "../../model/nodes/local-sockets.js";
 import { UsageError } from "../failure.js";
 import type { Settings } from "../settings.js";
 import { DEFAULT_CONTEXT, type Environment, readContexts } from "./contexts.js";

@@ -2,13 +2,13 @@
 
 import { send } from "../../client/image/http.js";
 import { DEFAULT_ENGINE_CONFIG, type InstalledEngines } from "../../host/installed-engines.js";
-import { OCI_RUNTIME } from "../../model/oci-runtime.js";
+import { OCI_RUNTIME } from "../../model/nodes/oci-runtime.js";
 import {
   type EngineIdentity,
   UNSUPPORTED_ENGINES,
   type UnsupportedEngine,
   unsupportedEngine,
-} from "../../model/unsupported-engines.js";
+} from "../../model/nodes/unsupported-engines.js";
 import type { NodeEngine } from "../node/containers.js";
 
 /** The fields of the engine's answer to `GET /info` that matter here. */

@@ -1,7 +1,7 @@
 /** Shows the file systems that this node watches. */
 import type { FileSystem } from "../../api/generated/tswarm/v1/host_report.js";
 import { diskCommand, diskDetails } from "../../client/disk-advice.js";
-import { faultText, faultyDisksAmong } from "../../model/disk-faults.js";
+import { faultText, faultyDisksAmong } from "../../model/nodes/disk-faults.js";
 import type { Finding } from "./report.js";
 
 export function checkDisks(fileSystems: readonly FileSystem[]): readonly Finding[] {

@@ -4,12 +4,12 @@ import type { ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import { ClientError } from "../../client/failure.js";
 import { nameList } from "../../client/name-list.js";
 import { currentCluster, listNetworks, listNodes, networkName, nodeName } from "../../client/objects.js";
-import { encryptionDefaultOf } from "../../model/default-encryption.js";
+import { encryptionDefaultOf } from "../../model/encryption/default-encryption.js";
+import { encryptionOf } from "../../model/encryption/network-encryption.js";
+import { canEncrypt } from "../../model/encryption/node-encryption.js";
 import { dataPathAddress } from "../../model/labels/node-labels.js";
-import { encryptionOf } from "../../model/network-encryption.js";
-import { canEncrypt } from "../../model/node-encryption.js";
-import { nodeLocalDriver } from "../../model/node-local-networks.js";
-import { isPublicAddress } from "../../model/public-address.js";
+import { nodeLocalDriver } from "../../model/network/node-local-networks.js";
+import { isPublicAddress } from "../../model/network/public-address.js";
 import type { Invocation } from "../invocation.js";
 import type { Finding } from "./report.js";
 

@@ -6,9 +6,9 @@ import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
 import type { NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
 import { attempt } from "../../async/attempt.js";
 import { checkNodePort, checkNodeTraffic, findClosedPorts } from "../../host/node-firewall.js";
-import { DEFAULT_DATA_PATH_PORT, encryptedTraffic } from "../../model/data-path.js";
-import { GOSSIP_PORT } from "../../model/gossip-port.js";
-import { ENCRYPTIONS } from "../../model/network-encryption.js";
+import { ENCRYPTIONS } from "../../model/encryption/network-encryption.js";
+import { DEFAULT_DATA_PATH_PORT, encryptedTraffic } from "../../model/network/data-path.js";
+import { GOSSIP_PORT } from "../../model/network/gossip-port.js";
 import type { OtherNodes } from "./other-nodes.js";
 import type { SecurityResult } from "./security/probe.js";
 

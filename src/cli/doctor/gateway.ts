@@ -3,7 +3,7 @@ import { LocalNodeService } from "../../api/generated/tswarm/v1/node.js";
 import { unlessStatus } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { Status } from "../../client/rpc/status.js";
-import { CHOOSE_GATEWAY, describeGatewayClashes } from "../../model/gateway-subnet.js";
+import { CHOOSE_GATEWAY, describeGatewayClashes } from "../../model/network/gateway-subnet.js";
 import type { Invocation } from "../invocation.js";
 import type { Finding } from "./report.js";
 

@@ -5,8 +5,8 @@ import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
 import type { ForwardedIpv6 } from "../../api/generated/tswarm/v1/node.js";
 import type { NativePort } from "../../api/generated/tswarm/v1/probe.js";
 import { type Ipv6Host, nativePortChanges, observeIpv6Host } from "../../firewall/native-ports.js";
-import { nativePortsText } from "../../model/native-ports.js";
-import { type PortRange, portRanges, publishedText } from "../../model/port-ranges.js";
+import { nativePortsText } from "../../model/ports/native-ports.js";
+import { type PortRange, portRanges, publishedText } from "../../model/ports/port-ranges.js";
 import { judgePath } from "./firewall.js";
 import type { SecurityResult } from "./security/probe.js";
 

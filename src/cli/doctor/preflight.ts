@@ -4,7 +4,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { existsSync, statfsSync } from "node:fs";
 import { createServer } from "node:net";
-import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
+import { DEFAULT_DATA_PATH_PORT } from "../../model/network/data-path.js";
 import { fail, pass, type SecurityFinding, type SecurityResult, unknown, warn } from "./security/probe.js";
 
 /** The default port of managers, the same as in Docker Swarm. */

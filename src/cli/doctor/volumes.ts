@@ -5,7 +5,7 @@ import { NodeSpec_Availability as Availability } from "../../api/generated/docke
 import { ClientError } from "../../client/failure.js";
 import { findKnownVolumes, type KnownListing } from "../../client/volumes/find-volumes.js";
 import { listPins, type Pins } from "../../client/volumes/pins.js";
-import { AT_MOST_ONE_LABEL } from "../../model/volume-use.js";
+import { AT_MOST_ONE_LABEL } from "../../model/volumes/volume-use.js";
 import type { Invocation } from "../invocation.js";
 import { problemLines } from "../volume/state-text.js";
 import type { SecurityResult } from "./security/probe.js";

@@ -1,6 +1,6 @@
 /** Shows the images of nodes as a table, by a template, or as JSON. */
 import { NodeImage_State as State } from "../../api/generated/tswarm/v1/images.js";
-import { familiarName, parseImage, shortReference } from "../../model/image-reference.js";
+import { familiarName, parseImage, shortReference } from "../../model/images/image-reference.js";
 import type { Invocation } from "../invocation.js";
 import { imageCell } from "../render/image-cell.js";
 import { type List, shortId } from "../render/list.js";

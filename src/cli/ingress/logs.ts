@@ -4,7 +4,7 @@ import type { IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { readAccessLogs } from "../../client/ingress/access-log.js";
 import { requireIngress } from "../../client/ingress/status.js";
 import { findNode, findService, nodeName, serviceName } from "../../client/objects.js";
-import { hostName, parseLine, type RequestLine } from "../../model/access-log.js";
+import { hostName, parseLine, type RequestLine } from "../../model/ingress/access-log.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";

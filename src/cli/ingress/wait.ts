@@ -3,7 +3,7 @@ import type { IngressStatus, ProxyStatus } from "../../api/generated/tswarm/v1/i
 import { requireIngress } from "../../client/ingress/status.js";
 import { patientConnection } from "../../client/patient-connection.js";
 import { poll } from "../../client/poll.js";
-import { namesByText } from "../../model/load-balancing.js";
+import { namesByText } from "../../model/network/load-balancing.js";
 import type { Invocation } from "../invocation.js";
 import { Redraw } from "../render/redraw.js";
 import { visible } from "../render/table.js";

@@ -1,6 +1,6 @@
 /** Finds this host's Docker Engine and tswarmd for the commands of `tsctl migrate`. */
 import { daemonInfo, openHost, type ThisHost } from "../../migrate/this-host.js";
-import { unsupportedEngine, unsupportedText } from "../../model/unsupported-engines.js";
+import { unsupportedEngine, unsupportedText } from "../../model/nodes/unsupported-engines.js";
 import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { requireThisNode } from "../settings.js";

@@ -4,7 +4,7 @@ import { attempt } from "../../async/attempt.js";
 import { socketGroup } from "../../host/socket-group.js";
 import type { Side } from "../../migrate/survey.js";
 import type { ThisHost } from "../../migrate/this-host.js";
-import { localSockets } from "../../model/local-sockets.js";
+import { localSockets } from "../../model/nodes/local-sockets.js";
 import { quote } from "../../model/text/shell-quote.js";
 import { indented } from "./findings-text.js";
 

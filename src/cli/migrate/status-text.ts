@@ -10,7 +10,7 @@ import { hostOrder, hostsOf, isManager } from "../../migrate/order.js";
 import { type Side, type Survey, sideOf } from "../../migrate/survey.js";
 import { movedBy } from "../../migrate/temporary-manager.js";
 import type { ThisHost } from "../../migrate/this-host.js";
-import { HOLD_LABEL, heldNode } from "../../model/volume-hold.js";
+import { HOLD_LABEL, heldNode } from "../../model/volumes/volume-hold.js";
 import { renderTable } from "../render/table.js";
 import { availability, capital, nodeState } from "../render/words.js";
 import { indented, proseWidth } from "./findings-text.js";

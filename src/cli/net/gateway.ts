@@ -1,6 +1,6 @@
 /** Implements `tsctl net gateway [SUBNET]`. */
 import { LocalNodeService } from "../../api/generated/tswarm/v1/node.js";
-import { CHOOSE_GATEWAY, describeGatewayClashes } from "../../model/gateway-subnet.js";
+import { CHOOSE_GATEWAY, describeGatewayClashes } from "../../model/network/gateway-subnet.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError } from "../failure.js";
 import type { Action } from "../invocation.js";

@@ -4,7 +4,7 @@ import type { Connection } from "../../client/connection.js";
 import { itemState, tally } from "../../client/drift.js";
 import { byName, listNetworks, listServices, networkName, serviceName } from "../../client/objects.js";
 import { mayBeId, pickOne } from "../../client/resolve.js";
-import { nodeLocalDriver } from "../../model/node-local-networks.js";
+import { nodeLocalDriver } from "../../model/network/node-local-networks.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";

@@ -3,7 +3,7 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { NETWORK_FILTERS } from "../../client/filters.js";
 import { byName, listNetworks, listNodes, listTasks, networkName } from "../../client/objects.js";
-import { networkDriver, nodeLocalDriver } from "../../model/node-local-networks.js";
+import { networkDriver, nodeLocalDriver } from "../../model/network/node-local-networks.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";

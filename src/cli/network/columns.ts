@@ -1,6 +1,6 @@
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { type Encryption, encryptionOf } from "../../model/network-encryption.js";
-import { predefinedNetwork } from "../../model/node-local-networks.js";
+import { type Encryption, encryptionOf } from "../../model/encryption/network-encryption.js";
+import { predefinedNetwork } from "../../model/network/node-local-networks.js";
 
 const VNI_OPTION = "com.docker.network.driver.overlay.vxlanid_list";
 

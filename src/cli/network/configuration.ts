@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import { json } from "node:stream/consumers";
 import type { NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { engineNetworkBody } from "../../model/lan-networks.js";
+import { engineNetworkBody } from "../../model/network/lan-networks.js";
 import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { printChanged } from "../render/list.js";

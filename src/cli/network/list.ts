@@ -1,6 +1,6 @@
 import { NETWORK_FILTERS } from "../../client/filters.js";
 import { byName, listNetworks, networkName } from "../../client/objects.js";
-import { networkDriver } from "../../model/node-local-networks.js";
+import { networkDriver } from "../../model/network/node-local-networks.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";

@@ -3,7 +3,7 @@ import type { ManagerStatusResponse } from "../../api/generated/tswarm/v1/manage
 import { Node } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
 import { diskProblem, encryptionText, networkProblems } from "../../client/node-remarks.js";
 import { findNode, listClusters, listNetworks, listTasks, nodeName, readManagerStatus } from "../../client/objects.js";
-import { deniesHostAccess } from "../../model/host-access.js";
+import { deniesHostAccess } from "../../model/privileges/host-access.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { nodeShape } from "../docker-json.js";
 import { addPretty, inspectEach } from "../inspect.js";

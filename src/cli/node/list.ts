@@ -5,7 +5,7 @@ import { askIfLeaderless, nodeAsSeen } from "../../client/leaderless.js";
 import { diskProblem, networkProblems } from "../../client/node-remarks.js";
 import { byName, listClusters, listNetworks, listNodes, nodeName, readManagerStatus } from "../../client/objects.js";
 import { engineVersionOf } from "../../model/labels/node-labels.js";
-import { NOTE_SEPARATOR, pathNotesOf } from "../../model/path-notes.js";
+import { NOTE_SEPARATOR, pathNotesOf } from "../../model/status/path-notes.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";

@@ -11,7 +11,7 @@ import { findVolumes } from "../../client/volumes/find-volumes.js";
 import { listPins, type Pins, requireSupport } from "../../client/volumes/pins.js";
 import { leftByDrain } from "../../client/volumes/unpinned-warnings.js";
 import { heldBy } from "../../client/volumes/volume-states.js";
-import { isSiblingRefusal } from "../../model/sibling-refusal.js";
+import { isSiblingRefusal } from "../../model/volumes/sibling-refusal.js";
 import { applyBudgetFlag } from "../budget-flag.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";

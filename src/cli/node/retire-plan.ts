@@ -12,9 +12,9 @@ import { isDown } from "../../client/diagnosis/facts.js";
 import { nameList } from "../../client/name-list.js";
 import { nodeName, serviceName } from "../../client/objects.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
-import { isSiblingRefusal } from "../../model/sibling-refusal.js";
 import { hasEnded } from "../../model/task-states.js";
 import { counted } from "../../model/text/format.js";
+import { isSiblingRefusal } from "../../model/volumes/sibling-refusal.js";
 
 export interface RetirementFacts {
   readonly node: Node;

@@ -10,7 +10,7 @@ import { nameList } from "../../client/name-list.js";
 import { stopDelay } from "../../client/nodes/drain-plan.js";
 import { listNodes, listServices, listTasks, nodeName } from "../../client/objects.js";
 import { pollOrFail } from "../../client/poll.js";
-import { hasBudget } from "../../model/members.js";
+import { hasBudget } from "../../model/budgets/members.js";
 import { applyBudgetFlag } from "../budget-flag.js";
 import type { Invocation } from "../invocation.js";
 import { followOperation, tell } from "../volume/follow-operation.js";

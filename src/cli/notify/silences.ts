@@ -12,7 +12,7 @@ import { findNode, findService, listServices, serviceName } from "../../client/o
 import { takeSnapshot } from "../../client/take-snapshot.js";
 import { requireSupport } from "../../client/volumes/pins.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
-import { SILENCED_OBJECTS, scopeText } from "../../model/silence-scope.js";
+import { SILENCED_OBJECTS, scopeText } from "../../model/notifications/silence-scope.js";
 import { readDuration } from "../../model/text/duration.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { UsageError } from "../failure.js";

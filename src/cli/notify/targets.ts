@@ -5,7 +5,7 @@ import { timestampMs } from "../../api/time.js";
 import type { UnaryMethod } from "../../client/connection.js";
 import { byName } from "../../client/objects.js";
 import { requireSupport } from "../../client/volumes/pins.js";
-import { isHeartbeat, NOTIFICATION_KINDS } from "../../model/notification-kinds.js";
+import { isHeartbeat, NOTIFICATION_KINDS } from "../../model/notifications/notification-kinds.js";
 import { counted } from "../../model/text/format.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";

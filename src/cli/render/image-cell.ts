@@ -1,5 +1,5 @@
 /** Fits the name of an image into a table's cell. */
-import { shortReference } from "../../model/image-reference.js";
+import { shortReference } from "../../model/images/image-reference.js";
 
 /** Shortens the digest, then leaves it out, and at last cuts the beginning, since images differ in their names and tags: `…/team/shop:1.2`. */
 export function imageCell(reference: string, cells: number): string {

@@ -7,10 +7,15 @@ import {
   type UpdateConfig,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ProcessSpec } from "../../api/generated-json/tswarm/v1/process.js";
-import { type HookKey, hooksOf } from "../../model/lifecycle-hooks.js";
-import { withoutLabelEntries } from "../../model/process-labels.js";
-import { hasSinglePrimary, keepsUnhealthy, PRIMARY_CHECK_LABEL, primaryCheckOf } from "../../model/readiness-checks.js";
-import { secretVariablesOf, variableEntries } from "../../model/secret-variables.js";
+import { type HookKey, hooksOf } from "../../model/hooks/lifecycle-hooks.js";
+import { withoutLabelEntries } from "../../model/process/process-labels.js";
+import {
+  hasSinglePrimary,
+  keepsUnhealthy,
+  PRIMARY_CHECK_LABEL,
+  primaryCheckOf,
+} from "../../model/readiness/readiness-checks.js";
+import { secretVariablesOf, variableEntries } from "../../model/secrets/secret-variables.js";
 import { containerLabelOf, PROCESS_TYPE_URL, readWorkload, type Workload } from "../../model/workload.js";
 import type { NameOf } from "../names.js";
 import type { PayloadTypes } from "../render/protobuf-json.js";

@@ -3,10 +3,10 @@ import { EndpointSpec_ResolutionMode as Mode } from "../../api/generated/docker/
 import { Service } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
 import { findService, listTasks, serviceMode, serviceName } from "../../client/objects.js";
 import { serviceWithDefaults } from "../../engine-api/swarm/find.js";
-import { ALGORITHM_LABEL } from "../../model/load-balancing.js";
-import { openAddresses } from "../../model/open-addresses.js";
-import { portRanges } from "../../model/port-ranges.js";
-import { whyStepsAreSkipped } from "../../model/pre-start.js";
+import { whyStepsAreSkipped } from "../../model/hooks/pre-start.js";
+import { ALGORITHM_LABEL } from "../../model/network/load-balancing.js";
+import { openAddresses } from "../../model/ports/open-addresses.js";
+import { portRanges } from "../../model/ports/port-ranges.js";
 import { counted } from "../../model/text/format.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { serviceShape } from "../docker-json.js";

@@ -11,11 +11,11 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Connection } from "../../client/connection.js";
 import { listNodes, nodeName } from "../../client/objects.js";
-import { isInterface } from "../../model/host-address.js";
-import { describeShadowedPort, shadowedPorts } from "../../model/host-listeners.js";
 import { hasFeature, isDockerNode, LISTENERS_LABEL } from "../../model/labels/node-labels.js";
-import { portKey, restrictionOf, restrictsPorts } from "../../model/publish-label.js";
-import { openAddresses } from "../../model/publish-nodes.js";
+import { isInterface } from "../../model/ports/host-address.js";
+import { describeShadowedPort, shadowedPorts } from "../../model/ports/host-listeners.js";
+import { portKey, restrictionOf, restrictsPorts } from "../../model/ports/publish-label.js";
+import { openAddresses } from "../../model/ports/publish-nodes.js";
 import type { Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
 import { protocolName } from "../values/port.js";

@@ -5,7 +5,7 @@ import { changeService } from "../../client/change-service.js";
 import { findService, serviceName } from "../../client/objects.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { forced } from "../../model/service-spec.js";
-import { tasksAtOnce } from "../../model/volume-use.js";
+import { tasksAtOnce } from "../../model/volumes/volume-use.js";
 import { addBudgetFlag, applyBudgetFlag } from "../budget-flag.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError } from "../failure.js";

@@ -1,7 +1,12 @@
 /** Describes the HTTP routes of a service. */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { formatCertificateSource, type HttpRoute, policiesOf, serviceRouting } from "../../model/http-routes.js";
-import { NONE } from "../../model/http-settings.js";
+import {
+  formatCertificateSource,
+  type HttpRoute,
+  policiesOf,
+  serviceRouting,
+} from "../../model/ingress/http-routes.js";
+import { NONE } from "../../model/ingress/http-settings.js";
 import type { Section } from "../render/sections.js";
 
 export function routedHosts(spec: ServiceSpec | undefined): readonly string[] {

@@ -9,7 +9,7 @@ import {
   type ServiceChange,
   volumeWarnings,
 } from "../../client/volumes/check-service.js";
-import { clusterDigest, isClusterImage } from "../../model/cluster-images.js";
+import { clusterDigest, isClusterImage } from "../../model/images/cluster-images.js";
 import { specWarnings } from "../../model/spec-warnings.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";

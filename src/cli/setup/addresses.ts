@@ -1,6 +1,6 @@
 /** Chooses the addresses at which the hosts reach each other, from their own addresses and routes. The name in an SSH login may be no address at all. Pure. */
-import { contains, type IpFamily, type IpRange, parseAddress, rangeOf } from "../../model/address.js";
-import { isPlaceholder, isPublicAddress } from "../../model/public-address.js";
+import { contains, type IpFamily, type IpRange, parseAddress, rangeOf } from "../../model/network/address.js";
+import { isPlaceholder, isPublicAddress } from "../../model/network/public-address.js";
 import type { Problem } from "../hosts/problems.js";
 
 export interface OwnAddress {

@@ -7,7 +7,7 @@ import { currentCluster, listNodes, readManagerStatus } from "../../client/objec
 import { patientConnection } from "../../client/patient-connection.js";
 import { poll } from "../../client/poll.js";
 import { SshError } from "../../client/ssh/failure.js";
-import { ENCRYPTION_NAMES } from "../../model/node-encryption.js";
+import { ENCRYPTION_NAMES } from "../../model/encryption/node-encryption.js";
 import { waitForSwitch } from "../cluster/load-balancer.js";
 import { CommandError, ExitCode } from "../failure.js";
 import { type Problem, problemsText } from "../hosts/problems.js";

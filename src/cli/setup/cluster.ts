@@ -8,10 +8,10 @@ import {
 import type { Connection } from "../../client/connection.js";
 import { getIngress } from "../../client/ingress/status.js";
 import { currentCluster, listNodes, nodeName } from "../../client/objects.js";
-import { encryptionDefaultOf } from "../../model/default-encryption.js";
+import { encryptionDefaultOf } from "../../model/encryption/default-encryption.js";
+import { canEncrypt } from "../../model/encryption/node-encryption.js";
 import { dataPathAddress } from "../../model/labels/node-labels.js";
-import { driverChoiceOf } from "../../model/load-balancing.js";
-import { canEncrypt } from "../../model/node-encryption.js";
+import { driverChoiceOf } from "../../model/network/load-balancing.js";
 import { engineOf } from "../node/containers.js";
 import type { ClusterFacts } from "./plan.js";
 

@@ -11,12 +11,17 @@ import type { Connection } from "../../client/connection.js";
 import { nameList } from "../../client/name-list.js";
 import { currentCluster, listNetworks, listNodes, nodeName } from "../../client/objects.js";
 import { poll, pollOrFail } from "../../client/poll.js";
-import { bareAddress } from "../../model/address.js";
-import { DEFAULT_DATA_PATH_PORT, wireguardPort } from "../../model/data-path.js";
-import { DEFAULT_ENCRYPTION_LABEL, encryptionDefaultOf } from "../../model/default-encryption.js";
+import { DEFAULT_ENCRYPTION_LABEL, encryptionDefaultOf } from "../../model/encryption/default-encryption.js";
+import {
+  ENCRYPTION_OPTIONS,
+  type Encryption,
+  encryptionOf,
+  optionsFor,
+} from "../../model/encryption/network-encryption.js";
+import { canEncrypt, ENCRYPTION_NAMES, encryptionProblemOf } from "../../model/encryption/node-encryption.js";
 import { isTswarmAgent } from "../../model/labels/node-labels.js";
-import { ENCRYPTION_OPTIONS, type Encryption, encryptionOf, optionsFor } from "../../model/network-encryption.js";
-import { canEncrypt, ENCRYPTION_NAMES, encryptionProblemOf } from "../../model/node-encryption.js";
+import { bareAddress } from "../../model/network/address.js";
+import { DEFAULT_DATA_PATH_PORT, wireguardPort } from "../../model/network/data-path.js";
 import { changeLabels } from "../cluster/change.js";
 import { CommandError } from "../failure.js";
 import { send } from "../net/check/send.js";

@@ -1,5 +1,5 @@
 /** Refuses what cannot work in the address family of the hosts, or with the encryption that it leaves them. Pure. */
-import type { EncryptionDefault } from "../../model/default-encryption.js";
+import type { EncryptionDefault } from "../../model/encryption/default-encryption.js";
 import type { Problem } from "../hosts/problems.js";
 import { familyOf, type HostNetwork, inFamily } from "./addresses.js";
 import type { HostFacts } from "./observe.js";

@@ -6,7 +6,7 @@ import { SCRIPT_HEAD } from "../../client/hosts/system.js";
 import { SshError } from "../../client/ssh/failure.js";
 import type { SshLogin } from "../../client/ssh/login.js";
 import { RESTIC_PATH, RESTIC_REMEDY, resticVersionProblem } from "../../model/backups/repository-settings.js";
-import { GOSSIP_PORT } from "../../model/gossip-port.js";
+import { GOSSIP_PORT } from "../../model/network/gossip-port.js";
 import { jsonOf } from "../../model/text/decode.js";
 import type { SecurityResult } from "../doctor/security/probe.js";
 import { packageOf } from "./host-checks.js";

@@ -1,5 +1,5 @@
 /** Decides which load balancer the hosts of setup get, and says which of them cannot run it. Pure. */
-import type { DriverChoice } from "../../model/load-balancing.js";
+import type { DriverChoice } from "../../model/network/load-balancing.js";
 import type { Problem } from "../hosts/problems.js";
 import { packageOf } from "./host-checks.js";
 import type { HostFacts } from "./observe.js";

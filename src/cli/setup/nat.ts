@@ -1,5 +1,5 @@
 /** Gives hosts behind 1:1 NAT the addresses of their routers, which only the user knows. Pure. */
-import { ipv4Of } from "../../model/nat.js";
+import { ipv4Of } from "../../model/network/nat.js";
 import type { Problem } from "../hosts/problems.js";
 import { familyOf } from "./addresses.js";
 import type { HostFacts } from "./observe.js";

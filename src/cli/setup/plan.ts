@@ -1,7 +1,7 @@
 /** Decides what setup does, from the hosts and the cluster as they are. It keeps no record, so every run plans what is still missing. Pure. */
-import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
-import type { DriverChoice } from "../../model/load-balancing.js";
-import { isPublicAddress } from "../../model/public-address.js";
+import { DEFAULT_DATA_PATH_PORT } from "../../model/network/data-path.js";
+import type { DriverChoice } from "../../model/network/load-balancing.js";
+import { isPublicAddress } from "../../model/network/public-address.js";
 import { counted } from "../../model/text/format.js";
 import { compareVersions, releaseOf } from "../../packages/version.js";
 import type { Problem } from "../hosts/problems.js";

@@ -3,10 +3,10 @@
 import { sshAddress } from "../../client/socket-address.js";
 import { SshError } from "../../client/ssh/failure.js";
 import { formatSshHost } from "../../client/ssh/host.js";
-import { rangeOf } from "../../model/address.js";
-import { isEmailAddress } from "../../model/email-address.js";
-import { DRIVER_CHOICES } from "../../model/load-balancing.js";
-import { ipv4Of } from "../../model/nat.js";
+import { isEmailAddress } from "../../model/ingress/email-address.js";
+import { rangeOf } from "../../model/network/address.js";
+import { DRIVER_CHOICES } from "../../model/network/load-balancing.js";
+import { ipv4Of } from "../../model/network/nat.js";
 import { counted } from "../../model/text/format.js";
 import type { Architecture } from "../../packages/version.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";

@@ -8,10 +8,10 @@ import {
 import type { Connection } from "../../client/connection.js";
 import { unlessFailed } from "../../client/failure.js";
 import { listServices, serviceName } from "../../client/objects.js";
-import { authorText } from "../../model/author.js";
-import { changesServices } from "../../model/deployments.js";
-import { PRE_START_MESSAGE } from "../../model/pre-start.js";
-import { isStopped } from "../../model/stopped-service.js";
+import { authorText } from "../../model/history/author.js";
+import { PRE_START_MESSAGE } from "../../model/hooks/pre-start.js";
+import { changesServices } from "../../model/stacks/deployments.js";
+import { isStopped } from "../../model/stacks/stopped-service.js";
 import type { Change } from "../../stacks/deploy/deploy.js";
 import type { DeploymentSettings } from "../../stacks/deploy/deployment-plan.js";
 import { lastLines, stepFailure } from "../../stacks/deploy/task-failure.js";

@@ -7,9 +7,9 @@ import {
 import { NotFoundError } from "../../client/failure.js";
 import { commitText, listReleases, messageText, SHORT_COMMIT } from "../../client/history/releases.js";
 import { listServices } from "../../client/objects.js";
-import { authorText } from "../../model/author.js";
+import { authorText } from "../../model/history/author.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
-import { hasConverged, isGood, keptReleases } from "../../model/releases.js";
+import { hasConverged, isGood, keptReleases } from "../../model/stacks/releases.js";
 import { formatEnum } from "../../model/text/format.js";
 import type { CommandDefinition } from "../command-maker.js";
 import type { Action } from "../invocation.js";

@@ -7,7 +7,7 @@ import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { previewImages } from "../../client/image/service-writes.js";
 import { findByNames } from "../../client/image/short-names.js";
-import { APPLY_FLAG } from "../../model/ignored-by-docker.js";
+import { APPLY_FLAG } from "../../model/stacks/ignored-by-docker.js";
 import { loadImages } from "../../stacks/compose/images-only.js";
 import { loadStack, type StackRequest } from "../../stacks/compose/load.js";
 import { checkChanges } from "../../stacks/deploy/check-changes.js";

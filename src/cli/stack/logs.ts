@@ -3,7 +3,7 @@ import { pause } from "../../async/timeout.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { listServices, listTasks } from "../../client/objects.js";
-import { PRE_START_OF_LABEL } from "../../model/pre-start.js";
+import { PRE_START_OF_LABEL } from "../../model/hooks/pre-start.js";
 import type { CommandDefinition } from "../command-maker.js";
 import type { Action } from "../invocation.js";
 import { addLogFlags, readLogFlags } from "../logs/log-flags.js";

@@ -1,8 +1,8 @@
 /** Describes the plan of a deployment for people and for programs. */
 import { keepsPause, resumedText, resumes } from "../../client/jobs/pause-label.js";
-import { isPausedByStep } from "../../model/pre-start.js";
-import { PROJECT_FILES_LABEL } from "../../model/project-files.js";
+import { isPausedByStep } from "../../model/hooks/pre-start.js";
 import { hasSchedule, isScheduled } from "../../model/schedules/labels.js";
+import { PROJECT_FILES_LABEL } from "../../model/stacks/project-files.js";
 import { handoverText } from "../../stacks/deploy/handover-plan.js";
 import { type NewRight, rightsTexts } from "../../stacks/deploy/new-rights.js";
 import type { Plan, ServicePlan } from "../../stacks/deploy/plan.js";

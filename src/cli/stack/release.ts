@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { dirname } from "node:path";
 import type { Command } from "commander";
 import { ReleaseOrigin } from "../../api/generated/tswarm/v1/releases.js";
-import { MAX_RELEASE_MESSAGE } from "../../model/releases.js";
+import { MAX_RELEASE_MESSAGE } from "../../model/stacks/releases.js";
 import { nameOf } from "../../stacks/deploy/live-stack.js";
 import type { Plan } from "../../stacks/deploy/plan.js";
 import { UsageError } from "../failure.js";

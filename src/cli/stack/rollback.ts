@@ -1,5 +1,5 @@
 import { ServiceRollback_Action as Step } from "../../api/generated/tswarm/v1/releases.js";
-import { changesServices } from "../../model/deployments.js";
+import { changesServices } from "../../model/stacks/deployments.js";
 import {
   checkRollback,
   deploymentOfRollback,

@@ -8,10 +8,10 @@ import {
   DEFAULT_ENCRYPTION_LABEL,
   ENCRYPTION_DEFAULTS,
   type EncryptionDefault,
-} from "../../model/default-encryption.js";
-import { INTERNAL_DNS_CHOICES, INTERNAL_DNS_LABEL, type InternalDns } from "../../model/internal-dns.js";
-import { IPV6_EGRESS_LABEL } from "../../model/ipv6-egress.js";
-import { DRIVER_CHOICES, DRIVER_LABEL, type DriverChoice } from "../../model/load-balancing.js";
+} from "../../model/encryption/default-encryption.js";
+import { INTERNAL_DNS_CHOICES, INTERNAL_DNS_LABEL, type InternalDns } from "../../model/network/internal-dns.js";
+import { IPV6_EGRESS_LABEL } from "../../model/network/ipv6-egress.js";
+import { DRIVER_CHOICES, DRIVER_LABEL, type DriverChoice } from "../../model/network/load-balancing.js";
 import { repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { type FlagReader, withoutUndefined } from "../flag-reader.js";

@@ -1,7 +1,7 @@
 import { NodeSpec_Availability as Availability, ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { InitClusterRequest, type InitClusterResponse, LocalNodeService } from "../../api/generated/tswarm/v1/node.js";
-import { encryptionDefaultOf } from "../../model/default-encryption.js";
-import { DRIVER_LABEL, parseDriverChoice } from "../../model/load-balancing.js";
+import { encryptionDefaultOf } from "../../model/encryption/default-encryption.js";
+import { DRIVER_LABEL, parseDriverChoice } from "../../model/network/load-balancing.js";
 import { reportEncryption } from "../cluster/encryption.js";
 import { waitForSwitch } from "../cluster/load-balancer.js";
 import { unlockAdvice, warnOfUnseenKey } from "../cluster/unlock-key.js";

@@ -4,7 +4,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ForwardInput, ForwardOutput } from "../../api/generated/tswarm/v1/access.js";
 import type { Connection, Exchange } from "../../client/connection.js";
 import { listNodes, taskName } from "../../client/objects.js";
-import { runsWithTraffic } from "../../model/readiness.js";
+import { runsWithTraffic } from "../../model/readiness/readiness.js";
 import { CommandError } from "../failure.js";
 import { explainOlder } from "./older-access.js";
 import { bestTask, findRunningTask, runningTasksOf } from "./running.js";

@@ -12,7 +12,7 @@ import {
   serviceName,
   taskName,
 } from "../../client/objects.js";
-import { runsWithTraffic } from "../../model/readiness.js";
+import { runsWithTraffic } from "../../model/readiness/readiness.js";
 import { CommandError } from "../failure.js";
 import { taskState } from "../render/words.js";
 

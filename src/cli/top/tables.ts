@@ -1,6 +1,6 @@
 /** The tables of `tsctl top`. This module is pure. */
 import type { Amount, NodeUsage, TaskUsage, UsageRow, WorkloadUsage } from "../../client/usage/cluster-usage.js";
-import { graphTop } from "../../model/usage-history.js";
+import { graphTop } from "../../model/nodes/usage-history.js";
 import { type Column, cutMiddle, renderTable } from "../render/table.js";
 
 /** Two graphs of this width leave room for the names on a screen of 80 columns. */

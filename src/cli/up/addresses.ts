@@ -9,12 +9,12 @@ import {
 import type { Connection } from "../../client/connection.js";
 import { getIngress } from "../../client/ingress/status.js";
 import { listNodes, listServices, listTasks, nodeName, serviceName } from "../../client/objects.js";
-import { bracketed } from "../../model/host-address.js";
-import { serviceRouting } from "../../model/http-routes.js";
+import { serviceRouting } from "../../model/ingress/http-routes.js";
+import { barePath } from "../../model/ingress/route-paths.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
-import { portRanges, publishedText } from "../../model/port-ranges.js";
-import { restrictionOf } from "../../model/publish-label.js";
-import { barePath } from "../../model/route-paths.js";
+import { bracketed } from "../../model/ports/host-address.js";
+import { portRanges, publishedText } from "../../model/ports/port-ranges.js";
+import { restrictionOf } from "../../model/ports/publish-label.js";
 import { shortList } from "../../stacks/compose/warnings.js";
 
 /** @throws ClientError */

@@ -1,5 +1,5 @@
 import { listServices } from "../../client/objects.js";
-import { meaningConflict } from "../../model/compose-meaning.js";
+import { meaningConflict } from "../../model/stacks/compose-meaning.js";
 import { findStack } from "../../stacks/deploy/clean-up.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";

@@ -3,7 +3,7 @@ import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Connection } from "../../client/connection.js";
 import { listNodes, listTasks } from "../../client/objects.js";
-import { anonymousData } from "../../model/unpinned-data.js";
+import { anonymousData } from "../../model/volumes/unpinned-data.js";
 import type { Plan } from "../../stacks/deploy/plan.js";
 import { Refusal } from "../../stacks/deploy/refusal.js";
 import { replacesTasks } from "../../stacks/deploy/service-change.js";

@@ -1,5 +1,5 @@
 /** Remembers which variables had a value, so that a checkout without `.env` cannot reset a password to its default. */
-import { VARIABLES_LABEL } from "../../model/compose-meaning.js";
+import { VARIABLES_LABEL } from "../../model/stacks/compose-meaning.js";
 import { loadStack, type StackRequest } from "../../stacks/compose/load.js";
 import { type LiveObjects, nameOf, stackOf } from "../../stacks/deploy/live-stack.js";
 import { changeTexts, unsetChanges } from "../../stacks/deploy/unset-variables.js";

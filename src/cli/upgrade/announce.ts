@@ -13,7 +13,7 @@ import {
   withLongPeriod,
   withOwnPeriod,
   withShorterPeriod,
-} from "../../model/restarts.js";
+} from "../../model/nodes/restarts.js";
 import { changeCluster } from "../cluster/change.js";
 
 /** A new period holds from a node's next heartbeat on, which may come a tenth later than the period says. */

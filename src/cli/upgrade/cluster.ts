@@ -15,7 +15,7 @@ import { getIngress } from "../../client/ingress/status.js";
 import { byName, listNodes, nodeName } from "../../client/objects.js";
 import { Status } from "../../client/rpc/status.js";
 import { listPins } from "../../client/volumes/pins.js";
-import { isDockerLeaderRefusal } from "../../model/docker-leader.js";
+import { isDockerLeaderRefusal } from "../../model/docker/docker-leader.js";
 import { isDockerNode, VERSION_LABEL } from "../../model/labels/node-labels.js";
 import { engineOf } from "../node/containers.js";
 

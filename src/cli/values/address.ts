@@ -6,8 +6,8 @@ import {
   parseRange,
   rangeAround,
   parseAddress as readAddress,
-} from "../../model/address.js";
-import { HOST_GATEWAY } from "../../model/extra-hosts.js";
+} from "../../model/network/address.js";
+import { HOST_GATEWAY } from "../../model/network/extra-hosts.js";
 import { UsageError } from "../failure.js";
 
 /** A prefix of either family. */

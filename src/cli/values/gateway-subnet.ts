@@ -1,4 +1,4 @@
-import { invalidGatewaySubnet } from "../../model/gateway-subnet.js";
+import { invalidGatewaySubnet } from "../../model/network/gateway-subnet.js";
 import { UsageError } from "../failure.js";
 
 /** Reads a subnet for the bridge tswarm0. @throws UsageError */

@@ -5,8 +5,8 @@ import {
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { groupBy } from "../../async/get-or-add.js";
-import { bracketed, isEveryAddress, parseHostAddress } from "../../model/host-address.js";
-import { type PortRange, portRanges, publishedText, targetText } from "../../model/port-ranges.js";
+import { bracketed, isEveryAddress, parseHostAddress } from "../../model/ports/host-address.js";
+import { type PortRange, portRanges, publishedText, targetText } from "../../model/ports/port-ranges.js";
 import {
   type AskedPort,
   MAX_PORT,
@@ -16,8 +16,8 @@ import {
   parseShortPorts,
   portRange,
   withoutAddress,
-} from "../../model/ports.js";
-import { type AddressesOf, publishingOf, restrictionOf } from "../../model/publish-label.js";
+} from "../../model/ports/ports.js";
+import { type AddressesOf, publishingOf, restrictionOf } from "../../model/ports/publish-label.js";
 import { UsageError } from "../failure.js";
 import { splitPair } from "./pair.js";
 

@@ -3,7 +3,7 @@ import { findNode, nodeName, SELF } from "../../client/objects.js";
 import { listPins } from "../../client/volumes/pins.js";
 import { isBackupLabel } from "../../model/backups/labels.js";
 import { labelWarnings } from "../../model/labels/label-faults.js";
-import { volumeNameProblem } from "../../model/volume-name.js";
+import { volumeNameProblem } from "../../model/volumes/volume-name.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";

@@ -1,7 +1,7 @@
 import { statusOfCopy, volumeStatuses } from "../../client/backups/wording.js";
 import { findKnownVolumes } from "../../client/volumes/find-volumes.js";
 import type { KnownVolume } from "../../client/volumes/volume-states.js";
-import { pruneNeeds } from "../../model/volume-needs.js";
+import { pruneNeeds } from "../../model/volumes/volume-needs.js";
 import { backupCell, backupProblemLines } from "../backup-target/status-text.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { ExitCode } from "../failure.js";

@@ -5,7 +5,7 @@ import { timestampMs, utcText } from "../../api/time.js";
 import { hasRestoreFailed, untilRestoreDecided, untilRestoreEnded } from "../../client/backups/restores.js";
 import type { Connection } from "../../client/connection.js";
 import type { PollOptions } from "../../client/poll.js";
-import { directoryOf } from "../../model/volume-directories.js";
+import { directoryOf } from "../../model/volumes/volume-directories.js";
 import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { formatRoughSize } from "../values/amount.js";

@@ -11,7 +11,7 @@ import { untilRestoreEnded } from "../../client/backups/restores.js";
 import type { Connection } from "../../client/connection.js";
 import { findNode } from "../../client/objects.js";
 import { requireSupport } from "../../client/volumes/pins.js";
-import { volumeNameProblem } from "../../model/volume-name.js";
+import { volumeNameProblem } from "../../model/volumes/volume-name.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";

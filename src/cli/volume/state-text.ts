@@ -6,7 +6,7 @@ import { humanDuration, timestampMs } from "../../api/time.js";
 import { restorableVolume } from "../../client/backups/restores.js";
 import { restoreCommand, volumeStatuses } from "../../client/backups/wording.js";
 import type { KnownVolume } from "../../client/volumes/volume-states.js";
-import { OLD_COPY_KEPT_MS } from "../../model/volume-needs.js";
+import { OLD_COPY_KEPT_MS } from "../../model/volumes/volume-needs.js";
 import { timeAgo } from "../render/time-ago.js";
 import { formatRoughSize } from "../values/amount.js";
 

@@ -1,4 +1,4 @@
-import { volumeNameProblem } from "../../model/volume-name.js";
+import { volumeNameProblem } from "../../model/volumes/volume-name.js";
 import { UsageError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 

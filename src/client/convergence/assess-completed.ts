@@ -1,9 +1,9 @@
 /** Determines the progress of a service that is no job, and whose tasks may complete all the same. The module is pure. */
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { RestartPolicy_RestartCondition as Restart, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { isComposeServer } from "../../model/runs-once.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
+import { isComposeServer } from "../../model/stacks/runs-once.js";
 import { createdMs, serviceName } from "../objects.js";
 import { assess } from "./assess.js";
 import { type Progress, type ServiceView, slotKey } from "./view.js";

@@ -1,8 +1,8 @@
 /** Detects tasks that were told to stop and go on running, so that a client can stop waiting. */
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { withoutReadinessError } from "../../model/readiness.js";
-import { drainAllowanceMs, drainTimeoutMs } from "../../model/service-traffic.js";
+import { drainAllowanceMs, drainTimeoutMs } from "../../model/network/service-traffic.js";
+import { withoutReadinessError } from "../../model/readiness/readiness.js";
 import { stopGraceMs } from "../../model/task-limits.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { quote } from "../../model/text/shell-quote.js";

@@ -2,9 +2,9 @@
 
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { mayFinish } from "../../model/runs-once.js";
 import { isJob } from "../../model/service-spec.js";
-import { atMostOneSetting, namesVolumes } from "../../model/volume-use.js";
+import { mayFinish } from "../../model/stacks/runs-once.js";
+import { atMostOneSetting, namesVolumes } from "../../model/volumes/volume-use.js";
 import type { Connection } from "../connection.js";
 import { ClientError } from "../failure.js";
 import { listNodes, listTasks, nodeName, serviceName } from "../objects.js";

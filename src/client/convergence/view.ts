@@ -1,7 +1,7 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { MAY_BE_AWAY } from "../../model/member-budget.js";
-import { NO_CONNECTIONS } from "../../model/silent-routes.js";
+import { MAY_BE_AWAY } from "../../model/budgets/member-budget.js";
+import { NO_CONNECTIONS } from "../../model/ingress/silent-routes.js";
 import { isHeldBackReason } from "../volumes/waiting-task.js";
 
 /** The progress of one slot: a replica of a service, or a node of a global service. */

@@ -1,8 +1,8 @@
 /** Finds services that keep files in anonymous volumes, which the next update or restart discards. This module is pure. */
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { isJob } from "../../model/service-spec.js";
-import { anonymousData, anonymousText } from "../../model/unpinned-data.js";
-import { PER_NODE, VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
+import { anonymousData, anonymousText } from "../../model/volumes/unpinned-data.js";
+import { PER_NODE, VOLUME_SCOPE_LABEL } from "../../model/volumes/volume-use.js";
 import type { ServiceCase } from "./facts.js";
 import type { Problem } from "./problem.js";
 import { readable, serviceSubject, shownTaskName, tsctl } from "./wording.js";

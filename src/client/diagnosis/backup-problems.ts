@@ -6,7 +6,7 @@ import { compareTimes, humanDuration, timestampMs, utcText } from "../../api/tim
 import { getOrAdd } from "../../async/get-or-add.js";
 import { backupState, isFinalPass } from "../../model/backups/health.js";
 import { BACKUP_LABEL, NO_SCHEDULE } from "../../model/backups/labels.js";
-import { splitOutput } from "../../model/program-output.js";
+import { splitOutput } from "../../model/status/program-output.js";
 import { restorableVolume } from "../backups/restores.js";
 import { type BackupFault, backupCommand, backupFault, restoreCommand, runWarnings } from "../backups/wording.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";

@@ -1,6 +1,6 @@
 /** Finds members that stay on a drained node because their budget is spent. This module is pure. */
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { hasBudget } from "../../model/members.js";
+import { hasBudget } from "../../model/budgets/members.js";
 import { membersOn } from "../budgets.js";
 import { serviceName } from "../objects.js";
 import type { ServiceCase } from "./facts.js";

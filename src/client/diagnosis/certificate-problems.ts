@@ -2,7 +2,7 @@
 import { CertificateCause, type CertificateStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { certificateState, expiresSoon, secretOf } from "../../model/host-certificate.js";
+import { certificateState, expiresSoon, secretOf } from "../../model/ingress/host-certificate.js";
 import { quote } from "../../model/text/shell-quote.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";

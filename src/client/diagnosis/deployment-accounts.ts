@@ -6,9 +6,9 @@ import {
   Deployment_State as State,
 } from "../../api/generated/tswarm/v1/deployments.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
-import { authorText } from "../../model/author.js";
-import { blockerAdvice, blockerText, isOver } from "../../model/deployments.js";
-import { stepValues, withoutValues } from "../../model/hidden-values.js";
+import { authorText } from "../../model/history/author.js";
+import { stepValues, withoutValues } from "../../model/secrets/hidden-values.js";
+import { blockerAdvice, blockerText, isOver } from "../../model/stacks/deployments.js";
 import { counted } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { serviceName } from "../objects.js";

@@ -1,7 +1,7 @@
 /** Follows a request for a host name through the ingress: to its route, its certificate, the proxies, and the tasks. This module is pure. */
 
-import { certificateState } from "../../model/host-certificate.js";
-import { HTTP_HOST_LABEL, HTTP_PATH_LABEL } from "../../model/http-routes.js";
+import { certificateState } from "../../model/ingress/host-certificate.js";
+import { HTTP_HOST_LABEL, HTTP_PATH_LABEL } from "../../model/ingress/http-routes.js";
 import { counted } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { NotFoundError } from "../failure.js";

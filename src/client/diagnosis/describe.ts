@@ -6,7 +6,7 @@ import {
   PortConfig_PublishMode as PublishMode,
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { certificateState } from "../../model/host-certificate.js";
+import { certificateState } from "../../model/ingress/host-certificate.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { counted, formatEnum } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";

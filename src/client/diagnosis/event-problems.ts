@@ -2,7 +2,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
-import { readExit } from "../../model/sentences.js";
+import { readExit } from "../../model/status/sentences.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { createdMs, serviceName } from "../objects.js";
 import { changedMs, errorText, type ServiceCase } from "./facts.js";

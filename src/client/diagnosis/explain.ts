@@ -3,8 +3,8 @@
 import type { HistoryEvent } from "../../api/generated/tswarm/v1/history.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
 import { within } from "../../async/timeout.js";
-import { authorText } from "../../model/author.js";
-import { withoutValues } from "../../model/hidden-values.js";
+import { authorText } from "../../model/history/author.js";
+import { withoutValues } from "../../model/secrets/hidden-values.js";
 import { counted } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { type Connection, TimeoutError } from "../connection.js";

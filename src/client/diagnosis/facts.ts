@@ -4,10 +4,10 @@ import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
-import { withoutValues } from "../../model/hidden-values.js";
 import { ENGINE_PROBLEM_LABEL, ENGINE_UNPROVEN } from "../../model/labels/node-labels.js";
-import { type Quoting, splitOutput } from "../../model/program-output.js";
-import { readNodeNames, withoutTaskName } from "../../model/sentences.js";
+import { withoutValues } from "../../model/secrets/hidden-values.js";
+import { type Quoting, splitOutput } from "../../model/status/program-output.js";
+import { readNodeNames, withoutTaskName } from "../../model/status/sentences.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { createdMs } from "../objects.js";
 import { hostOf, readable } from "./wording.js";

@@ -8,18 +8,19 @@ import {
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { durationMs, humanDuration } from "../../api/time.js";
-import { isClusterImage } from "../../model/cluster-images.js";
-import { httpRoutingOf, routeLabel } from "../../model/http-routes.js";
-import { askedTarget, portNumbers } from "../../model/http-targets.js";
-import { parseImage, shortReference } from "../../model/image-reference.js";
+import { PRE_START_OF_LABEL } from "../../model/hooks/pre-start.js";
+import { isClusterImage } from "../../model/images/cluster-images.js";
+import { parseImage, shortReference } from "../../model/images/image-reference.js";
+import { httpRoutingOf, routeLabel } from "../../model/ingress/http-routes.js";
+import { askedTarget, portNumbers } from "../../model/ingress/http-targets.js";
 import { NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
-import { NATIVE_IPV6_LABEL } from "../../model/native-ipv6.js";
-import { endedFromOutside } from "../../model/outside-ends.js";
 import { DEFAULT_RESTART } from "../../model/policy-defaults.js";
-import { IPV6_MARK } from "../../model/port-notes.js";
-import { PRE_START_OF_LABEL } from "../../model/pre-start.js";
-import { splitOutput } from "../../model/program-output.js";
-import { restrictsPorts } from "../../model/publish-label.js";
+import { NATIVE_IPV6_LABEL } from "../../model/ports/native-ipv6.js";
+import { restrictsPorts } from "../../model/ports/publish-label.js";
+import { isJob } from "../../model/service-spec.js";
+import { endedFromOutside } from "../../model/status/outside-ends.js";
+import { IPV6_MARK } from "../../model/status/port-notes.js";
+import { splitOutput } from "../../model/status/program-output.js";
 import {
   lacksImage,
   lacksRegistryLogin,
@@ -30,8 +31,7 @@ import {
   readNotRestarted,
   readUnhealthy,
   says,
-} from "../../model/sentences.js";
-import { isJob } from "../../model/service-spec.js";
+} from "../../model/status/sentences.js";
 import { stateOf } from "../../model/task-states.js";
 import { formatBytes, formatEnum } from "../../model/text/format.js";
 import { quote } from "../../model/text/shell-quote.js";

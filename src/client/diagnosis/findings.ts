@@ -9,17 +9,17 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
-import { bareAddress } from "../../model/address.js";
-import { withoutValues } from "../../model/hidden-values.js";
-import { addressesPrefix } from "../../model/host-address.js";
-import { shortReference } from "../../model/image-reference.js";
+import { shortReference } from "../../model/images/image-reference.js";
 import { ENGINE_LABEL } from "../../model/labels/node-labels.js";
 import { EVICTED_LABEL } from "../../model/labels/task-label.js";
-import { openAddresses } from "../../model/open-addresses.js";
-import { pathNotesOf } from "../../model/path-notes.js";
-import { portRanges, publishedText, targetText } from "../../model/port-ranges.js";
-import { readinessOf } from "../../model/readiness.js";
+import { bareAddress } from "../../model/network/address.js";
+import { addressesPrefix } from "../../model/ports/host-address.js";
+import { openAddresses } from "../../model/ports/open-addresses.js";
+import { portRanges, publishedText, targetText } from "../../model/ports/port-ranges.js";
+import { readinessOf } from "../../model/readiness/readiness.js";
 import { isScheduled } from "../../model/schedules/labels.js";
+import { withoutValues } from "../../model/secrets/hidden-values.js";
+import { pathNotesOf } from "../../model/status/path-notes.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { counted, formatBytes, formatEnum } from "../../model/text/format.js";
 import { containerOf } from "../../model/workload.js";

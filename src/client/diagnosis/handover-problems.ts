@@ -2,7 +2,7 @@
 
 import { timestampMs } from "../../api/time.js";
 import { stackOf } from "../../model/labels/stack-labels.js";
-import { isStopped } from "../../model/stopped-service.js";
+import { isStopped } from "../../model/stacks/stopped-service.js";
 import type { ServiceCase } from "./facts.js";
 import type { Problem } from "./problem.js";
 import { isBeingDeployed, migrationNotes, wayBackOf } from "./stacks.js";

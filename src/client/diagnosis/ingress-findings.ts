@@ -3,7 +3,7 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { CertificateStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
-import { certificateState, secretOf } from "../../model/host-certificate.js";
+import { certificateState, secretOf } from "../../model/ingress/host-certificate.js";
 import { counted } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { destinationText, protectionsOf } from "../ingress/rule-text.js";

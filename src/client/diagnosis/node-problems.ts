@@ -4,7 +4,6 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
-import { faultyDisksOf } from "../../model/disk-faults.js";
 import {
   dataPathAddress,
   ENGINE_LABEL,
@@ -13,9 +12,10 @@ import {
   LOAD_BALANCER_PROBLEM_LABEL,
   TUNNEL_ADDRESS_LABEL,
 } from "../../model/labels/node-labels.js";
-import { NOTE_SEPARATOR, pathNotesOf } from "../../model/path-notes.js";
-import { isPublicAddress } from "../../model/public-address.js";
-import { says } from "../../model/sentences.js";
+import { isPublicAddress } from "../../model/network/public-address.js";
+import { faultyDisksOf } from "../../model/nodes/disk-faults.js";
+import { NOTE_SEPARATOR, pathNotesOf } from "../../model/status/path-notes.js";
+import { says } from "../../model/status/sentences.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { containerOf } from "../../model/workload.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";

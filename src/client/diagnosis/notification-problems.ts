@@ -1,6 +1,6 @@
 /** Finds the notification targets to which the leader cannot deliver. This module is pure. */
 import { timestampMs } from "../../api/time.js";
-import { isHeartbeat } from "../../model/notification-kinds.js";
+import { isHeartbeat } from "../../model/notifications/notification-kinds.js";
 import { counted } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import type { Problem } from "./problem.js";

@@ -6,13 +6,13 @@ import { PortConfig_PublishMode as PublishMode, TaskState } from "../../api/gene
 import { getOrAdd } from "../../async/get-or-add.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { ENGINE_LABEL, isDockerNode } from "../../model/labels/node-labels.js";
-import { lanNetworksOf } from "../../model/lan-networks.js";
-import { portRanges, publishedText } from "../../model/port-ranges.js";
-import { readRefusal, says } from "../../model/sentences.js";
+import { lanNetworksOf } from "../../model/network/lan-networks.js";
+import { portRanges, publishedText } from "../../model/ports/port-ranges.js";
 import { ownerName } from "../../model/sidecars.js";
+import { readRefusal, says } from "../../model/status/sentences.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { counted, formatBytes } from "../../model/text/format.js";
-import { volumeUses } from "../../model/volume-use.js";
+import { volumeUses } from "../../model/volumes/volume-use.js";
 import { containerOf } from "../../model/workload.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";

@@ -1,10 +1,10 @@
 /** Explains tasks that run without getting traffic: unhealthy ones, and standbys without a primary. This module is pure. */
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { RESIGN_MS } from "../../model/primary-claims.js";
-import { isSuperseded, readinessOf, runsWithTraffic } from "../../model/readiness.js";
-import { hasSinglePrimary } from "../../model/readiness-checks.js";
-import { readUnhealthy } from "../../model/sentences.js";
+import { RESIGN_MS } from "../../model/readiness/primary-claims.js";
+import { isSuperseded, readinessOf, runsWithTraffic } from "../../model/readiness/readiness.js";
+import { hasSinglePrimary } from "../../model/readiness/readiness-checks.js";
+import { readUnhealthy } from "../../model/status/sentences.js";
 import { isWanted } from "../../model/task-states.js";
 import { serviceName } from "../objects.js";
 import { withCallees } from "./callees.js";

@@ -1,7 +1,7 @@
 /** Says what the HTTPS proxies have refused in the last hour, and where their access logs lack lines. This module is pure. */
 
 import type { ProxyRecords, RefusalCount } from "../../api/generated/tswarm/v1/access_log.js";
-import { isRefusal, REFUSALS, type Refusal } from "../../model/access-log.js";
+import { isRefusal, REFUSALS, type Refusal } from "../../model/ingress/access-log.js";
 import { counted } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";

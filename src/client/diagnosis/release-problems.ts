@@ -5,7 +5,7 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { Deployment_State as DeploymentState, type HalfRelease } from "../../api/generated/tswarm/v1/deployments.js";
 import { Release_State as State } from "../../api/generated/tswarm/v1/releases.js";
 import { timestampMs } from "../../api/time.js";
-import { authorText } from "../../model/author.js";
+import { authorText } from "../../model/history/author.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { isUpdating } from "../convergence/assess.js";

@@ -1,6 +1,6 @@
 /** Finds the services whose routes lose requests that `retry` would repeat. The proxies leave out those of tasks that end. This module is pure. */
 
-import { routeLabel } from "../../model/http-routes.js";
+import { routeLabel } from "../../model/ingress/http-routes.js";
 import { serviceName } from "../objects.js";
 import type { ServiceCase } from "./facts.js";
 import type { Problem } from "./problem.js";

@@ -5,11 +5,11 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { BackendStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { timestampMs } from "../../api/time.js";
-import { clusterDigest, clusterImagesOfTask } from "../../model/cluster-images.js";
-import { hasRunWell } from "../../model/ran-well.js";
-import { hasRecentUpdate } from "../../model/recent-update.js";
+import { clusterDigest, clusterImagesOfTask } from "../../model/images/cluster-images.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { isWanted } from "../../model/task-states.js";
+import { hasRunWell } from "../../model/updates/ran-well.js";
+import { hasRecentUpdate } from "../../model/updates/recent-update.js";
 import { createdMs, serviceName } from "../objects.js";
 import type { ServiceCase } from "./facts.js";
 import { tsctl } from "./wording.js";

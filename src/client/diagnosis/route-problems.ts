@@ -10,10 +10,10 @@ import {
   MAX_WEIGHT,
   parseHttpRouting,
   routeLabel,
-} from "../../model/http-routes.js";
-import { taskTarget } from "../../model/http-targets.js";
-import { runsWithTraffic } from "../../model/readiness.js";
-import { readUnmetClaim } from "../../model/sentences.js";
+} from "../../model/ingress/http-routes.js";
+import { taskTarget } from "../../model/ingress/http-targets.js";
+import { runsWithTraffic } from "../../model/readiness/readiness.js";
+import { readUnmetClaim } from "../../model/status/sentences.js";
 import { isWanted } from "../../model/task-states.js";
 import { isUpdating } from "../convergence/assess.js";
 import { nameList } from "../name-list.js";

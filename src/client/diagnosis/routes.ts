@@ -3,8 +3,8 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { BackendStatus, CertificateStatus, ProxyStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { RouteRules } from "../../api/generated/tswarm/v1/route_rules.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { type HttpRouting, MAX_WEIGHT, serviceRouting } from "../../model/http-routes.js";
-import { barePath, routeOfRequest } from "../../model/route-paths.js";
+import { type HttpRouting, MAX_WEIGHT, serviceRouting } from "../../model/ingress/http-routes.js";
+import { barePath, routeOfRequest } from "../../model/ingress/route-paths.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { byName } from "../objects.js";
 

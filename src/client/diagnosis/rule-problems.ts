@@ -1,8 +1,8 @@
 /** Finds what is wrong with the rules of a service's routes. This module is pure. */
 
 import { getOrAdd } from "../../async/get-or-add.js";
-import { bypassOf } from "../../model/route-bypass.js";
-import { readClosedReason } from "../../model/sentences.js";
+import { bypassOf } from "../../model/ingress/route-bypass.js";
+import { readClosedReason } from "../../model/status/sentences.js";
 import { lackingMiddlewares, type MiddlewareLookUp, middlewareLookUp } from "../../model/traefik/counterparts.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";

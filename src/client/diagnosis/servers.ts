@@ -1,8 +1,8 @@
 /** Tells a server that has exited with status 0 from a program that is meant to end, such as a migration. Both are not restarted. This module is pure. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { humanDuration } from "../../api/time.js";
-import { HTTP_HOST_LABEL } from "../../model/http-routes.js";
-import { hasRunWell } from "../../model/ran-well.js";
+import { HTTP_HOST_LABEL } from "../../model/ingress/http-routes.js";
+import { hasRunWell } from "../../model/updates/ran-well.js";
 import { hasHealthCheck } from "../../model/workload.js";
 import { createdMs, serviceName } from "../objects.js";
 import { changedMs, type ServiceCase } from "./facts.js";

@@ -1,12 +1,12 @@
 /** Names the published ports whose clients a task sees with an address of its own subnets, and so may trust. This module is pure. */
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode as PublishMode } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { scopeOf } from "../../model/address.js";
 import { hasFeature, isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
-import { RETURN_NODES_MAX } from "../../model/mesh-limits.js";
-import { networkOfNode } from "../../model/node-local-networks.js";
-import { portRanges, publishedText } from "../../model/port-ranges.js";
-import { reportedAddresses } from "../../model/publish-nodes.js";
+import { scopeOf } from "../../model/network/address.js";
+import { RETURN_NODES_MAX } from "../../model/network/mesh-limits.js";
+import { networkOfNode } from "../../model/network/node-local-networks.js";
+import { portRanges, publishedText } from "../../model/ports/port-ranges.js";
+import { reportedAddresses } from "../../model/ports/publish-nodes.js";
 import { isWanted } from "../../model/task-states.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";

@@ -3,10 +3,10 @@
  * undoes such a change, and the rollback of one service leaves half a release. It is pure.
  */
 
-import { HTTP_CERTIFICATE_LABEL, HTTP_PORT_LABEL, HTTP_WEIGHT_LABEL } from "../../model/http-routes.js";
+import { HTTP_CERTIFICATE_LABEL, HTTP_PORT_LABEL, HTTP_WEIGHT_LABEL } from "../../model/ingress/http-routes.js";
 import { stackOf } from "../../model/labels/stack-labels.js";
+import { DNS_STARTING_TASKS_LABEL } from "../../model/network/service-traffic.js";
 import { ALLOW_LABEL } from "../../model/rehearsal.js";
-import { DNS_STARTING_TASKS_LABEL } from "../../model/service-traffic.js";
 import { splitWords } from "../../model/text/split-words.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { serviceName } from "../objects.js";

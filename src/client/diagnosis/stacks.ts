@@ -1,9 +1,9 @@
 /** Small questions about the stacks of a snapshot. This module is pure. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ListDeploymentsResponse_Entry as Entry, WayBack } from "../../api/generated/tswarm/v1/deployments.js";
-import { hasComposeMeaning } from "../../model/compose-meaning.js";
-import { isOver } from "../../model/deployments.js";
 import { stackOf } from "../../model/labels/stack-labels.js";
+import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
+import { isOver } from "../../model/stacks/deployments.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
 import { tsctl } from "./wording.js";

@@ -1,7 +1,7 @@
 /** Finds services whose sites went away with Traefik. This module is pure. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { HTTP_HOST_LABEL } from "../../model/http-routes.js";
+import { HTTP_HOST_LABEL } from "../../model/ingress/http-routes.js";
 import { isJob } from "../../model/service-spec.js";
 import { isWanted } from "../../model/task-states.js";
 import { isTraefikImage, readBoolean, readConfig, sourceOfSpec } from "../../model/traefik/config.js";

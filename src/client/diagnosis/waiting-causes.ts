@@ -2,7 +2,7 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { readHold, readShortage, says } from "../../model/sentences.js";
+import { readHold, readShortage, says } from "../../model/status/sentences.js";
 import { networkName, nodeName, serviceName } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
 import { restoreAdvice } from "./backup-problems.js";

@@ -2,10 +2,10 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { compareTimes } from "../../api/time.js";
-import { clashes, isOneCopy, type ServerVolume, serverVolumes } from "../../model/database-servers.js";
 import { stateOf } from "../../model/task-states.js";
-import { directoryOf } from "../../model/volume-directories.js";
-import { AT_MOST_ONE_LABEL } from "../../model/volume-use.js";
+import { clashes, isOneCopy, type ServerVolume, serverVolumes } from "../../model/volumes/database-servers.js";
+import { directoryOf } from "../../model/volumes/volume-directories.js";
+import { AT_MOST_ONE_LABEL } from "../../model/volumes/volume-use.js";
 import { serviceName } from "../objects.js";
 import { isDown, type ServiceCase } from "./facts.js";
 import type { Problem } from "./problem.js";

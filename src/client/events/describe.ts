@@ -16,7 +16,7 @@ import {
   serviceFacts,
   taskAction,
   taskAttributes,
-} from "../../model/event-attributes.js";
+} from "../../model/history/event-attributes.js";
 import { nodeName, taskName } from "../objects.js";
 
 export const EVENT_TYPES = ["node", "service", "task", "network", "secret", "config"] as const;

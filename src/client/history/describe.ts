@@ -1,7 +1,7 @@
 /** Puts what the history records into words and attributes. The module is pure. */
 import type { FieldChange, HistoryEvent } from "../../api/generated/tswarm/v1/history.js";
 import { timestampMs } from "../../api/time.js";
-import { authorText } from "../../model/author.js";
+import { authorText } from "../../model/history/author.js";
 import type { ClusterEvent } from "../events/describe.js";
 
 /** Describes a change: `replicas: 2 → 5`. */

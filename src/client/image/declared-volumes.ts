@@ -1,6 +1,6 @@
 /** Finds the paths that an image declares with VOLUME. */
-import { CLUSTER_DOMAIN } from "../../model/cluster-images.js";
-import { type ImageReference, normalizedText, parseImage, withDefaultTag } from "../../model/image-reference.js";
+import { CLUSTER_DOMAIN } from "../../model/images/cluster-images.js";
+import { type ImageReference, normalizedText, parseImage, withDefaultTag } from "../../model/images/image-reference.js";
 import type { RegistryCredentials } from "./credentials.js";
 import { send } from "./http.js";
 import { readRegistryConfig } from "./registry.js";

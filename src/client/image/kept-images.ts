@@ -1,7 +1,7 @@
 /** Asks the leader about the images that the cluster keeps, for commands that also work without an answer. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type ClusterImage, ClusterImagesService } from "../../api/generated/tswarm/v1/cluster_images.js";
-import { clusterImagesOf, clusterImagesOfTask } from "../../model/cluster-images.js";
+import { clusterImagesOf, clusterImagesOfTask } from "../../model/images/cluster-images.js";
 import { counted } from "../../model/text/format.js";
 import type { Connection } from "../connection.js";
 import { unlessFailed } from "../failure.js";

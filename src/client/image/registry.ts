@@ -1,6 +1,6 @@
 /** Resolves a tag with the registry's API (OCI distribution specification). */
 import { createHash } from "node:crypto";
-import type { ImageReference } from "../../model/image-reference.js";
+import type { ImageReference } from "../../model/images/image-reference.js";
 import { jsonOf } from "../../model/text/decode.js";
 import type { RegistryCredentials } from "./credentials.js";
 import { type BufferedHttpResponse, type HttpRequest, send } from "./http.js";

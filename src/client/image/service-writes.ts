@@ -14,9 +14,9 @@ import {
   type ServiceWrite,
   Writer,
 } from "../../api/generated/tswarm/v1/service_images.js";
-import { serviceRouting } from "../../model/http-routes.js";
-import { lostProtections } from "../../model/protections.js";
-import { namedImages } from "../../model/service-images.js";
+import { namedImages } from "../../model/images/service-images.js";
+import { serviceRouting } from "../../model/ingress/http-routes.js";
+import { lostProtections } from "../../model/updates/protections.js";
 import { containerOf } from "../../model/workload.js";
 import { type Connection, hasStatus } from "../connection.js";
 import { checkScheduleSupport } from "../jobs/calls.js";

@@ -7,7 +7,7 @@ import {
 } from "../../api/generated/tswarm/v1/access_log.js";
 import type { ProxyStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { pause, within } from "../../async/timeout.js";
-import { timeOfLine } from "../../model/access-log.js";
+import { timeOfLine } from "../../model/ingress/access-log.js";
 import { OrderedMerge } from "../../model/logs/ordered-merge.js";
 import { compareBytes } from "../../model/text/format.js";
 import type { Connection } from "../connection.js";

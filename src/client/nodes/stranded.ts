@@ -3,7 +3,7 @@ import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objec
 import { NodeSpec_Availability as Availability, type NodeSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { RestorableVolume } from "../../api/generated/tswarm/v1/restores.js";
-import { AT_MOST_ONE_LABEL, atMostOneSetting } from "../../model/volume-use.js";
+import { AT_MOST_ONE_LABEL, atMostOneSetting } from "../../model/volumes/volume-use.js";
 import { findBackups } from "../backups/calls.js";
 import type { Connection } from "../connection.js";
 import { unlessFailed } from "../failure.js";

@@ -7,7 +7,7 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect, type Incoming
 import { createConnection } from "node:net";
 import type { Duplex } from "node:stream";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
-import { AUTHOR_KEY } from "../../model/author.js";
+import { AUTHOR_KEY } from "../../model/history/author.js";
 import { formatSocketAddress, type SocketAddress, sshAddress, type TcpAddress } from "../socket-address.js";
 import type { ManagerDialer, SshSettings } from "../ssh/manager-dialer.js";
 import { CallFailure, ConnectError } from "./errors.js";

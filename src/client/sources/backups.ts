@@ -1,8 +1,8 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { BackupOverview, BackupStatus } from "../../api/generated/tswarm/v1/backups.js";
-import { HIDDEN } from "../../model/hidden-values.js";
-import { splitOutput } from "../../model/program-output.js";
+import { HIDDEN } from "../../model/secrets/hidden-values.js";
+import { splitOutput } from "../../model/status/program-output.js";
 import { readWorkload } from "../../model/workload.js";
 import { findBackups } from "../backups/calls.js";
 import { concernedServices, IN_USE_MS, type Source, UNUSED_MS } from "./source.js";

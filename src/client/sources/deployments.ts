@@ -4,7 +4,7 @@ import {
   type ListDeploymentsResponse_Entry as Entry,
   type ListDeploymentsResponse,
 } from "../../api/generated/tswarm/v1/deployments.js";
-import { HIDDEN } from "../../model/hidden-values.js";
+import { HIDDEN } from "../../model/secrets/hidden-values.js";
 import { unlessFailed } from "../failure.js";
 import { IN_USE_MS, LEADER_TIMEOUT_MS, type Source, UNUSED_MS } from "./source.js";
 

@@ -1,5 +1,5 @@
 import type { ClusterImage } from "../../api/generated/tswarm/v1/cluster_images.js";
-import { clusterImagesOf } from "../../model/cluster-images.js";
+import { clusterImagesOf } from "../../model/images/cluster-images.js";
 import { findUsedImages } from "../image/kept-images.js";
 import { concernedServices, type Source, whole } from "./source.js";
 

@@ -1,5 +1,5 @@
 import type { IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
-import { viewerIngress } from "../../model/viewer-forms.js";
+import { viewerIngress } from "../../model/secrets/viewer-forms.js";
 import { INGRESS_UNKNOWN, routesOf } from "../diagnosis/routes.js";
 import { unlessFailed } from "../failure.js";
 import { getIngress } from "../ingress/status.js";

@@ -1,5 +1,5 @@
 import { type ListPinsResponse, VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { viewerPins } from "../../model/viewer-forms.js";
+import { viewerPins } from "../../model/secrets/viewer-forms.js";
 import type { Connection } from "../connection.js";
 import { unlessFailed } from "../failure.js";
 import { NO_PINS, unlessOutdated } from "../volumes/pins.js";

@@ -1,7 +1,7 @@
 /** Connects to the socket of a manager over SSH. Of several hosts it takes the first whose manager has a leader. */
 import type { ClientHttp2Session } from "node:http2";
 import { Duplex } from "node:stream";
-import { DEFAULT_CONTROL_SOCKET } from "../../model/local-sockets.js";
+import { DEFAULT_CONTROL_SOCKET } from "../../model/nodes/local-sockets.js";
 import { chooseManager, type Reached } from "../rpc/choose-manager.js";
 import { ConnectError } from "../rpc/errors.js";
 import type { SshSocket } from "../socket-address.js";

@@ -7,9 +7,9 @@ import {
   UsageHistoryService,
 } from "../../api/generated/tswarm/v1/usage.js";
 import { getOrAdd, groupBy } from "../../async/get-or-add.js";
+import { fullestPercent } from "../../model/nodes/usage-history.js";
 import { resourceLimits } from "../../model/task-limits.js";
 import { NANO } from "../../model/text/amount.js";
-import { fullestPercent } from "../../model/usage-history.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import type { Connection } from "../connection.js";
 import type { Target } from "../diagnosis/explanation.js";

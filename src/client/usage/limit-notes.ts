@@ -1,11 +1,11 @@
 /** Says which limits a task has reached, in the same words for `why`, `top` and the dashboard. This module is pure. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { TaskResources } from "../../api/generated/tswarm/v1/resource_report.js";
+import { NOTABLE_THROTTLED_PERCENT } from "../../model/nodes/usage-history.js";
 import { resourceLimits } from "../../model/task-limits.js";
 import { hasEnded } from "../../model/task-states.js";
 import { NANO } from "../../model/text/amount.js";
 import { counted, formatBytes } from "../../model/text/format.js";
-import { NOTABLE_THROTTLED_PERCENT } from "../../model/usage-history.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 
 export interface MeasuredTask extends TaskResources {

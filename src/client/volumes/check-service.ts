@@ -5,11 +5,11 @@ import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Mount_Type as MountType, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { askedEgress } from "../../model/ipv6-egress.js";
 import { hasFeature } from "../../model/labels/node-labels.js";
-import { serverMounts } from "../../model/server-mounts.js";
-import { PIN_LABEL } from "../../model/volume-directories.js";
-import { AT_MOST_ONE_LABEL, VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
+import { askedEgress } from "../../model/network/ipv6-egress.js";
+import { serverMounts } from "../../model/volumes/server-mounts.js";
+import { PIN_LABEL } from "../../model/volumes/volume-directories.js";
+import { AT_MOST_ONE_LABEL, VOLUME_SCOPE_LABEL } from "../../model/volumes/volume-use.js";
 import { dependsOnNetworks } from "../../model/without-effect.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
 import { type Connection, RpcError } from "../connection.js";

@@ -1,7 +1,7 @@
 /** Asks a node what a project's files would meet in one of its volumes or directories. */
 import { type CheckFilesResponse, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
-import type { ProjectPlace } from "../../model/project-files.js";
-import { asTree, fileDigest, type ProjectFile } from "../../model/project-files-archive.js";
+import type { ProjectPlace } from "../../model/stacks/project-files.js";
+import { asTree, fileDigest, type ProjectFile } from "../../model/stacks/project-files-archive.js";
 import type { Connection } from "../connection.js";
 
 const TIMEOUT_MS = 30_000;

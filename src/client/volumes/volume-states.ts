@@ -8,8 +8,13 @@ import {
   type VolumePin,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
-import { isKeptByRestore, receivingMove, restoringVolumes, servicesByVolume } from "../../model/volume-needs.js";
-import { volumeKind } from "../../model/volume-use.js";
+import {
+  isKeptByRestore,
+  receivingMove,
+  restoringVolumes,
+  servicesByVolume,
+} from "../../model/volumes/volume-needs.js";
+import { volumeKind } from "../../model/volumes/volume-use.js";
 import { byName, nodeName } from "../objects.js";
 import { isUnderWay } from "./follow-move.js";
 import type { Pins } from "./pins.js";

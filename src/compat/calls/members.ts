@@ -2,7 +2,7 @@
 import type { hostRules } from "../../agent/network/rules/host-rules.js";
 import type { ContainerPlan, containerConfig } from "../../agent/runtime/docker/container-config.js";
 import type { readContainerTask } from "../../agent/runtime/docker/container-task.js";
-import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
+import { DEFAULT_DATA_PATH_PORT } from "../../model/network/data-path.js";
 import type { RaftState } from "../../raft/core/raft-state.js";
 import { withArguments, withDefaults } from "./arguments.js";
 

@@ -3,8 +3,8 @@
  * host has. Pure; the rules and messages are those of Docker's `swarm init`.
  */
 import { isIPv4, isIPv6 } from "node:net";
-import { scopeOf } from "../../model/address.js";
-import { mayBeTranslated } from "../../model/nat.js";
+import { scopeOf } from "../../model/network/address.js";
+import { mayBeTranslated } from "../../model/network/nat.js";
 import type { HostInterface } from "./interfaces.js";
 
 /** Thrown when the requested addresses cannot be used, with a message of one line. */

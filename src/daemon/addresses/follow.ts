@@ -1,6 +1,6 @@
 /** Updates addresses that were chosen by an interface's name to those that the interface has now. Pure. */
 import { isIPv4 } from "node:net";
-import { scopeOf } from "../../model/address.js";
+import { scopeOf } from "../../model/network/address.js";
 import { withoutAbsent } from "../options.js";
 import type { NodeSettings } from "../state/membership.js";
 import {

@@ -4,8 +4,8 @@ import { isIPv4 } from "node:net";
 import { NetlinkError, RouteSocket } from "../../../native-bindings/index.js";
 import { underlayPath } from "../../../overlay/underlay.js";
 import { attempt } from "../../async/attempt.js";
-import { scopeOf } from "../../model/address.js";
-import { hostPathMtu } from "../../model/network-mtu.js";
+import { scopeOf } from "../../model/network/address.js";
+import { hostPathMtu } from "../../model/network/network-mtu.js";
 import {
   DEFAULT_LISTEN,
   formatHostPort,

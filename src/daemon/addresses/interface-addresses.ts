@@ -1,7 +1,7 @@
 /** Lists the addresses on which this node can publish ports. */
 import { networkInterfaces } from "node:os";
 import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
-import { type InterfaceAddress, isInterface } from "../../model/host-address.js";
+import { type InterfaceAddress, isInterface } from "../../model/ports/host-address.js";
 
 /** Leaves out what comes and goes with tasks and containers, since each change is a write to the cluster: link-local addresses, and the gateway bridges. */
 export function interfaceAddresses(): readonly InterfaceAddress[] {

@@ -2,8 +2,8 @@
 
 import { RouteSocket } from "../../../native-bindings/index.js";
 import { AF_INET, AF_INET6 } from "../../../native-bindings/libc.js";
-import { rangeOf } from "../../model/address.js";
-import { isPlaceholder } from "../../model/public-address.js";
+import { rangeOf } from "../../model/network/address.js";
+import { isPlaceholder } from "../../model/network/public-address.js";
 
 export interface HostInterface {
   readonly name: string;

@@ -4,8 +4,8 @@
  */
 import { isIPv4 } from "node:net";
 import type { MembersView } from "../../agent/probe/members.js";
-import { ipv4Of } from "../../model/nat.js";
-import { isPublicAddress, realmOf } from "../../model/public-address.js";
+import { ipv4Of } from "../../model/network/nat.js";
+import { isPublicAddress, realmOf } from "../../model/network/public-address.js";
 import type { NodeSettings } from "../state/membership.js";
 import { hasAddress, type NodeAddresses } from "./choose.js";
 import type { HostInterface } from "./interfaces.js";

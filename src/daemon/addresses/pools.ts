@@ -7,8 +7,8 @@ import {
   overlaps,
   parseRange,
   rangeOf,
-} from "../../model/address.js";
-import { isSpecificRoute } from "../../model/gateway-subnet.js";
+} from "../../model/network/address.js";
+import { isSpecificRoute } from "../../model/network/gateway-subnet.js";
 import { AddressError } from "./choose.js";
 
 /** The default prefix length of a network's subnet, the same as in Docker Swarm. */

@@ -11,8 +11,8 @@ import { hasIpv6Egress } from "../../agent/network/wanted/ipv6-egress.js";
 import { transportProtocol } from "../../agent/network/wanted/virtual-services.js";
 import type { ForwardedIpv6 } from "../../api/generated/tswarm/v1/node.js";
 import { LastResult } from "../../async/last-result.js";
-import { formatListeners } from "../../model/host-listeners.js";
-import { rowPorts } from "../../model/publish-rows.js";
+import { formatListeners } from "../../model/ports/host-listeners.js";
+import { rowPorts } from "../../model/ports/publish-rows.js";
 
 export interface PortSources {
   readonly view: () => ClusterView;

@@ -3,7 +3,7 @@
  * would take another address, which the other nodes may not reach, and send its overlay traffic unencrypted. Pure.
  */
 import { isIPv4 } from "node:net";
-import { scopeOf } from "../../model/address.js";
+import { scopeOf } from "../../model/network/address.js";
 import type { HostInterface } from "./interfaces.js";
 
 /** The interface of a VPN as the node has last seen it, with the address that the node uses. */

@@ -2,7 +2,7 @@
 import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
 import { DataPlaneClient } from "../../agent/network/data-plane/data-plane-client.js";
 import { ipv6Blocker } from "../../agent/network/wanted/ipv6-support.js";
-import { ipv4PathMtu } from "../../model/network-mtu.js";
+import { ipv4PathMtu } from "../../model/network/network-mtu.js";
 import type { AgentOptions } from "./agent-options.js";
 
 /** The resync interval of the data plane. It trades the time that unnoticed drift in the kernel lasts against CPU time on an idle node. */

@@ -9,8 +9,6 @@ import type { Executor } from "../../agent/runtime/contract.js";
 import { describeNode } from "../../agent/session/node-description.js";
 import type { NodeDescription, NodeTLSInfo } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { buildVersion } from "../../host/installation.js";
-import type { FaultyDisk } from "../../model/disk-faults.js";
-import { NO_HOST_ACCESS } from "../../model/host-access.js";
 import {
   ADDRESSES_LABEL,
   ALGORITHMS_LABEL,
@@ -33,9 +31,11 @@ import {
   TUNNEL_ADDRESS_LABEL,
   VERSION_LABEL,
 } from "../../model/labels/node-labels.js";
-import { formatAddresses } from "../../model/publish-nodes.js";
-import { formatRoutes } from "../../model/subnet-clash.js";
-import type { TemplateNode } from "../../model/task-template.js";
+import { formatRoutes } from "../../model/network/subnet-clash.js";
+import type { FaultyDisk } from "../../model/nodes/disk-faults.js";
+import { formatAddresses } from "../../model/ports/publish-nodes.js";
+import { NO_HOST_ACCESS } from "../../model/privileges/host-access.js";
+import type { TemplateNode } from "../../model/template/task-template.js";
 import { interfaceAddresses } from "../addresses/interface-addresses.js";
 import { sshPorts } from "../addresses/ssh-ports.js";
 

@@ -9,8 +9,8 @@ import type { NetworkFacts } from "../../agent/network/network-facts.js";
 import type { MembersView } from "../../agent/probe/members.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { EncryptionKey, WeightedPeer } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { wireguardPort } from "../../model/data-path.js";
-import { serviceRowOfTask } from "../../model/service-row.js";
+import { wireguardPort } from "../../model/network/data-path.js";
+import { serviceRowOfTask } from "../../model/network/service-row.js";
 import type { AgentSettings } from "./agent-options.js";
 
 export interface AgentGossipOptions extends Omit<PeersOptions, "source" | "group" | "onUnreachable"> {

@@ -12,7 +12,7 @@ import { DockerExecutor } from "../../agent/runtime/docker/docker-executor.js";
 import { ProcessExecutor } from "../../agent/runtime/process/process-executor.js";
 import { NodeVolumes } from "../../agent/volumes/node-volumes.js";
 import type { Log } from "../../log/log.js";
-import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
+import { DEFAULT_DATA_PATH_PORT } from "../../model/network/data-path.js";
 import { removeRunFolder, runFolder } from "../state/run-folder.js";
 
 /** How long the ingress proxy may finish its requests. It is short, since a caller waits, and the node's own tasks are drained already. */

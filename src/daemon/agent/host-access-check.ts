@@ -5,7 +5,7 @@ import type { NodeVolumes } from "../../agent/volumes/node-volumes.js";
 import { findRemoteMount } from "../../agent/volumes/remote-mounts.js";
 import type { WorkerOptions } from "../../agent/worker/worker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { hostAccessOf, hostAccessRefusal, volumeHostAccess } from "../../model/host-access.js";
+import { hostAccessOf, hostAccessRefusal, volumeHostAccess } from "../../model/privileges/host-access.js";
 import { isConfined, rehearsalOf, rehearsalRefusal } from "../../model/rehearsal.js";
 import { readWorkload } from "../../model/workload.js";
 

@@ -8,7 +8,7 @@ import { workerData } from "node:worker_threads";
 import { peerUser } from "../../../native-bindings/socket-descriptors.js";
 import { ApiError } from "../../engine-api/route.js";
 import { openEngineApi } from "../../engine-api/server/engine-api.js";
-import { READ_ONLY_SOCKET_LABEL } from "../../model/docker-socket.js";
+import { READ_ONLY_SOCKET_LABEL } from "../../model/docker/docker-socket.js";
 import { CLIENT_UNIT, LIMITED_UNIT } from "../../security/pki/distinguished-name.js";
 import { post, serveUntilIdle } from "../serving-thread.js";
 import { peerAuthor } from "./peer-author.js";

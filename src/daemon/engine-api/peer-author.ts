@@ -4,7 +4,7 @@ import type { Socket } from "node:net";
 import { peerCredentials } from "../../../native-bindings/socket-descriptors.js";
 import { userNames } from "../../agent/runtime/process/accounts.js";
 import type { EngineApi } from "../../engine-api/server/engine-api.js";
-import type { AuthorName } from "../../model/author.js";
+import type { AuthorName } from "../../model/history/author.js";
 import { TASK_NAME_LABEL } from "../../model/labels/spec-labels.js";
 import { descriptorOf } from "./protocol.js";
 

@@ -1,6 +1,6 @@
 /** Serves the Docker Engine API on unix sockets, for users and for tasks, and, where that is wanted, by TCP. */
 import { hasRuntime } from "../../agent/engine/oci-runtime.js";
-import { taskSockets } from "../../model/local-sockets.js";
+import { taskSockets } from "../../model/nodes/local-sockets.js";
 import type { LocalServer } from "../local-api/local-server.js";
 import type { NodeContext } from "../manager/node-manager.js";
 import { EngineApiListener } from "./engine-api-listener.js";

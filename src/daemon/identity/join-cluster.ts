@@ -8,8 +8,8 @@ import type { NodeSpec_Availability as Availability } from "../../api/generated/
 import { IssuanceStatus_State as Issuance, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { NodeIdentityService } from "../../api/generated/tswarm/v1/identity.js";
 import type { Log } from "../../log/log.js";
-import { type DriverChoice, parseDriverChoice } from "../../model/load-balancing.js";
-import { ipv4Of } from "../../model/nat.js";
+import { type DriverChoice, parseDriverChoice } from "../../model/network/load-balancing.js";
+import { ipv4Of } from "../../model/network/nat.js";
 import { callUnary, openChannel } from "../../rpc/client-call.js";
 import { resourceExhausted, StatusError, unavailable } from "../../rpc/status-error.js";
 import { acceptCertificate } from "../../security/node-certificate/accept-certificate.js";

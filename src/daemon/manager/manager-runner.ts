@@ -1,6 +1,6 @@
 /** What the two manager runners, child process and systemd unit, have in common: their interface and the manager's command line. */
 
-import type { LocalSockets } from "../../model/local-sockets.js";
+import type { LocalSockets } from "../../model/nodes/local-sockets.js";
 import type { ManagerStart } from "../node/start-plan.js";
 import type { ElectionFlags } from "../options.js";
 

@@ -7,7 +7,7 @@ import type { LocalTasks } from "../../agent/access/local-tasks.js";
 import { InitClusterRequest } from "../../api/generated/tswarm/v1/node.js";
 import { DEFAULT_LOG_LEVEL, logLevelFile } from "../../log/level.js";
 import type { Log } from "../../log/log.js";
-import type { LocalSockets } from "../../model/local-sockets.js";
+import type { LocalSockets } from "../../model/nodes/local-sockets.js";
 import type { IssuedCertificate } from "../identity/renew-certificate.js";
 import { type LocalServer, serveLocally } from "../local-api/local-server.js";
 import type { ManagerStart } from "../node/start-plan.js";

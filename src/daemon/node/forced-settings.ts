@@ -3,7 +3,7 @@
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { InitClusterRequest } from "../../api/generated/tswarm/v1/node.js";
-import { addressPoolsOf } from "../../model/address.js";
+import { addressPoolsOf } from "../../model/network/address.js";
 import { invalidArgument, StatusError } from "../../rpc/status-error.js";
 import type { ManagerClient } from "../manager/manager-client.js";
 

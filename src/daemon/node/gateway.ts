@@ -13,8 +13,8 @@ import {
   gatewayCapacity,
   gatewayClashes,
   invalidGatewaySubnet,
-} from "../../model/gateway-subnet.js";
-import { networkOfNode } from "../../model/node-local-networks.js";
+} from "../../model/network/gateway-subnet.js";
+import { networkOfNode } from "../../model/network/node-local-networks.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import { parseHostPort } from "../addresses/choose.js";
 import type { Agent } from "../agent/agent.js";

@@ -8,7 +8,7 @@ import { PINNED_IMAGES } from "../../agent/images/pinned-images.js";
 import { FAILURE_LOGS_FOLDER } from "../../agent/logs/failure-logs.js";
 import { TASK_VOLUMES } from "../../agent/volumes/node-volumes.js";
 import type { Log } from "../../log/log.js";
-import { ACCESS_LOG_FOLDER } from "../../model/access-log.js";
+import { ACCESS_LOG_FOLDER } from "../../model/ingress/access-log.js";
 import { clearHost } from "../agent/clear-host.js";
 import { type Membership, otherManagers, removeMembership, unmarkJoining } from "../state/membership.js";
 import type { StateDirectory } from "../state/state-directory.js";

@@ -2,7 +2,7 @@
 import { tryLoadBalancer } from "../../agent/network/data-plane/data-plane-client.js";
 import type { BalancerFacts } from "../../agent/network/data-plane/data-plane-protocol.js";
 import type { InitClusterRequest } from "../../api/generated/tswarm/v1/node.js";
-import { DRIVER_LABEL, type DriverChoice, parseDriverChoice } from "../../model/load-balancing.js";
+import { DRIVER_LABEL, type DriverChoice, parseDriverChoice } from "../../model/network/load-balancing.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { NodeSettings } from "../state/membership.js";
 

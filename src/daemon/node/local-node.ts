@@ -19,10 +19,10 @@ import {
   type NodeInfoResponse,
 } from "../../api/generated/tswarm/v1/node.js";
 import { within } from "../../async/timeout.js";
-import { DEFAULT_ADDRESS_POOL } from "../../model/address.js";
-import { encryptionDefaultOf } from "../../model/default-encryption.js";
-import { type AddressUse, CHOOSE_GATEWAY, describeGatewayClashes } from "../../model/gateway-subnet.js";
-import { NO_IPSEC_THROUGH_NAT } from "../../model/nat.js";
+import { encryptionDefaultOf } from "../../model/encryption/default-encryption.js";
+import { DEFAULT_ADDRESS_POOL } from "../../model/network/address.js";
+import { type AddressUse, CHOOSE_GATEWAY, describeGatewayClashes } from "../../model/network/gateway-subnet.js";
+import { NO_IPSEC_THROUGH_NAT } from "../../model/network/nat.js";
 import { failedPrecondition, invalidArgument, StatusError, unavailable } from "../../rpc/status-error.js";
 import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
 import { addressesToInit, addressesToJoin, type RequestedAddresses } from "../addresses/choose.js";

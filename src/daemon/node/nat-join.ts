@@ -1,7 +1,7 @@
 /** Lets a node that may be behind 1:1 NAT follow the tunnels of the cluster that it joins, and says when they fail. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { ipv4Of } from "../../model/nat.js";
-import { isPublicAddress } from "../../model/public-address.js";
+import { ipv4Of } from "../../model/network/nat.js";
+import { isPublicAddress } from "../../model/network/public-address.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import { parseJoinToken } from "../../security/pki/join-token.js";
 import { formatHostPort, parseHostPort } from "../addresses/choose.js";

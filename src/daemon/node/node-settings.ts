@@ -1,7 +1,7 @@
 /** Derives the settings with which a node runs from its saved membership, the daemon's flags and the defaults. */
 import { hostname } from "node:os";
-import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
-import { taskSockets } from "../../model/local-sockets.js";
+import { DEFAULT_DATA_PATH_PORT } from "../../model/network/data-path.js";
+import { taskSockets } from "../../model/nodes/local-sockets.js";
 import { DEFAULT_LISTEN, parseHostPort } from "../addresses/choose.js";
 import type { AgentSettings } from "../agent/agent-options.js";
 import type { NodeContext } from "../manager/node-manager.js";

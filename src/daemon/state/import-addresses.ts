@@ -1,6 +1,6 @@
 /** Chooses the addresses of a node that is imported from Docker: those that were asked for, else Docker's where they fit this host. Pure. */
 import type { DockerSettings } from "../../migrate/docker-state/settings.js";
-import { mayBeTranslated } from "../../model/nat.js";
+import { mayBeTranslated } from "../../model/network/nat.js";
 import {
   addressesToInit,
   formatHostPort,

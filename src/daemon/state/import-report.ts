@@ -6,7 +6,7 @@ import { wrapText } from "../../host/wrapping-command.js";
 import { type Finding, isRefusal } from "../../migrate/check/findings.js";
 import { objectFindings } from "../../migrate/check/objects.js";
 import type { Takeover } from "../../migrate/docker-state/takeover.js";
-import { predefinedNetwork } from "../../model/node-local-networks.js";
+import { predefinedNetwork } from "../../model/network/node-local-networks.js";
 import { counted } from "../../model/text/format.js";
 import type { ImportedAddresses } from "./import-addresses.js";
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { hasLog } from "../../manager/member/log-keys.js";
 import { writeManagerLog } from "../../migrate/docker-state/manager-log.js";
 import { checkDockerState } from "../../migrate/docker-state/takeover.js";
-import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
+import { DEFAULT_DATA_PATH_PORT } from "../../model/network/data-path.js";
 import { CertificateStore } from "../../security/node-certificate/certificate-store.js";
 import type { RequestedAddresses } from "../addresses/choose.js";
 import { addressSettings } from "../addresses/follow.js";

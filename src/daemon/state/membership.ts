@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { DriverChoice } from "../../model/load-balancing.js";
+import type { DriverChoice } from "../../model/network/load-balancing.js";
 import { replaceFileSync } from "../../security/at-rest/replace-file.js";
 import type { AddressInterfaces } from "../addresses/choose.js";
 import type { VpnInterface } from "../addresses/vpn.js";

@@ -17,7 +17,7 @@ import {
 import { attempt } from "../../async/attempt.js";
 import { isInMemory } from "../../host/in-memory.js";
 import type { Log } from "../../log/log.js";
-import { RUNTIME_FOLDER } from "../../model/local-sockets.js";
+import { RUNTIME_FOLDER } from "../../model/nodes/local-sockets.js";
 
 export function runFolder(nodeId: string): string {
   return join(RUNTIME_FOLDER, nodeId.slice(0, 8));

@@ -15,7 +15,7 @@ import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { isOpen } from "../../client/diagnosis/facts.js";
 import { byName, serviceName } from "../../client/objects.js";
 import { heldBy } from "../../client/volumes/volume-states.js";
-import { hasBudget } from "../../model/members.js";
+import { hasBudget } from "../../model/budgets/members.js";
 import { DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";

@@ -6,7 +6,7 @@ import { declaredVolumes } from "../../client/image/declared-volumes.js";
 import { lookUpImage } from "../../client/image/look-up.js";
 import type { ResolvedImage } from "../../client/service-edits.js";
 import type { CheckOptions } from "../../client/volumes/check-service.js";
-import { CLUSTER_DOMAIN } from "../../model/cluster-images.js";
+import { CLUSTER_DOMAIN } from "../../model/images/cluster-images.js";
 import {
   familiarText,
   type ImageReference,
@@ -14,7 +14,7 @@ import {
   parseImage,
   withDefaultTag,
   withDigest,
-} from "../../model/image-reference.js";
+} from "../../model/images/image-reference.js";
 
 export interface ImageAccess {
   /** The socket of this host's engine; undefined to ask registries directly. */

@@ -9,8 +9,8 @@ import type { Connection } from "../../client/connection.js";
 import { migrationNotes } from "../../client/diagnosis/stacks.js";
 import { tsctl } from "../../client/diagnosis/wording.js";
 import { ClientError, unlessFailed } from "../../client/failure.js";
-import { blockerText, changesServices, isOver } from "../../model/deployments.js";
 import { STACK_IMAGE_LABEL } from "../../model/labels/stack-labels.js";
+import { blockerText, changesServices, isOver } from "../../model/stacks/deployments.js";
 import {
   checkRollback,
   deploymentOfRollback,

@@ -1,11 +1,11 @@
-/** Removes from snapshots and events what a viewer must not see. The forms of single objects are in src/model/viewer-forms.ts. This module is pure. */
+/** Removes from snapshots and events what a viewer must not see. The forms of single objects are in src/model/secrets/viewer-forms.ts. This module is pure. */
 
 import type { HistoryEvent } from "../../api/generated/tswarm/v1/history.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { type ClusterSnapshot, snapshotOf } from "../../client/cluster-snapshot.js";
 import { viewerBackupError } from "../../client/sources/backups.js";
 import { viewerAnswers } from "../../client/sources/sources.js";
-import { viewerChange, viewerService, viewerTask } from "../../model/viewer-forms.js";
+import { viewerChange, viewerService, viewerTask } from "../../model/secrets/viewer-forms.js";
 
 const snapshots = new WeakMap<ClusterSnapshot, ClusterSnapshot>();
 

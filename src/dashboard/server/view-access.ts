@@ -21,7 +21,7 @@ import {
   viewerService,
   viewerTask,
   viewerVolume,
-} from "../../model/viewer-forms.js";
+} from "../../model/secrets/viewer-forms.js";
 import type { Role } from "../protocol.js";
 import { viewerEvent } from "./hidden-values.js";
 

@@ -4,7 +4,7 @@ import { timestampMs } from "../../api/time.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { readEventBatches } from "../../client/history/events.js";
 import { listRevisions } from "../../client/history/revisions.js";
-import { authorText } from "../../model/author.js";
+import { authorText } from "../../model/history/author.js";
 import type { Route } from "../protocol.js";
 import { cut, routeService } from "./objects.js";
 import { PAGE_SIZE, searchOf } from "./paging.js";

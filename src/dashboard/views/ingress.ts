@@ -22,7 +22,7 @@ import { deadLogin } from "../../client/diagnosis/rule-problems.js";
 import { ENABLE_INGRESS } from "../../client/diagnosis/wording.js";
 import { destinationText, protectionsOf } from "../../client/ingress/rule-text.js";
 import { byName, serviceName } from "../../client/objects.js";
-import { certificateState, secretOf } from "../../model/host-certificate.js";
+import { certificateState, secretOf } from "../../model/ingress/host-certificate.js";
 import type { Route } from "../protocol.js";
 import { cut, nodeReference, type Reference, serviceReference } from "./objects.js";
 import type { Share } from "./overview.js";

@@ -7,8 +7,8 @@ import {
   siteName,
   urlOf,
 } from "../../client/diagnosis/routes.js";
-import { isWildcard } from "../../model/http-routes.js";
-import { barePath } from "../../model/route-paths.js";
+import { isWildcard } from "../../model/ingress/http-routes.js";
+import { barePath } from "../../model/ingress/route-paths.js";
 import type { Route } from "../protocol.js";
 
 export interface RouteLink {

@@ -19,10 +19,10 @@ import { isLeaderless, tasksAsSeen } from "../../client/diagnosis/without-leader
 import { idleState } from "../../client/jobs/wording.js";
 import type { SeenState } from "../../client/leaderless.js";
 import { createdMs, serviceMode } from "../../client/objects.js";
-import { addressesPrefix } from "../../model/host-address.js";
-import { openAddresses } from "../../model/open-addresses.js";
-import { portRanges, publishedText, targetText } from "../../model/port-ranges.js";
-import { awaitedStep } from "../../model/pre-start.js";
+import { awaitedStep } from "../../model/hooks/pre-start.js";
+import { addressesPrefix } from "../../model/ports/host-address.js";
+import { openAddresses } from "../../model/ports/open-addresses.js";
+import { portRanges, publishedText, targetText } from "../../model/ports/port-ranges.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { hasEnded, isWanted } from "../../model/task-states.js";

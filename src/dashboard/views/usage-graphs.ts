@@ -8,7 +8,7 @@ import {
   type UsageRow,
   type WorkloadUsage,
 } from "../../client/usage/cluster-usage.js";
-import { HISTORY_SAMPLES, SAMPLE_INTERVAL_MS } from "../../model/usage-history.js";
+import { HISTORY_SAMPLES, SAMPLE_INTERVAL_MS } from "../../model/nodes/usage-history.js";
 import { type Page, pageOf } from "./paging.js";
 import type { ComputedPart, ViewContext } from "./view.js";
 

@@ -7,7 +7,7 @@ import { createServer as createTlsServer, type Server as TlsServer } from "node:
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { stackOf } from "../../log/stack-trace.js";
-import type { AuthorName } from "../../model/author.js";
+import type { AuthorName } from "../../model/history/author.js";
 import { ApiError } from "../route.js";
 import { ByteBudget } from "./byte-budget.js";
 import type { ClientAuthenticator } from "./client-authenticator.js";

@@ -5,7 +5,7 @@
 import { LocalImageNeedsService } from "../../api/generated/tswarm/v1/images.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
-import { imageKey } from "../../model/image-key.js";
+import { imageKey } from "../../model/images/image-key.js";
 import { ApiError } from "../route.js";
 import { filtersOf } from "../swarm/filters.js";
 import { bodyOf } from "./backends.js";

@@ -1,6 +1,6 @@
 /** Routes below `/networks`, which merge the networks of the cluster and of the node's engine. */
 import { LocalNodeState } from "../../api/generated/tswarm/v1/node.js";
-import { PREDEFINED_NETWORKS } from "../../model/node-local-networks.js";
+import { PREDEFINED_NETWORKS } from "../../model/network/node-local-networks.js";
 import { ApiError, type Route } from "../route.js";
 import { networkToJson } from "../swarm/convert/network.js";
 import { listRule } from "../swarm/network-filters.js";

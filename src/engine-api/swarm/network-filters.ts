@@ -6,7 +6,7 @@ import { durationMs, timestampMs } from "../../api/time.js";
 import { attempt } from "../../async/attempt.js";
 import { NETWORK_FILTERS } from "../../client/filters.js";
 import { networkName } from "../../client/objects.js";
-import { predefinedNetwork } from "../../model/node-local-networks.js";
+import { predefinedNetwork } from "../../model/network/node-local-networks.js";
 import { calendarTimeMs } from "../../model/text/calendar-time.js";
 import { readDuration } from "../../model/text/duration.js";
 import { type ApiCall, ApiError } from "../route.js";

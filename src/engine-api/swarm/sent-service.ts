@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { NetworkAttachmentConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { randomName } from "../../client/random-name.js";
-import { restoreRuntime } from "../../model/process-container.js";
+import { restoreRuntime } from "../../model/process/process-container.js";
 import { containerOf } from "../../model/workload.js";
 import type { ApiCall } from "../route.js";
 import { taskOf } from "./convert/service.js";

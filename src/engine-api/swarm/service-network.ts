@@ -1,7 +1,7 @@
 /** Finds the network that a service names. Lists show the engine's `host` and `bridge`, but services use the cluster's objects of these names. */
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { send } from "../../client/image/http.js";
-import { PREDEFINED_NETWORKS } from "../../model/node-local-networks.js";
+import { PREDEFINED_NETWORKS } from "../../model/network/node-local-networks.js";
 import { ApiError } from "../route.js";
 import { findNetwork } from "./find.js";
 import type { Cluster } from "./handlers.js";

@@ -4,7 +4,7 @@ import { declaredVolumes } from "../../client/image/declared-volumes.js";
 import { resumedText, resumes } from "../../client/jobs/pause-label.js";
 import { routeWarnings } from "../../client/route-warnings.js";
 import { networksToCheck, type ServiceChange, volumeWarnings } from "../../client/volumes/check-service.js";
-import { parseImage } from "../../model/image-reference.js";
+import { parseImage } from "../../model/images/image-reference.js";
 import { specWarnings } from "../../model/spec-warnings.js";
 import type { ApiCall } from "../route.js";
 import type { Cluster } from "./handlers.js";

@@ -9,7 +9,7 @@ import { type ChangeProjectRequest, ComposeProjectsService } from "../../api/gen
 import { OneOffAccessService } from "../../api/generated/tswarm/v1/one_off.js";
 import { VolumeAccessService, type VolumeRemoveRequest } from "../../api/generated/tswarm/v1/volumes.js";
 import { ONE_OFF_LABEL, taskLabel } from "../../model/labels/task-label.js";
-import { directoryOf } from "../../model/volume-directories.js";
+import { directoryOf } from "../../model/volumes/volume-directories.js";
 import type { NewEvent } from "../../store/cause.js";
 import type { StoreReader } from "../../store/tables.js";
 import { hostOf } from "../events/wording.js";

@@ -3,7 +3,14 @@
  * parsed and formatted here, so the codec of the kernel side is used: it takes 0.07 µs for an IPv4 address, and ip-address takes 1.8 µs.
  */
 import { bytesToIp, formatIpv4, ipToBytes, parseIpv4 } from "../../../native-bindings/address-text.js";
-import { contains, formatIp, formatRange, type IpAddress, type IpRange, parseAddress } from "../../model/address.js";
+import {
+  contains,
+  formatIp,
+  formatRange,
+  type IpAddress,
+  type IpRange,
+  parseAddress,
+} from "../../model/network/address.js";
 import { AllocationError } from "./allocation-error.js";
 import { ADDRESS_QUARANTINE_MS, OffsetPool, QUARANTINED_MESSAGE } from "./offset-pool.js";
 

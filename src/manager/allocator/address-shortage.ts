@@ -1,10 +1,10 @@
 /** Predicts which tasks get no address once services have all their tasks. The module is pure. */
 import type { Network, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { DEFAULT_SUBNET_LENGTH } from "../../model/address.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
-import { serviceRouting } from "../../model/http-routes.js";
-import { nodeLocalDriver } from "../../model/node-local-networks.js";
+import { serviceRouting } from "../../model/ingress/http-routes.js";
+import { DEFAULT_SUBNET_LENGTH } from "../../model/network/address.js";
+import { nodeLocalDriver } from "../../model/network/node-local-networks.js";
 import { wantedTasks } from "../../model/service-spec.js";
 import { counted } from "../../model/text/format.js";
 import type { StoreReader } from "../../store/tables.js";

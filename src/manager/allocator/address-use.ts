@@ -1,7 +1,7 @@
 /** Counts the addresses of networks from the store, without an allocator. The module is pure. */
 import type { NetworkAttachment } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { IPAMConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { type IpFamily, type IpRange, parseAddress, parseRange } from "../../model/address.js";
+import { type IpFamily, type IpRange, parseAddress, parseRange } from "../../model/network/address.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isOver } from "../task-life.js";
 import { AddressPool } from "./address-pool.js";

@@ -8,14 +8,14 @@ import type {
   Task,
 } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { askedTarget } from "../../model/http-targets.js";
-import { withInternalDns } from "../../model/internal-dns.js";
-import { withEgressDecision } from "../../model/ipv6-egress.js";
-import type { Encryption } from "../../model/network-encryption.js";
-import { canEncrypt } from "../../model/node-encryption.js";
-import { withPublishLabel } from "../../model/publish-rows.js";
+import type { Encryption } from "../../model/encryption/network-encryption.js";
+import { canEncrypt } from "../../model/encryption/node-encryption.js";
+import { askedTarget } from "../../model/ingress/http-targets.js";
+import { withInternalDns } from "../../model/network/internal-dns.js";
+import { withEgressDecision } from "../../model/network/ipv6-egress.js";
+import { withPublishLabel } from "../../model/ports/publish-rows.js";
 import { inRehearsal } from "../../model/rehearsal.js";
-import { PHRASE } from "../../model/sentences.js";
+import { PHRASE } from "../../model/status/sentences.js";
 import type { StoreReader } from "../../store/tables.js";
 import { rehearsalId } from "../state-restore.js";
 import { isOver, isWanted, stateOf, statusAt } from "../task-life.js";

@@ -5,12 +5,12 @@
 
 import type { Network, Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { IpRange } from "../../model/address.js";
+import { type Encryption, encryptionOf } from "../../model/encryption/network-encryption.js";
 import { ROUTES_LABEL } from "../../model/labels/node-labels.js";
-import { type Encryption, encryptionOf } from "../../model/network-encryption.js";
-import { nodeLocalDriver } from "../../model/node-local-networks.js";
-import { RESTART_GRACE_MS, restartAnnouncement } from "../../model/restarts.js";
-import { parseRoutes } from "../../model/subnet-clash.js";
+import type { IpRange } from "../../model/network/address.js";
+import { nodeLocalDriver } from "../../model/network/node-local-networks.js";
+import { parseRoutes } from "../../model/network/subnet-clash.js";
+import { RESTART_GRACE_MS, restartAnnouncement } from "../../model/nodes/restarts.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";

@@ -13,8 +13,8 @@ import {
   type IpRange,
   parseAddress,
   parseRange,
-} from "../../model/address.js";
-import { PHRASE } from "../../model/sentences.js";
+} from "../../model/network/address.js";
+import { PHRASE } from "../../model/status/sentences.js";
 import { AddressPool } from "./address-pool.js";
 import { AllocationError } from "./allocation-error.js";
 import { readVni, readVnis, spareBySubnet, spareOf, VNI_OPTION, withSpare } from "./network-record.js";

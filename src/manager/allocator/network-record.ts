@@ -1,6 +1,6 @@
 /** Reads and writes what the allocator stores in a network's object: its subnets, its VXLAN id, and which addresses are spare. */
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { nodeLocalDriver } from "../../model/node-local-networks.js";
+import { nodeLocalDriver } from "../../model/network/node-local-networks.js";
 import { AllocationError } from "./allocation-error.js";
 
 export const VNI_OPTION = "com.docker.network.driver.overlay.vxlanid_list";

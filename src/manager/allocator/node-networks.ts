@@ -6,7 +6,7 @@
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeDescription } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { isTswarmAgent } from "../../model/labels/node-labels.js";
-import { nodeLocalDriver } from "../../model/node-local-networks.js";
+import { nodeLocalDriver } from "../../model/network/node-local-networks.js";
 import { LargeMap } from "../../store/large-map.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isOver } from "../task-life.js";

@@ -1,6 +1,6 @@
 /** Tracks which network holds which subnet. Chosen subnets are checked against all others; the rest are taken from the address pools in order. */
 
-import { formatRange, type IpFamily, type IpRange, overlaps } from "../../model/address.js";
+import { formatRange, type IpFamily, type IpRange, overlaps } from "../../model/network/address.js";
 import { AllocationError } from "./allocation-error.js";
 
 export interface SubnetSource {

@@ -7,7 +7,7 @@ import {
 } from "../../api/generated/tswarm/v1/backups.js";
 import { utcText } from "../../api/time.js";
 import { damageText } from "../../model/backups/health.js";
-import { Fields } from "../../model/field-changes.js";
+import { Fields } from "../../model/history/field-changes.js";
 import type { NewEvent } from "../../store/cause.js";
 import { changesText, clipped, clippedChanges } from "../events/wording.js";
 import { subjectText } from "./records.js";

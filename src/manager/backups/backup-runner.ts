@@ -2,7 +2,7 @@
 
 import { type BackupRun, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
 import { type ResticProgress, ResticService, ResticStepRequest } from "../../api/generated/tswarm/v1/restic.js";
-import { withoutOutput } from "../../model/program-output.js";
+import { withoutOutput } from "../../model/status/program-output.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";

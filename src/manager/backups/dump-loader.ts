@@ -9,7 +9,7 @@ import type {
 import { BACKUP_LABEL, NO_LOAD, usesLoadLabel } from "../../model/backups/labels.js";
 import { hasFeature } from "../../model/labels/node-labels.js";
 import { inRehearsal } from "../../model/rehearsal.js";
-import { slotUser, volumeUses } from "../../model/volume-use.js";
+import { slotUser, volumeUses } from "../../model/volumes/volume-use.js";
 import { readWorkload } from "../../model/workload.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";

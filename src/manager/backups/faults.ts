@@ -4,7 +4,7 @@ import type { Damage } from "../../api/generated/tswarm/v1/restic.js";
 import type { VolumeRestore } from "../../api/generated/tswarm/v1/restores.js";
 import { compareTimes, timestampOf } from "../../api/time.js";
 import { faultyBackupIn, unreadableBackupIn } from "../../model/backups/fault-texts.js";
-import { withoutLoadOutput } from "../../model/program-output.js";
+import { withoutLoadOutput } from "../../model/status/program-output.js";
 import type { RecordWriter } from "../resource-records.js";
 import { BACKUPS, recordOf, type Subject, TARGETS } from "./records.js";
 

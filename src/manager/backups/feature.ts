@@ -7,7 +7,7 @@ import type { BackupOverview } from "../../api/generated/tswarm/v1/backups.js";
 import { BackupsService } from "../../api/generated/tswarm/v1/backups.js";
 import { RestoresService } from "../../api/generated/tswarm/v1/restores.js";
 import { BACKUP_LABELS, usesBackupLabels } from "../../model/backups/labels.js";
-import { harmful } from "../../model/docker-limits.js";
+import { harmful } from "../../model/docker/docker-limits.js";
 import { unary } from "../../rpc/server-call.js";
 import type { Store } from "../../store/store.js";
 import { CHOSEN, WITH_ROLLBACK } from "../control/hooks.js";

@@ -1,6 +1,6 @@
 /** The labels that say how a dump is loaded. A manager that does not know one would stop the backups of its volumes. */
 import { BACKUP_LABEL, usesBackupLabel, usesLoadLabel } from "../../model/backups/labels.js";
-import { harmful } from "../../model/docker-limits.js";
+import { harmful } from "../../model/docker/docker-limits.js";
 import type { Feature } from "../feature.js";
 
 const LOADS = harmful("manager", `the label ${BACKUP_LABEL.load}`, "Docker restores no backups");

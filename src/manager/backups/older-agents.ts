@@ -5,7 +5,7 @@ import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { BACKUP_LABEL } from "../../model/backups/labels.js";
 import { hasFeature } from "../../model/labels/node-labels.js";
 import { taskLabel, taskName } from "../../model/labels/task-label.js";
-import { ANONYMOUS_NAME } from "../../model/unpinned-data.js";
+import { ANONYMOUS_NAME } from "../../model/volumes/unpinned-data.js";
 import { readWorkload } from "../../model/workload.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import { CALL_TIMEOUT_MS } from "../volumes/operation-driver.js";

@@ -12,7 +12,7 @@ import {
   usesBackupLabels,
 } from "../../model/backups/labels.js";
 import { BackupSettingError } from "../../model/backups/setting-error.js";
-import { type VolumeUse, volumeBinding } from "../../model/volume-use.js";
+import { type VolumeUse, volumeBinding } from "../../model/volumes/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
 import { serviceName } from "../names.js";
 import { PINS } from "../volumes/records.js";

@@ -1,7 +1,7 @@
 /** Derives the events of a restore from the changes of its record. The module is pure. */
 import { VolumeRestore_Phase as Phase, type VolumeRestore } from "../../api/generated/tswarm/v1/restores.js";
 import { timestampMs, utcText } from "../../api/time.js";
-import { withoutLoadOutput } from "../../model/program-output.js";
+import { withoutLoadOutput } from "../../model/status/program-output.js";
 import type { NewEvent } from "../../store/cause.js";
 import { clipped } from "../events/wording.js";
 

@@ -8,9 +8,9 @@ import { type DumpLoader, VolumeRestore } from "../../api/generated/tswarm/v1/re
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampOf } from "../../api/time.js";
 import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
-import { directoryOf } from "../../model/volume-directories.js";
-import { BEFORE_RESTORE } from "../../model/volume-needs.js";
-import { type VolumeDefinition, volumeKind } from "../../model/volume-use.js";
+import { directoryOf } from "../../model/volumes/volume-directories.js";
+import { BEFORE_RESTORE } from "../../model/volumes/volume-needs.js";
+import { type VolumeDefinition, volumeKind } from "../../model/volumes/volume-use.js";
 import { failedPrecondition, notFound, resourceExhausted } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { hostnameOf, nodeNameOf, serviceName } from "../names.js";

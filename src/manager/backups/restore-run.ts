@@ -13,7 +13,7 @@ import {
 import { VolumeTransferService } from "../../api/generated/tswarm/v1/volume_transfer.js";
 import { timestampMs } from "../../api/time.js";
 import { taskName } from "../../model/labels/task-label.js";
-import { withoutLoadOutput } from "../../model/program-output.js";
+import { withoutLoadOutput } from "../../model/status/program-output.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { NodeCaller } from "../access/own-call.js";

@@ -7,9 +7,9 @@ import { Consistency, type Damage, type ResticStepResponse } from "../../api/gen
 import { humanDuration, timestampMs, timestampOf } from "../../api/time.js";
 import { damageText } from "../../model/backups/health.js";
 import { BACKUP_LABEL } from "../../model/backups/labels.js";
+import { hasBudget } from "../../model/budgets/members.js";
 import { hasFeature } from "../../model/labels/node-labels.js";
 import { taskName } from "../../model/labels/task-label.js";
-import { hasBudget } from "../../model/members.js";
 import { wasKilled } from "../../model/task-states.js";
 import type { StoreReader } from "../../store/tables.js";
 import { BUDGET_POLL_MS, BUDGET_WAIT_LIMIT_MS, waitedTooLong, whyBudgetWaits } from "../budget.js";

@@ -3,7 +3,7 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type BackupRecord, type BackupRun, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
 import { timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { volumeUses } from "../../model/volume-use.js";
+import { volumeUses } from "../../model/volumes/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isWanted, stateOf } from "../task-life.js";
 import { volumeGroup } from "../volumes/move-start.js";

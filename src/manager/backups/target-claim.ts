@@ -2,7 +2,7 @@
 import type { BackupTarget } from "../../api/generated/tswarm/v1/backups.js";
 import type { Maker, Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import { isOwn, lastOfEach, made, makerText } from "../../model/backups/makers.js";
-import { volumeNameProblem } from "../../model/volume-name.js";
+import { volumeNameProblem } from "../../model/volumes/volume-name.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import { makerAt } from "./descent.js";
 import { runSteps, type Step, type StepDependencies } from "./node-steps.js";

@@ -5,7 +5,7 @@
 import type { BackupTarget } from "../../api/generated/tswarm/v1/backups.js";
 import type { ListTargetVolumesRequest, TargetVolumes } from "../../api/generated/tswarm/v1/restores.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { volumeNameProblem } from "../../model/volume-name.js";
+import { volumeNameProblem } from "../../model/volumes/volume-name.js";
 import { StatusError } from "../../rpc/status-error.js";
 import { ControlLoop, type Reconciler } from "../loop/control-loop.js";
 import { addExtension } from "../resource-records.js";

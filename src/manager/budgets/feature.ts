@@ -1,7 +1,7 @@
 /** Services say how many of their members may be away at a time. src/manager/budget.ts enforces that; this feature checks the labels and takes overrides. */
 import { BudgetsService } from "../../api/generated/tswarm/v1/budgets.js";
-import { harmful } from "../../model/docker-limits.js";
-import { BUDGET_LABEL, GROUP_LABEL, hasBudget, MEMBER_LABELS } from "../../model/members.js";
+import { BUDGET_LABEL, GROUP_LABEL, hasBudget, MEMBER_LABELS } from "../../model/budgets/members.js";
+import { harmful } from "../../model/docker/docker-limits.js";
 import { isJob } from "../../model/service-spec.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import { CHOSEN, type ServiceWrite } from "../control/hooks.js";

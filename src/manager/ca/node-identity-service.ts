@@ -15,10 +15,10 @@ import {
   type WithdrawNodeResponse,
 } from "../../api/generated/tswarm/v1/identity.js";
 import { timestampMs } from "../../api/time.js";
-import { encryptionDefaultOf } from "../../model/default-encryption.js";
+import { encryptionDefaultOf } from "../../model/encryption/default-encryption.js";
+import { encryptionOf } from "../../model/encryption/network-encryption.js";
 import { dataPathAddress } from "../../model/labels/node-labels.js";
-import { driverChoiceOf } from "../../model/load-balancing.js";
-import { encryptionOf } from "../../model/network-encryption.js";
+import { driverChoiceOf } from "../../model/network/load-balancing.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { type CallContext, unary } from "../../rpc/server-call.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";

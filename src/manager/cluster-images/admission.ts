@@ -1,8 +1,8 @@
 /** Checks the cluster's images in a service that is written, and gives its tasks their platform. */
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { clusterDigest, clusterImagesOf } from "../../model/cluster-images.js";
 import { fitsPlatform } from "../../model/constraint.js";
-import { shortReference } from "../../model/image-reference.js";
+import { clusterDigest, clusterImagesOf } from "../../model/images/cluster-images.js";
+import { shortReference } from "../../model/images/image-reference.js";
 import { hasChosenPlatforms } from "../../model/labels/spec-labels.js";
 import { containerOf } from "../../model/workload.js";
 import { invalidArgument } from "../../rpc/status-error.js";

@@ -1,7 +1,7 @@
 /** Decides which nodes hold the blobs of the cluster's images, which blobs are copied, and which are removed. The module is pure. */
 
 import type { Blob } from "../../api/generated/tswarm/v1/cluster_images.js";
-import { PHRASE } from "../../model/sentences.js";
+import { PHRASE } from "../../model/status/sentences.js";
 
 export const MAX_HOLDERS = 3;
 /** How long a holder may be unfit before another node takes its place. A reboot or an upgrade takes less. */

@@ -1,6 +1,6 @@
 /** Images that the cluster keeps itself, so that no registry is needed. docs/design/cluster-images.md explains the design. */
 import { ClusterImagesService, ImageContentService } from "../../api/generated/tswarm/v1/cluster_images.js";
-import { CLUSTER_IMAGE } from "../../model/docker-limits.js";
+import { CLUSTER_IMAGE } from "../../model/docker/docker-limits.js";
 import type { Feature } from "../feature.js";
 import { refuseMissingImage, withImagePlatform } from "./admission.js";
 import { BlobReplicator } from "./blob-replicator.js";

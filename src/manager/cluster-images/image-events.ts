@@ -1,5 +1,5 @@
 /** Derives the history's events from the records of the cluster's images. The module is pure. */
-import { shortReference } from "../../model/image-reference.js";
+import { shortReference } from "../../model/images/image-reference.js";
 import type { NewEvent } from "../../store/cause.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { RecordChange } from "../feature.js";

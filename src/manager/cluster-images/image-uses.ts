@@ -3,7 +3,7 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import type { StoredImage } from "../../api/generated/tswarm/v1/cluster_images.js";
 import { timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { clusterDigest, clusterImagesOf, clusterImagesOfTask } from "../../model/cluster-images.js";
+import { clusterDigest, clusterImagesOf, clusterImagesOfTask } from "../../model/images/cluster-images.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { ControlContext } from "../control/context.js";
 import type { Features, LeaderPart } from "../feature.js";

@@ -7,10 +7,10 @@ import {
   type StoredImage,
 } from "../../api/generated/tswarm/v1/cluster_images.js";
 import { compareTimes, timestampOf } from "../../api/time.js";
-import { clusterDigest, manifestDigest } from "../../model/cluster-images.js";
-import { CLUSTER_IMAGE } from "../../model/docker-limits.js";
+import { CLUSTER_IMAGE } from "../../model/docker/docker-limits.js";
+import { clusterDigest, manifestDigest } from "../../model/images/cluster-images.js";
+import { isImageId } from "../../model/images/service-images.js";
 import { clientCertificates } from "../../model/labels/client-labels.js";
-import { isImageId } from "../../model/service-images.js";
 import { counted } from "../../model/text/format.js";
 import { failedPrecondition, notFound, resourceExhausted, unavailable } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";

@@ -1,8 +1,8 @@
 /** Checks what a push says about its image. The module is pure. */
 import type { ImagePush, StoredImage } from "../../api/generated/tswarm/v1/cluster_images.js";
-import { CLUSTER_DOMAIN, clusterImageName, isClusterImage } from "../../model/cluster-images.js";
-import { parseImage } from "../../model/image-reference.js";
-import { isImageId } from "../../model/service-images.js";
+import { CLUSTER_DOMAIN, clusterImageName, isClusterImage } from "../../model/images/cluster-images.js";
+import { parseImage } from "../../model/images/image-reference.js";
+import { isImageId } from "../../model/images/service-images.js";
 import { formatBytes } from "../../model/text/format.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import { bytesOf } from "./copy-plan.js";

@@ -1,7 +1,7 @@
 /** The records of the cluster's images in the store: images, their names, and the nodes that hold their blobs. */
 import { type Blob, ImageHolders, StoredImage, StoredImageName } from "../../api/generated/tswarm/v1/cluster_images.js";
-import { clusterImageName, isClusterImage } from "../../model/cluster-images.js";
-import { parseImage } from "../../model/image-reference.js";
+import { clusterImageName, isClusterImage } from "../../model/images/cluster-images.js";
+import { parseImage } from "../../model/images/image-reference.js";
 import type { StoreReader } from "../../store/tables.js";
 import { addExtension, Records, type RecordWriter } from "../resource-records.js";
 

@@ -10,7 +10,7 @@ import type {
   StoredImage,
 } from "../../api/generated/tswarm/v1/cluster_images.js";
 import { timestampMs, timestampOf } from "../../api/time.js";
-import { shortReference } from "../../model/image-reference.js";
+import { shortReference } from "../../model/images/image-reference.js";
 import { type CallContext, ResponseStream, serverStream, unary } from "../../rpc/server-call.js";
 import { failedPrecondition, invalidArgument, notFound, StatusError, unavailable } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";

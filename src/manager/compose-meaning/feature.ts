@@ -1,7 +1,8 @@
 /** The stacks of `tsctl up`, whose files mean what they mean to Compose. */
-import { hasComposeMeaning, MEANING_LABEL, VARIABLES_LABEL } from "../../model/compose-meaning.js";
-import { MEANING_OF_UP } from "../../model/docker-limits.js";
+
+import { MEANING_OF_UP } from "../../model/docker/docker-limits.js";
 import { internalLabel } from "../../model/labels/label.js";
+import { hasComposeMeaning, MEANING_LABEL, VARIABLES_LABEL } from "../../model/stacks/compose-meaning.js";
 import { CHOSEN } from "../control/hooks.js";
 import type { Feature } from "../feature.js";
 import { keepMeaning } from "./guard.js";

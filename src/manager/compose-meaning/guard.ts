@@ -1,7 +1,7 @@
 /** Keeps every client from changing what the files of a stack mean. Removing the stack is the one way to do that. */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { hasComposeMeaning, MEANING_LABEL, meaningConflict } from "../../model/compose-meaning.js";
 import { stackOf } from "../../model/labels/stack-labels.js";
+import { hasComposeMeaning, MEANING_LABEL, meaningConflict } from "../../model/stacks/compose-meaning.js";
 import { containerOf } from "../../model/workload.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";

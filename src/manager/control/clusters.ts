@@ -12,8 +12,8 @@ import type {
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { RootCA } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { withKeptInternalDns } from "../../model/internal-dns.js";
-import { withKeptEgress } from "../../model/ipv6-egress.js";
+import { withKeptInternalDns } from "../../model/network/internal-dns.js";
+import { withKeptEgress } from "../../model/network/ipv6-egress.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import { versionOf } from "../../store/change.js";
 import { StoreError } from "../../store/errors.js";

@@ -10,12 +10,12 @@ import type {
 } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { Network, type Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { encryptionDefaultOf, withDefaultEncryption } from "../../model/default-encryption.js";
-import { withDnsMark } from "../../model/internal-dns.js";
-import { withEgressMark } from "../../model/ipv6-egress.js";
-import { isLanNetwork } from "../../model/lan-networks.js";
-import { leavesEncryptionOpen } from "../../model/network-encryption.js";
-import { predefinedNetwork } from "../../model/node-local-networks.js";
+import { encryptionDefaultOf, withDefaultEncryption } from "../../model/encryption/default-encryption.js";
+import { leavesEncryptionOpen } from "../../model/encryption/network-encryption.js";
+import { withDnsMark } from "../../model/network/internal-dns.js";
+import { withEgressMark } from "../../model/network/ipv6-egress.js";
+import { isLanNetwork } from "../../model/network/lan-networks.js";
+import { predefinedNetwork } from "../../model/network/node-local-networks.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";

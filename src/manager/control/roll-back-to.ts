@@ -7,7 +7,7 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState, type Version } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { RollBackRequest } from "../../api/generated/tswarm/v1/history.js";
-import { heldNode, withHold } from "../../model/volume-hold.js";
+import { heldNode, withHold } from "../../model/volumes/volume-hold.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";

@@ -7,9 +7,9 @@ import {
   type UpdateStatus,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs, timestampOf } from "../../api/time.js";
-import { isUnfinished, lastConverged, type ServiceVersion } from "../../model/last-converged.js";
-import { RELEASE_ROLLBACK } from "../../model/releases.js";
-import { isStopped } from "../../model/stopped-service.js";
+import { RELEASE_ROLLBACK } from "../../model/stacks/releases.js";
+import { isStopped } from "../../model/stacks/stopped-service.js";
+import { isUnfinished, lastConverged, type ServiceVersion } from "../../model/updates/last-converged.js";
 import { specVersionOf } from "../orchestrator/new-task.js";
 import { DEPLOYMENT_ROLLBACK } from "../orchestrator/update-settings.js";
 import { updatingSince } from "../orchestrator/updater.js";

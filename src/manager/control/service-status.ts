@@ -3,8 +3,8 @@
 import type { ListServiceStatusesResponse_ServiceStatus as ServiceStatus } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { hasFinished, mayFinish } from "../../model/runs-once.js";
 import { isScheduled } from "../../model/schedules/labels.js";
+import { hasFinished, mayFinish } from "../../model/stacks/runs-once.js";
 import type { StoreReader } from "../../store/tables.js";
 import { iterationOf } from "../orchestrator/new-task.js";
 import { isOpen, newestTask } from "../orchestrator/slot.js";

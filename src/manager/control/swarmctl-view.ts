@@ -4,7 +4,7 @@
  */
 import type { Network, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { ContainerSpec, type ServiceSpec, type TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { restoreRuntime, shownContainer } from "../../model/process-container.js";
+import { restoreRuntime, shownContainer } from "../../model/process/process-container.js";
 import { containerOf } from "../../model/workload.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 

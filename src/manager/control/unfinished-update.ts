@@ -1,7 +1,7 @@
 /** What the tasks of a service mean for a write that arrives before its update has ended well. */
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { hasLeftPrevious, isUnfinished, lastConverged, previousVersion } from "../../model/last-converged.js";
+import { hasLeftPrevious, isUnfinished, lastConverged, previousVersion } from "../../model/updates/last-converged.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import { setTaskLabel } from "../orchestrator/action-applier.js";

@@ -4,8 +4,8 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { UpdateConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { durationMs } from "../../api/time.js";
+import { preStartLabel } from "../../model/hooks/pre-start.js";
 import { DEFAULT_UPDATE } from "../../model/policy-defaults.js";
-import { preStartLabel } from "../../model/pre-start.js";
 import { isSameEndpoint, isSameTask } from "../../model/task-meaning.js";
 import { sameTasks, withoutPull } from "../orchestrator/dirty.js";
 import { specOf } from "../orchestrator/new-task.js";

@@ -1,5 +1,5 @@
 /** The cluster's setting that encrypts new networks. */
-import { DEFAULT_ENCRYPTION_LABELS, encryptionDefaultOf } from "../../model/default-encryption.js";
+import { DEFAULT_ENCRYPTION_LABELS, encryptionDefaultOf } from "../../model/encryption/default-encryption.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import { checkNoDockerManager } from "../docker-support.js";
 import type { Feature } from "../feature.js";

@@ -4,8 +4,8 @@
  */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { Writer } from "../../api/generated/tswarm/v1/service_images.js";
-import { hasLeftPrevious } from "../../model/last-converged.js";
-import { isStopped } from "../../model/stopped-service.js";
+import { isStopped } from "../../model/stacks/stopped-service.js";
+import { hasLeftPrevious } from "../../model/updates/last-converged.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { AdmissionStep, ServiceWrite } from "../control/hooks.js";

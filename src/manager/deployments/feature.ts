@@ -1,6 +1,6 @@
 /** The leader carries out the deployments of stacks. See docs/design/deployments.md. */
 import { DeploymentsService, Deployment_State as State } from "../../api/generated/tswarm/v1/deployments.js";
-import { isOver } from "../../model/deployments.js";
+import { isOver } from "../../model/stacks/deployments.js";
 import type { Feature } from "../feature.js";
 import { unaryService } from "../unary-service.js";
 import { CLIENT_UNDO } from "./client-undo.js";

@@ -5,7 +5,7 @@ import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/doc
 import type { HalfRelease } from "../../api/generated/tswarm/v1/deployments.js";
 import { type Release, Release_State as State } from "../../api/generated/tswarm/v1/releases.js";
 import { compareTimes } from "../../api/time.js";
-import { hasConverged, isGood } from "../../model/releases.js";
+import { hasConverged, isGood } from "../../model/stacks/releases.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isAsIn, releasedAs, runsOnce } from "../history/release-versions.js";
 import { serviceName } from "../names.js";

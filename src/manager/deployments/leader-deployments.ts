@@ -14,7 +14,7 @@ import {
 } from "../../api/generated/tswarm/v1/deployments.js";
 import type { Author } from "../../api/generated/tswarm/v1/history.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { isOver } from "../../model/deployments.js";
+import { isOver } from "../../model/stacks/deployments.js";
 import { notFound, StatusError, unavailable, unimplemented } from "../../rpc/status-error.js";
 import { undoTargets } from "../../stacks/rollout/undo-plan.js";
 import type { StoreEvent } from "../../store/change.js";

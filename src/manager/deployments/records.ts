@@ -7,7 +7,7 @@ import {
 } from "../../api/generated/tswarm/v1/deployments.js";
 import { compareTimes, timestampMs } from "../../api/time.js";
 import { getOrAdd, groupBy } from "../../async/get-or-add.js";
-import { isOver, releaseState } from "../../model/deployments.js";
+import { isOver, releaseState } from "../../model/stacks/deployments.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import { recordCodec } from "../history/record-codec.js";

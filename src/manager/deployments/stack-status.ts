@@ -9,10 +9,10 @@ import {
 import type { Release } from "../../api/generated/tswarm/v1/releases.js";
 import { compareTimes } from "../../api/time.js";
 import { groupBy } from "../../async/get-or-add.js";
-import { isOver } from "../../model/deployments.js";
-import { hasRecentUpdate } from "../../model/recent-update.js";
-import { isStopped } from "../../model/stopped-service.js";
+import { isOver } from "../../model/stacks/deployments.js";
+import { isStopped } from "../../model/stacks/stopped-service.js";
 import { stateOf } from "../../model/task-states.js";
+import { hasRecentUpdate } from "../../model/updates/recent-update.js";
 import type { StoreReader } from "../../store/tables.js";
 import { RELEASES, stackOf } from "../history/release-records.js";
 import { defaultTarget, obstacleOf } from "../history/release-rollback.js";

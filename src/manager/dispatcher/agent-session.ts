@@ -1,7 +1,7 @@
 /** An agent session is one session of a node with this manager. It sends the node its updates and assignments over one stream, or over two. */
 
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { withoutRestrictedHostPorts } from "../../model/publish-rows.js";
+import { withoutRestrictedHostPorts } from "../../model/ports/publish-rows.js";
 import type { Store } from "../../store/store.js";
 import { AssignmentFeed, type FeedMessage } from "./assignment-feed.js";
 import type { AssignmentWriter, SharedUpdates, Wrapping } from "./assignment-writer.js";

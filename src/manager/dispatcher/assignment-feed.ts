@@ -12,7 +12,7 @@ import {
 import type { NetworkAttachment, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type Annotations, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { withoutRestrictedHostPorts } from "../../model/publish-rows.js";
+import { withoutRestrictedHostPorts } from "../../model/ports/publish-rows.js";
 import type { StoreReader } from "../../store/tables.js";
 import { stateOf } from "../task-life.js";
 import type { TaskDependency } from "../task-references.js";

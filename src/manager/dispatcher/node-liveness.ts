@@ -6,7 +6,7 @@
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { DeadlineWheel } from "../../async/deadline-wheel.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { RESTART_GRACE_MS } from "../../model/restarts.js";
+import { RESTART_GRACE_MS } from "../../model/nodes/restarts.js";
 import { DEFAULT_PERIOD_MS, type HeartbeatSettings } from "./node-sessions.js";
 import { countLosses, maxLosses, nextLossCheckMs } from "./partition-guard.js";
 

@@ -8,7 +8,7 @@ import {
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { EXCLUSIVE_LABEL } from "../../model/labels/task-label.js";
-import { hasRestarted, withAnnouncement } from "../../model/restarts.js";
+import { hasRestarted, withAnnouncement } from "../../model/nodes/restarts.js";
 import { permissionDenied } from "../../rpc/status-error.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";

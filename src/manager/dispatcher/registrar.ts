@@ -8,9 +8,9 @@ import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmk
 import { timestampMs } from "../../api/time.js";
 import { DeadlineTimer } from "../../async/deadline-timer.js";
 import { DeadlineWheel } from "../../async/deadline-wheel.js";
-import { NOTE_SEPARATOR, pathNotesOf } from "../../model/path-notes.js";
-import { restartAnnouncement } from "../../model/restarts.js";
-import { PHRASE } from "../../model/sentences.js";
+import { restartAnnouncement } from "../../model/nodes/restarts.js";
+import { NOTE_SEPARATOR, pathNotesOf } from "../../model/status/path-notes.js";
+import { PHRASE } from "../../model/status/sentences.js";
 import { failedPrecondition, unavailable } from "../../rpc/status-error.js";
 import type { Dependencies } from "../dependencies.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";

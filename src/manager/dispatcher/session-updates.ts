@@ -4,7 +4,7 @@ import { SessionMessage } from "../../api/generated/docker/swarmkit/v1/dispatche
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type EncryptionKey, NodeRole, type WeightedPeer } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { NodeOrder } from "../../api/generated/tswarm/v1/dispatcher.js";
-import { type DriverChoice, driverChoiceOf } from "../../model/load-balancing.js";
+import { type DriverChoice, driverChoiceOf } from "../../model/network/load-balancing.js";
 import type { StoreReader } from "../../store/tables.js";
 import { trustedRoots } from "../ca/cluster-root.js";
 import { type MemberAddress, managerPeers, samePeers } from "../manager-list.js";

@@ -1,5 +1,5 @@
 /** Tells who has made a call, on the manager that takes it and on the leader to which that one forwards it. */
-import { AUTHOR_KEY, type AuthorName, decodeAuthor, encodeAuthor } from "../../model/author.js";
+import { AUTHOR_KEY, type AuthorName, decodeAuthor, encodeAuthor } from "../../model/history/author.js";
 import { FORWARDED, forwardedAuthor } from "../../rpc/proxy/forwarded-metadata.js";
 import type { CallContext } from "../../rpc/server-call.js";
 import type { Cause } from "../../store/cause.js";

@@ -3,7 +3,7 @@ import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { EncryptionKey } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
 import { utcText } from "../../api/time.js";
-import { Fields } from "../../model/field-changes.js";
+import { Fields } from "../../model/history/field-changes.js";
 import { clientCertificates, clientLabel, limitText } from "../../model/labels/client-labels.js";
 import type { NewEvent } from "../../store/cause.js";
 import { unlockKeyOf } from "../autolock/cluster-key.js";

@@ -1,10 +1,10 @@
 /** Derives the events of nodes. The module is pure. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Membership as Membership } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { changedFacts, type Facts, nodeFacts } from "../../model/event-attributes.js";
-import { Fields } from "../../model/field-changes.js";
-import { nodeName } from "../../model/node-name.js";
-import { RESTART_LABEL } from "../../model/restarts.js";
+import { changedFacts, type Facts, nodeFacts } from "../../model/history/event-attributes.js";
+import { Fields } from "../../model/history/field-changes.js";
+import { nodeName } from "../../model/nodes/node-name.js";
+import { RESTART_LABEL } from "../../model/nodes/restarts.js";
 import { formatEnum } from "../../model/text/format.js";
 import type { NewEvent } from "../../store/cause.js";
 import type { StoreReader } from "../../store/tables.js";

@@ -1,6 +1,6 @@
 /** Derives the events of networks, secrets and configs, of which only the labels can change. The module is pure. */
 import type { NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { Fields } from "../../model/field-changes.js";
+import { Fields } from "../../model/history/field-changes.js";
 import type { NewEvent } from "../../store/cause.js";
 import type { StoreEvent } from "../../store/change.js";
 import { changesText, clippedChanges } from "./wording.js";

@@ -3,11 +3,11 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
-import { changedFacts, serviceFacts } from "../../model/event-attributes.js";
-import { stepValues } from "../../model/hidden-values.js";
+import { changedFacts, serviceFacts } from "../../model/history/event-attributes.js";
+import { specChanges } from "../../model/history/spec-changes.js";
+import { asWritten } from "../../model/images/service-images.js";
 import { isScheduled } from "../../model/schedules/labels.js";
-import { asWritten } from "../../model/service-images.js";
-import { specChanges } from "../../model/spec-changes.js";
+import { stepValues } from "../../model/secrets/hidden-values.js";
 import { containerOf } from "../../model/workload.js";
 import type { NewEvent } from "../../store/cause.js";
 import type { StoreEvent } from "../../store/change.js";

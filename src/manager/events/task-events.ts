@@ -9,7 +9,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
-import { taskAction, taskAttributes } from "../../model/event-attributes.js";
+import { taskAction, taskAttributes } from "../../model/history/event-attributes.js";
 import { taskLabel } from "../../model/labels/task-label.js";
 import type { NewEvent } from "../../store/cause.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";

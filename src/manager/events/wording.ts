@@ -2,8 +2,8 @@
 
 import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
-import { withoutValues } from "../../model/hidden-values.js";
-import { nodeName } from "../../model/node-name.js";
+import { nodeName } from "../../model/nodes/node-name.js";
+import { withoutValues } from "../../model/secrets/hidden-values.js";
 import { readWorkload } from "../../model/workload.js";
 import type { StoreReader } from "../../store/tables.js";
 

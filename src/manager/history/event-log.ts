@@ -2,7 +2,7 @@
 import type { HistoryEvent } from "../../api/generated/tswarm/v1/history.js";
 import { timestampMs } from "../../api/time.js";
 import type { Log } from "../../log/log.js";
-import { authorText } from "../../model/author.js";
+import { authorText } from "../../model/history/author.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Store } from "../../store/store.js";
 import { LANES, type Lane, lastSequenceAt, likenessOf, PAGE_SELECTORS, subjectOf } from "./lanes.js";

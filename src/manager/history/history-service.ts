@@ -9,7 +9,7 @@ import type {
   RollBackRequest,
   RollBackResponse,
 } from "../../api/generated/tswarm/v1/history.js";
-import { asWritten } from "../../model/service-images.js";
+import { asWritten } from "../../model/images/service-images.js";
 import { type ResponseStream, serverStream } from "../../rpc/server-call.js";
 import { notFound, unavailable } from "../../rpc/status-error.js";
 import { type ControlContext, control, findService } from "../control/context.js";

@@ -3,7 +3,7 @@
 import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js";
 import type { HistoryEvent, HistoryEventsRequest } from "../../api/generated/tswarm/v1/history.js";
 import { compareTimes } from "../../api/time.js";
-import { nodeName } from "../../model/node-name.js";
+import { nodeName } from "../../model/nodes/node-name.js";
 import { versionOf } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
 import { LANES, lastSequenceAt } from "./lanes.js";

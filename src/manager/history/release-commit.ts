@@ -1,6 +1,6 @@
 /** Finds the commit that a release runs. A deployment without --build runs the images of an earlier one. */
 import type { Release, ReleaseOrigin } from "../../api/generated/tswarm/v1/releases.js";
-import { isGood } from "../../model/releases.js";
+import { isGood } from "../../model/stacks/releases.js";
 import { containerOf } from "../../model/workload.js";
 import type { StoreReader } from "../../store/tables.js";
 import { releasedAs } from "./release-versions.js";

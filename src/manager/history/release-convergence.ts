@@ -6,9 +6,9 @@ import {
   type Release,
   Release_State as State,
 } from "../../api/generated/tswarm/v1/releases.js";
-import { hasConverged, isGood } from "../../model/releases.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
-import { tasksAtOnce } from "../../model/volume-use.js";
+import { hasConverged, isGood } from "../../model/stacks/releases.js";
+import { tasksAtOnce } from "../../model/volumes/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
 import { serviceName } from "../names.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";

@@ -2,9 +2,9 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { Release, type ReleasedService } from "../../api/generated/tswarm/v1/releases.js";
 import { groupBy } from "../../async/get-or-add.js";
+import { PRE_START_OF_LABEL } from "../../model/hooks/pre-start.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
-import { PRE_START_OF_LABEL } from "../../model/pre-start.js";
-import { keptReleases } from "../../model/releases.js";
+import { keptReleases } from "../../model/stacks/releases.js";
 import type { StoreReader } from "../../store/tables.js";
 import { Records, type RecordWriter } from "../resource-records.js";
 import { HISTORY_KINDS } from "./lanes.js";

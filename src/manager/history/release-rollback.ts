@@ -9,6 +9,7 @@ import {
   type ServiceRollback,
   Release_State as State,
 } from "../../api/generated/tswarm/v1/releases.js";
+import { asWritten } from "../../model/images/service-images.js";
 import {
   hasConverged,
   isGood,
@@ -16,9 +17,8 @@ import {
   keptReleases,
   lastWorking,
   previousRelease,
-} from "../../model/releases.js";
-import { mayFinish, wouldRunAgain } from "../../model/runs-once.js";
-import { asWritten } from "../../model/service-images.js";
+} from "../../model/stacks/releases.js";
+import { mayFinish, wouldRunAgain } from "../../model/stacks/runs-once.js";
 import { failedPrecondition, notFound } from "../../rpc/status-error.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { serviceChanges } from "../events/service-events.js";

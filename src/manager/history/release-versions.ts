@@ -4,10 +4,10 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type Release, type ReleasedService, ReleaseOrigin } from "../../api/generated/tswarm/v1/releases.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { hasRunToEnd, isMigration, mayFinish, wouldRunAgain } from "../../model/runs-once.js";
+import { specChanges } from "../../model/history/spec-changes.js";
 import { hasSchedule, PAUSED_LABEL } from "../../model/schedules/labels.js";
-import { specChanges } from "../../model/spec-changes.js";
-import { heldNode, withHold } from "../../model/volume-hold.js";
+import { hasRunToEnd, isMigration, mayFinish, wouldRunAgain } from "../../model/stacks/runs-once.js";
+import { heldNode, withHold } from "../../model/volumes/volume-hold.js";
 import type { StoreReader } from "../../store/tables.js";
 import { serviceName } from "../names.js";
 import { specVersionOf } from "../orchestrator/new-task.js";

@@ -13,7 +13,7 @@ import {
   type RestoreServiceResponse,
 } from "../../api/generated/tswarm/v1/releases.js";
 import { ResolveImages } from "../../api/generated/tswarm/v1/service_images.js";
-import { RESOLVED_IMAGES_LABEL } from "../../model/service-images.js";
+import { RESOLVED_IMAGES_LABEL } from "../../model/images/service-images.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { type ControlContext, control, controlWrite } from "../control/context.js";

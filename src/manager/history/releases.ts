@@ -12,7 +12,7 @@ import {
   Release_State as State,
 } from "../../api/generated/tswarm/v1/releases.js";
 import { STACK_NAME } from "../../model/labels/stack-labels.js";
-import { expiredReleases, isGood, MAX_RELEASE_MESSAGE } from "../../model/releases.js";
+import { expiredReleases, isGood, MAX_RELEASE_MESSAGE } from "../../model/stacks/releases.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import { StoreError } from "../../store/errors.js";
 import type { Store } from "../../store/store.js";

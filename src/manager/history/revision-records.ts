@@ -2,7 +2,7 @@
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type Author, StoredRevision } from "../../api/generated/tswarm/v1/history.js";
-import { CREDENTIALS_FIELD } from "../../model/spec-changes.js";
+import { CREDENTIALS_FIELD } from "../../model/history/spec-changes.js";
 import type { StoreReader } from "../../store/tables.js";
 import { specVersionOf } from "../orchestrator/new-task.js";
 import { withoutCredentials } from "../registry-credentials.js";

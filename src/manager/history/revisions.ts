@@ -2,7 +2,7 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js";
 import type { Author, FieldChange, Revision, StoredRevision } from "../../api/generated/tswarm/v1/history.js";
-import { isHoldChange } from "../../model/volume-hold.js";
+import { isHoldChange } from "../../model/volumes/volume-hold.js";
 import type { StoreReader } from "../../store/tables.js";
 import { serviceChanges } from "../events/service-events.js";
 import { specVersionOf } from "../orchestrator/new-task.js";

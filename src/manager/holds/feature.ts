@@ -1,5 +1,5 @@
-/** A migration's hold (src/model/volume-hold.ts) is no version of a service: a rollback leads past it, to the user's last version. */
-import { PREVIOUS_SPECS_KIND } from "../../model/volume-hold.js";
+/** A migration's hold (src/model/volumes/volume-hold.ts) is no version of a service: a rollback leads past it, to the user's last version. */
+import { PREVIOUS_SPECS_KIND } from "../../model/volumes/volume-hold.js";
 import type { Feature } from "../feature.js";
 import { afterHoldChange, restorePreviousSpecs, rollbackSpec } from "./previous-specs.js";
 

@@ -3,7 +3,13 @@ import { type Resource, Service } from "../../api/generated/docker/swarmkit/v1/o
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { attempt } from "../../async/attempt.js";
-import { heldNode, isHoldChange, isSameButForHold, PREVIOUS_SPECS_KIND, withHold } from "../../model/volume-hold.js";
+import {
+  heldNode,
+  isHoldChange,
+  isSameButForHold,
+  PREVIOUS_SPECS_KIND,
+  withHold,
+} from "../../model/volumes/volume-hold.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import { dockerManagers } from "../docker-support.js";

@@ -2,7 +2,7 @@
 
 import { ImageNeedsService } from "../../api/generated/tswarm/v1/images.js";
 import { ServiceImagesService } from "../../api/generated/tswarm/v1/service_images.js";
-import { IMAGE_LABELS, withRecords } from "../../model/service-images.js";
+import { IMAGE_LABELS, withRecords } from "../../model/images/service-images.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import type { ServiceWrite } from "../control/hooks.js";
 import type { Feature, LeaderPart } from "../feature.js";

@@ -6,9 +6,9 @@ import {
   type FindLocalResponse,
   ImageLookUpService,
 } from "../../api/generated/tswarm/v1/image_look_up.js";
-import { parseImage } from "../../model/image-reference.js";
+import { parseImage } from "../../model/images/image-reference.js";
+import { isImageId } from "../../model/images/service-images.js";
 import { ENGINE_LABEL, hasFeature } from "../../model/labels/node-labels.js";
-import { isImageId } from "../../model/service-images.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { Clock } from "../../store/clock.js";
 import type { NodeCaller } from "../access/own-call.js";

@@ -9,9 +9,9 @@ import {
 } from "../../api/generated/tswarm/v1/images.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import type { Log } from "../../log/log.js";
-import { imageKey } from "../../model/image-key.js";
-import { PreStartError, preStartLabel, readPreStart } from "../../model/pre-start.js";
-import { taskImages } from "../../model/service-images.js";
+import { PreStartError, preStartLabel, readPreStart } from "../../model/hooks/pre-start.js";
+import { imageKey } from "../../model/images/image-key.js";
+import { taskImages } from "../../model/images/service-images.js";
 import type { Store } from "../../store/store.js";
 import { keptSpecs } from "../history/releases.js";
 import { unaryService } from "../unary-service.js";

@@ -6,11 +6,11 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ImageReport } from "../../api/generated/tswarm/v1/service_images.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { isClusterImage } from "../../model/cluster-images.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
+import { isClusterImage } from "../../model/images/cluster-images.js";
+import { type ImageRecord, type ImageRecords, recordText, withRecords } from "../../model/images/service-images.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
-import { type ImageRecord, type ImageRecords, recordText, withRecords } from "../../model/service-images.js";
 import { containerOf } from "../../model/workload.js";
 import type { Store } from "../../store/store.js";
 import type { NodeCaller } from "../access/own-call.js";

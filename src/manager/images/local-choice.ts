@@ -3,7 +3,7 @@ import type {
   AskRegistryResponse,
   FindLocalResponse_Image as LocalImage,
 } from "../../api/generated/tswarm/v1/image_look_up.js";
-import { type ImageRecord, recordText } from "../../model/service-images.js";
+import { type ImageRecord, recordText } from "../../model/images/service-images.js";
 import type { LocalFinding, LocalSurvey } from "./image-finder.js";
 import type { TagLookUp } from "./resolution-plan.js";
 

@@ -3,10 +3,16 @@ import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ContainerSpec, ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { ResolveImages, type ServiceWrite } from "../../api/generated/tswarm/v1/service_images.js";
-import { isClusterImage } from "../../model/cluster-images.js";
-import { familiarText, parseImage, withDefaultTag } from "../../model/image-reference.js";
+import { isClusterImage } from "../../model/images/cluster-images.js";
+import { familiarText, parseImage, withDefaultTag } from "../../model/images/image-reference.js";
+import {
+  asWritten,
+  type ImageRecord,
+  type ImageRecords,
+  namedImages,
+  recordsOf,
+} from "../../model/images/service-images.js";
 import { PULL_LABEL } from "../../model/labels/spec-labels.js";
-import { asWritten, type ImageRecord, type ImageRecords, namedImages, recordsOf } from "../../model/service-images.js";
 import { containerMeaning } from "../../model/task-meaning.js";
 import { containerOf } from "../../model/workload.js";
 

@@ -1,7 +1,7 @@
-/** The keys of routes and policies that came after the release 0.3.0. src/model/route-conditions.ts lists them. */
-import { harmful } from "../../model/docker-limits.js";
-import { allowNoneWarnings, conditionLabel } from "../../model/http-routes.js";
-import { isConditionKey } from "../../model/route-conditions.js";
+/** The keys of routes and policies that came after the release 0.3.0. src/model/ingress/route-conditions.ts lists them. */
+import { harmful } from "../../model/docker/docker-limits.js";
+import { allowNoneWarnings, conditionLabel } from "../../model/ingress/http-routes.js";
+import { isConditionKey } from "../../model/ingress/route-conditions.js";
 import type { Feature } from "../feature.js";
 import { serviceName } from "../names.js";
 import { POLICIES } from "./policy-records.js";

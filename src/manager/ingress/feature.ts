@@ -1,9 +1,9 @@
 /** HTTP routes to services, served by a proxy on the nodes, and their certificates. */
 
 import { IngressService } from "../../api/generated/tswarm/v1/ingress.js";
-import { HTTP_ROUTES } from "../../model/docker-limits.js";
-import { HTTP_LABELS } from "../../model/http-labels.js";
-import { serviceRouting } from "../../model/http-routes.js";
+import { HTTP_ROUTES } from "../../model/docker/docker-limits.js";
+import { HTTP_LABELS } from "../../model/ingress/http-labels.js";
+import { serviceRouting } from "../../model/ingress/http-routes.js";
 import { CHOSEN, WITH_ROLLBACK } from "../control/hooks.js";
 import type { Feature } from "../feature.js";
 import { hostnameOf } from "../names.js";

@@ -14,7 +14,7 @@ import type {
 import type { ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
 import { timestampOf } from "../../api/time.js";
 import { oneLine } from "../../log/one-line.js";
-import { isRefusal, MAX_REFUSAL_COUNTS } from "../../model/access-log.js";
+import { isRefusal, MAX_REFUSAL_COUNTS } from "../../model/ingress/access-log.js";
 import { RecentRequests } from "./recent-requests.js";
 
 /** The size of the certificates in one message, unless a single one is larger. Rows share the link, and must not wait long behind them. */

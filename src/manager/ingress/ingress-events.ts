@@ -1,8 +1,8 @@
 /** Derives the events of the ingress from the changes of its settings. The module is pure. */
 import type { IngressPolicy, IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
 import { groupBy } from "../../async/get-or-add.js";
-import { Fields } from "../../model/field-changes.js";
-import { isSecretHeader } from "../../model/http-settings.js";
+import { Fields } from "../../model/history/field-changes.js";
+import { isSecretHeader } from "../../model/ingress/http-settings.js";
 import type { NewEvent } from "../../store/cause.js";
 import { changesText, clippedChanges } from "../events/wording.js";
 import type { Opening } from "./route-openings.js";

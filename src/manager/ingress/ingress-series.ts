@@ -3,7 +3,7 @@ import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmk
 import { CertificateCause, type CertificateStatus, type IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { type CertificateState, certificateState } from "../../model/host-certificate.js";
+import { type CertificateState, certificateState } from "../../model/ingress/host-certificate.js";
 import type { Exposition } from "../../model/metrics/exposition.js";
 import type { StoreReader } from "../../store/tables.js";
 import { nodeLabels } from "../metrics/cluster-series.js";

@@ -3,8 +3,8 @@
  * which would otherwise reach another service without the access rules.
  */
 import type { ProxyRoute } from "../../api/generated/tswarm/v1/ingress.js";
-import { serviceRouting } from "../../model/http-routes.js";
-import { hostAndWildcard } from "../../model/route-paths.js";
+import { serviceRouting } from "../../model/ingress/http-routes.js";
+import { hostAndWildcard } from "../../model/ingress/route-paths.js";
 import { resourceExhausted } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { addExtension, jsonCodec, Records, type RecordWriter } from "../resource-records.js";

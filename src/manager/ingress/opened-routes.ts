@@ -1,7 +1,7 @@
 /** Finds the routes that a transaction opens. Only the hosts that it concerns are compared, as there may be thousands. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { needsRouteRules, serviceRouting } from "../../model/http-routes.js";
-import { hostAndWildcard } from "../../model/route-paths.js";
+import { needsRouteRules, serviceRouting } from "../../model/ingress/http-routes.js";
+import { hostAndWildcard } from "../../model/ingress/route-paths.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";

@@ -1,5 +1,5 @@
 /** Finds a login service that the default policy has put behind itself. The module is pure. */
-import { type HttpRoute, policiesOf, routeLabel } from "../../model/http-routes.js";
+import { type HttpRoute, policiesOf, routeLabel } from "../../model/ingress/http-routes.js";
 import type { StoreReader } from "../../store/tables.js";
 import { POLICIES } from "./policy-records.js";
 import type { ResolvedRoute } from "./route-rules.js";

@@ -1,7 +1,7 @@
 /** Creates, changes and removes policies. The module is pure. */
 import type { PolicyStatus, SetPolicyRequest } from "../../api/generated/tswarm/v1/ingress.js";
-import { DEFAULT_POLICY, HTTP_NAME } from "../../model/http-labels.js";
-import { policiesOf } from "../../model/http-routes.js";
+import { DEFAULT_POLICY, HTTP_NAME } from "../../model/ingress/http-labels.js";
+import { policiesOf } from "../../model/ingress/http-routes.js";
 import {
   canonicalKey,
   HEADER_PREFIX,
@@ -10,9 +10,9 @@ import {
   REQUEST_HEADER_PREFIX,
   SETTING_KEYS,
   settingProblem,
-} from "../../model/http-settings.js";
+} from "../../model/ingress/http-settings.js";
+import { isConditionKey } from "../../model/ingress/route-conditions.js";
 import { quoted } from "../../model/labels/label-faults.js";
-import { isConditionKey } from "../../model/route-conditions.js";
 import { isNear } from "../../model/text/is-near.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";

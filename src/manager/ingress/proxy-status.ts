@@ -3,9 +3,9 @@
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ProxyRoute, ProxyStatus, RouteShare } from "../../api/generated/tswarm/v1/ingress.js";
+import { forReleasedProxy, needsConditions } from "../../model/ingress/released-proxy.js";
 import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
-import { forReleasedProxy, needsConditions } from "../../model/released-proxy.js";
-import { PHRASE } from "../../model/sentences.js";
+import { PHRASE } from "../../model/status/sentences.js";
 import type { StoreReader } from "../../store/tables.js";
 import { hostnameOf } from "../names.js";
 import type { Progress } from "./feed-machine.js";

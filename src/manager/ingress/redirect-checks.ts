@@ -1,8 +1,8 @@
 /** Finds the redirects that loop, among the routes of all services. The module is pure. */
 import type { ProxyRoute } from "../../api/generated/tswarm/v1/ingress.js";
-import { type HttpRouting, redirectSites, routeLabel } from "../../model/http-routes.js";
-import { redirectLoops } from "../../model/redirects.js";
-import { matchOf } from "../../model/route-paths.js";
+import { type HttpRouting, redirectSites, routeLabel } from "../../model/ingress/http-routes.js";
+import { redirectLoops } from "../../model/ingress/redirects.js";
+import { matchOf } from "../../model/ingress/route-paths.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 
 /** Refuses a service's redirects that loop, unless they did so before. @throws StatusError (INVALID_ARGUMENT) */

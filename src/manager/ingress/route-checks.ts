@@ -18,9 +18,9 @@ import {
   parseHttpRouting,
   routeLabel,
   serviceRouting,
-} from "../../model/http-routes.js";
+} from "../../model/ingress/http-routes.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
-import { nodeLocalDriver } from "../../model/node-local-networks.js";
+import { nodeLocalDriver } from "../../model/network/node-local-networks.js";
 import { isJob, serviceNetworks } from "../../model/service-spec.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";

@@ -11,8 +11,8 @@ import {
   type HttpRouting,
   hasSameHttpLabels,
   serviceRouting,
-} from "../../model/http-routes.js";
-import { isSameTarget } from "../../model/http-targets.js";
+} from "../../model/ingress/http-routes.js";
+import { isSameTarget } from "../../model/ingress/http-targets.js";
 import type { StoreReader } from "../../store/tables.js";
 import { addExtension, jsonCodec, Records, type RecordWriter } from "../resource-records.js";
 import { releaseLeftRoutes } from "./left-routes.js";

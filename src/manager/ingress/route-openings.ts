@@ -3,9 +3,9 @@ import { isDeepStrictEqual } from "node:util";
 import type { ProxyRoute } from "../../api/generated/tswarm/v1/ingress.js";
 import { RouteRules } from "../../api/generated/tswarm/v1/route_rules.js";
 import { groupBy } from "../../async/get-or-add.js";
-import { includes, rangeOf } from "../../model/address.js";
-import { isProtected } from "../../model/released-proxy.js";
-import { hostAndWildcard, matchesPath, routeOfRequest, sampleRequests } from "../../model/route-paths.js";
+import { isProtected } from "../../model/ingress/released-proxy.js";
+import { hostAndWildcard, matchesPath, routeOfRequest, sampleRequests } from "../../model/ingress/route-paths.js";
+import { includes, rangeOf } from "../../model/network/address.js";
 
 export interface Opening {
   /** The host and path. */

@@ -2,8 +2,8 @@
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type ForwardAuth, type PasswordFile, RouteRules } from "../../api/generated/tswarm/v1/route_rules.js";
-import { DEFAULT_POLICY } from "../../model/http-labels.js";
-import { type HttpRoute, type HttpRouting, serviceRouting } from "../../model/http-routes.js";
+import { DEFAULT_POLICY } from "../../model/ingress/http-labels.js";
+import { type HttpRoute, type HttpRouting, serviceRouting } from "../../model/ingress/http-routes.js";
 import {
   combinationProblem,
   corsOf,
@@ -12,12 +12,12 @@ import {
   requestHeadersOf,
   responseHeadersOf,
   settingOf,
-} from "../../model/http-settings.js";
+} from "../../model/ingress/http-settings.js";
+import { passwordFileProblem } from "../../model/ingress/password-file.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
-import { algorithmOf } from "../../model/load-balancing.js";
-import { passwordFileProblem } from "../../model/password-file.js";
+import { algorithmOf } from "../../model/network/load-balancing.js";
 import { allowedIn, rehearsalRefusal } from "../../model/rehearsal.js";
-import { PHRASE } from "../../model/sentences.js";
+import { PHRASE } from "../../model/status/sentences.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { rehearsalId } from "../state-restore.js";
 import { POLICIES } from "./policy-records.js";

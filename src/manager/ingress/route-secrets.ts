@@ -2,7 +2,7 @@
 import type { Secret } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { groupBy } from "../../async/get-or-add.js";
-import { type CertificateSource, secretsOfRouting, serviceRouting } from "../../model/http-routes.js";
+import { type CertificateSource, secretsOfRouting, serviceRouting } from "../../model/ingress/http-routes.js";
 import { inVersionOrder, STACK_LABEL, VERSION_LABEL } from "../../model/labels/stack-labels.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";

@@ -3,9 +3,9 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { BackendStatus, ProxyRoute, RouteStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { portNumbers, taskTarget } from "../../model/http-targets.js";
-import { runsWithTraffic } from "../../model/readiness.js";
-import { silentRoutedPorts } from "../../model/silent-routes.js";
+import { portNumbers, taskTarget } from "../../model/ingress/http-targets.js";
+import { silentRoutedPorts } from "../../model/ingress/silent-routes.js";
+import { runsWithTraffic } from "../../model/readiness/readiness.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isWanted } from "../task-life.js";
 import type { Requests } from "./feed-machine.js";

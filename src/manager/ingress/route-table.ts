@@ -14,13 +14,13 @@ import {
   hasSameHttpLabels,
   MAX_WEIGHT,
   serviceRouting,
-} from "../../model/http-routes.js";
+} from "../../model/ingress/http-routes.js";
+import { isProtected } from "../../model/ingress/released-proxy.js";
+import { barePath, hostAndWildcard, routeOfRequest } from "../../model/ingress/route-paths.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
-import { ALGORITHM_LABEL } from "../../model/load-balancing.js";
+import { ALGORITHM_LABEL } from "../../model/network/load-balancing.js";
 import { ALLOW_LABEL } from "../../model/rehearsal.js";
-import { isProtected } from "../../model/released-proxy.js";
-import { barePath, hostAndWildcard, routeOfRequest } from "../../model/route-paths.js";
-import { isStopped } from "../../model/stopped-service.js";
+import { isStopped } from "../../model/stacks/stopped-service.js";
 import type { StoreReader } from "../../store/tables.js";
 import { type LeftRoute, leftRoutes } from "./left-routes.js";
 import { ownLoginAdvice } from "./own-login.js";

@@ -1,7 +1,7 @@
 /** Says what a write does to routes that its author may not expect. The module is pure. */
 import type { ProxyRoute } from "../../api/generated/tswarm/v1/ingress.js";
-import { serviceRouting } from "../../model/http-routes.js";
-import { bypassOf } from "../../model/route-bypass.js";
+import { serviceRouting } from "../../model/ingress/http-routes.js";
+import { bypassOf } from "../../model/ingress/route-bypass.js";
 import { lackingMiddlewares, middlewareLookUp } from "../../model/traefik/counterparts.js";
 import type { StoreReader } from "../../store/tables.js";
 import { serviceName } from "../names.js";

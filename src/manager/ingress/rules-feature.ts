@@ -1,12 +1,12 @@
 /** Named routes, policies, and the rules of routes. They need later releases than routes as such do, so they are declared apart. */
 
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { harmful } from "../../model/docker-limits.js";
-import { DEFAULT_POLICY } from "../../model/http-labels.js";
-import { needsRouteRules, serviceRouting } from "../../model/http-routes.js";
-import { restrictsAccess, settingOf } from "../../model/http-settings.js";
+import { harmful } from "../../model/docker/docker-limits.js";
+import { DEFAULT_POLICY } from "../../model/ingress/http-labels.js";
+import { needsRouteRules, serviceRouting } from "../../model/ingress/http-routes.js";
+import { restrictsAccess, settingOf } from "../../model/ingress/http-settings.js";
+import { passwordFileProblem } from "../../model/ingress/password-file.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
-import { passwordFileProblem } from "../../model/password-file.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Feature } from "../feature.js";

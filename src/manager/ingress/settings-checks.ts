@@ -2,9 +2,9 @@
 
 import { X509Certificate } from "node:crypto";
 import type { IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
-import { formatIp, formatRange, parseAddress, rangeOf } from "../../model/address.js";
 import { ConstraintError, parseConstraints } from "../../model/constraint.js";
-import { isEmailAddress } from "../../model/email-address.js";
+import { isEmailAddress } from "../../model/ingress/email-address.js";
+import { formatIp, formatRange, parseAddress, rangeOf } from "../../model/network/address.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { checkManagers } from "../manager-support.js";

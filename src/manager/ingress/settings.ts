@@ -1,9 +1,9 @@
 /** The record of the ingress settings in the store. */
 import { IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { DEFAULT_POLICY } from "../../model/http-labels.js";
-import { restrictsAccess } from "../../model/http-settings.js";
-import { isBindingKey } from "../../model/route-conditions.js";
+import { DEFAULT_POLICY } from "../../model/ingress/http-labels.js";
+import { restrictsAccess } from "../../model/ingress/http-settings.js";
+import { isBindingKey } from "../../model/ingress/route-conditions.js";
 import type { StoreReader } from "../../store/tables.js";
 import { addExtension, Records, type RecordWriter } from "../resource-records.js";
 import { POLICIES } from "./policy-records.js";

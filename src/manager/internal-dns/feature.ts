@@ -1,5 +1,5 @@
 /** The cluster's setting for the DNS queries of tasks that have only internal networks. */
-import { INTERNAL_DNS_LABELS, internalDnsOf } from "../../model/internal-dns.js";
+import { INTERNAL_DNS_LABELS, internalDnsOf } from "../../model/network/internal-dns.js";
 import type { Feature } from "../feature.js";
 import { checkManagers } from "../manager-support.js";
 

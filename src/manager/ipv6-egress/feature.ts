@@ -1,6 +1,6 @@
 /** The settings that let tasks connect to IPv6 addresses. A leader that does not know them gives new tasks no way out, which opens nothing. */
-import { IPV6_EGRESS as LIMIT } from "../../model/docker-limits.js";
-import { askedEgress, egressSettingOf, IPV6_EGRESS_LABELS } from "../../model/ipv6-egress.js";
+import { IPV6_EGRESS as LIMIT } from "../../model/docker/docker-limits.js";
+import { askedEgress, egressSettingOf, IPV6_EGRESS_LABELS } from "../../model/network/ipv6-egress.js";
 import type { Feature } from "../feature.js";
 import { checkManagers } from "../manager-support.js";
 

@@ -5,7 +5,7 @@
 import type { Cluster, Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
-import { hostnamesText } from "../../model/load-balancing.js";
+import { hostnamesText } from "../../model/network/load-balancing.js";
 import { lastRotationMs } from "./key-ring.js";
 
 /** A node that counts as ready may be between two sessions. dockerd tries again within 8 s, and takes longer after a change of its role. */

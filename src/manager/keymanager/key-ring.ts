@@ -7,7 +7,7 @@ import {
   EncryptionKey_Algorithm as Algorithm,
   type EncryptionKey,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { keysRotatedAtMs } from "../../model/network-encryption.js";
+import { keysRotatedAtMs } from "../../model/encryption/network-encryption.js";
 import type { RandomBytes } from "../../store/object-id.js";
 
 /** The subsystems have SwarmKit's names. */

@@ -1,5 +1,5 @@
 /** macvlan and ipvlan networks. Docker's managers have them too; a leader of an earlier release would place none of their tasks. */
-import { isLanNetwork } from "../../model/lan-networks.js";
+import { isLanNetwork } from "../../model/network/lan-networks.js";
 import type { Feature } from "../feature.js";
 
 export const LAN_NETWORKS: Feature = {

@@ -9,7 +9,7 @@ import { NodeIdentityService } from "../../api/generated/tswarm/v1/identity.js";
 import { NetworkKeysService } from "../../api/generated/tswarm/v1/keys.js";
 import { InspectorService } from "../../api/generated/tswarm/v1/link.js";
 import { PlannerService } from "../../api/generated/tswarm/v1/planner.js";
-import { dockerLeaderText } from "../../model/docker-leader.js";
+import { dockerLeaderText } from "../../model/docker/docker-leader.js";
 import { rawDefinition } from "../../rpc/proxy/raw-service.js";
 import { unary } from "../../rpc/server-call.js";
 import { unimplemented } from "../../rpc/status-error.js";

@@ -1,7 +1,6 @@
 /** Commands that run inside of each task after its start and before its stop. The manager checks them, and the agents run them. */
-import { harmful, LIFECYCLE_HOOK } from "../../model/docker-limits.js";
-import { PRE_STOP_FAILURE_LABEL, pausesOnPreStop } from "../../model/early-pre-stop.js";
-import { oneOf, serviceLabel } from "../../model/labels/label.js";
+import { harmful, LIFECYCLE_HOOK } from "../../model/docker/docker-limits.js";
+import { PRE_STOP_FAILURE_LABEL, pausesOnPreStop } from "../../model/hooks/early-pre-stop.js";
 import {
   HOOK_KEYS,
   HOOK_LABEL,
@@ -10,7 +9,8 @@ import {
   hasHooks,
   hookText,
   readHooks,
-} from "../../model/lifecycle-hooks.js";
+} from "../../model/hooks/lifecycle-hooks.js";
+import { oneOf, serviceLabel } from "../../model/labels/label.js";
 import { containerOf } from "../../model/workload.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import { CHOSEN, type ServiceWrite } from "../control/hooks.js";

@@ -5,8 +5,8 @@ import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/do
 import { Endpoint, EndpointKind, EndpointState } from "../../api/generated/tswarm/v1/link.js";
 import { TUNNEL_ADDRESS_LABEL } from "../../model/labels/node-labels.js";
 import { taskName } from "../../model/labels/task-label.js";
-import { balancedAs } from "../../model/readiness.js";
-import { getsTraffic, rotatedRow } from "../../model/rotation.js";
+import { balancedAs } from "../../model/readiness/readiness.js";
+import { getsTraffic, rotatedRow } from "../../model/readiness/rotation.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isOnNode, isWanted, stateOf } from "../task-life.js";
 import { nodeScope } from "./node-scope.js";

@@ -3,9 +3,9 @@ import { isDeepStrictEqual } from "node:util";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { DockerNodes_Node, ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
-import { bareAddress } from "../../model/address.js";
-import { ingressAttachment } from "../../model/ingress-attachment.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
+import { bareAddress } from "../../model/network/address.js";
+import { ingressAttachment } from "../../model/network/ingress-attachment.js";
 
 export class DockerNodeList {
   readonly #nodes = new Map<string, DockerNodes_Node>();

@@ -18,8 +18,8 @@ import {
 import { getOrAdd } from "../../async/get-or-add.js";
 import { oneLine } from "../../log/one-line.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
-import { hasSinglePrimary } from "../../model/readiness-checks.js";
-import { MAX_DRIFT_TEXT } from "../../model/traffic.js";
+import { MAX_DRIFT_TEXT } from "../../model/network/traffic.js";
+import { hasSinglePrimary } from "../../model/readiness/readiness-checks.js";
 import { bidirectional, type RequestListener, type ResponseStream } from "../../rpc/server-call.js";
 import { aborted, invalidArgument, unavailable } from "../../rpc/status-error.js";
 import type { StoreEvent } from "../../store/change.js";

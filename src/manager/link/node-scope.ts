@@ -8,10 +8,10 @@ import type { NetworkAttachment, Task } from "../../api/generated/docker/swarmki
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { HttpTarget } from "../../api/generated/tswarm/v1/ingress.js";
 import { type Endpoint, EndpointKind } from "../../api/generated/tswarm/v1/link.js";
-import { canonicalIp } from "../../model/address.js";
-import { isSamePort, taskTarget } from "../../model/http-targets.js";
-import { meshAddress6 } from "../../model/mesh-address.js";
-import { nodeLocalDriver } from "../../model/node-local-networks.js";
+import { isSamePort, taskTarget } from "../../model/ingress/http-targets.js";
+import { canonicalIp } from "../../model/network/address.js";
+import { meshAddress6 } from "../../model/network/mesh-address.js";
+import { nodeLocalDriver } from "../../model/network/node-local-networks.js";
 import type { StoreReader } from "../../store/tables.js";
 
 /** The part of a row that the cluster determines, whatever the node reports. */

@@ -4,8 +4,8 @@
  */
 import { type BrokenPath, PathKind } from "../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { wireguardPort } from "../../model/data-path.js";
-import { NOTE_SEPARATOR, pathNote } from "../../model/path-notes.js";
+import { wireguardPort } from "../../model/network/data-path.js";
+import { NOTE_SEPARATOR, pathNote } from "../../model/status/path-notes.js";
 
 /** A path that has answered within this time is on its way back. */
 const MIN_SILENT_MS = 500;

@@ -2,8 +2,8 @@
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceRow } from "../../api/generated/tswarm/v1/link.js";
-import { serviceRouting } from "../../model/http-routes.js";
-import { serviceRow } from "../../model/service-row.js";
+import { serviceRouting } from "../../model/ingress/http-routes.js";
+import { serviceRow } from "../../model/network/service-row.js";
 import { taskNetworkIds } from "../allocator/wanted-endpoint.js";
 
 /** Returns rows of the networks on which the service has been allocated what it needs; more follow when the allocator is done. */

@@ -1,6 +1,6 @@
 /** Keeps the newest claim of each service with a single primary, so that it outlasts its task and the leader. */
 import type { Endpoint, PrimaryClaim } from "../../api/generated/tswarm/v1/link.js";
-import { newestClaim } from "../../model/primary-claims.js";
+import { newestClaim } from "../../model/readiness/primary-claims.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import { addExtension, jsonCodec, Records, type RecordWriter } from "../resource-records.js";

@@ -9,7 +9,13 @@ import type {
   TrafficResponse,
 } from "../../api/generated/tswarm/v1/link.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
-import { addAmounts, addSeries, busiestFirst, MAX_DRIFT_TEXT, MAX_TRAFFIC_SERVICES } from "../../model/traffic.js";
+import {
+  addAmounts,
+  addSeries,
+  busiestFirst,
+  MAX_DRIFT_TEXT,
+  MAX_TRAFFIC_SERVICES,
+} from "../../model/network/traffic.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
 import type { LinkService } from "./link-service.js";

@@ -10,7 +10,7 @@ import {
   hasAlgorithm,
   namesByText,
   needsIpvs,
-} from "../../model/load-balancing.js";
+} from "../../model/network/load-balancing.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { ServiceWrite } from "../control/hooks.js";

@@ -1,7 +1,7 @@
 /** The choice of the load balancer for the cluster, and of an algorithm for a service. */
 
-import { harmful } from "../../model/docker-limits.js";
-import { algorithmOf, driverChoiceOf, LOAD_BALANCING_LABELS } from "../../model/load-balancing.js";
+import { harmful } from "../../model/docker/docker-limits.js";
+import { algorithmOf, driverChoiceOf, LOAD_BALANCING_LABELS } from "../../model/network/load-balancing.js";
 import { CHOSEN } from "../control/hooks.js";
 import type { Feature } from "../feature.js";
 import { checkAlgorithm, checkDriverChoice } from "./checks.js";

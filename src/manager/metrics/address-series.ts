@@ -1,7 +1,7 @@
 /** The series of addresses and subnets. They are counted from the store, because only the leader has an allocator. */
 
-import { formatRange, type IpRange, overlaps } from "../../model/address.js";
 import type { Exposition } from "../../model/metrics/exposition.js";
+import { formatRange, type IpRange, overlaps } from "../../model/network/address.js";
 import type { StoreReader } from "../../store/tables.js";
 import { type ByFamily, heldAddresses, subnetOf } from "../allocator/address-use.js";
 import type { SubnetSource } from "../allocator/subnet-pool.js";

@@ -10,8 +10,8 @@ import {
 import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL, engineVersionOf, isDockerNode } from "../../model/labels/node-labels.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import type { Exposition } from "../../model/metrics/exposition.js";
-import { pathNotesOf } from "../../model/path-notes.js";
 import { isJob } from "../../model/service-spec.js";
+import { pathNotesOf } from "../../model/status/path-notes.js";
 import type { StoreReader } from "../../store/tables.js";
 import { finishedSlots, serviceStatus } from "../control/service-status.js";
 import { isWanted, stateOf } from "../task-life.js";

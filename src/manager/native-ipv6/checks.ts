@@ -2,9 +2,9 @@
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { NodeDescription } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { hasFeature, IPV6_LABEL, isDockerNode } from "../../model/labels/node-labels.js";
-import { namesByText } from "../../model/load-balancing.js";
-import { hasNativeIpv6, hasNativeMeshPort, NATIVE_IPV6_LABEL } from "../../model/native-ipv6.js";
-import { nodeLocalDriver } from "../../model/node-local-networks.js";
+import { namesByText } from "../../model/network/load-balancing.js";
+import { nodeLocalDriver } from "../../model/network/node-local-networks.js";
+import { hasNativeIpv6, hasNativeMeshPort, NATIVE_IPV6_LABEL } from "../../model/ports/native-ipv6.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";

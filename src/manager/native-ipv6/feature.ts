@@ -1,7 +1,7 @@
 /** Published ports that IPv6 clients reach through the kernel. */
 
-import { NATIVE_PORTS } from "../../model/docker-limits.js";
-import { hasNativeIpv6, hasNativeMeshPort, NATIVE_IPV6_LABELS } from "../../model/native-ipv6.js";
+import { NATIVE_PORTS } from "../../model/docker/docker-limits.js";
+import { hasNativeIpv6, hasNativeMeshPort, NATIVE_IPV6_LABELS } from "../../model/ports/native-ipv6.js";
 import type { SpecChange } from "../control/hooks.js";
 import { CHOSEN } from "../control/hooks.js";
 import type { Feature, LeaderPart } from "../feature.js";

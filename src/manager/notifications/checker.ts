@@ -2,7 +2,7 @@
 
 import { findProblems } from "../../client/diagnosis/problems.js";
 import { takeSnapshot } from "../../client/take-snapshot.js";
-import { isHeartbeat } from "../../model/notification-kinds.js";
+import { isHeartbeat } from "../../model/notifications/notification-kinds.js";
 import type { StoreEvent } from "../../store/change.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";

@@ -2,7 +2,7 @@
 import { STATUS_CODES } from "node:http";
 import type { Agent } from "node:https";
 import type { NotificationTarget } from "../../api/generated/tswarm/v1/notifications.js";
-import { isHeartbeat } from "../../model/notification-kinds.js";
+import { isHeartbeat } from "../../model/notifications/notification-kinds.js";
 import type { Store } from "../../store/store.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { retryAfterMs } from "../ingress/acme/answers.js";

@@ -1,7 +1,7 @@
 /** Delivers the queued messages in their order, tries again after failures, and sends the heartbeats. */
 import type { NotificationTarget } from "../../api/generated/tswarm/v1/notifications.js";
 import { timestampOf } from "../../api/time.js";
-import { isHeartbeat } from "../../model/notification-kinds.js";
+import { isHeartbeat } from "../../model/notifications/notification-kinds.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { LeaderContext } from "../feature.js";

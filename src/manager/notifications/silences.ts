@@ -7,8 +7,8 @@ import {
 } from "../../api/generated/tswarm/v1/silences.js";
 import { durationMs, timestampMs, timestampOf, utcText } from "../../api/time.js";
 import { oneLine } from "../../log/one-line.js";
-import { authorText } from "../../model/author.js";
-import { SILENCED_OBJECTS, scopeText } from "../../model/silence-scope.js";
+import { authorText } from "../../model/history/author.js";
+import { SILENCED_OBJECTS, scopeText } from "../../model/notifications/silence-scope.js";
 import { invalidArgument, notFound, resourceExhausted } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";

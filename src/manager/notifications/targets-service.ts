@@ -7,7 +7,7 @@ import {
 } from "../../api/generated/tswarm/v1/notifications.js";
 import { oneLine } from "../../log/one-line.js";
 import { TARGET_NAME } from "../../model/backups/labels.js";
-import { isHeartbeat, NOTIFICATION_KINDS } from "../../model/notification-kinds.js";
+import { isHeartbeat, NOTIFICATION_KINDS } from "../../model/notifications/notification-kinds.js";
 import { MAX_NAME_LENGTH } from "../../model/object-name.js";
 import {
   alreadyExists,

@@ -4,7 +4,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { HoldOneOffRequest, OneOffProgress } from "../../api/generated/tswarm/v1/one_off.js";
 import { isOneOff } from "../../model/labels/task-label.js";
-import { PHRASE } from "../../model/sentences.js";
+import { PHRASE } from "../../model/status/sentences.js";
 import type { ResponseStream } from "../../rpc/server-call.js";
 import { failedPrecondition, unavailable } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";

@@ -3,9 +3,9 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { IMAGE_VOLUME_DRIVER } from "../../model/labels/spec-labels.js";
-import { serverMounts } from "../../model/server-mounts.js";
-import { directoryOf, hostPathOf } from "../../model/volume-directories.js";
-import { atMostOneSetting, slotUser, tasksAtOnce, type VolumeUse, volumeUses } from "../../model/volume-use.js";
+import { serverMounts } from "../../model/volumes/server-mounts.js";
+import { directoryOf, hostPathOf } from "../../model/volumes/volume-directories.js";
+import { atMostOneSetting, slotUser, tasksAtOnce, type VolumeUse, volumeUses } from "../../model/volumes/volume-use.js";
 import { readWorkload } from "../../model/workload.js";
 import type { StoreReader } from "../../store/tables.js";
 import { nodeNameOf } from "../names.js";

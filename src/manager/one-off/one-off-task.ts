@@ -8,13 +8,13 @@ import {
   Mount_Type as MountType,
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { SOCKET_MARK_LABEL } from "../../model/docker-socket.js";
+import { SOCKET_MARK_LABEL } from "../../model/docker/docker-socket.js";
 import { EXISTING_VOLUMES_LABEL, ONE_OFF_LABEL } from "../../model/labels/task-label.js";
-import { isProcessLabel, withoutLabelEntries } from "../../model/process-labels.js";
-import { hasProjectFiles, mountAt, PROJECT_FILES_LABEL, projectMounts } from "../../model/project-files.js";
+import { isProcessLabel, withoutLabelEntries } from "../../model/process/process-labels.js";
 import { ALLOW_LABEL } from "../../model/rehearsal.js";
 import { ownerName } from "../../model/sidecars.js";
-import { PIN_LABEL } from "../../model/volume-directories.js";
+import { hasProjectFiles, mountAt, PROJECT_FILES_LABEL, projectMounts } from "../../model/stacks/project-files.js";
+import { PIN_LABEL } from "../../model/volumes/volume-directories.js";
 import { processRuntime, readWorkload } from "../../model/workload.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";

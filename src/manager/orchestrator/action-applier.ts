@@ -8,12 +8,12 @@ import {
   type UpdateStatus,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { PRE_STOP_FOR_LABEL } from "../../model/labels/task-label.js";
-import { predefinedNetwork } from "../../model/node-local-networks.js";
-import { markOutdatedFiles } from "../../model/project-files.js";
-import { hasRunWell, withRanWell } from "../../model/ran-well.js";
-import { hasRunToEnd } from "../../model/runs-once.js";
-import { type SafeRollback, safeRollback } from "../../model/safe-rollback.js";
+import { predefinedNetwork } from "../../model/network/node-local-networks.js";
 import { serviceNetworks } from "../../model/service-spec.js";
+import { markOutdatedFiles } from "../../model/stacks/project-files.js";
+import { hasRunToEnd } from "../../model/stacks/runs-once.js";
+import { hasRunWell, withRanWell } from "../../model/updates/ran-well.js";
+import { type SafeRollback, safeRollback } from "../../model/updates/safe-rollback.js";
 import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";

@@ -8,7 +8,7 @@ import {
   TaskState,
   UpdateConfig_UpdateOrder as UpdateOrder,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { namesVolumes } from "../../model/volume-use.js";
+import { namesVolumes } from "../../model/volumes/volume-use.js";
 import { stateOf } from "../task-life.js";
 import { predecessorId } from "../task-succession.js";
 import { haveSameSpec } from "./dirty.js";

@@ -4,7 +4,7 @@
  */
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { isUnfinished } from "../../model/last-converged.js";
+import { isUnfinished } from "../../model/updates/last-converged.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isWanted, stateOf } from "../task-life.js";
 import type { Labels } from "./action.js";

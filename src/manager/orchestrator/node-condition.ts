@@ -3,7 +3,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability, type TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type Constraint, nodeMatches, parseConstraints } from "../../model/constraint.js";
-import { readinessOf } from "../../model/readiness.js";
+import { readinessOf } from "../../model/readiness/readiness.js";
 import { evictionReason } from "../eviction.js";
 import { isDrained, stateOf } from "../task-life.js";
 import type { ClusterContext } from "./slot.js";

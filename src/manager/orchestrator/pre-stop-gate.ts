@@ -2,11 +2,11 @@
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { answeredFailure, pauseMessage, pausesOnPreStop, preStopRequest } from "../../model/early-pre-stop.js";
+import { answeredFailure, pauseMessage, pausesOnPreStop, preStopRequest } from "../../model/hooks/early-pre-stop.js";
+import { hooksOf, hookText } from "../../model/hooks/lifecycle-hooks.js";
 import { hasFeature } from "../../model/labels/node-labels.js";
 import { PRE_STOP_FOR_LABEL } from "../../model/labels/task-label.js";
-import { hooksOf, hookText } from "../../model/lifecycle-hooks.js";
-import { readinessOf } from "../../model/readiness.js";
+import { readinessOf } from "../../model/readiness/readiness.js";
 import { type Action, desire, type Step } from "./action.js";
 import { isUp } from "./node-condition.js";
 import type { ClusterContext } from "./slot.js";

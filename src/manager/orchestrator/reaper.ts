@@ -1,7 +1,7 @@
 /** Pure functions that select the tasks that need not be kept any longer. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { hasFinished } from "../../model/runs-once.js";
+import { hasFinished } from "../../model/stacks/runs-once.js";
 import { isOver, isWanted, stateOf } from "../task-life.js";
 import { volumeDonor } from "../task-succession.js";
 import { restartRules, restarts } from "./restart.js";

@@ -2,11 +2,11 @@
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { preStopRequest } from "../../model/early-pre-stop.js";
 import { seriesLabels } from "../../model/failure-series.js";
+import { preStopRequest } from "../../model/hooks/early-pre-stop.js";
 import { EVICTED_LABEL, NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
-import { hasFinished } from "../../model/runs-once.js";
-import { PHRASE } from "../../model/sentences.js";
+import { hasFinished } from "../../model/stacks/runs-once.js";
+import { PHRASE } from "../../model/status/sentences.js";
 import { hasEnded, isOver, isWanted, stateOf } from "../task-life.js";
 import {
   isRebalanced,

@@ -2,8 +2,8 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { isUnfinished } from "../../model/last-converged.js";
 import { ownerName } from "../../model/sidecars.js";
+import { isUnfinished } from "../../model/updates/last-converged.js";
 import { isOver } from "../task-life.js";
 import type { Step } from "./action.js";
 import { jobSize } from "./job.js";

@@ -11,12 +11,12 @@ import {
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { durationMs, timestampMs } from "../../api/time.js";
-import { endedFromOutside } from "../../model/outside-ends.js";
+import { PRE_START_OF_LABEL } from "../../model/hooks/pre-start.js";
+import { drainAllowanceMs } from "../../model/network/service-traffic.js";
 import { DEFAULT_RESTART } from "../../model/policy-defaults.js";
-import { PRE_START_OF_LABEL } from "../../model/pre-start.js";
-import { PHRASE } from "../../model/sentences.js";
-import { drainAllowanceMs } from "../../model/service-traffic.js";
 import { ownerTaskId } from "../../model/sidecars.js";
+import { endedFromOutside } from "../../model/status/outside-ends.js";
+import { PHRASE } from "../../model/status/sentences.js";
 import { stopGraceMs } from "../../model/task-limits.js";
 import { evictionReason } from "../eviction.js";
 import { demandOf } from "../scheduler/demand.js";

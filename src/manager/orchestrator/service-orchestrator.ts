@@ -3,7 +3,7 @@
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { TimerQueue } from "../../async/timer-queue.js";
-import { hasBudget } from "../../model/members.js";
+import { hasBudget } from "../../model/budgets/members.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";

@@ -6,11 +6,11 @@
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { serviceRouting } from "../../model/http-routes.js";
+import { serviceRouting } from "../../model/ingress/http-routes.js";
+import { silentRoutedPorts } from "../../model/ingress/silent-routes.js";
 import { taskLabel } from "../../model/labels/task-label.js";
-import { drainTimeoutMs } from "../../model/service-traffic.js";
-import { silentRoutedPorts } from "../../model/silent-routes.js";
-import { atMostOneSetting } from "../../model/volume-use.js";
+import { drainTimeoutMs } from "../../model/network/service-traffic.js";
+import { atMostOneSetting } from "../../model/volumes/volume-use.js";
 import type { StoreEvent } from "../../store/change.js";
 import { evictionReason } from "../eviction.js";
 import { hasEnded, stateOf } from "../task-life.js";

@@ -3,11 +3,11 @@
 import type { Network, Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type Constraint, nodeMatches, parseConstraints } from "../../model/constraint.js";
-import { whyNotOnDocker } from "../../model/docker-limits.js";
-import { serviceRouting } from "../../model/http-routes.js";
+import { whyNotOnDocker } from "../../model/docker/docker-limits.js";
+import { serviceRouting } from "../../model/ingress/http-routes.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
-import { hasNativeIpv6 } from "../../model/native-ipv6.js";
-import { restrictsPorts } from "../../model/publish-label.js";
+import { hasNativeIpv6 } from "../../model/ports/native-ipv6.js";
+import { restrictsPorts } from "../../model/ports/publish-label.js";
 import { DirtyCheck } from "./dirty.js";
 import { iterationOf, specOf } from "./new-task.js";
 import type { SlotRules } from "./reconcile-slot.js";

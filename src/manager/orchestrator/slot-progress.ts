@@ -1,9 +1,9 @@
 /** Determines how far one slot is in an update. The functions are pure: the result follows from the slot's tasks and their marks. */
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { pausesOnPreStop } from "../../model/early-pre-stop.js";
-import { readinessOf } from "../../model/readiness.js";
-import { hasFinished } from "../../model/runs-once.js";
+import { pausesOnPreStop } from "../../model/hooks/early-pre-stop.js";
+import { readinessOf } from "../../model/readiness/readiness.js";
+import { hasFinished } from "../../model/stacks/runs-once.js";
 import { hasEnded, isWanted, stateOf } from "../task-life.js";
 import { isAnswering, isAvailable, isUp } from "./node-condition.js";
 import { mayRestart, wasInterrupted } from "./restart.js";

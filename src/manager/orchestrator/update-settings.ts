@@ -7,9 +7,9 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { durationMs } from "../../api/time.js";
-import { isPaused } from "../../model/last-converged.js";
 import { DEFAULT_UPDATE } from "../../model/policy-defaults.js";
-import { RELEASE_ROLLBACK } from "../../model/releases.js";
+import { RELEASE_ROLLBACK } from "../../model/stacks/releases.js";
+import { isPaused } from "../../model/updates/last-converged.js";
 import { progressDeadlineMs } from "./progress-deadline.js";
 
 export const DEPLOYMENT_ROLLBACK = "manually requested rollback after a failed deployment";

@@ -14,12 +14,12 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs, timestampOf } from "../../api/time.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
-import { serviceRouting } from "../../model/http-routes.js";
-import { hasLeftPrevious } from "../../model/last-converged.js";
-import { keptNoteIn } from "../../model/safe-rollback.js";
-import { PHRASE } from "../../model/sentences.js";
-import { silentRouteText, withRouteWait } from "../../model/silent-routes.js";
-import { volumeUses } from "../../model/volume-use.js";
+import { serviceRouting } from "../../model/ingress/http-routes.js";
+import { silentRouteText, withRouteWait } from "../../model/ingress/silent-routes.js";
+import { PHRASE } from "../../model/status/sentences.js";
+import { hasLeftPrevious } from "../../model/updates/last-converged.js";
+import { keptNoteIn } from "../../model/updates/safe-rollback.js";
+import { volumeUses } from "../../model/volumes/volume-use.js";
 import { acceptsTasks } from "../scheduler/node-entry.js";
 import { stateOf } from "../task-life.js";
 import { successorLabels } from "../task-succession.js";

@@ -1,7 +1,7 @@
 /** Steps, such as migrations, that run once before the tasks of a new version. */
 
-import { harmful } from "../../model/docker-limits.js";
-import { PRE_START_LABEL, PRE_START_LABELS, preStartLabel, stepsOf } from "../../model/pre-start.js";
+import { harmful } from "../../model/docker/docker-limits.js";
+import { PRE_START_LABEL, PRE_START_LABELS, preStartLabel, stepsOf } from "../../model/hooks/pre-start.js";
 import { CHOSEN } from "../control/hooks.js";
 import type { Feature } from "../feature.js";
 import { deferUntilStepsRan, pendingRun, saveRun } from "./pending-runs.js";

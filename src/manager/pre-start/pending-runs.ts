@@ -7,7 +7,7 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampOf } from "../../api/time.js";
-import { PRE_START_MESSAGE, type PreStartStep, stepsOf } from "../../model/pre-start.js";
+import { PRE_START_MESSAGE, type PreStartStep, stepsOf } from "../../model/hooks/pre-start.js";
 import { meaningOf } from "../../model/task-meaning.js";
 import type { StoreReader } from "../../store/tables.js";
 import { withoutPull } from "../orchestrator/dirty.js";

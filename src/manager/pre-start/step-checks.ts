@@ -1,7 +1,7 @@
 /** Checks the pre-start steps of a specification. Only steps that differ from those of the stored service can be refused. */
 
 import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { PRE_START_LABEL, PreStartError, preStartLabel, readPreStart } from "../../model/pre-start.js";
+import { PRE_START_LABEL, PreStartError, preStartLabel, readPreStart } from "../../model/hooks/pre-start.js";
 import { isJob } from "../../model/service-spec.js";
 import { containerOf } from "../../model/workload.js";
 import { invalidArgument, StatusError } from "../../rpc/status-error.js";

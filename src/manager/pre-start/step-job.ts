@@ -16,17 +16,17 @@ import {
   Mount_Type as MountType,
   RestartPolicy_RestartCondition as RestartCondition,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { hasSocketMark, SOCKET_MARK_LABEL } from "../../model/docker-socket.js";
-import { familiarText, parseImage, withDigest } from "../../model/image-reference.js";
+import { hasSocketMark, SOCKET_MARK_LABEL } from "../../model/docker/docker-socket.js";
+import { PRE_START_OF_LABEL, type PreStartStep } from "../../model/hooks/pre-start.js";
+import { familiarText, parseImage, withDigest } from "../../model/images/image-reference.js";
+import { IMAGE_IDS_LABEL } from "../../model/images/service-images.js";
 import { PRIVILEGED_LABEL, PULL_LABEL } from "../../model/labels/spec-labels.js";
 import { MAX_NAME_LENGTH } from "../../model/object-name.js";
-import { PRE_START_OF_LABEL, type PreStartStep } from "../../model/pre-start.js";
-import { isProcessLabel, withoutLabelEntries } from "../../model/process-labels.js";
+import { isProcessLabel, withoutLabelEntries } from "../../model/process/process-labels.js";
 import { ALLOW_LABEL, allowedIn } from "../../model/rehearsal.js";
-import { secretVariablesOf, variableEntries, variableLabels } from "../../model/secret-variables.js";
-import { IMAGE_IDS_LABEL } from "../../model/service-images.js";
-import { directoryOf, isPinnedDirectory, PIN_LABEL } from "../../model/volume-directories.js";
-import { PER_NODE, slotUser, VOLUME_SCOPE_LABEL, volumeBinding, volumeUses } from "../../model/volume-use.js";
+import { secretVariablesOf, variableEntries, variableLabels } from "../../model/secrets/secret-variables.js";
+import { directoryOf, isPinnedDirectory, PIN_LABEL } from "../../model/volumes/volume-directories.js";
+import { PER_NODE, slotUser, VOLUME_SCOPE_LABEL, volumeBinding, volumeUses } from "../../model/volumes/volume-use.js";
 import { processRuntime, readWorkload } from "../../model/workload.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { withPlatform } from "../cluster-images/admission.js";

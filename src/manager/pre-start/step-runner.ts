@@ -4,7 +4,7 @@ import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampOf } from "../../api/time.js";
 import { TimerQueue } from "../../async/timer-queue.js";
-import { preStartLabel, stepsOf } from "../../model/pre-start.js";
+import { preStartLabel, stepsOf } from "../../model/hooks/pre-start.js";
 import type { StoreEvent } from "../../store/change.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";

@@ -2,7 +2,7 @@
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { preStartLabel } from "../../model/pre-start.js";
+import { preStartLabel } from "../../model/hooks/pre-start.js";
 import type { StoreReader } from "../../store/tables.js";
 import { inVersionOf } from "../orchestrator/new-task.js";
 import { createdMs } from "../orchestrator/slot.js";

@@ -1,8 +1,8 @@
 /** The files of a Compose project in the mounts of its services. The manager checks the label, and agents unpack them. */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { PROJECT_FILE } from "../../model/docker-limits.js";
+import { PROJECT_FILE } from "../../model/docker/docker-limits.js";
 import { internalLabel } from "../../model/labels/label.js";
-import { hasProjectFiles, PROJECT_FILES_LABEL, projectFilesProblem } from "../../model/project-files.js";
+import { hasProjectFiles, PROJECT_FILES_LABEL, projectFilesProblem } from "../../model/stacks/project-files.js";
 import { containerOf } from "../../model/workload.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import { CHOSEN, type ServiceWrite } from "../control/hooks.js";

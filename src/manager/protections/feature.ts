@@ -1,7 +1,13 @@
 /** A service loses no protection unnoticed: the write is refused, or is a warning to its writer and an event. */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Writer } from "../../api/generated/tswarm/v1/service_images.js";
-import { type Loss, lossText, lostProtections, PROTECTION_LABELS, unmeantLoss } from "../../model/protections.js";
+import {
+  type Loss,
+  lossText,
+  lostProtections,
+  PROTECTION_LABELS,
+  unmeantLoss,
+} from "../../model/updates/protections.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { ServiceWrite } from "../control/hooks.js";

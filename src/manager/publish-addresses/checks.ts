@@ -1,8 +1,8 @@
 /** Refuses a restriction of published ports that would not hold. Only changes are checked. */
 import { isDeepStrictEqual } from "node:util";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { predefinedNetwork } from "../../model/node-local-networks.js";
-import { PUBLISH_LABEL, restrictionOf, restrictsPorts } from "../../model/publish-label.js";
+import { predefinedNetwork } from "../../model/network/node-local-networks.js";
+import { PUBLISH_LABEL, restrictionOf, restrictsPorts } from "../../model/ports/publish-label.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import { isSameEndpoint } from "../../model/task-meaning.js";
 import { invalidArgument } from "../../rpc/status-error.js";

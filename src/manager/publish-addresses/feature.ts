@@ -2,7 +2,7 @@
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode as PublishMode } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { RESTRICTED_PORTS } from "../../model/docker-limits.js";
+import { RESTRICTED_PORTS } from "../../model/docker/docker-limits.js";
 import {
   PUBLISH_LABEL,
   PUBLISH_LABELS,
@@ -11,8 +11,8 @@ import {
   publishingOf,
   restrictionOf,
   restrictsPorts,
-} from "../../model/publish-label.js";
-import { openingWarnings } from "../../model/publish-opening.js";
+} from "../../model/ports/publish-label.js";
+import { openingWarnings } from "../../model/ports/publish-opening.js";
 import { isSameEndpoint } from "../../model/task-meaning.js";
 import { type DryRun, WITH_ROLLBACK } from "../control/hooks.js";
 import { serviceOpenings } from "../events/service-events.js";

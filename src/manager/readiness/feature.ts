@@ -1,8 +1,8 @@
 /** Tasks that run without getting traffic, because they are unhealthy or not the primary. The manager checks the labels, and the agents apply them. */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { readinessLimits } from "../../model/docker-limits.js";
+import { readinessLimits } from "../../model/docker/docker-limits.js";
 import type { PlacedLabel } from "../../model/labels/label-faults.js";
-import { READINESS_LABELS } from "../../model/readiness-checks.js";
+import { READINESS_LABELS } from "../../model/readiness/readiness-checks.js";
 import { containerLabelOf } from "../../model/workload.js";
 import { checkLabels } from "../control/validation/service-labels.js";
 import type { Feature } from "../feature.js";

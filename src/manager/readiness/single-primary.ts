@@ -2,10 +2,10 @@
 
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { PrimariesService } from "../../api/generated/tswarm/v1/primaries.js";
-import { harmful } from "../../model/docker-limits.js";
+import { harmful } from "../../model/docker/docker-limits.js";
 import { taskLabel } from "../../model/labels/task-label.js";
-import { isSuperseded, readinessOf } from "../../model/readiness.js";
-import { hasSinglePrimary, SINGLE_PRIMARY_LABEL } from "../../model/readiness-checks.js";
+import { isSuperseded, readinessOf } from "../../model/readiness/readiness.js";
+import { hasSinglePrimary, SINGLE_PRIMARY_LABEL } from "../../model/readiness/readiness-checks.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import type { Transaction } from "../../store/transaction.js";
 import { taskAccess } from "../access/access-events.js";

@@ -4,7 +4,7 @@ import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/
 import { Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { attempt } from "../../async/attempt.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "../../model/constraint.js";
-import { slotUser, volumeUses } from "../../model/volume-use.js";
+import { slotUser, volumeUses } from "../../model/volumes/volume-use.js";
 import { readWorkload } from "../../model/workload.js";
 import type { StoreReader } from "../../store/tables.js";
 

@@ -12,8 +12,8 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/resource.js";
 import { type NetworkAttachmentConfig, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ContainerNetworksService } from "../../api/generated/tswarm/v1/attachment.js";
-import { contains, parseAddress, parseRange } from "../../model/address.js";
-import { isLanNetwork } from "../../model/lan-networks.js";
+import { contains, parseAddress, parseRange } from "../../model/network/address.js";
+import { isLanNetwork } from "../../model/network/lan-networks.js";
 import type { CallContext } from "../../rpc/server-call.js";
 import { invalidArgument, notFound, permissionDenied, resourceExhausted } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";

@@ -1,6 +1,6 @@
 /** Removes announcements of restarts that nobody has withdrawn, because tsctl was killed or the daemon has not come back. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { restartAnnouncement, withAnnouncement } from "../../model/restarts.js";
+import { restartAnnouncement, withAnnouncement } from "../../model/nodes/restarts.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";

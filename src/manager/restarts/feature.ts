@@ -1,6 +1,6 @@
 /** Stores the restarts that daemons announce, and removes what an interrupted `tsctl upgrade` has left. See docs/design/absent-daemons.md. */
 import { RestartsService } from "../../api/generated/tswarm/v1/restarts.js";
-import { BY_DAEMON, needsSteps, withAnnouncement, withOwnPeriod } from "../../model/restarts.js";
+import { BY_DAEMON, needsSteps, withAnnouncement, withOwnPeriod } from "../../model/nodes/restarts.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
 import type { Feature, FeatureContext } from "../feature.js";

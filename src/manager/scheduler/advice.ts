@@ -2,11 +2,11 @@
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeDescription } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { deniesHostAccess } from "../../model/host-access.js";
+import { encryptionAdvice } from "../../model/encryption/node-encryption.js";
 import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../../model/labels/node-labels.js";
 import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
-import { CONFIG_PLUGIN, LAN_DRIVERS } from "../../model/lan-networks.js";
-import { encryptionAdvice } from "../../model/node-encryption.js";
+import { CONFIG_PLUGIN, LAN_DRIVERS } from "../../model/network/lan-networks.js";
+import { deniesHostAccess } from "../../model/privileges/host-access.js";
 import type { ClusterState } from "./cluster-state.js";
 import { DOCKER, ENCRYPTION, HOST_ACCESS, PLUGINS, REHEARSAL } from "./filters.js";
 import { hasPlugin, type NeededPlugin } from "./plugins.js";

@@ -8,7 +8,7 @@ import { NodeSpec_Availability as Availability } from "../../api/generated/docke
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { compareTimes, timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { COLD_START_WAIT_MS } from "../../model/cold-start.js";
+import { COLD_START_WAIT_MS } from "../../model/nodes/cold-start.js";
 import type { StoreReader } from "../../store/tables.js";
 import { hasEnded, stateOf } from "../task-life.js";
 import { predecessorId } from "../task-succession.js";

@@ -5,10 +5,10 @@
 
 import { PortConfig_Protocol as Protocol } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { fitsPlatform, nodeMatches } from "../../model/constraint.js";
-import { deniesHostAccess } from "../../model/host-access.js";
+import { canEncrypt } from "../../model/encryption/node-encryption.js";
 import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
-import { canEncrypt } from "../../model/node-encryption.js";
-import { REFUSAL } from "../../model/sentences.js";
+import { deniesHostAccess } from "../../model/privileges/host-access.js";
+import { REFUSAL } from "../../model/status/sentences.js";
 import { portKey } from "../../store/tables.js";
 import type { NodeEntry } from "./node-entry.js";
 import { carriesIpv6, hasPlugins } from "./plugins.js";

@@ -3,8 +3,8 @@
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type GenericResource, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { faultyDisksOf, stopsWrites } from "../../model/disk-faults.js";
 import { DISK_PRESSURE_LABEL } from "../../model/labels/node-labels.js";
+import { faultyDisksOf, stopsWrites } from "../../model/nodes/disk-faults.js";
 import type { Demand } from "./demand.js";
 import { chooseGeneric, type GenericAmounts, GenericClaims, genericAmounts } from "./generic-resources.js";
 

@@ -1,7 +1,7 @@
 /** Keeps the cluster's state and the pending tasks up to date with the store, a little at a time. Events only tell which objects to read again. */
 
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { PIN_LABEL } from "../../model/volume-directories.js";
+import { PIN_LABEL } from "../../model/volumes/volume-directories.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";

@@ -13,10 +13,10 @@ import {
   type RebalanceRequest,
   type RebalanceResponse,
 } from "../../api/generated/tswarm/v1/planner.js";
-import { withKnownImages } from "../../model/service-images.js";
+import { withKnownImages } from "../../model/images/service-images.js";
 import { wantedTasks } from "../../model/service-spec.js";
-import { bindsData } from "../../model/unpinned-data.js";
-import { namesVolumes } from "../../model/volume-use.js";
+import { bindsData } from "../../model/volumes/unpinned-data.js";
+import { namesVolumes } from "../../model/volumes/volume-use.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { unary } from "../../rpc/server-call.js";
 import { invalidArgument, unavailable, unimplemented } from "../../rpc/status-error.js";

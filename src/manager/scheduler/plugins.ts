@@ -6,30 +6,30 @@ import {
   type NodeDescription,
   type PluginDescription,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { clusterImagesOfTask } from "../../model/cluster-images.js";
-import { hasComposeMeaning } from "../../model/compose-meaning.js";
-import { needsTswarmSocket, SOCKET_PLUGIN } from "../../model/docker-socket.js";
-import { pausesOnPreStop } from "../../model/early-pre-stop.js";
-import { namesGateway } from "../../model/extra-hosts.js";
-import { readHostPrivileges, wantedPrivileges } from "../../model/host-privileges.js";
-import { routeCapability } from "../../model/http-routes.js";
-import { taskTarget } from "../../model/http-targets.js";
-import { internalDnsOf } from "../../model/internal-dns.js";
-import { askedEgress } from "../../model/ipv6-egress.js";
+import { needsTswarmSocket, SOCKET_PLUGIN } from "../../model/docker/docker-socket.js";
+import { pausesOnPreStop } from "../../model/hooks/early-pre-stop.js";
+import { hasHooks } from "../../model/hooks/lifecycle-hooks.js";
+import { clusterImagesOfTask } from "../../model/images/cluster-images.js";
+import { routeCapability } from "../../model/ingress/http-routes.js";
+import { taskTarget } from "../../model/ingress/http-targets.js";
 import { type Feature, hasFeature, IPV6_LABEL, isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
 import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
 import { isOneOff } from "../../model/labels/task-label.js";
-import { CONFIG_PLUGIN, isLanNetwork, LAN_DRIVERS } from "../../model/lan-networks.js";
-import { hasHooks } from "../../model/lifecycle-hooks.js";
-import { hasNativeIpv6 } from "../../model/native-ipv6.js";
-import { predefinedNetwork } from "../../model/node-local-networks.js";
-import { hasProjectFiles } from "../../model/project-files.js";
-import { publishingOf, restrictsPorts } from "../../model/publish-label.js";
-import { hasSinglePrimary, usesReadiness } from "../../model/readiness-checks.js";
-import { hasSecretVariables } from "../../model/secret-variables.js";
+import { namesGateway } from "../../model/network/extra-hosts.js";
+import { internalDnsOf } from "../../model/network/internal-dns.js";
+import { askedEgress } from "../../model/network/ipv6-egress.js";
+import { CONFIG_PLUGIN, isLanNetwork, LAN_DRIVERS } from "../../model/network/lan-networks.js";
+import { predefinedNetwork } from "../../model/network/node-local-networks.js";
+import { hasNativeIpv6 } from "../../model/ports/native-ipv6.js";
+import { publishingOf, restrictsPorts } from "../../model/ports/publish-label.js";
+import { readHostPrivileges, wantedPrivileges } from "../../model/privileges/host-privileges.js";
+import { hasSinglePrimary, usesReadiness } from "../../model/readiness/readiness-checks.js";
+import { hasSecretVariables } from "../../model/secrets/secret-variables.js";
 import { ownerName } from "../../model/sidecars.js";
+import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
+import { hasProjectFiles } from "../../model/stacks/project-files.js";
 import { hasOwnedTmpfs } from "../../model/tmpfs-options.js";
-import { PIN_LABEL } from "../../model/volume-directories.js";
+import { PIN_LABEL } from "../../model/volumes/volume-directories.js";
 import { readWorkload, runtimeName } from "../../model/workload.js";
 
 export interface NeededPlugin {

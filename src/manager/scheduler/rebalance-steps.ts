@@ -10,7 +10,7 @@ import { durationMs, timestampMs } from "../../api/time.js";
 import { REBALANCE_LABEL } from "../../model/labels/spec-labels.js";
 import { DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { isScheduled } from "../../model/schedules/labels.js";
-import { namesVolumes } from "../../model/volume-use.js";
+import { namesVolumes } from "../../model/volumes/volume-use.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Transaction } from "../../store/transaction.js";
 import { whyBudgetWaits } from "../budget.js";

@@ -3,12 +3,12 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Platform } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type Constraint, ConstraintError, parseConstraints } from "../../model/constraint.js";
-import { whyNotOnDocker } from "../../model/docker-limits.js";
-import { hostAccessOf } from "../../model/host-access.js";
-import { taskTarget } from "../../model/http-targets.js";
-import { hasNativeIpv6 } from "../../model/native-ipv6.js";
-import { ENCRYPTIONS, type Encryption, encryptionOf } from "../../model/network-encryption.js";
-import { publishingOf, restrictsPorts } from "../../model/publish-label.js";
+import { whyNotOnDocker } from "../../model/docker/docker-limits.js";
+import { ENCRYPTIONS, type Encryption, encryptionOf } from "../../model/encryption/network-encryption.js";
+import { taskTarget } from "../../model/ingress/http-targets.js";
+import { hasNativeIpv6 } from "../../model/ports/native-ipv6.js";
+import { publishingOf, restrictsPorts } from "../../model/ports/publish-label.js";
+import { hostAccessOf } from "../../model/privileges/host-access.js";
 import { confinementObstacle, rehearsalOf, rehearsalRefusal } from "../../model/rehearsal.js";
 import { type Demand, demandOf } from "./demand.js";
 import { type GenericAmounts, genericAmounts } from "./generic-resources.js";

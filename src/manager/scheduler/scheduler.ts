@@ -6,7 +6,7 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { COLD_START_REASON } from "../../model/cold-start.js";
+import { COLD_START_REASON } from "../../model/nodes/cold-start.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";

@@ -1,7 +1,7 @@
 /** Jobs that run on a schedule. */
 
 import { SchedulesService } from "../../api/generated/tswarm/v1/schedules.js";
-import { harmful } from "../../model/docker-limits.js";
+import { harmful } from "../../model/docker/docker-limits.js";
 import { hasSchedule, runsOnSchedule, SCHEDULE_LABEL, TIMEOUT_LABEL } from "../../model/schedules/labels.js";
 import { SCHEDULE_LABELS } from "../../model/schedules/schedule.js";
 import type { Feature } from "../feature.js";

@@ -1,6 +1,6 @@
 /** Environment variables that take their values from secrets. The manager checks them, and the agents fill them in. */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { SECRET_VARIABLE } from "../../model/docker-limits.js";
+import { SECRET_VARIABLE } from "../../model/docker/docker-limits.js";
 import {
   hasSecretVariables,
   SECRET_ENV_LABELS,
@@ -8,7 +8,7 @@ import {
   secretVariablesOf,
   valueProblem,
   variableProblem,
-} from "../../model/secret-variables.js";
+} from "../../model/secrets/secret-variables.js";
 import { readWorkload } from "../../model/workload.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";

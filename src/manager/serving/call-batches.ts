@@ -12,7 +12,7 @@ import type {
   CallResult,
   ResultBatch,
 } from "../../api/generated/tswarm/v1/calls.js";
-import { AUTHOR_KEY, decodeAuthor } from "../../model/author.js";
+import { AUTHOR_KEY, decodeAuthor } from "../../model/history/author.js";
 import type { Method, RawService } from "../../rpc/proxy/raw-service.js";
 import {
   bidirectional,

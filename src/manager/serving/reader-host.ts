@@ -3,8 +3,8 @@ import type { MethodDefinition, Server } from "@grpc/grpc-js";
 import { type Object as WatchedObject, WatchService } from "../../api/generated/docker/swarmkit/v1/watch.js";
 import { type FieldChange, HistoryService } from "../../api/generated/tswarm/v1/history.js";
 import { IngressService, IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
-import { HIDDEN } from "../../model/hidden-values.js";
-import { viewerChange } from "../../model/viewer-forms.js";
+import { HIDDEN } from "../../model/secrets/hidden-values.js";
+import { viewerChange } from "../../model/secrets/viewer-forms.js";
 
 type Host = Pick<Server, "addService">;
 type Serialize = (response: unknown) => Buffer;

@@ -1,11 +1,11 @@
 /** Decides whether a service may be a sidecar, or stay an owner. The functions are pure. */
 
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { mayAdministerNetwork, readHostPrivileges } from "../../model/host-privileges.js";
-import { serviceRouting } from "../../model/http-routes.js";
-import { askedEgress } from "../../model/ipv6-egress.js";
-import { predefinedNetwork } from "../../model/node-local-networks.js";
-import { stepsOf } from "../../model/pre-start.js";
+import { stepsOf } from "../../model/hooks/pre-start.js";
+import { serviceRouting } from "../../model/ingress/http-routes.js";
+import { askedEgress } from "../../model/network/ipv6-egress.js";
+import { predefinedNetwork } from "../../model/network/node-local-networks.js";
+import { mayAdministerNetwork, readHostPrivileges } from "../../model/privileges/host-privileges.js";
 import { isJob, serviceNetworks } from "../../model/service-spec.js";
 import { ownerName } from "../../model/sidecars.js";
 import { containerOf, readWorkload } from "../../model/workload.js";

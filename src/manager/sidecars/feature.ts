@@ -1,5 +1,5 @@
 /** Services whose tasks run in the sandboxes of another service, such as an application behind a VPN client. */
-import { SIDECAR } from "../../model/docker-limits.js";
+import { SIDECAR } from "../../model/docker/docker-limits.js";
 import { ownerName, SIDECAR_LABELS } from "../../model/sidecars.js";
 import { CHOSEN } from "../control/hooks.js";
 import type { Feature } from "../feature.js";

@@ -2,9 +2,9 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { networkOfNode } from "../../model/node-local-networks.js";
-import { PHRASE } from "../../model/sentences.js";
+import { networkOfNode } from "../../model/network/node-local-networks.js";
 import { ownerName, ownerTaskId } from "../../model/sidecars.js";
+import { PHRASE } from "../../model/status/sentences.js";
 import type { StoreReader } from "../../store/tables.js";
 import { evictionReason } from "../eviction.js";
 import { serviceName } from "../names.js";

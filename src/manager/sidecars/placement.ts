@@ -4,7 +4,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { Placement, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { SANDBOX_OF_LABEL } from "../../model/labels/task-label.js";
 import { ownerName } from "../../model/sidecars.js";
-import { volumeUses } from "../../model/volume-use.js";
+import { volumeUses } from "../../model/volumes/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
 import { nodeNameOf } from "../names.js";
 import { newTask } from "../orchestrator/new-task.js";

@@ -1,6 +1,6 @@
-/** Gives the services that Docker's leaders have stored the mark by which their containers get tswarm's socket; see `src/model/docker-socket.ts`. */
+/** Gives the services that Docker's leaders have stored the mark by which their containers get tswarm's socket; see `src/model/docker/docker-socket.ts`. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { expectsSwarmSocket, hasSocketMark, withSocketMark } from "../../model/docker-socket.js";
+import { expectsSwarmSocket, hasSocketMark, withSocketMark } from "../../model/docker/docker-socket.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";

@@ -1,6 +1,6 @@
 /** Containers that mount Docker's socket get tswarm's, or one that only reads. */
-import { READ_ONLY_SOCKET } from "../../model/docker-limits.js";
-import { readsSocketOnly, SOCKET_LABELS, withSocketMark } from "../../model/docker-socket.js";
+import { READ_ONLY_SOCKET } from "../../model/docker/docker-limits.js";
+import { readsSocketOnly, SOCKET_LABELS, withSocketMark } from "../../model/docker/docker-socket.js";
 import { WRITTEN } from "../control/hooks.js";
 import type { Feature } from "../feature.js";
 import { markDockerServices } from "./docker-sockets.js";

@@ -2,8 +2,8 @@
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type FindUsersResponse, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { ENGINE_LABEL, LISTENERS_LABEL } from "../../model/labels/node-labels.js";
-import { portKey } from "../../model/publish-label.js";
-import { newlyWritten } from "../../model/standalone-containers.js";
+import { portKey } from "../../model/ports/publish-label.js";
+import { newlyWritten } from "../../model/volumes/standalone-containers.js";
 import { failedPrecondition, StatusError } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
 import { forEachNode, type NodeCaller } from "../access/own-call.js";

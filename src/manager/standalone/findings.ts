@@ -8,11 +8,11 @@ import {
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { FindUsersResponse } from "../../api/generated/tswarm/v1/volumes.js";
-import { hasComposeMeaning } from "../../model/compose-meaning.js";
 import { nodeMatches } from "../../model/constraint.js";
-import { describeShadowedPort } from "../../model/host-listeners.js";
 import { stackOf } from "../../model/labels/stack-labels.js";
-import { portKey, restrictionOf } from "../../model/publish-label.js";
+import { describeShadowedPort } from "../../model/ports/host-listeners.js";
+import { portKey, restrictionOf } from "../../model/ports/publish-label.js";
+import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import {
   isRival,
   newlyPublished,
@@ -21,8 +21,8 @@ import {
   rivalText,
   type WrittenVolume,
   writtenText,
-} from "../../model/standalone-containers.js";
-import { volumeBinding } from "../../model/volume-use.js";
+} from "../../model/volumes/standalone-containers.js";
+import { volumeBinding } from "../../model/volumes/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { SpecChange } from "../control/hooks.js";
 import { hostnameOf } from "../names.js";

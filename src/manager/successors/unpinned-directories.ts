@@ -1,10 +1,10 @@
 /** Keeps a renamed database from starting on another node than that of its bind mount, which has no pin to follow. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { nodeMatches } from "../../model/constraint.js";
-import { clashes, serverVolumes } from "../../model/database-servers.js";
-import { unpinnedBinds } from "../../model/unpinned-data.js";
-import { PIN_LABEL } from "../../model/volume-directories.js";
-import { PER_NODE, runsOneServer, slotUser, VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
+import { clashes, serverVolumes } from "../../model/volumes/database-servers.js";
+import { unpinnedBinds } from "../../model/volumes/unpinned-data.js";
+import { PIN_LABEL } from "../../model/volumes/volume-directories.js";
+import { PER_NODE, runsOneServer, slotUser, VOLUME_SCOPE_LABEL } from "../../model/volumes/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
 import { nodeNameOf } from "../names.js";
 import { acceptsTasks } from "../scheduler/node-entry.js";

@@ -1,5 +1,5 @@
 /** A tmpfs that belongs to another user than root. */
-import { OWNED_TMPFS } from "../../model/docker-limits.js";
+import { OWNED_TMPFS } from "../../model/docker/docker-limits.js";
 import { hasOwnedTmpfs } from "../../model/tmpfs-options.js";
 import { readWorkload } from "../../model/workload.js";
 import type { Feature } from "../feature.js";

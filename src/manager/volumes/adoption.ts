@@ -5,8 +5,8 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumeCopy_Kind as CopyKind, VolumeCopy, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { isMadeByDocker } from "../../model/labels/task-label.js";
-import { PIN_LABEL, pinnedTargets } from "../../model/volume-directories.js";
-import { namesVolumes, type VolumeUse, volumeBinding, volumeUses } from "../../model/volume-use.js";
+import { PIN_LABEL, pinnedTargets } from "../../model/volumes/volume-directories.js";
+import { namesVolumes, type VolumeUse, volumeBinding, volumeUses } from "../../model/volumes/volume-use.js";
 import { readWorkload } from "../../model/workload.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";

@@ -4,7 +4,7 @@ import { VolumePin_Doubt as Doubt, type VolumePin } from "../../api/generated/ts
 import { type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
-import { directoryOf } from "../../model/volume-directories.js";
+import { directoryOf } from "../../model/volumes/volume-directories.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Store } from "../../store/store.js";

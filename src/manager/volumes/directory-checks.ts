@@ -2,9 +2,9 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { deniesHostAccess } from "../../model/host-access.js";
+import { PRE_START_OF_LABEL } from "../../model/hooks/pre-start.js";
 import { hasFeature } from "../../model/labels/node-labels.js";
-import { PRE_START_OF_LABEL } from "../../model/pre-start.js";
+import { deniesHostAccess } from "../../model/privileges/host-access.js";
 import {
   cleanPath,
   createdDirectories,
@@ -15,7 +15,7 @@ import {
   isWithin,
   PIN_LABEL,
   pinnedTargets,
-} from "../../model/volume-directories.js";
+} from "../../model/volumes/volume-directories.js";
 import {
   PER_NODE,
   slotUser,
@@ -23,7 +23,7 @@ import {
   VOLUME_SCOPE_LABEL,
   volumeBinding,
   volumeUses,
-} from "../../model/volume-use.js";
+} from "../../model/volumes/volume-use.js";
 import { readWorkload } from "../../model/workload.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";

@@ -1,7 +1,7 @@
 /** Directories of hosts as pinned volumes. The feature of volumes treats them as any other; this one checks the label, and keeps it from older managers. */
-import { harmful } from "../../model/docker-limits.js";
+import { harmful } from "../../model/docker/docker-limits.js";
 import { serviceLabel } from "../../model/labels/label.js";
-import { PIN_LABEL } from "../../model/volume-directories.js";
+import { PIN_LABEL } from "../../model/volumes/volume-directories.js";
 import { CHOSEN } from "../control/hooks.js";
 import type { Feature } from "../feature.js";
 import { checkPinLabel } from "./directory-checks.js";

@@ -11,7 +11,7 @@ import type {
 } from "../../api/generated/tswarm/v1/drains.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
 import { ownerName } from "../../model/sidecars.js";
-import { volumeUses } from "../../model/volume-use.js";
+import { volumeUses } from "../../model/volumes/volume-use.js";
 import { failedPrecondition, StatusError } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";

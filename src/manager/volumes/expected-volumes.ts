@@ -2,9 +2,14 @@
 import { Service, type Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { type JoinedVolumes, joinedMembers, joinVolumes, type SpecifiedService } from "../../model/joined-volumes.js";
 import { STACK_IMAGE_LABEL, stackOf } from "../../model/labels/stack-labels.js";
-import { namesVolumes, tasksAtOnce, volumeBinding } from "../../model/volume-use.js";
+import {
+  type JoinedVolumes,
+  joinedMembers,
+  joinVolumes,
+  type SpecifiedService,
+} from "../../model/volumes/joined-volumes.js";
+import { namesVolumes, tasksAtOnce, volumeBinding } from "../../model/volumes/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
 import { DEPLOYMENTS, runningPlans } from "../deployments/records.js";
 import { serviceName } from "../names.js";

@@ -3,8 +3,8 @@
 import { DrainsService } from "../../api/generated/tswarm/v1/drains.js";
 import { VolumeNeedsService } from "../../api/generated/tswarm/v1/volume_needs.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { harmful } from "../../model/docker-limits.js";
-import { AT_MOST_ONE_LABEL, atMostOneSetting, VOLUME_LABELS } from "../../model/volume-use.js";
+import { harmful } from "../../model/docker/docker-limits.js";
+import { AT_MOST_ONE_LABEL, atMostOneSetting, VOLUME_LABELS } from "../../model/volumes/volume-use.js";
 import type { StoreEvent } from "../../store/change.js";
 import { RUNS } from "../backups/records.js";
 import { RESTORES } from "../backups/restore-records.js";

@@ -10,7 +10,7 @@ import {
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { timestampMs, timestampOf } from "../../api/time.js";
 import { taskName } from "../../model/labels/task-label.js";
-import { OLD_COPY_KEPT_MS } from "../../model/volume-needs.js";
+import { OLD_COPY_KEPT_MS } from "../../model/volumes/volume-needs.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { NodeCaller } from "../access/own-call.js";

@@ -5,9 +5,9 @@ import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmk
 import { VolumeMove, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampOf } from "../../api/time.js";
 import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
-import { siblingRefusal } from "../../model/sibling-refusal.js";
-import { directoryOf, movingByRestore } from "../../model/volume-directories.js";
-import { VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
+import { siblingRefusal } from "../../model/volumes/sibling-refusal.js";
+import { directoryOf, movingByRestore } from "../../model/volumes/volume-directories.js";
+import { VOLUME_SCOPE_LABEL } from "../../model/volumes/volume-use.js";
 import { failedPrecondition, notFound, resourceExhausted } from "../../rpc/status-error.js";
 import { type StoreReader, slotKey } from "../../store/tables.js";
 import { hostnameOf, nodeNameOf } from "../names.js";

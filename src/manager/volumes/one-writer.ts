@@ -3,9 +3,9 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumeCopy_Kind as CopyKind, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { compareTimes } from "../../api/time.js";
-import { clashes, isOneCopy, type ServerVolume, serverVolumes } from "../../model/database-servers.js";
 import { EVICTED_LABEL, EXCLUSIVE_LABEL, OWN_COPY_LABEL } from "../../model/labels/task-label.js";
-import { runsOneServer, tasksAtOnce, type VolumeUse, volumeUses } from "../../model/volume-use.js";
+import { clashes, isOneCopy, type ServerVolume, serverVolumes } from "../../model/volumes/database-servers.js";
+import { runsOneServer, tasksAtOnce, type VolumeUse, volumeUses } from "../../model/volumes/volume-use.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";
 import { createdMs } from "../orchestrator/slot.js";
 import { hasEnded, isOnNode, isWanted, stateOf } from "../task-life.js";

@@ -10,7 +10,7 @@ import {
 } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { taskLabel } from "../../model/labels/task-label.js";
-import { directoryOf, movingByRestore } from "../../model/volume-directories.js";
+import { directoryOf, movingByRestore } from "../../model/volumes/volume-directories.js";
 import { failedPrecondition, notFound } from "../../rpc/status-error.js";
 import type { RandomBytes } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";

@@ -10,7 +10,7 @@ import {
 import type { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
 import { nodeMatches } from "../../model/constraint.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
-import { type VolumeUse, volumeBinding, volumeKind, volumeUses } from "../../model/volume-use.js";
+import { type VolumeUse, volumeBinding, volumeKind, volumeUses } from "../../model/volumes/volume-use.js";
 import { type StoreReader, slotKey } from "../../store/tables.js";
 import { nodeNameOf, serviceName } from "../names.js";
 import { acceptsTasks } from "../scheduler/node-entry.js";

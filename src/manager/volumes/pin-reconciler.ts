@@ -5,7 +5,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumeCopy_Kind as CopyKind, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { namesVolumes, tasksAtOnce, volumeUses } from "../../model/volume-use.js";
+import { namesVolumes, tasksAtOnce, volumeUses } from "../../model/volumes/volume-use.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Store } from "../../store/store.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";

@@ -9,12 +9,12 @@ import {
   type VolumePin,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampMs, utcText } from "../../api/time.js";
+import { PRE_START_OF_LABEL } from "../../model/hooks/pre-start.js";
 import { ENGINE_PROBLEM_LABEL, ENGINE_UNPROVEN } from "../../model/labels/node-labels.js";
-import { PRE_START_OF_LABEL } from "../../model/pre-start.js";
-import { PHRASE, REFUSAL } from "../../model/sentences.js";
+import { PHRASE, REFUSAL } from "../../model/status/sentences.js";
 import { formatBytes } from "../../model/text/format.js";
-import { directoryOf } from "../../model/volume-directories.js";
-import { AT_MOST_ONE_LABEL } from "../../model/volume-use.js";
+import { directoryOf } from "../../model/volumes/volume-directories.js";
+import { AT_MOST_ONE_LABEL } from "../../model/volumes/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
 import { hostnameOf, nodeNameOf } from "../names.js";
 import { isWanted } from "../task-life.js";

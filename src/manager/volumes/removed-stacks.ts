@@ -1,7 +1,7 @@
 /** Notes in the pins of a removed stack which application it ran, since nothing else is left of it. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { stackOf } from "../../model/labels/stack-labels.js";
-import { applicationOf } from "../../model/stack-application.js";
+import { applicationOf } from "../../model/stacks/stack-application.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Store } from "../../store/store.js";
 import type { Selector } from "../../store/watch-hub.js";

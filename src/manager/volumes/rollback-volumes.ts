@@ -3,8 +3,14 @@ import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Release } from "../../api/generated/tswarm/v1/releases.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { EMPTY_VOLUMES_FLAG } from "../../model/releases.js";
-import { PER_NODE, tasksAtOnce, VOLUME_SCOPE_LABEL, type VolumeUse, volumeBinding } from "../../model/volume-use.js";
+import { EMPTY_VOLUMES_FLAG } from "../../model/stacks/releases.js";
+import {
+  PER_NODE,
+  tasksAtOnce,
+  VOLUME_SCOPE_LABEL,
+  type VolumeUse,
+  volumeBinding,
+} from "../../model/volumes/volume-use.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import type { NewEvent } from "../../store/cause.js";
 import type { Store } from "../../store/store.js";

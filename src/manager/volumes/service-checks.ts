@@ -5,7 +5,7 @@ import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { CheckServiceRequest } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { labelsOfService } from "../../model/labels/label-faults.js";
-import { namesVolumes } from "../../model/volume-use.js";
+import { namesVolumes } from "../../model/volumes/volume-use.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import { emptyVolumeWarnings } from "../backups/empty-volume-warnings.js";
 import { backupWarnings } from "../backups/label-checks.js";

@@ -5,8 +5,8 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import { Mount_Type as MountType, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
-import { hostnamesText } from "../../model/load-balancing.js";
-import { directoryOf, PIN_LABEL } from "../../model/volume-directories.js";
+import { hostnamesText } from "../../model/network/load-balancing.js";
+import { directoryOf, PIN_LABEL } from "../../model/volumes/volume-directories.js";
 import {
   PER_NODE,
   slotUser,
@@ -15,7 +15,7 @@ import {
   type VolumeUse,
   volumeBinding,
   volumeUses,
-} from "../../model/volume-use.js";
+} from "../../model/volumes/volume-use.js";
 import { readWorkload } from "../../model/workload.js";
 import { Overlay } from "../../store/overlay.js";
 import type { StoreReader } from "../../store/tables.js";

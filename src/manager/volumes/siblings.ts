@@ -1,8 +1,8 @@
 /** Keeps the members of a service or group apart: replicas with volumes of their own, which a node's failure must not take together. */
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { budgetServices } from "../../model/member-budget.js";
-import { groupOf } from "../../model/members.js";
+import { budgetServices } from "../../model/budgets/member-budget.js";
+import { groupOf } from "../../model/budgets/members.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isRestoring, RESTORES } from "../backups/restore-records.js";
 import { serviceName } from "../names.js";

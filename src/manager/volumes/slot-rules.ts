@@ -2,9 +2,15 @@
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { UpdateConfig_UpdateOrder as UpdateOrder } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { serverVolumes } from "../../model/database-servers.js";
-import { isUnpinned } from "../../model/joined-volumes.js";
-import { atMostOneSetting, slotUser, type VolumeUse, volumeBinding, volumeUses } from "../../model/volume-use.js";
+import { serverVolumes } from "../../model/volumes/database-servers.js";
+import { isUnpinned } from "../../model/volumes/joined-volumes.js";
+import {
+  atMostOneSetting,
+  slotUser,
+  type VolumeUse,
+  volumeBinding,
+  volumeUses,
+} from "../../model/volumes/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { SlotVolumes } from "../orchestrator/task-hooks.js";
 import { KEPT_START_FIRST, PINS } from "./records.js";

@@ -10,7 +10,7 @@ import {
   type VolumeListResponse,
 } from "../../api/generated/tswarm/v1/volumes.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
-import { directoryOf } from "../../model/volume-directories.js";
+import { directoryOf } from "../../model/volumes/volume-directories.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
 import type { NodeCaller } from "../access/own-call.js";

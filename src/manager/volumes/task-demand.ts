@@ -2,7 +2,6 @@
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { VolumeCopy_Kind as CopyKind, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { serverVolumes } from "../../model/database-servers.js";
 import {
   EXCLUSIVE_LABEL,
   EXISTING_VOLUMES_LABEL,
@@ -10,7 +9,8 @@ import {
   taskLabel,
   VOLUMES_FROM_LABEL,
 } from "../../model/labels/task-label.js";
-import { bindsData } from "../../model/unpinned-data.js";
+import { serverVolumes } from "../../model/volumes/database-servers.js";
+import { bindsData } from "../../model/volumes/unpinned-data.js";
 import {
   AT_MOST_ONE_LABEL,
   atMostOneSetting,
@@ -18,7 +18,7 @@ import {
   type VolumeUse,
   volumeBinding,
   volumeUses,
-} from "../../model/volume-use.js";
+} from "../../model/volumes/volume-use.js";
 import { nameKey, type StoreReader, taskSlotKey } from "../../store/tables.js";
 import { nodeNameOf, serviceName } from "../names.js";
 import type { RecordWriter } from "../resource-records.js";

@@ -2,11 +2,11 @@
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { hasFinished } from "../../model/runs-once.js";
-import { drainAllowanceMs, drainTimeoutMs } from "../../model/service-traffic.js";
+import { drainAllowanceMs, drainTimeoutMs } from "../../model/network/service-traffic.js";
 import { ownerTaskId } from "../../model/sidecars.js";
+import { hasFinished } from "../../model/stacks/runs-once.js";
 import { stopGraceMs } from "../../model/task-limits.js";
-import { namesVolumes, slotUser, type VolumeUse, volumeBinding, volumeUses } from "../../model/volume-use.js";
+import { namesVolumes, slotUser, type VolumeUse, volumeBinding, volumeUses } from "../../model/volumes/volume-use.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import { type StoreReader, slotKey } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";

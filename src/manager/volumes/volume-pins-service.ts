@@ -12,8 +12,8 @@ import {
   type StartMoveResponse,
   VolumePinsService,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { volumeNameProblem } from "../../model/volume-name.js";
-import { pruneNeeds, volumeNeeds } from "../../model/volume-needs.js";
+import { volumeNameProblem } from "../../model/volumes/volume-name.js";
+import { pruneNeeds, volumeNeeds } from "../../model/volumes/volume-needs.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import { newObjectId } from "../../store/object-id.js";

@@ -2,9 +2,9 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import type { JoinedVolumes } from "../../model/joined-volumes.js";
-import { bindsData } from "../../model/unpinned-data.js";
-import { namesVolumes, volumeUses } from "../../model/volume-use.js";
+import type { JoinedVolumes } from "../../model/volumes/joined-volumes.js";
+import { bindsData } from "../../model/volumes/unpinned-data.js";
+import { namesVolumes, volumeUses } from "../../model/volumes/volume-use.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";
 import { TARGETS } from "../backups/records.js";
 import { PROXY_NODES } from "../ingress/proxy-nodes.js";

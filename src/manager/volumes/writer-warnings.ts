@@ -1,8 +1,8 @@
 /** Says beforehand where a specification could give a volume two writers, or makes tasks wait to prevent that. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { VolumeCopy_Kind as CopyKind } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { isOneCopy, serverVolumes } from "../../model/database-servers.js";
-import { directoryOf } from "../../model/volume-directories.js";
+import { isOneCopy, serverVolumes } from "../../model/volumes/database-servers.js";
+import { directoryOf } from "../../model/volumes/volume-directories.js";
 import {
   AT_MOST_ONE_LABEL,
   atMostOneSetting,
@@ -10,7 +10,7 @@ import {
   slotUser,
   tasksAtOnce,
   volumeUses,
-} from "../../model/volume-use.js";
+} from "../../model/volumes/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
 import { PINS } from "./records.js";
 import { isExclusive, startsFirst, writtenPins } from "./slot-rules.js";

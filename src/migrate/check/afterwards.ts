@@ -4,8 +4,8 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import { serviceName } from "../../client/objects.js";
 import { dockerLimitsOf } from "../../manager/feature-use.js";
 import { FEATURES } from "../../manager/features.js";
-import { chosenSocket, isSocketMount } from "../../model/docker-socket.js";
-import { restrictionOf } from "../../model/publish-label.js";
+import { chosenSocket, isSocketMount } from "../../model/docker/docker-socket.js";
+import { restrictionOf } from "../../model/ports/publish-label.js";
 import { isCronjobScheduler } from "../../model/schedules/cronjob-labels.js";
 import { containerOf } from "../../model/workload.js";
 import { type Finding, refusal, warning } from "./findings.js";

@@ -7,7 +7,7 @@ import type { ReturningHost } from "../../manager/feature-use.js";
 import { dockerLimitsOf, usesOf } from "../../manager/feature-use.js";
 import { FEATURES } from "../../manager/features.js";
 import { isOnNode, isWanted } from "../../manager/task-life.js";
-import { clusterLimits, type DockerLimit, networkLimits } from "../../model/docker-limits.js";
+import { clusterLimits, type DockerLimit, networkLimits } from "../../model/docker/docker-limits.js";
 import { pinOf } from "../bound-volumes.js";
 import { hostsOf, isManager } from "../order.js";
 import type { Survey } from "../survey.js";

@@ -2,7 +2,12 @@
 import { ignoreGone } from "../../agent/engine/engine-error.js";
 import { readGatewayChoice, settledGatewaySubnet } from "../../agent/gateway/choice.js";
 import { observeEngine, observeHost } from "../../agent/gateway/observe-host.js";
-import { CHOOSE_GATEWAY, chooseGatewaySubnet, gatewayCapacity, gatewayClashes } from "../../model/gateway-subnet.js";
+import {
+  CHOOSE_GATEWAY,
+  chooseGatewaySubnet,
+  gatewayCapacity,
+  gatewayClashes,
+} from "../../model/network/gateway-subnet.js";
 import type { ThisHost } from "../this-host.js";
 import { type Finding, refusal, warning } from "./findings.js";
 import { DOCKER_BRIDGE } from "./firewall/facts.js";

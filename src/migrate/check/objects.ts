@@ -24,12 +24,12 @@ import { checkNamedTemplates, checkServiceTemplates } from "../../manager/contro
 import { problemsOf } from "../../manager/control/validation/without-effect.js";
 import { isDockerManager } from "../../manager/docker-support.js";
 import { FEATURES } from "../../manager/features.js";
-import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
-import { networkLimits } from "../../model/docker-limits.js";
-import { IGNORED_BY_DOCKER } from "../../model/ignored-by-docker.js";
+import { networkLimits } from "../../model/docker/docker-limits.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
-import { predefinedNetwork } from "../../model/node-local-networks.js";
+import { DEFAULT_DATA_PATH_PORT } from "../../model/network/data-path.js";
+import { predefinedNetwork } from "../../model/network/node-local-networks.js";
 import { serviceNetworks } from "../../model/service-spec.js";
+import { IGNORED_BY_DOCKER } from "../../model/stacks/ignored-by-docker.js";
 import { settingsWithoutEffect } from "../../model/without-effect.js";
 import { readWorkload } from "../../model/workload.js";
 import { StatusError } from "../../rpc/status-error.js";

@@ -1,9 +1,9 @@
 /** The labels that say how a volume is backed up. They are on a service, for all of its volumes, or on a volume in its mount. The module is pure. */
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Retention } from "../../api/generated/tswarm/v1/restic.js";
+import { PRE_START_OF_LABEL } from "../hooks/pre-start.js";
 import { type Label, serviceLabel } from "../labels/label.js";
 import { labelFaults, labelsAt } from "../labels/label-faults.js";
-import { PRE_START_OF_LABEL } from "../pre-start.js";
 import { jsonOf } from "../text/decode.js";
 import { readWorkload } from "../workload.js";
 import { BackupSettingError } from "./setting-error.js";

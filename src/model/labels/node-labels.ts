@@ -31,7 +31,7 @@ export const ENGINE_UNPROVEN = "the Docker Engine has not run a test container y
 
 /** What the node's disk has left, "less than 64 MiB free", while that is too little for tasks to start; absent otherwise. */
 export const DISK_PRESSURE_LABEL = "tswarm.disk-pressure";
-/** The file systems that are nearly full, full or read-only, as JSON (see src/model/disk-faults.ts); absent where there are none. */
+/** The file systems that are nearly full, full or read-only, as JSON (see src/model/nodes/disk-faults.ts); absent where there are none. */
 export const DISK_FAULTS_LABEL = "tswarm.disk-faults";
 
 /** The running tasks whose anonymous volumes hold files, as JSON: {"TASK-ID":["/data"]}; absent where there are none. */

@@ -1,9 +1,9 @@
 /** Translates the labels of swarm-cronjob into those of a schedule. The module is pure. */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { RestartPolicy_RestartCondition as RestartCondition } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { parseImage } from "../image-reference.js";
+import { PRE_START_LABEL, stepsOf } from "../hooks/pre-start.js";
+import { parseImage } from "../images/image-reference.js";
 import { DEFAULT_RESTART } from "../policy-defaults.js";
-import { PRE_START_LABEL, stepsOf } from "../pre-start.js";
 import { isJob } from "../service-spec.js";
 import { containerOf } from "../workload.js";
 import { parseCron } from "./cron.js";

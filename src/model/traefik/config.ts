@@ -1,7 +1,7 @@
 /** Reads Traefik's configuration, of versions 2 and 3, from labels, flags and files. This module is pure. */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import type { AskedPort } from "../ports.js";
+import type { AskedPort } from "../ports/ports.js";
 import { containerOf } from "../workload.js";
 
 export type Pair = readonly [key: string, value: string];

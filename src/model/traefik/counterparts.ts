@@ -2,10 +2,10 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { DEFAULT_POLICY } from "../http-labels.js";
-import { type HttpRoute, policiesOf, serviceRouting } from "../http-routes.js";
-import { HEADER_PREFIX, type HttpSettings, NONE } from "../http-settings.js";
-import { barePath, routeOfRequest } from "../route-paths.js";
+import { DEFAULT_POLICY } from "../ingress/http-labels.js";
+import { type HttpRoute, policiesOf, serviceRouting } from "../ingress/http-routes.js";
+import { HEADER_PREFIX, type HttpSettings, NONE } from "../ingress/http-settings.js";
+import { barePath, routeOfRequest } from "../ingress/route-paths.js";
 import { entryPointSettingsOf, readConfig, sourceOfSpec, type TraefikConfig } from "./config.js";
 import { ACCESS_KEYS, type Middleware, policyName, readMiddleware } from "./middlewares.js";
 import { covers, type Match, readRule } from "./rule.js";

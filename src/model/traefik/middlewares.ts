@@ -1,5 +1,5 @@
 /** Says what Traefik's middlewares do, in the terms of routes. This module is pure. */
-import { HEADER_PREFIX, NONE, REQUEST_HEADER_PREFIX } from "../http-settings.js";
+import { HEADER_PREFIX, NONE, REQUEST_HEADER_PREFIX } from "../ingress/http-settings.js";
 import { readDuration } from "../text/duration.js";
 import {
   findParts,

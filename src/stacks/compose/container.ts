@@ -7,8 +7,8 @@ import {
   type ContainerSpec_Ulimit as Ulimit,
 } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { ConfigReference, HealthConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Meaning } from "../../model/compose-meaning.js";
-import { capabilityName } from "../../model/process-rules.js";
+import { capabilityName } from "../../model/process/process-rules.js";
+import type { Meaning } from "../../model/stacks/compose-meaning.js";
 import { compareBytes } from "../../model/text/format.js";
 import { readEnvironment, readVariableFile } from "./environment.js";
 import { readRightsLabels, readSecurityOptions } from "./extra-rights.js";

@@ -3,9 +3,9 @@
  * labels of the container.
  */
 import { Privileges } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { isCdiName, readHostPrivileges } from "../../model/host-privileges.js";
 import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL, PULL_LABEL } from "../../model/labels/spec-labels.js";
-import { readSecurityOption } from "../../model/security-option.js";
+import { isCdiName, readHostPrivileges } from "../../model/privileges/host-privileges.js";
+import { readSecurityOption } from "../../model/privileges/security-option.js";
 import type { RightsKey } from "../stack.js";
 import type { Field } from "./field.js";
 import { checkKeys, DEVICE, GPUS } from "./keys.js";

@@ -1,5 +1,5 @@
 /** Reads only the images of a stack, which needs neither `.env` nor the files that services, secrets and configs name. */
-import { imageProblem, parseImage } from "../../model/image-reference.js";
+import { imageProblem, parseImage } from "../../model/images/image-reference.js";
 import type { StackService } from "../stack.js";
 import { readBuild } from "./build.js";
 import type { Field } from "./field.js";

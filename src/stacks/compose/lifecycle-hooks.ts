@@ -1,5 +1,12 @@
 /** Reads `post_start` and `pre_stop` into the labels by which the agents run the hooks. */
-import { HOOK_KEYS, HOOK_LABEL, HookError, type HookKey, readHooks, writeHooks } from "../../model/lifecycle-hooks.js";
+import {
+  HOOK_KEYS,
+  HOOK_LABEL,
+  HookError,
+  type HookKey,
+  readHooks,
+  writeHooks,
+} from "../../model/hooks/lifecycle-hooks.js";
 import type { NewKey } from "../stack.js";
 import type { Field } from "./field.js";
 import { checkKeys, HOOK } from "./keys.js";

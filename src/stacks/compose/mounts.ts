@@ -11,7 +11,7 @@ import {
 import { IMAGE_VOLUME_DRIVER } from "../../model/labels/spec-labels.js";
 import { readSize } from "../../model/text/amount.js";
 import { isOwnerOption } from "../../model/tmpfs-options.js";
-import { cleanPath, isWithin } from "../../model/volume-directories.js";
+import { cleanPath, isWithin } from "../../model/volumes/volume-directories.js";
 import { SHM_PATH } from "../stack.js";
 import type { Field } from "./field.js";
 import { BIND, checkKeys, MOUNT, TMPFS_OPTIONS, VOLUME, VOLUME_OPTIONS } from "./keys.js";

@@ -1,8 +1,8 @@
 /** Names the objects that a stack owns or refers to in the cluster, and orders names as Docker does. */
 
 import { createHash } from "node:crypto";
-import type { Meaning } from "../../model/compose-meaning.js";
 import { MAX_NAME_LENGTH } from "../../model/object-name.js";
+import type { Meaning } from "../../model/stacks/compose-meaning.js";
 import { STACK_LABEL } from "../stack.js";
 import type { Field } from "./field.js";
 

@@ -7,8 +7,8 @@ import {
   type NetworkAttachmentConfig,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { sameAddressesWarning } from "../../model/lan-networks.js";
-import { encryptionProblem } from "../../model/network-encryption.js";
+import { encryptionProblem } from "../../model/encryption/network-encryption.js";
+import { sameAddressesWarning } from "../../model/network/lan-networks.js";
 import { compareBytes } from "../../model/text/format.js";
 import { isolatedNetwork } from "../stack.js";
 import type { Field } from "./field.js";

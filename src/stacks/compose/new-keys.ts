@@ -3,8 +3,8 @@
  * take effect now. Others are refused for new services, because ignoring them opens access or loses data.
  */
 
-import { HTTP_HOST_LABEL } from "../../model/http-routes.js";
-import { PUBLISH_LABEL } from "../../model/publish-label.js";
+import { HTTP_HOST_LABEL } from "../../model/ingress/http-routes.js";
+import { PUBLISH_LABEL } from "../../model/ports/publish-label.js";
 import { readSize } from "../../model/text/amount.js";
 import type { NewKey } from "../stack.js";
 import type { StackContext } from "./container.js";

@@ -6,7 +6,7 @@ import {
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { combineAddresses, isEveryAddress, parseHostAddress } from "../../model/host-address.js";
+import { combineAddresses, isEveryAddress, parseHostAddress } from "../../model/ports/host-address.js";
 import {
   type AskedPort,
   MAX_PORT,
@@ -15,8 +15,8 @@ import {
   parseShortPorts,
   portRange,
   withoutAddress,
-} from "../../model/ports.js";
-import { PUBLISH_LABEL, portKey, readRestriction, writeLabel } from "../../model/publish-label.js";
+} from "../../model/ports/ports.js";
+import { PUBLISH_LABEL, portKey, readRestriction, writeLabel } from "../../model/ports/publish-label.js";
 import { compareBytes } from "../../model/text/format.js";
 import type { Field } from "./field.js";
 import { checkKeys, PORT } from "./keys.js";

@@ -5,8 +5,8 @@ import {
   type PreStartStep,
   readPreStart,
   writePreStart,
-} from "../../model/pre-start.js";
-import { escapeTemplate } from "../../model/task-template.js";
+} from "../../model/hooks/pre-start.js";
+import { escapeTemplate } from "../../model/template/task-template.js";
 import { compareBytes } from "../../model/text/format.js";
 import type { Field } from "./field.js";
 import { checkKeys, STEP } from "./keys.js";

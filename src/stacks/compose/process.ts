@@ -1,8 +1,8 @@
 /** Converts a service of containers in a Compose file into one of processes. */
 import type { ContainerSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { ProcessSpec } from "../../api/generated/tswarm/v1/process.js";
-import { isProcessLabel, labelEntries } from "../../model/process-labels.js";
-import { containerVariables, SECRET_ENV_LABEL, variableEntries } from "../../model/secret-variables.js";
+import { isProcessLabel, labelEntries } from "../../model/process/process-labels.js";
+import { containerVariables, SECRET_ENV_LABEL, variableEntries } from "../../model/secrets/secret-variables.js";
 import { processRuntime } from "../../model/workload.js";
 import type { Field } from "./field.js";
 import type { ComposeWarnings } from "./warnings.js";

@@ -1,7 +1,7 @@
 /** Reads all files of a stack into one, with the variables that they can use. */
 
 import { posix } from "node:path";
-import type { Meaning } from "../../model/compose-meaning.js";
+import type { Meaning } from "../../model/stacks/compose-meaning.js";
 import { readDotenv } from "./env-file.js";
 import { Field } from "./field.js";
 import { StackFileError } from "./node.js";

@@ -5,13 +5,13 @@ import {
   type ServiceSpec,
   type TaskSpec,
 } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { CLUSTER_DOMAIN } from "../../model/cluster-images.js";
-import { MEANING_LABEL } from "../../model/compose-meaning.js";
-import { familiarText, imageProblem, parseImage, withDefaultTag } from "../../model/image-reference.js";
+import { hasPrivilegedHook } from "../../model/hooks/lifecycle-hooks.js";
+import { CLUSTER_DOMAIN } from "../../model/images/cluster-images.js";
+import { familiarText, imageProblem, parseImage, withDefaultTag } from "../../model/images/image-reference.js";
 import { PLATFORMS_LABEL } from "../../model/labels/spec-labels.js";
-import { hasPrivilegedHook } from "../../model/lifecycle-hooks.js";
 import { NETWORK_OF_LABEL } from "../../model/sidecars.js";
 import { specWarnings } from "../../model/spec-warnings.js";
+import { MEANING_LABEL } from "../../model/stacks/compose-meaning.js";
 import { type Dependency, IMAGE_LABEL, type NewKey, type StackService } from "../stack.js";
 import { readContainer, type StackContext } from "./container.js";
 import { readMode, readPlacement, readResources, readRestart, readUpdate } from "./deploy.js";

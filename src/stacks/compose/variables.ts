@@ -1,5 +1,5 @@
 /** Interpolates variables by the rules of the Compose specification: `$NAME`, `${NAME}`, `${NAME:-default}`, and `$$` for a dollar. */
-import type { Meaning } from "../../model/compose-meaning.js";
+import type { Meaning } from "../../model/stacks/compose-meaning.js";
 
 type Values = Readonly<Record<string, string | undefined>>;
 

@@ -3,7 +3,7 @@
  * its environment or its command. The module is pure.
  */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { describeRivals, mentionedNames, rivalsFor } from "../../model/ambiguous-names.js";
+import { describeRivals, mentionedNames, rivalsFor } from "../../model/network/ambiguous-names.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import { type LiveObjects, nameOf } from "./live-stack.js";
 

@@ -6,8 +6,8 @@ import type { CheckChangesRequest } from "../../api/generated/tswarm/v1/planner.
 import type { Connection } from "../../client/connection.js";
 import { checkScheduleSupport } from "../../client/jobs/calls.js";
 import { asksForRoutes, tryChanges, warningsIn } from "../../client/route-warnings.js";
-import { secretsOfRouting, serviceRouting } from "../../model/http-routes.js";
-import { secretNamed, secretVariablesOf } from "../../model/secret-variables.js";
+import { secretsOfRouting, serviceRouting } from "../../model/ingress/http-routes.js";
+import { secretNamed, secretVariablesOf } from "../../model/secrets/secret-variables.js";
 import { readWorkload } from "../../model/workload.js";
 import { stoppedPredecessors } from "./handover-plan.js";
 import type { LiveObjects } from "./live-stack.js";

@@ -9,7 +9,7 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ServiceView } from "../../client/convergence/view.js";
 import { ClientError } from "../../client/failure.js";
-import { stepsOf } from "../../model/pre-start.js";
+import { stepsOf } from "../../model/hooks/pre-start.js";
 import { changesBetween, replacesTasks } from "./service-change.js";
 import type { Naming } from "./service-fields.js";
 

@@ -4,8 +4,8 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { DeploymentPlan, type PlannedService, type StackChange } from "../../api/generated/tswarm/v1/deployments.js";
 import { ResolveImages } from "../../api/generated/tswarm/v1/service_images.js";
-import { isMigration } from "../../model/runs-once.js";
 import { forced } from "../../model/service-spec.js";
+import { isMigration } from "../../model/stacks/runs-once.js";
 import { obsoleteObjects } from "./clean-up.js";
 import type { LiveObjects } from "./live-stack.js";
 import type { Plan, ServicePlan } from "./plan.js";

@@ -5,13 +5,13 @@ import {
   type PortConfig,
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { clashes as opensSameFiles, serverVolumes, sharedServerVolume } from "../../model/database-servers.js";
-import { portKey } from "../../model/publish-label.js";
+import { portKey } from "../../model/ports/publish-label.js";
 import { isJob } from "../../model/service-spec.js";
-import { isStopped, modeBeforeStop, stoppedSpec } from "../../model/stopped-service.js";
-import { unpinnedBinds } from "../../model/unpinned-data.js";
-import { cleanPath, directoryOf } from "../../model/volume-directories.js";
-import { slotUser, tasksAtOnce, volumeUses } from "../../model/volume-use.js";
+import { isStopped, modeBeforeStop, stoppedSpec } from "../../model/stacks/stopped-service.js";
+import { clashes as opensSameFiles, serverVolumes, sharedServerVolume } from "../../model/volumes/database-servers.js";
+import { unpinnedBinds } from "../../model/volumes/unpinned-data.js";
+import { cleanPath, directoryOf } from "../../model/volumes/volume-directories.js";
+import { slotUser, tasksAtOnce, volumeUses } from "../../model/volumes/volume-use.js";
 import { type LiveObjects, nameOf } from "./live-stack.js";
 import type { Handover, Plan, ServicePlan, Successor } from "./plan.js";
 import { Refusal } from "./refusal.js";

@@ -3,11 +3,11 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ClientError } from "../../client/failure.js";
-import { APPLY_FLAG } from "../../model/ignored-by-docker.js";
-import { hasHooks } from "../../model/lifecycle-hooks.js";
+import { hasHooks } from "../../model/hooks/lifecycle-hooks.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import { ownerName } from "../../model/sidecars.js";
-import { cleanPath } from "../../model/volume-directories.js";
+import { APPLY_FLAG } from "../../model/stacks/ignored-by-docker.js";
+import { cleanPath } from "../../model/volumes/volume-directories.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
 import { isolatedNetwork, type NewKey, SHM_PATH, type Stack, type StackService } from "../stack.js";
 import { type LiveObjects, nameOf } from "./live-stack.js";

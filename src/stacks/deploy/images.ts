@@ -8,10 +8,10 @@ import { credentialsFor, type RegistryCredentials, registryAuth } from "../../cl
 import type { ImageFacts } from "../../client/image/image-facts.js";
 import { engineSocket, lookUpImage } from "../../client/image/look-up.js";
 import { hasTags } from "../../client/image/service-writes.js";
-import { isClusterImage } from "../../model/cluster-images.js";
-import { familiarText, type ImageReference, parseImage, withDigest } from "../../model/image-reference.js";
+import { isClusterImage } from "../../model/images/cluster-images.js";
+import { familiarText, type ImageReference, parseImage, withDigest } from "../../model/images/image-reference.js";
+import { namedImages } from "../../model/images/service-images.js";
 import { hasChosenPlatforms, PULL_LABEL } from "../../model/labels/spec-labels.js";
-import { namedImages } from "../../model/service-images.js";
 import { containerOf } from "../../model/workload.js";
 import { IMAGE_LABEL, type Stack } from "../stack.js";
 import { nameOf } from "./live-stack.js";

@@ -2,10 +2,10 @@
 
 import type { NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Driver } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { BY_DEFAULT_LABEL, withDefaultEncryption } from "../../model/default-encryption.js";
-import { CLOSED_DNS_LABEL } from "../../model/internal-dns.js";
-import { NEW_NETWORK_LABEL } from "../../model/ipv6-egress.js";
-import { ENCRYPTION_OPTIONS, encryptionOf } from "../../model/network-encryption.js";
+import { BY_DEFAULT_LABEL, withDefaultEncryption } from "../../model/encryption/default-encryption.js";
+import { ENCRYPTION_OPTIONS, encryptionOf } from "../../model/encryption/network-encryption.js";
+import { CLOSED_DNS_LABEL } from "../../model/network/internal-dns.js";
+import { NEW_NETWORK_LABEL } from "../../model/network/ipv6-egress.js";
 import { freeText } from "./field-text.js";
 
 /** An option of a network that the file has otherwise than the cluster. */

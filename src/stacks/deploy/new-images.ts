@@ -3,9 +3,9 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { RestartPolicy_RestartCondition as Restart } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ClientError } from "../../client/failure.js";
-import { PRE_START_LABEL, stepsOf, writePreStart } from "../../model/pre-start.js";
+import { PRE_START_LABEL, stepsOf, writePreStart } from "../../model/hooks/pre-start.js";
+import { isImageMount } from "../../model/images/service-images.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
-import { isImageMount } from "../../model/service-images.js";
 import { isJob } from "../../model/service-spec.js";
 import { ownerName } from "../../model/sidecars.js";
 import { containerOf } from "../../model/workload.js";

@@ -9,7 +9,7 @@ import {
   Privileges_SeccompOpts_SeccompMode as Seccomp,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { groupBy } from "../../async/get-or-add.js";
-import { readHostPrivileges } from "../../model/host-privileges.js";
+import { readHostPrivileges } from "../../model/privileges/host-privileges.js";
 import { containerOf } from "../../model/workload.js";
 import type { RightsKey } from "../stack.js";
 import { type LiveObjects, stackOf } from "./live-stack.js";

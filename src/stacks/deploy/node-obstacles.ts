@@ -11,11 +11,11 @@ import type { Connection } from "../../client/connection.js";
 import { unlessFailed } from "../../client/failure.js";
 import { listNodes } from "../../client/objects.js";
 import { ASK_TIMEOUT_MS, allowedNodes } from "../../client/volumes/unpinned-warnings.js";
-import { deniesHostAccess, hostAccessOf } from "../../model/host-access.js";
-import { readHostPrivileges, wantedPrivileges } from "../../model/host-privileges.js";
 import { PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
+import { deniesHostAccess, hostAccessOf } from "../../model/privileges/host-access.js";
+import { readHostPrivileges, wantedPrivileges } from "../../model/privileges/host-privileges.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
-import { cleanPath, PIN_LABEL } from "../../model/volume-directories.js";
+import { cleanPath, PIN_LABEL } from "../../model/volumes/volume-directories.js";
 import { containerOf } from "../../model/workload.js";
 import type { Plan, ServicePlan } from "./plan.js";
 

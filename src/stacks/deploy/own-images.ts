@@ -4,8 +4,8 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import type { ClusterImage } from "../../api/generated/tswarm/v1/cluster_images.js";
 import { ClientError } from "../../client/failure.js";
 import { chooseByName, type PinnedImage, pinned, pushedName } from "../../client/image/short-names.js";
-import { isClusterImage } from "../../model/cluster-images.js";
-import { PRE_START_LABEL, stepsOf, writePreStart } from "../../model/pre-start.js";
+import { PRE_START_LABEL, stepsOf, writePreStart } from "../../model/hooks/pre-start.js";
+import { isClusterImage } from "../../model/images/cluster-images.js";
 import { containerOf } from "../../model/workload.js";
 import type { Stack, StackService } from "../stack.js";
 import { type Resolve, unchangedImage } from "./images.js";

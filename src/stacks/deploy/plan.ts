@@ -4,9 +4,9 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { NetworkSpec, ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { ClientError } from "../../client/failure.js";
 import type { ImageOptions } from "../../client/image/service-writes.js";
-import { isPausedByPreStop } from "../../model/early-pre-stop.js";
-import { secretsOfRouting, serviceRouting } from "../../model/http-routes.js";
-import { isPausedByStep } from "../../model/pre-start.js";
+import { isPausedByPreStop } from "../../model/hooks/early-pre-stop.js";
+import { isPausedByStep } from "../../model/hooks/pre-start.js";
+import { secretsOfRouting, serviceRouting } from "../../model/ingress/http-routes.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
 import { containerOf } from "../../model/workload.js";

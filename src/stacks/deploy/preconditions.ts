@@ -1,6 +1,6 @@
 /** Finds everything that a deployment would fail at halfway, so that it fails before the first change. The module is pure. */
 
-import { meaningConflict } from "../../model/compose-meaning.js";
+import { meaningConflict } from "../../model/stacks/compose-meaning.js";
 import type { Stack } from "../stack.js";
 import { type LiveObjects, nameOf, stackOf } from "./live-stack.js";
 import { Refusal } from "./refusal.js";

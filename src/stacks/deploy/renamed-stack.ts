@@ -4,8 +4,8 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import { getOrAdd, groupBy } from "../../async/get-or-add.js";
 import { tsctl } from "../../client/diagnosis/wording.js";
 import type { Pins } from "../../client/volumes/pins.js";
-import { applicationOf } from "../../model/stack-application.js";
-import { slotUser, tasksAtOnce, type VolumeUse, volumeBinding, volumeUses } from "../../model/volume-use.js";
+import { applicationOf } from "../../model/stacks/stack-application.js";
+import { slotUser, tasksAtOnce, type VolumeUse, volumeBinding, volumeUses } from "../../model/volumes/volume-use.js";
 import { stackOf } from "./live-stack.js";
 
 /** A volume that starts empty, and the one that has the same name in another stack. */

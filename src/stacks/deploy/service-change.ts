@@ -2,12 +2,12 @@
 
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { keepsPause, withPause } from "../../client/jobs/pause-label.js";
-import { HTTP_LABEL_PREFIX, serviceRouting } from "../../model/http-routes.js";
-import { hasPorts } from "../../model/http-targets.js";
-import { NATIVE_IPV6_LABEL } from "../../model/native-ipv6.js";
-import { PUBLISH_LABEL } from "../../model/publish-label.js";
-import { modeBeforeStop } from "../../model/stopped-service.js";
-import { heldNode, withHold } from "../../model/volume-hold.js";
+import { HTTP_LABEL_PREFIX, serviceRouting } from "../../model/ingress/http-routes.js";
+import { hasPorts } from "../../model/ingress/http-targets.js";
+import { NATIVE_IPV6_LABEL } from "../../model/ports/native-ipv6.js";
+import { PUBLISH_LABEL } from "../../model/ports/publish-label.js";
+import { modeBeforeStop } from "../../model/stacks/stopped-service.js";
+import { heldNode, withHold } from "../../model/volumes/volume-hold.js";
 import { containerOf } from "../../model/workload.js";
 import { fieldsOf, type Naming, PARTS, type Part } from "./service-fields.js";
 

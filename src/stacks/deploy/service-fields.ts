@@ -19,10 +19,10 @@ import {
 } from "../../api/generated-json/docker/swarmkit/v1/types.js";
 import { ProcessSpec as ProcessJson } from "../../api/generated-json/tswarm/v1/process.js";
 import { mountBackupLabels } from "../../model/backups/labels.js";
-import { VARIABLES_LABEL } from "../../model/compose-meaning.js";
 import { DEFAULT_RESTART, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
-import { portRanges, publishedText, targetText } from "../../model/port-ranges.js";
+import { portRanges, publishedText, targetText } from "../../model/ports/port-ranges.js";
 import { isJob } from "../../model/service-spec.js";
+import { VARIABLES_LABEL } from "../../model/stacks/compose-meaning.js";
 import { meaningOf } from "../../model/task-meaning.js";
 import { readWorkload } from "../../model/workload.js";
 import { freeText, type Json, lines, listText, text } from "./field-text.js";

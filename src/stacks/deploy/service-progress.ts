@@ -3,8 +3,8 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { RestartPolicy_RestartCondition as Restart, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Progress, ServiceView } from "../../client/convergence/view.js";
-import { hasComposeMeaning } from "../../model/compose-meaning.js";
-import { isUnfinished } from "../../model/last-converged.js";
+import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
+import { isUnfinished } from "../../model/updates/last-converged.js";
 import { readWorkload } from "../../model/workload.js";
 import type { Dependency } from "../stack.js";
 

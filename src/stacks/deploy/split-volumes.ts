@@ -7,9 +7,14 @@ import { attempt } from "../../async/attempt.js";
 import { tsctl } from "../../client/diagnosis/wording.js";
 import { nodeName } from "../../client/objects.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
-import { type JoinedVolumes, joinedMembers, joinVolumes, type SpecifiedService } from "../../model/joined-volumes.js";
-import { directoryOf, movingByRestore } from "../../model/volume-directories.js";
-import { tasksAtOnce } from "../../model/volume-use.js";
+import {
+  type JoinedVolumes,
+  joinedMembers,
+  joinVolumes,
+  type SpecifiedService,
+} from "../../model/volumes/joined-volumes.js";
+import { directoryOf, movingByRestore } from "../../model/volumes/volume-directories.js";
+import { tasksAtOnce } from "../../model/volumes/volume-use.js";
 
 export interface Split {
   /** The names of the changed services that mount several of the volumes. */

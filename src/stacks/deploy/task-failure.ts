@@ -6,7 +6,7 @@ import type { Connection } from "../../client/connection.js";
 import type { ServiceView } from "../../client/convergence/view.js";
 import { readLastLines } from "../../client/logs/last-lines.js";
 import { createdMs, listServices, listTasks, taskName } from "../../client/objects.js";
-import { PRE_START_OF_LABEL } from "../../model/pre-start.js";
+import { PRE_START_OF_LABEL } from "../../model/hooks/pre-start.js";
 
 export interface TaskFailure {
   readonly id: string;

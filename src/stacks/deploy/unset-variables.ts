@@ -6,8 +6,8 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import { attempt } from "../../async/attempt.js";
 import { groupBy } from "../../async/get-or-add.js";
 import { pushedName } from "../../client/image/short-names.js";
-import { secretsOfRouting, serviceRouting } from "../../model/http-routes.js";
-import { PRE_START_LABEL, stepsOf } from "../../model/pre-start.js";
+import { PRE_START_LABEL, stepsOf } from "../../model/hooks/pre-start.js";
+import { secretsOfRouting, serviceRouting } from "../../model/ingress/http-routes.js";
 import { StackFileError } from "../compose/node.js";
 import { shortList } from "../compose/warnings.js";
 import { IMAGE_LABEL, type Stack } from "../stack.js";

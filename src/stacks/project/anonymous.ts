@@ -1,6 +1,6 @@
 /** Gives names to anonymous volumes, since Compose passes them on to a container's successor. The module is pure. */
 import { Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { tasksAtOnce } from "../../model/volume-use.js";
+import { tasksAtOnce } from "../../model/volumes/volume-use.js";
 import { containerOf } from "../../model/workload.js";
 import { nameOf } from "../deploy/live-stack.js";
 import { STACK_LABEL, type Stack, type StackService } from "../stack.js";

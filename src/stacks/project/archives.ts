@@ -2,8 +2,8 @@
 import { posix } from "node:path";
 import { SecretSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { SecretReference } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { partsOf, partTarget } from "../../model/project-files.js";
-import { ArchiveError, checkLimits, type ProjectFile, packFiles } from "../../model/project-files-archive.js";
+import { partsOf, partTarget } from "../../model/stacks/project-files.js";
+import { ArchiveError, checkLimits, type ProjectFile, packFiles } from "../../model/stacks/project-files-archive.js";
 import { containerOf } from "../../model/workload.js";
 import { STACK_LABEL } from "../stack.js";
 import type { Entry } from "./checkout.js";

@@ -4,8 +4,8 @@ import { lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync } from
 import { posix } from "node:path";
 import { attempt } from "../../async/attempt.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { PROJECT_RECORD } from "../../model/project-files.js";
-import { type ProjectFile, parentOf } from "../../model/project-files-archive.js";
+import { PROJECT_RECORD } from "../../model/stacks/project-files.js";
+import { type ProjectFile, parentOf } from "../../model/stacks/project-files-archive.js";
 import type { Roots } from "./names.js";
 
 export interface Entry {

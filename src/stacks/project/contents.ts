@@ -1,8 +1,8 @@
 /** Chooses the files that are sent for a mounted path. */
 import { posix } from "node:path";
-import type { ProjectFile } from "../../model/project-files-archive.js";
+import type { ProjectFile } from "../../model/stacks/project-files-archive.js";
 import { counted } from "../../model/text/format.js";
-import { isWithin, systemPathReason } from "../../model/volume-directories.js";
+import { isWithin, systemPathReason } from "../../model/volumes/volume-directories.js";
 import { nameOf } from "../deploy/live-stack.js";
 import type { Archive, Archives, NamedPath } from "./archives.js";
 import type { Checkout, Entry } from "./checkout.js";

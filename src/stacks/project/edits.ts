@@ -1,8 +1,8 @@
 /** Writes what was planned for the mounts of a service into its specification. The module is pure. */
 import { type Mount, Placement, type SecretReference } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { type ProjectMount, projectFilesLabel } from "../../model/project-files.js";
-import { cleanPath, PIN_LABEL, pinnedTargets } from "../../model/volume-directories.js";
-import { PER_NODE, tasksAtOnce, VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
+import { type ProjectMount, projectFilesLabel } from "../../model/stacks/project-files.js";
+import { cleanPath, PIN_LABEL, pinnedTargets } from "../../model/volumes/volume-directories.js";
+import { PER_NODE, tasksAtOnce, VOLUME_SCOPE_LABEL } from "../../model/volumes/volume-use.js";
 import { containerOf } from "../../model/workload.js";
 import type { StackService } from "../stack.js";
 import { isBelow } from "./uses.js";

@@ -1,8 +1,8 @@
 /** Keeps the services of a project with the data at the absolute paths that they mount. The module is pure. */
 import { posix } from "node:path";
 import { type Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { mountAt } from "../../model/project-files.js";
-import { NO_DATA } from "../../model/unpinned-data.js";
+import { mountAt } from "../../model/stacks/project-files.js";
+import { NO_DATA } from "../../model/volumes/unpinned-data.js";
 import {
   cleanPath,
   directoryNameReason,
@@ -10,7 +10,7 @@ import {
   isPinnedDirectory,
   overlaps,
   PIN_LABEL,
-} from "../../model/volume-directories.js";
+} from "../../model/volumes/volume-directories.js";
 import { containerOf } from "../../model/workload.js";
 import { nameOf } from "../deploy/live-stack.js";
 import type { Stack, StackService } from "../stack.js";

@@ -1,7 +1,7 @@
 /** Names what a project's paths become. No name depends on where the checkout is, or on any content. */
 import { createHash } from "node:crypto";
 import { posix } from "node:path";
-import { directoryVolumeName } from "../../model/volume-directories.js";
+import { directoryVolumeName } from "../../model/volumes/volume-directories.js";
 
 /** The folders in which relative paths and `~` begin, without links. */
 export interface Roots {

@@ -3,9 +3,9 @@
 import { posix } from "node:path";
 import { Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { type ProjectPlace, placeOf } from "../../model/project-files.js";
-import type { ProjectFile } from "../../model/project-files-archive.js";
-import { isWithin } from "../../model/volume-directories.js";
+import { type ProjectPlace, placeOf } from "../../model/stacks/project-files.js";
+import type { ProjectFile } from "../../model/stacks/project-files-archive.js";
+import { isWithin } from "../../model/volumes/volume-directories.js";
 import { type Readable, relianceOn } from "../compose/meaning/fixed-addresses.js";
 import { nameOf } from "../deploy/live-stack.js";
 import { STACK_LABEL, type Stack } from "../stack.js";

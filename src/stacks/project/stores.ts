@@ -1,7 +1,7 @@
 /** Decides which paths of a project are kept on one node, where, and what becomes of their content. */
 import { posix } from "node:path";
-import { MAX_PROJECT_BYTES, MAX_PROJECT_FILES } from "../../model/project-files-archive.js";
-import { directoryVolumeName, isWithin } from "../../model/volume-directories.js";
+import { MAX_PROJECT_BYTES, MAX_PROJECT_FILES } from "../../model/stacks/project-files-archive.js";
+import { directoryVolumeName, isWithin } from "../../model/volumes/volume-directories.js";
 import type { Checkout, Entry } from "./checkout.js";
 import { type Facts, hasVolume, onNodeText, type PathState, silentNodes } from "./facts.js";
 import { DECISIONS, type Decision, type InPlace, type KeptPath } from "./memory.js";

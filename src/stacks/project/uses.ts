@@ -2,7 +2,7 @@
 import { posix } from "node:path";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { cleanPath, isWithin } from "../../model/volume-directories.js";
+import { cleanPath, isWithin } from "../../model/volumes/volume-directories.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
 import type { Stack, StackService } from "../stack.js";
 import type { Checkout } from "./checkout.js";

@@ -6,9 +6,9 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import type { DeploymentPlan, PlannedService } from "../../api/generated/tswarm/v1/deployments.js";
 import { ClientError } from "../../client/failure.js";
 import { serviceName } from "../../client/objects.js";
-import { safeRollback } from "../../model/safe-rollback.js";
 import { forced } from "../../model/service-spec.js";
-import { isStopped } from "../../model/stopped-service.js";
+import { isStopped } from "../../model/stacks/stopped-service.js";
+import { safeRollback } from "../../model/updates/safe-rollback.js";
 import { checkSpec, isRolledBack } from "../deploy/concurrent-changes.js";
 import { changesBetween, type FieldChange, mergedSpec } from "../deploy/service-change.js";
 import type { Naming } from "../deploy/service-fields.js";

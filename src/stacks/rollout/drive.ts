@@ -10,7 +10,7 @@ import { ClientError } from "../../client/failure.js";
 import { lacksReleases, NO_RELEASES } from "../../client/history/releases.js";
 import { poll } from "../../client/poll.js";
 import { Status } from "../../client/rpc/status.js";
-import { changesServices, isOver, releaseState } from "../../model/deployments.js";
+import { changesServices, isOver, releaseState } from "../../model/stacks/deployments.js";
 import { DeploymentRun } from "./run.js";
 import type { Watcher } from "./submit.js";
 

@@ -6,7 +6,7 @@ import { StopWatch } from "../../client/convergence/unstopped.js";
 import type { ServiceView } from "../../client/convergence/view.js";
 import { ClientError } from "../../client/failure.js";
 import { serviceName } from "../../client/objects.js";
-import { isStopped } from "../../model/stopped-service.js";
+import { isStopped } from "../../model/stacks/stopped-service.js";
 import { isSameEndpoint } from "../../model/task-meaning.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { progressOf } from "../deploy/service-progress.js";

@@ -6,8 +6,8 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import type { ServiceView } from "../../client/convergence/view.js";
-import { illnessOf } from "../../model/readiness.js";
-import { whenUnhealthy } from "../../model/readiness-checks.js";
+import { illnessOf } from "../../model/readiness/readiness.js";
+import { whenUnhealthy } from "../../model/readiness/readiness-checks.js";
 import { hasEnded } from "../../model/task-states.js";
 
 const PATIENCE_MINUTES = 2;

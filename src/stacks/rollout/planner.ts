@@ -9,10 +9,10 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import type { StackChange } from "../../api/generated/tswarm/v1/deployments.js";
 import type { ServiceView } from "../../client/convergence/view.js";
 import { serviceName } from "../../client/objects.js";
-import { isPaused } from "../../model/last-converged.js";
-import { isComposeServer } from "../../model/runs-once.js";
 import { forced, isJob } from "../../model/service-spec.js";
-import { isStopped } from "../../model/stopped-service.js";
+import { isComposeServer } from "../../model/stacks/runs-once.js";
+import { isStopped } from "../../model/stacks/stopped-service.js";
+import { isPaused } from "../../model/updates/last-converged.js";
 import { isRolledBack } from "../deploy/concurrent-changes.js";
 import { replacesTasks } from "../deploy/service-change.js";
 import { progressOf, wasStopped } from "../deploy/service-progress.js";

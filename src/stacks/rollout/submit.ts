@@ -13,7 +13,7 @@ import { type Connection, hasStatus } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { isTemporary, patientConnection } from "../../client/patient-connection.js";
 import { Status } from "../../client/rpc/status.js";
-import { blockerAdvice, blockerText, isOver } from "../../model/deployments.js";
+import { blockerAdvice, blockerText, isOver } from "../../model/stacks/deployments.js";
 import { serviceState } from "./reports.js";
 import type { RolloutHost } from "./rollout.js";
 

@@ -8,11 +8,11 @@ import {
   UndoTarget,
 } from "../../api/generated/tswarm/v1/deployments.js";
 import { ClientError } from "../../client/failure.js";
-import { lastConverged, previousVersion } from "../../model/last-converged.js";
-import { wouldRunAgain } from "../../model/runs-once.js";
-import { safeRollback } from "../../model/safe-rollback.js";
-import { isStopped } from "../../model/stopped-service.js";
+import { wouldRunAgain } from "../../model/stacks/runs-once.js";
+import { isStopped } from "../../model/stacks/stopped-service.js";
 import { isSameTask } from "../../model/task-meaning.js";
+import { lastConverged, previousVersion } from "../../model/updates/last-converged.js";
+import { safeRollback } from "../../model/updates/safe-rollback.js";
 import { isRolledBack } from "../deploy/concurrent-changes.js";
 import type { StackView } from "../deploy/stack-view.js";
 import { differences } from "./changed-services.js";

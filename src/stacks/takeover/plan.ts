@@ -7,10 +7,10 @@ import type {
 } from "../../api/generated/tswarm/v1/compose_projects.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import type { NodeLocation } from "../../client/ask-each-node.js";
-import { mountAt, projectMounts } from "../../model/project-files.js";
-import { ANONYMOUS_NAME } from "../../model/unpinned-data.js";
-import { cleanPath } from "../../model/volume-directories.js";
-import { slotUser, tasksAtOnce, volumeBinding, volumeUses } from "../../model/volume-use.js";
+import { mountAt, projectMounts } from "../../model/stacks/project-files.js";
+import { ANONYMOUS_NAME } from "../../model/volumes/unpinned-data.js";
+import { cleanPath } from "../../model/volumes/volume-directories.js";
+import { slotUser, tasksAtOnce, volumeBinding, volumeUses } from "../../model/volumes/volume-use.js";
 import { containerOf } from "../../model/workload.js";
 import { inStartOrder } from "../deploy/plan.js";
 import type { Stack, StackService } from "../stack.js";

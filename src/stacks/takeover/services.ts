@@ -2,12 +2,18 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { Mount, Mount_Type as MountType, Placement } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ProjectContainer, TakeoverRecord } from "../../api/generated/tswarm/v1/compose_projects.js";
-import { familiarName, familiarText, parseImage, withDefaultTag, withDigest } from "../../model/image-reference.js";
+import {
+  familiarName,
+  familiarText,
+  parseImage,
+  withDefaultTag,
+  withDigest,
+} from "../../model/images/image-reference.js";
+import { isImageId } from "../../model/images/service-images.js";
 import { PULL_LABEL } from "../../model/labels/spec-labels.js";
-import { isImageId } from "../../model/service-images.js";
 import { ownerName } from "../../model/sidecars.js";
-import { isTakeoverTag, takeoverTag } from "../../model/takeover-tag.js";
-import { cleanPath } from "../../model/volume-directories.js";
+import { isTakeoverTag, takeoverTag } from "../../model/stacks/takeover-tag.js";
+import { cleanPath } from "../../model/volumes/volume-directories.js";
 import { containerOf } from "../../model/workload.js";
 import { withContainer, withTask } from "../compose/meaning/changes.js";
 import { unchangedImage } from "../deploy/images.js";

@@ -1,6 +1,6 @@
 /** Converts Traefik's labels into those of routes. What cannot be converted is left out or closed, and never open to more clients than before. */
 import { getOrAdd } from "../../async/get-or-add.js";
-import { HttpLabelError, parseHttpRouting } from "../../model/http-routes.js";
+import { HttpLabelError, parseHttpRouting } from "../../model/ingress/http-routes.js";
 import { isOfPart, type Part, readConfig, type Source, type TraefikConfig } from "../../model/traefik/config.js";
 import { admissionsOf } from "./admission.js";
 import { Destinations } from "./destinations.js";

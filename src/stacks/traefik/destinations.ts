@@ -1,7 +1,7 @@
 /** Finds where a router of Traefik sends requests, and the service whose labels get its route. */
 import { isIP } from "node:net";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { REQUEST_HEADER_PREFIX } from "../../model/http-settings.js";
+import { REQUEST_HEADER_PREFIX } from "../../model/ingress/http-settings.js";
 import {
   findParts,
   type Part,

@@ -1,7 +1,13 @@
 /** Turns a router of Traefik into routes, one for each entry point, host and path, without regard to other routers. */
 import { attempt } from "../../async/attempt.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { HTTP_LABEL_PREFIX, HttpLabelError, parseHost, parseHttpRouting, parsePath } from "../../model/http-routes.js";
+import {
+  HTTP_LABEL_PREFIX,
+  HttpLabelError,
+  parseHost,
+  parseHttpRouting,
+  parsePath,
+} from "../../model/ingress/http-routes.js";
 import {
   findParts,
   listOf,

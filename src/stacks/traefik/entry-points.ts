@@ -1,9 +1,9 @@
 /** Finds where Traefik takes the requests of a router: its entry points, with the addresses and ports on which a node has them. */
 import { getOrAdd } from "../../async/get-or-add.js";
-import { rangeOf } from "../../model/address.js";
-import { isEveryAddress } from "../../model/host-address.js";
-import { PROTOCOLS } from "../../model/ports.js";
-import { PUBLISH_LABEL, readRestriction } from "../../model/publish-label.js";
+import { rangeOf } from "../../model/network/address.js";
+import { isEveryAddress } from "../../model/ports/host-address.js";
+import { PROTOCOLS } from "../../model/ports/ports.js";
+import { PUBLISH_LABEL, readRestriction } from "../../model/ports/publish-label.js";
 import {
   hasTls,
   listOf,

@@ -1,7 +1,7 @@
 /** Writes the routes of one service as labels. */
 import { getOrAdd } from "../../async/get-or-add.js";
-import { routeLabel } from "../../model/http-routes.js";
-import { HEADER_PREFIX, isHeaderKey, isSettingKey, NONE } from "../../model/http-settings.js";
+import { routeLabel } from "../../model/ingress/http-routes.js";
+import { HEADER_PREFIX, isHeaderKey, isSettingKey, NONE } from "../../model/ingress/http-settings.js";
 import { policyName } from "../../model/traefik/middlewares.js";
 import type { Draft } from "./drafts.js";
 import type { KeptVariables } from "./kept-variables.js";

@@ -1,6 +1,6 @@
 /** Reads how a Compose file runs Traefik itself. */
 import { attempt } from "../../async/attempt.js";
-import { parseShortPorts } from "../../model/ports.js";
+import { parseShortPorts } from "../../model/ports/ports.js";
 import { isTraefikImage, type Pair, type Source, STATIC_FILE } from "../../model/traefik/config.js";
 import type { Field } from "../compose/field.js";
 import type { KeptVariables } from "./kept-variables.js";

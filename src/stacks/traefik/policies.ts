@@ -1,6 +1,6 @@
 /** Turns the middlewares that routers name into settings, policies and secrets. */
 import { getOrAdd } from "../../async/get-or-add.js";
-import { REQUEST_HEADER_PREFIX, settingProblem } from "../../model/http-settings.js";
+import { REQUEST_HEADER_PREFIX, settingProblem } from "../../model/ingress/http-settings.js";
 import type { TraefikConfig } from "../../model/traefik/config.js";
 import { ACCESS_KEYS, type Middleware, policyName, readMiddleware } from "../../model/traefik/middlewares.js";
 import type { Input } from "./sources.js";

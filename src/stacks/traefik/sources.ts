@@ -1,7 +1,7 @@
 /** Collects what a conversion reads: Compose files or running services, and Traefik's own files. */
 import { posix } from "node:path";
 import type { Config, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { HTTP_LABEL_PREFIX } from "../../model/http-routes.js";
+import { HTTP_LABEL_PREFIX } from "../../model/ingress/http-routes.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import {
   isTraefikImage,

@@ -7,7 +7,7 @@ import { RestoreSwap } from "../../../src/agent/backups/restore-swap.js";
 import { NodeVolumes } from "../../../src/agent/volumes/node-volumes.js";
 import { MOVED_IN_LABEL, stagingName } from "../../../src/agent/volumes/transfer/move-marks.js";
 import { Repository } from "../../../src/api/generated/tswarm/v1/restic.js";
-import { directoryVolumeName } from "../../../src/model/volume-directories.js";
+import { directoryVolumeName } from "../../../src/model/volumes/volume-directories.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
 import { BedNode, shell } from "../volumes/transfer-bed.js";
 import { BedRestore } from "./restore-bed.js";

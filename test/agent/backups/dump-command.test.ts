@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import test from "ava";
 import { ErrorTail, planDump } from "../../../src/agent/backups/dump-command.js";
-import { withoutValues } from "../../../src/model/hidden-values.js";
+import { withoutValues } from "../../../src/model/secrets/hidden-values.js";
 
 /** The shells of an image. This dash stands for one without pipefail, which only recent versions have. */
 const IMAGES = {

@@ -4,8 +4,8 @@ import { CLASS_IN, TYPE } from "../../../src/agent/dns/constants.js";
 import { SandboxNames } from "../../../src/agent/dns/sandbox-names.js";
 import { ZoneTable } from "../../../src/agent/dns/zone-table.js";
 import { EndpointState } from "../../../src/api/generated/tswarm/v1/link.js";
-import type { Readiness } from "../../../src/model/readiness.js";
-import { rotatedRow } from "../../../src/model/rotation.js";
+import type { Readiness } from "../../../src/model/readiness/readiness.js";
+import { rotatedRow } from "../../../src/model/readiness/rotation.js";
 import { serviceRow } from "../network/rows.js";
 import { rows, task } from "./sandbox.js";
 

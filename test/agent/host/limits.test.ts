@@ -3,7 +3,7 @@ import test from "ava";
 import { pausedMs } from "../../../src/agent/host/pause-watch.js";
 import { isReadOnly } from "../../../src/agent/host/read-only.js";
 import { mountOf, parseMounts } from "../../../src/host/mount-table.js";
-import { type DiskFault, spaceFault } from "../../../src/model/disk-faults.js";
+import { type DiskFault, spaceFault } from "../../../src/model/nodes/disk-faults.js";
 
 const GIB = 2 ** 30;
 

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import test from "ava";
 import { ProxyConfig } from "../../../src/api/generated/tswarm/v1/ingress.js";
-import { forReleasedProxy } from "../../../src/model/released-proxy.js";
+import { forReleasedProxy } from "../../../src/model/ingress/released-proxy.js";
 import { releasedBuild } from "../../cluster/released-build.js";
 import { answerer } from "./haproxy/clients.js";
 import type { RunningHaproxy } from "./haproxy/running-haproxy.js";

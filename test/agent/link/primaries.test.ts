@@ -5,8 +5,8 @@ import { judgePrimaries } from "../../../src/agent/link/primary-directory.js";
 import { OwnRotation } from "../../../src/agent/network/rows/own-rotation.js";
 import { destinations } from "../../../src/agent/network/wanted/virtual-services.js";
 import { EndpointState } from "../../../src/api/generated/tswarm/v1/link.js";
-import type { Readiness } from "../../../src/model/readiness.js";
-import { rotatedRow } from "../../../src/model/rotation.js";
+import type { Readiness } from "../../../src/model/readiness/readiness.js";
+import { rotatedRow } from "../../../src/model/readiness/rotation.js";
 import { endpoint } from "../network/rows.js";
 
 const { ENDPOINT_CONNECTED: CONNECTED, ENDPOINT_ACTIVE: ACTIVE, ENDPOINT_DRAINING: DRAINING } = EndpointState;

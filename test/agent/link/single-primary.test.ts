@@ -4,8 +4,8 @@ import type { Endpoint } from "../../../src/agent/cluster-view.js";
 import { judgePrimaries } from "../../../src/agent/link/primary-directory.js";
 import { OwnRotation } from "../../../src/agent/network/rows/own-rotation.js";
 import { EndpointState } from "../../../src/api/generated/tswarm/v1/link.js";
-import type { PrimaryAnswer } from "../../../src/model/primary-claims.js";
-import { rotatedRow, type Standing } from "../../../src/model/rotation.js";
+import type { PrimaryAnswer } from "../../../src/model/readiness/primary-claims.js";
+import { rotatedRow, type Standing } from "../../../src/model/readiness/rotation.js";
 import { endpoint } from "../network/rows.js";
 
 const { ENDPOINT_ACTIVE: ACTIVE, ENDPOINT_DRAINING: DRAINING } = EndpointState;

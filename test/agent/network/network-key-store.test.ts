@@ -15,7 +15,7 @@ import { encryptionBlocker, type NetworkFacts } from "../../../src/agent/network
 import { RowPublisher } from "../../../src/agent/network/rows/row-publisher.js";
 import { RowTable } from "../../../src/agent/network/rows/row-table.js";
 import type { AgentMessage } from "../../../src/api/generated/tswarm/v1/link.js";
-import { networkMtu } from "../../../src/model/network-mtu.js";
+import { networkMtu } from "../../../src/model/network/network-mtu.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
 import { endpoint, update } from "./rows.js";
 

@@ -6,7 +6,7 @@ import { tunnelNeeds } from "../../../src/agent/network/encryption/tunnel-wanted
 import type { NetworkFacts } from "../../../src/agent/network/network-facts.js";
 import { RowTable } from "../../../src/agent/network/rows/row-table.js";
 import { type NodeNetworkState, overlayNetwork } from "../../../src/agent/network/wanted/node-wanted.js";
-import { ipv4PathMtu, networkMtu } from "../../../src/model/network-mtu.js";
+import { ipv4PathMtu, networkMtu } from "../../../src/model/network/network-mtu.js";
 import { endpoint, update } from "./rows.js";
 
 const HERE = { nodeId: "here", tunnelAddress: "192.0.2.1", vxlanPort: 4789 };

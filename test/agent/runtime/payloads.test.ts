@@ -7,7 +7,7 @@ import test, { type ExecutionContext } from "ava";
 import { until } from "../../../scripts/fabric/poll.js";
 import { TaskError } from "../../../src/agent/runtime/contract.js";
 import { secretValues } from "../../../src/agent/runtime/secret-values.js";
-import { SECRET_ENV_LABEL } from "../../../src/model/secret-variables.js";
+import { SECRET_ENV_LABEL } from "../../../src/model/secrets/secret-variables.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
 import { makeTaskBed, runs } from "./task-bed.js";
 

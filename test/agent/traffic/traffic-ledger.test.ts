@@ -1,7 +1,7 @@
 import test from "ava";
 import { RowTable } from "../../../src/agent/network/rows/row-table.js";
 import { TrafficLedger } from "../../../src/agent/traffic/traffic-ledger.js";
-import { TRAFFIC_STEP_MS as STEP, TRAFFIC_STEPS } from "../../../src/model/traffic.js";
+import { TRAFFIC_STEP_MS as STEP, TRAFFIC_STEPS } from "../../../src/model/network/traffic.js";
 import { endpoint, serviceRow, update } from "../network/rows.js";
 
 const PORT = { protocol: "tcp", targetPort: 80, publishedPort: 8080, name: "" };

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import test from "ava";
 import { makeImage } from "../../../scripts/fabric/image.js";
 import { Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { servedVolumes } from "../../../src/model/standalone-containers.js";
+import { servedVolumes } from "../../../src/model/volumes/standalone-containers.js";
 import { EngineBed } from "../runtime/engine-bed.js";
 
 const DATA = "/var/lib/postgresql/data";

@@ -17,7 +17,7 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/dispatcher.js";
 import { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, type TaskStatus } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import type { Readiness } from "../../../src/model/readiness.js";
+import type { Readiness } from "../../../src/model/readiness/readiness.js";
 
 /** What happened, in order: "connect one", "start one", "RUNNING one". */
 export class Journal {

@@ -1,7 +1,7 @@
 import test from "ava";
 import { PortWatch, withPortNote } from "../../../src/agent/worker/port-watch.js";
 import { TaskState, TaskStatus } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { portNoteOf, portNoteText } from "../../../src/model/port-notes.js";
+import { portNoteOf, portNoteText } from "../../../src/model/status/port-notes.js";
 import { FakeClock } from "./fakes.js";
 
 const SILENT = { silent: ["80/tcp", "53/udp"], listening: ["3000/tcp"], loopback: ["80/tcp"] };

@@ -4,8 +4,8 @@ import { creationWarning } from "../../../src/agent/runtime/docker/creation-warn
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
-import { engineWarningOf, withEngineWarning } from "../../../src/model/engine-warnings.js";
-import { portNoteOf, portNoteText } from "../../../src/model/port-notes.js";
+import { engineWarningOf, withEngineWarning } from "../../../src/model/status/engine-warnings.js";
+import { portNoteOf, portNoteText } from "../../../src/model/status/port-notes.js";
 import { manager, NOW_MS, service, task } from "./sample-cluster.js";
 
 const lacks = (what: string) => `Your kernel does not support ${what} capabilities or the cgroup is not mounted.`;

@@ -7,7 +7,7 @@ import { describe } from "../../../src/client/diagnosis/describe.js";
 import { findTarget } from "../../../src/client/diagnosis/find-target.js";
 import type { Problem } from "../../../src/client/diagnosis/problem.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
-import { portNoteText } from "../../../src/model/port-notes.js";
+import { portNoteText } from "../../../src/model/status/port-notes.js";
 import { ago, DOWN, NOW_MS, node, restarting, service, task } from "./sample-cluster.js";
 import { certificate, H1, routed, SHOP, serving } from "./sample-ingress.js";
 

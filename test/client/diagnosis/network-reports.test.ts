@@ -10,7 +10,7 @@ import { HealthReport } from "../../../src/api/generated/tswarm/v1/node_reports.
 import { type ClusterObjects, snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
 import { STACK_LABEL } from "../../../src/model/labels/stack-labels.js";
-import { MTU_OPTION } from "../../../src/model/network-mtu.js";
+import { MTU_OPTION } from "../../../src/model/network/network-mtu.js";
 import { idOf, NOW_MS, node, restarting, service, task } from "./sample-cluster.js";
 
 type Reported = Parameters<typeof NetworkReport.fromPartial>[0];

@@ -17,8 +17,8 @@ import { findProblems } from "../../../src/client/diagnosis/problems.js";
 import { FILTERS, explain as schedulerText } from "../../../src/manager/scheduler/filters.js";
 import { frozenReason, strandedReason } from "../../../src/manager/volumes/reasons.js";
 import * as labels from "../../../src/model/labels/node-labels.js";
-import { pathNote } from "../../../src/model/path-notes.js";
-import { portNoteText } from "../../../src/model/port-notes.js";
+import { pathNote } from "../../../src/model/status/path-notes.js";
+import { portNoteText } from "../../../src/model/status/port-notes.js";
 import { ago, DOWN, idOf, manager, NOW_MS, node, pending, restarting, service, task } from "./sample-cluster.js";
 
 const H1 = node("h1");

@@ -4,7 +4,7 @@ import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.j
 import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
 import { observe } from "../../../src/manager/notifications/conditions.js";
-import { SUPERSEDED } from "../../../src/model/readiness.js";
+import { SUPERSEDED } from "../../../src/model/readiness/readiness.js";
 import { DOWN, NOW_MS, node, service, type TaskFacts, task } from "./sample-cluster.js";
 
 const PRIMARY = { message: "started; primary" };

@@ -4,7 +4,7 @@ import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.j
 import { CertificateStatus, IngressStatus } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import type { RouteRules } from "../../../src/api/generated/tswarm/v1/route_rules.js";
 import type { ClusterObjects } from "../../../src/client/cluster-snapshot.js";
-import { serviceRouting } from "../../../src/model/http-routes.js";
+import { serviceRouting } from "../../../src/model/ingress/http-routes.js";
 import { ago, node, service, task } from "./sample-cluster.js";
 
 export const DAY = 86_400;

@@ -3,7 +3,7 @@ import { Network, type Node } from "../../../src/api/generated/docker/swarmkit/v
 import { PortConfig_PublishMode as PublishMode } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import { describe } from "../../../src/client/diagnosis/describe.js";
-import { PREDEFINED_LABEL } from "../../../src/model/node-local-networks.js";
+import { PREDEFINED_LABEL } from "../../../src/model/network/node-local-networks.js";
 import { NOW_MS, node, service, task } from "./sample-cluster.js";
 
 const EARLIER = { "tswarm.load-balancer": "nftables", "tswarm.addresses": "eth0=2001:db8::1,lo=::1" };

@@ -7,9 +7,9 @@ import { Mount_Type as MountType } from "../../../src/api/generated/docker/swarm
 import { ListPinsResponse } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
 import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
-import { COLD_START_REASON } from "../../../src/model/cold-start.js";
 import { STRATEGY_LABEL } from "../../../src/model/labels/spec-labels.js";
-import { volumeUses } from "../../../src/model/volume-use.js";
+import { COLD_START_REASON } from "../../../src/model/nodes/cold-start.js";
+import { volumeUses } from "../../../src/model/volumes/volume-use.js";
 import { DOWN, idOf, NOW_MS, node, pending, service, type TaskSpecFields, task } from "./sample-cluster.js";
 
 interface Case {

@@ -6,9 +6,9 @@ import { stackTarget } from "../../../src/client/diagnosis/find-target.js";
 import { gapsOf } from "../../../src/client/diagnosis/gaps.js";
 import type { Problem } from "../../../src/client/diagnosis/problem.js";
 import { withStackAdvice } from "../../../src/client/diagnosis/stack-advice.js";
-import { MEANING_LABEL } from "../../../src/model/compose-meaning.js";
 import { STACK_LABEL } from "../../../src/model/labels/stack-labels.js";
 import { ALLOW_LABEL } from "../../../src/model/rehearsal.js";
+import { MEANING_LABEL } from "../../../src/model/stacks/compose-meaning.js";
 import { node, service } from "./sample-cluster.js";
 
 const member = (name: string) =>

@@ -4,7 +4,7 @@ import test from "ava";
 import { Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
-import { stoppedSpec } from "../../../src/model/stopped-service.js";
+import { stoppedSpec } from "../../../src/model/stacks/stopped-service.js";
 import { NOW_MS, node, service, type TaskSpecFields, task } from "./sample-cluster.js";
 
 const mounts = [{ type: MountType.VOLUME, source: "data", target: "/var/lib/mysql" }];

@@ -9,7 +9,7 @@ import { Engine } from "../../../scripts/fabric/engine.js";
 import { HostFabric } from "../../../scripts/fabric/host-fabric.js";
 import type { RegistryCredentials } from "../../../src/client/image/credentials.js";
 import { engineSocket, lookUpImage } from "../../../src/client/image/look-up.js";
-import { parseImage } from "../../../src/model/image-reference.js";
+import { parseImage } from "../../../src/model/images/image-reference.js";
 import { PASSWORD, type RegistryAuthMode, RegistryBed, USER } from "./registry-bed.js";
 
 const AMD64 = { os: "linux", architecture: "amd64" };

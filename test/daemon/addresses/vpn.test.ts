@@ -2,7 +2,7 @@
 import test from "ava";
 import { type AddressQuery, findHostAddresses } from "../../../src/daemon/addresses/host-addresses.js";
 import type { HostInterface } from "../../../src/daemon/addresses/interfaces.js";
-import { linkMtu } from "../../../src/model/network-mtu.js";
+import { linkMtu } from "../../../src/model/network/network-mtu.js";
 
 const ETH0: HostInterface = { name: "eth0", kind: "", isUp: true, mtu: 1500, addresses: ["192.0.2.7"] };
 const wg0 = (...addresses: string[]): HostInterface => ({

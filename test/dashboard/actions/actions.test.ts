@@ -2,7 +2,7 @@
 import test, { type ExecutionContext } from "ava";
 import { NodeSpec_Availability as Availability } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import type { Action, ActionPlan } from "../../../src/dashboard/protocol.js";
-import { specChanges } from "../../../src/model/spec-changes.js";
+import { specChanges } from "../../../src/model/history/spec-changes.js";
 import { containerOf } from "../../../src/model/workload.js";
 import { RegistryBed } from "../../client/image/registry-bed.js";
 import { nodeId, processService, TestCluster } from "../../manager/test-cluster.js";

@@ -8,7 +8,7 @@ import type { Cluster } from "../../../scripts/fabric/cluster.js";
 import { askEngine } from "../../../scripts/fabric/engine-api.js";
 import { REGISTRY_USER } from "../../../scripts/fabric/registry.js";
 import type { RegistryCluster } from "../../../scripts/fabric/registry-cluster.js";
-import { localSockets } from "../../../src/model/local-sockets.js";
+import { localSockets } from "../../../src/model/nodes/local-sockets.js";
 import { SECCOMP } from "./container-rows.js";
 import {
   BUSYBOX,

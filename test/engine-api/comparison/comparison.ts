@@ -9,7 +9,7 @@ import { text } from "node:stream/consumers";
 import type { ExecutionContext } from "ava";
 import { Cluster } from "../../../scripts/fabric/cluster.js";
 import { makeImage } from "../../../scripts/fabric/image.js";
-import { localSockets } from "../../../src/model/local-sockets.js";
+import { localSockets } from "../../../src/model/nodes/local-sockets.js";
 import { type Answer, answerDifferences, type Comparable, comparable } from "./differences.js";
 
 /** An image that all engines have. Its registry is on the host's own loopback, where none answers. Its container prints a line on each stream, and runs until it is stopped. */

@@ -11,7 +11,7 @@ import { chosenEngine } from "../../../scripts/fabric/engine-choice.js";
 import { inNamespaceCommand } from "../../../scripts/fabric/host-fabric.js";
 import { makeImage } from "../../../scripts/fabric/image.js";
 import { until } from "../../../scripts/fabric/poll.js";
-import { localSockets } from "../../../src/model/local-sockets.js";
+import { localSockets } from "../../../src/model/nodes/local-sockets.js";
 import { RegistryBed } from "../../client/image/registry-bed.js";
 import { running, tasks } from "../../cluster/with-cluster.js";
 import { slowTest } from "../../slow-test.js";

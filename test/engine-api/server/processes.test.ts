@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import test from "ava";
 import { until } from "../../../scripts/fabric/poll.js";
-import { localSockets } from "../../../src/model/local-sockets.js";
+import { localSockets } from "../../../src/model/nodes/local-sockets.js";
 import { withCluster } from "../../cluster/with-cluster.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
 

@@ -12,7 +12,7 @@ import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/co
 import { openConnection } from "../../../src/client/connection.js";
 import { currentCluster } from "../../../src/client/objects.js";
 import { clientCertificates, clientLabel } from "../../../src/model/labels/client-labels.js";
-import { localSockets } from "../../../src/model/local-sockets.js";
+import { localSockets } from "../../../src/model/nodes/local-sockets.js";
 import { slowTest } from "../../slow-test.js";
 
 const PORT = 2376;

@@ -5,7 +5,7 @@ import { jsonText, parseJson } from "../../../src/engine-api/json.js";
 import { ApiError, type Route } from "../../../src/engine-api/route.js";
 import { NEWEST_VERSION, Router } from "../../../src/engine-api/server/router.js";
 import { swarmRoutes } from "../../../src/engine-api/swarm/routes.js";
-import { localSockets } from "../../../src/model/local-sockets.js";
+import { localSockets } from "../../../src/model/nodes/local-sockets.js";
 import { NodePeer } from "../../cli/node-peer.js";
 import { TestCluster } from "../../manager/test-cluster.js";
 

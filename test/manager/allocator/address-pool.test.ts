@@ -1,7 +1,7 @@
 import test from "ava";
 import { AddressPool } from "../../../src/manager/allocator/address-pool.js";
 import { ADDRESS_QUARANTINE_MS } from "../../../src/manager/allocator/offset-pool.js";
-import { parseAddress, parseRange } from "../../../src/model/address.js";
+import { parseAddress, parseRange } from "../../../src/model/network/address.js";
 
 const range = (text: string) => parseRange(text)!;
 

@@ -6,7 +6,7 @@ import {
   TaskState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ADDRESS_QUARANTINE_MS } from "../../../src/manager/allocator/offset-pool.js";
-import { RESTART_GRACE_MS, withAnnouncement } from "../../../src/model/restarts.js";
+import { RESTART_GRACE_MS, withAnnouncement } from "../../../src/model/nodes/restarts.js";
 import { AllocatorWorld, end, network, ports, type ServiceFields, service, task } from "./world.js";
 
 test("the ingress network, nodes, a network of its own, a service and its tasks", async (t) => {

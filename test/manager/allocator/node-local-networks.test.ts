@@ -2,7 +2,7 @@ import test from "ava";
 import { Network, Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { addNodeLocalNetworks } from "../../../src/manager/bootstrap.js";
-import { networkOfNode } from "../../../src/model/node-local-networks.js";
+import { networkOfNode } from "../../../src/model/network/node-local-networks.js";
 import { seededBytes } from "../manual-clock.js";
 import { AllocatorWorld, DOCKER, network, ports, service, task } from "./world.js";
 

@@ -1,7 +1,7 @@
 import test from "ava";
 import { SubnetPool } from "../../../src/manager/allocator/subnet-pool.js";
 import { VxlanIds } from "../../../src/manager/allocator/vxlan-ids.js";
-import { formatRange, parseRange, rangeOf } from "../../../src/model/address.js";
+import { formatRange, parseRange, rangeOf } from "../../../src/model/network/address.js";
 
 const range = (text: string) => parseRange(text)!;
 

@@ -1,7 +1,7 @@
 import test from "ava";
 import { Cluster } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { subnetSources } from "../../../src/manager/bootstrap.js";
-import { formatRange, includes, parseRange } from "../../../src/model/address.js";
+import { formatRange, includes, parseRange } from "../../../src/model/network/address.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
 import { ManualClock } from "../manual-clock.js";

@@ -4,7 +4,7 @@ import { Network, type Node, Service, Task } from "../../../src/api/generated/do
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { Allocator } from "../../../src/manager/allocator/allocator.js";
 import { ControlLoop } from "../../../src/manager/loop/control-loop.js";
-import { parseRange } from "../../../src/model/address.js";
+import { parseRange } from "../../../src/model/network/address.js";
 import { RaftError } from "../../../src/raft/node/raft.js";
 import { type Acceptance, MemoryProposer, type Proposal } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";

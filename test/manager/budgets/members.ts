@@ -2,8 +2,8 @@
 import type { ExecutionContext } from "ava";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { BUDGET_LABEL, GROUP_LABEL } from "../../../src/model/members.js";
-import { type Readiness, readinessNote } from "../../../src/model/readiness.js";
+import { BUDGET_LABEL, GROUP_LABEL } from "../../../src/model/budgets/members.js";
+import { type Readiness, readinessNote } from "../../../src/model/readiness/readiness.js";
 import { BackupWorld } from "../backups/backup-world.js";
 import type { VolumeWorld, Wish } from "../volumes/volume-world.js";
 

@@ -10,7 +10,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { PINS } from "../../../src/manager/volumes/records.js";
-import { BUDGET_LABEL } from "../../../src/model/members.js";
+import { BUDGET_LABEL } from "../../../src/model/budgets/members.js";
 import { StatusError } from "../../../src/rpc/status-error.js";
 import { SeededRandom } from "../../simulation/random.js";
 import { rounds } from "../../soak.js";

@@ -24,10 +24,10 @@ import {
   ServiceWrite,
 } from "../../../src/api/generated/tswarm/v1/service_images.js";
 import { LANES } from "../../../src/manager/history/lanes.js";
+import { PRE_START_LABEL } from "../../../src/model/hooks/pre-start.js";
+import { namedImages } from "../../../src/model/images/service-images.js";
 import { FEATURES, FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../../src/model/labels/node-labels.js";
 import { IMAGE_VOLUME_DRIVER, PLATFORMS_LABEL, PULL_LABEL } from "../../../src/model/labels/spec-labels.js";
-import { PRE_START_LABEL } from "../../../src/model/pre-start.js";
-import { namedImages } from "../../../src/model/service-images.js";
 import { containerOf } from "../../../src/model/workload.js";
 import { openChannel } from "../../../src/rpc/client-call.js";
 import { makeCsr } from "../../../src/security/pki/csr.js";

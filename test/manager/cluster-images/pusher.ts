@@ -13,7 +13,7 @@ import {
   type ImagePush,
   type NeededImage,
 } from "../../../src/api/generated/tswarm/v1/cluster_images.js";
-import { manifestDigest } from "../../../src/model/cluster-images.js";
+import { manifestDigest } from "../../../src/model/images/cluster-images.js";
 import { callUnary, type UnaryMethod } from "../../../src/rpc/client-call.js";
 
 const PART_BYTES = 256 * 1024;

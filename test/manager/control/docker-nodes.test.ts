@@ -13,8 +13,8 @@ import {
 import { writtenSpec } from "../../../src/manager/control/services.js";
 import { redactService } from "../../../src/manager/registry-credentials.js";
 import { admittedSpec } from "../../../src/manager/serving/docker-leader/checked-writes.js";
-import { withSocketMark } from "../../../src/model/docker-socket.js";
-import { withRecords } from "../../../src/model/service-images.js";
+import { withSocketMark } from "../../../src/model/docker/docker-socket.js";
+import { withRecords } from "../../../src/model/images/service-images.js";
 import { writeContext } from "../service-write.js";
 import { processService, TestCluster } from "../test-cluster.js";
 import { refusedAs } from "./refused-as.js";

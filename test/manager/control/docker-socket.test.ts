@@ -16,7 +16,7 @@ import {
   SOCKET_LABEL as SOCKET,
   SOCKET_PLUGIN,
   withSocketMark,
-} from "../../../src/model/docker-socket.js";
+} from "../../../src/model/docker/docker-socket.js";
 import { containerOf } from "../../../src/model/workload.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
 import { admit } from "../admitted-nodes.js";

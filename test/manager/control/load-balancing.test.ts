@@ -8,7 +8,7 @@ import { EndpointSpec_ResolutionMode as Mode } from "../../../src/api/generated/
 import { NodeRole, NodeStatus_State as NodeState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { checkPromotion } from "../../../src/manager/feature-use.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { ALGORITHM_LABEL, DRIVER_LABEL } from "../../../src/model/load-balancing.js";
+import { ALGORITHM_LABEL, DRIVER_LABEL } from "../../../src/model/network/load-balancing.js";
 import { IPVS_AGENT, NFTABLES_AGENT, OLDER_AGENT } from "../../load-balancer-labels.js";
 import { processService, TestCluster } from "../test-cluster.js";
 import { refusedAs } from "./refused-as.js";

@@ -2,7 +2,7 @@
 import { status } from "@grpc/grpc-js";
 import test from "ava";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
-import { ALGORITHM_LABEL } from "../../../src/model/load-balancing.js";
+import { ALGORITHM_LABEL } from "../../../src/model/network/load-balancing.js";
 import { specWarnings } from "../../../src/model/spec-warnings.js";
 import { dependsOnNetworks } from "../../../src/model/without-effect.js";
 import { containerOf } from "../../../src/model/workload.js";

@@ -14,7 +14,7 @@ import { checkPromotion } from "../../../src/manager/feature-use.js";
 import { FEATURES } from "../../../src/manager/features.js";
 import { DirtyCheck } from "../../../src/manager/orchestrator/dirty.js";
 import { admittedSpec } from "../../../src/manager/serving/docker-leader/checked-writes.js";
-import { PUBLISH_LABEL } from "../../../src/model/publish-label.js";
+import { PUBLISH_LABEL } from "../../../src/model/ports/publish-label.js";
 import { OLDER_AGENT } from "../../load-balancer-labels.js";
 import { writeContext } from "../service-write.js";
 import { type PartialServiceSpec, processService, TestCluster } from "../test-cluster.js";

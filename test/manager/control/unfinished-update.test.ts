@@ -11,8 +11,8 @@ import {
 import type { ControlContext } from "../../../src/manager/control/context.js";
 import { updateService } from "../../../src/manager/control/services.js";
 import { hasEnded, isWanted } from "../../../src/manager/task-life.js";
-import { lastConverged } from "../../../src/model/last-converged.js";
 import { DEFAULT_RESTART, DEFAULT_UPDATE } from "../../../src/model/policy-defaults.js";
+import { lastConverged } from "../../../src/model/updates/last-converged.js";
 import { containerOf } from "../../../src/model/workload.js";
 import { BackupWorld } from "../backups/backup-world.js";
 import { writeContext } from "../service-write.js";

@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { PRE_START_LABEL } from "../../../src/model/pre-start.js";
+import { PRE_START_LABEL } from "../../../src/model/hooks/pre-start.js";
 import { AFTER_MIGRATION, app, startShop } from "./shop.js";
 
 const chain = (db: string, api: string) => ({ db: app(`db:${db}`), api: app(`api:${api}`, { depends_on: ["db"] }) });

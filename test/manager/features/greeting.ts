@@ -6,7 +6,7 @@ import type { Feature, LeaderPart } from "../../../src/manager/feature.js";
 import type { Reconciler } from "../../../src/manager/loop/control-loop.js";
 import { serviceName } from "../../../src/manager/names.js";
 import { addExtension, Records } from "../../../src/manager/resource-records.js";
-import { harmful } from "../../../src/model/docker-limits.js";
+import { harmful } from "../../../src/model/docker/docker-limits.js";
 import { oneOf, serviceLabel } from "../../../src/model/labels/label.js";
 import { isJob } from "../../../src/model/service-spec.js";
 import { unary } from "../../../src/rpc/server-call.js";

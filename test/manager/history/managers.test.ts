@@ -18,7 +18,7 @@ import { localUser } from "../../../src/client/local-user.js";
 import { CallBatcher } from "../../../src/client/rpc/call-batches.js";
 import { NEW_PAGES } from "../../../src/manager/history/compactor.js";
 import { CHANGES } from "../../../src/manager/history/lanes.js";
-import { authorText, encodeAuthor } from "../../../src/model/author.js";
+import { authorText, encodeAuthor } from "../../../src/model/history/author.js";
 import { FORWARDED } from "../../../src/rpc/proxy/forwarded-metadata.js";
 import { makeCsr } from "../../../src/security/pki/csr.js";
 import { FakeAgent } from "../fake-agent.js";

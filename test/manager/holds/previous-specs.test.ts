@@ -12,7 +12,7 @@ import {
 import { revisionsOf } from "../../../src/manager/history/revision-records.js";
 import { restorePreviousSpecs } from "../../../src/manager/holds/previous-specs.js";
 import { addExtension } from "../../../src/manager/resource-records.js";
-import { heldNode, PREVIOUS_SPECS_KIND, withHold } from "../../../src/model/volume-hold.js";
+import { heldNode, PREVIOUS_SPECS_KIND, withHold } from "../../../src/model/volumes/volume-hold.js";
 import { nodeId, processService, TestCluster } from "../test-cluster.js";
 
 /** Makes a specification from a text such as "2" or "2 held". */

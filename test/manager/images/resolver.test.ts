@@ -12,9 +12,9 @@ import { ResolveImages } from "../../../src/api/generated/tswarm/v1/service_imag
 import type { NodeCaller } from "../../../src/manager/access/own-call.js";
 import { ImageResolver } from "../../../src/manager/images/image-resolver.js";
 import { redactService } from "../../../src/manager/registry-credentials.js";
+import { asWritten, taskImages, withRecords } from "../../../src/model/images/service-images.js";
 import { ENGINE_LABEL, FEATURES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { IMAGE_VOLUME_DRIVER, PULL_LABEL } from "../../../src/model/labels/spec-labels.js";
-import { asWritten, taskImages, withRecords } from "../../../src/model/service-images.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
 import { ManualClock } from "../manual-clock.js";

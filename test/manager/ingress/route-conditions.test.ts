@@ -10,8 +10,8 @@ import { proxyStatuses } from "../../../src/manager/ingress/proxy-status.js";
 import { routeTable } from "../../../src/manager/ingress/route-table.js";
 import { ingressSettings, SETTINGS } from "../../../src/manager/ingress/settings.js";
 import { neededPlugins } from "../../../src/manager/scheduler/plugins.js";
+import { forReleasedProxy, withTrueWeights } from "../../../src/model/ingress/released-proxy.js";
 import { FEATURES as CAPABILITIES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
-import { forReleasedProxy, withTrueWeights } from "../../../src/model/released-proxy.js";
 import { enabled, proxyWorld, putSettings, routedService } from "./proxy-world.js";
 
 type Values = Readonly<Record<string, string>>;

@@ -13,9 +13,9 @@ import { routeWarnings } from "../../../src/manager/ingress/route-warnings.js";
 import { ROUTE_RULES } from "../../../src/manager/ingress/rules-feature.js";
 import { ingressSettings, SETTINGS } from "../../../src/manager/ingress/settings.js";
 import { checkAgainstCluster } from "../../../src/manager/ingress/settings-checks.js";
+import { forReleasedProxy, withTrueWeights } from "../../../src/model/ingress/released-proxy.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { STACK_LABEL, VERSION_LABEL } from "../../../src/model/labels/stack-labels.js";
-import { forReleasedProxy, withTrueWeights } from "../../../src/model/released-proxy.js";
 import { serviceWrite } from "../service-write.js";
 import { enabled, proxyWorld, putSettings, routedService } from "./proxy-world.js";
 

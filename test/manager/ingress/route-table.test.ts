@@ -4,7 +4,7 @@ import { ProxyConfig } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { checkRoutes } from "../../../src/manager/ingress/route-checks.js";
 import { queueClaims } from "../../../src/manager/ingress/route-claims.js";
 import { changesRoutes, routeTable } from "../../../src/manager/ingress/route-table.js";
-import { formatCertificateSource } from "../../../src/model/http-routes.js";
+import { formatCertificateSource } from "../../../src/model/ingress/http-routes.js";
 import { STACK_LABEL, VERSION_LABEL } from "../../../src/model/labels/stack-labels.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";

@@ -22,7 +22,7 @@ import { routeTable } from "../../../src/manager/ingress/route-table.js";
 import { serviceRows } from "../../../src/manager/link/service-rows.js";
 import { ActionApplier } from "../../../src/manager/orchestrator/action-applier.js";
 import { stepJobSpec } from "../../../src/manager/pre-start/step-job.js";
-import { taskTarget } from "../../../src/model/http-targets.js";
+import { taskTarget } from "../../../src/model/ingress/http-targets.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { OLDER_AGENT } from "../../load-balancer-labels.js";
 import { refusedAs } from "../control/refused-as.js";

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import test from "ava";
 import { Cluster } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { KeyManager } from "../../../src/manager/keymanager/key-manager.js";
-import { ROTATION_MS } from "../../../src/model/network-encryption.js";
+import { ROTATION_MS } from "../../../src/model/encryption/network-encryption.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
 import { ManualClock } from "../manual-clock.js";

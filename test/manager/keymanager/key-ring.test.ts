@@ -9,7 +9,7 @@ import {
   withAllKeys,
   withRotatedKeys,
 } from "../../../src/manager/keymanager/key-ring.js";
-import { ROTATION_MS } from "../../../src/model/network-encryption.js";
+import { ROTATION_MS } from "../../../src/model/encryption/network-encryption.js";
 import { forAll } from "../../for-all.js";
 
 const NOW_MS = Date.UTC(2026, 0, 1);

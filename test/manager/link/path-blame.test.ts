@@ -2,7 +2,7 @@ import test from "ava";
 import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { BrokenPath, PathKind } from "../../../src/api/generated/tswarm/v1/link.js";
 import { blamePaths } from "../../../src/manager/link/path-blame.js";
-import { pathNotesOf } from "../../../src/model/path-notes.js";
+import { pathNotesOf } from "../../../src/model/status/path-notes.js";
 
 const names = new Map([1, 2, 3, 4, 5, 6].map((n) => [String(n), `h${n}`]));
 const MARKS: Readonly<Record<string, Partial<BrokenPath>>> = {

@@ -7,10 +7,10 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { timestampOf } from "../../../src/api/time.js";
-import { PRE_STOP_FAILURE_LABEL, preStopAnswer, preStopRequest } from "../../../src/model/early-pre-stop.js";
+import { BUDGET_LABEL } from "../../../src/model/budgets/members.js";
+import { PRE_STOP_FAILURE_LABEL, preStopAnswer, preStopRequest } from "../../../src/model/hooks/early-pre-stop.js";
+import { HOOK_LABEL } from "../../../src/model/hooks/lifecycle-hooks.js";
 import { FEATURES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
-import { HOOK_LABEL } from "../../../src/model/lifecycle-hooks.js";
-import { BUDGET_LABEL } from "../../../src/model/members.js";
 import { containerOf } from "../../../src/model/workload.js";
 import { imageOf, member, setReadiness } from "../budgets/members.js";
 import { specOf, VolumeWorld, type Wish } from "../volumes/volume-world.js";

@@ -12,8 +12,8 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { HistoryService } from "../../../src/api/generated/tswarm/v1/history.js";
 import { ServiceImagesService } from "../../../src/api/generated/tswarm/v1/service_images.js";
-import { OUTSIDE_ENDS } from "../../../src/model/outside-ends.js";
-import { PRE_START_LABEL, writePreStart } from "../../../src/model/pre-start.js";
+import { PRE_START_LABEL, writePreStart } from "../../../src/model/hooks/pre-start.js";
+import { OUTSIDE_ENDS } from "../../../src/model/status/outside-ends.js";
 import { containerOf } from "../../../src/model/workload.js";
 import { admit } from "../admitted-nodes.js";
 import { nodeId, type PartialServiceSpec, processService, TestCluster } from "../test-cluster.js";

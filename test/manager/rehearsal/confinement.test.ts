@@ -8,10 +8,10 @@ import { Mount_Type as MountType } from "../../../src/api/generated/docker/swarm
 import { FILTERS, REHEARSAL } from "../../../src/manager/scheduler/filters.js";
 import type { NodeEntry } from "../../../src/manager/scheduler/node-entry.js";
 import { requirementsOf } from "../../../src/manager/scheduler/requirements.js";
-import { READ_ONLY_SOCKET_LABEL } from "../../../src/model/docker-socket.js";
+import { READ_ONLY_SOCKET_LABEL } from "../../../src/model/docker/docker-socket.js";
 import { FEATURES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { PRIVILEGED_LABEL } from "../../../src/model/labels/spec-labels.js";
-import { PREDEFINED_LABEL } from "../../../src/model/node-local-networks.js";
+import { PREDEFINED_LABEL } from "../../../src/model/network/node-local-networks.js";
 import { ALLOW_LABEL, confinementObstacle, inRehearsal, isConfined } from "../../../src/model/rehearsal.js";
 
 type Asked = Parameters<typeof ContainerSpec.create>[0] & {

@@ -10,7 +10,7 @@ import {
   withLongPeriod,
   withOwnPeriod,
   withShorterPeriod,
-} from "../../../src/model/restarts.js";
+} from "../../../src/model/nodes/restarts.js";
 import { ManagerGroup } from "../manager-group.js";
 import { nodeId, TestCluster } from "../test-cluster.js";
 

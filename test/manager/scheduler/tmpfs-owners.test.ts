@@ -3,7 +3,7 @@ import test from "ava";
 import { Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { hasPlugins, neededPlugins } from "../../../src/manager/scheduler/plugins.js";
-import { whyNotOnDocker } from "../../../src/model/docker-limits.js";
+import { whyNotOnDocker } from "../../../src/model/docker/docker-limits.js";
 import { FEATURES, FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../../src/model/labels/node-labels.js";
 
 const node = (features: string): Node =>

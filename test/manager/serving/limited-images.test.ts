@@ -7,9 +7,9 @@ import { Mount_Type as MountType } from "../../../src/api/generated/docker/swarm
 import { ServiceImagesService, ServiceWrite } from "../../../src/api/generated/tswarm/v1/service_images.js";
 import { LIMITED_CALLS } from "../../../src/manager/serving/limited/calls.js";
 import { Scope } from "../../../src/manager/serving/limited/scope.js";
+import { RESOLVED_IMAGES_LABEL } from "../../../src/model/images/service-images.js";
 import type { ClientLimit } from "../../../src/model/labels/client-labels.js";
 import { IMAGE_VOLUME_DRIVER } from "../../../src/model/labels/spec-labels.js";
-import { RESOLVED_IMAGES_LABEL } from "../../../src/model/service-images.js";
 import type { StoreReader } from "../../../src/store/tables.js";
 
 const IN = "tswarm.internal";

@@ -10,8 +10,8 @@ import { FEATURES } from "../../../src/manager/features.js";
 import { hasPlugins, neededPlugins } from "../../../src/manager/scheduler/plugins.js";
 import { newPin, PINS } from "../../../src/manager/volumes/records.js";
 import { FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../../src/model/labels/node-labels.js";
-import { safeRollback } from "../../../src/model/safe-rollback.js";
 import { NETWORK_OF_LABEL, ownerTaskId } from "../../../src/model/sidecars.js";
+import { safeRollback } from "../../../src/model/updates/safe-rollback.js";
 import { nodeId, TestCluster } from "../test-cluster.js";
 
 type Flags = Readonly<Record<string, unknown>>;

@@ -5,7 +5,7 @@ import { Mount_Type as MountType } from "../../../src/api/generated/docker/swarm
 import { hasPlugins, neededPlugins } from "../../../src/manager/scheduler/plugins.js";
 import { PINS } from "../../../src/manager/volumes/records.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
-import { PIN_LABEL } from "../../../src/model/volume-directories.js";
+import { PIN_LABEL } from "../../../src/model/volumes/volume-directories.js";
 import { on, specOf, VolumeWorld } from "./volume-world.js";
 
 const NAME = "hostdir--srv--db";

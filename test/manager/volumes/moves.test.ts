@@ -11,7 +11,7 @@ import {
 import { VolumeMove_Phase as Phase } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
 import { checkPromotion } from "../../../src/manager/feature-use.js";
 import { FEATURES } from "../../../src/manager/features.js";
-import { isSiblingRefusal } from "../../../src/model/sibling-refusal.js";
+import { isSiblingRefusal } from "../../../src/model/volumes/sibling-refusal.js";
 import { StatusError } from "../../../src/rpc/status-error.js";
 import { on, VolumeWorld, type Wish } from "./volume-world.js";
 

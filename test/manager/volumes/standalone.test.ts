@@ -2,7 +2,7 @@
 import test from "ava";
 import { StandaloneContainer } from "../../../src/api/generated/tswarm/v1/volumes.js";
 import { claimsOf, findingsOf } from "../../../src/manager/standalone/findings.js";
-import { programDigest } from "../../../src/model/standalone-containers.js";
+import { programDigest } from "../../../src/model/volumes/standalone-containers.js";
 import { on, specOf, VolumeWorld, type Wish } from "./volume-world.js";
 
 const CONTAINER = StandaloneContainer.fromPartial({

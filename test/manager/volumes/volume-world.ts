@@ -42,7 +42,7 @@ import { checkService } from "../../../src/manager/volumes/service-checks.js";
 import { FEATURES as CAPABILITIES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { EXISTING_VOLUMES_LABEL } from "../../../src/model/labels/task-label.js";
 import { NETWORK_OF_LABEL, ownerTaskId } from "../../../src/model/sidecars.js";
-import { volumeUses } from "../../../src/model/volume-use.js";
+import { volumeUses } from "../../../src/model/volumes/volume-use.js";
 import { StatusError } from "../../../src/rpc/status-error.js";
 import type { CallerIdentity } from "../../../src/security/identity.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";

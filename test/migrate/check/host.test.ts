@@ -8,7 +8,7 @@ import type { Check } from "../../../src/host/verdict.js";
 import { returnFindings } from "../../../src/migrate/check/back.js";
 import { type HostFacts, hostFindings } from "../../../src/migrate/check/host.js";
 import type { Side, Survey } from "../../../src/migrate/survey.js";
-import { DRAIN_TIMEOUT_LABEL } from "../../../src/model/service-traffic.js";
+import { DRAIN_TIMEOUT_LABEL } from "../../../src/model/network/service-traffic.js";
 import { processRuntime } from "../../../src/model/workload.js";
 import { DOCKER_HOSTS, lines, survey, TSWARM_HOSTS, volume, type Workload } from "../surveys.js";
 

@@ -6,7 +6,7 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { objectFindings } from "../../../src/migrate/check/objects.js";
 import type { Survey } from "../../../src/migrate/survey.js";
-import { PREDEFINED_LABEL } from "../../../src/model/node-local-networks.js";
+import { PREDEFINED_LABEL } from "../../../src/model/network/node-local-networks.js";
 import { DOCKER_HOSTS, lines, survey, TSWARM_HOSTS, volume, type Workload } from "../surveys.js";
 
 const network = (name: string, driver: string, more: object = {}, labels = {}) =>

@@ -1,6 +1,6 @@
 /** Packets that are dropped between hosts, or by their firewalls. */
 import type { Cluster } from "../../../scripts/fabric/cluster.js";
-import { GOSSIP_PORT } from "../../../src/model/gossip-port.js";
+import { GOSSIP_PORT } from "../../../src/model/network/gossip-port.js";
 import { type Fault, runSuggested, testFaults, untilProblems } from "./fault.js";
 
 const onHost2 = (cluster: Cluster, script: string) => cluster.run("host2", ["sh", "-c", script]);

@@ -9,7 +9,7 @@ import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.j
 import { VolumeMove_Phase as Phase, VolumeMove, VolumePin } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
 import { timestampOf } from "../../../src/api/time.js";
 import { MOVES, PINS } from "../../../src/manager/volumes/records.js";
-import { says } from "../../../src/model/sentences.js";
+import { says } from "../../../src/model/status/sentences.js";
 import { rounds } from "../../soak.js";
 import type { ClusterAction } from "../cluster-actions.js";
 import { simulateClusterAndReport } from "../cluster-report.js";

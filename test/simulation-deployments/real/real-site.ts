@@ -9,7 +9,7 @@ import { type Connection, openConnection } from "../../../src/client/connection.
 import { listServices, listTasks } from "../../../src/client/objects.js";
 import { patientConnection } from "../../../src/client/patient-connection.js";
 import { BUILD } from "../../../src/host/installation.js";
-import { localSockets } from "../../../src/model/local-sockets.js";
+import { localSockets } from "../../../src/model/nodes/local-sockets.js";
 import type { Client } from "../application.js";
 import type { Command, Observer, Site } from "../site.js";
 import { HOSTS } from "../story.js";

@@ -1,6 +1,6 @@
 /** Rule 3: access never widens without a refusal or a warning. */
 import type { Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { isUnfinished } from "../../../src/model/last-converged.js";
+import { isUnfinished } from "../../../src/model/updates/last-converged.js";
 import { isDeploymentBy, type RuleMaker } from "../journal.js";
 
 /** What a warning about each kind of door says. */

@@ -5,7 +5,7 @@ import test, { type ExecutionContext } from "ava";
 import { RestartPolicy_RestartCondition as Condition } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { addExtension } from "../../../src/manager/resource-records.js";
 import { PINS } from "../../../src/manager/volumes/records.js";
-import { IGNORED_BY_DOCKER } from "../../../src/model/ignored-by-docker.js";
+import { IGNORED_BY_DOCKER } from "../../../src/model/stacks/ignored-by-docker.js";
 import { readWorkload } from "../../../src/model/workload.js";
 import { ignoredKeys } from "../../../src/stacks/deploy/ignored-keys.js";
 import { mergedFile } from "../../../src/stacks/merged-file.js";

@@ -1,7 +1,7 @@
 /** Tests the deployment plan that follows from a Compose file and a cluster's state. */
 import test from "ava";
 import type { ServiceSpec, TaskSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
-import { withDefaultEncryption } from "../../../src/model/default-encryption.js";
+import { withDefaultEncryption } from "../../../src/model/encryption/default-encryption.js";
 import { containerOf } from "../../../src/model/workload.js";
 import { changesAnything } from "../../../src/stacks/deploy/plan.js";
 import { checkConflicts } from "../../../src/stacks/deploy/preconditions.js";

@@ -2,7 +2,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are variables of Compose files
 import test from "ava";
 import { parse } from "yaml";
-import { parseHttpRouting } from "../../../src/model/http-routes.js";
+import { parseHttpRouting } from "../../../src/model/ingress/http-routes.js";
 import { loadStack } from "../../../src/stacks/compose/load.js";
 import { composeText } from "../../../src/stacks/traefik/conversion-text.js";
 import { convert } from "../../../src/stacks/traefik/convert.js";

@@ -2,7 +2,7 @@
 
 import type { DockerNodes_Node } from "../../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
-import { isDockerMember } from "../../../model/gossip-member.js";
+import { isDockerMember } from "../../../model/network/gossip-member.js";
 import type { TaskRow } from "../../cluster-view.js";
 import type { GossipedRows } from "../../link/merged-rows.js";
 import type { TableChange } from "./messages.js";

@@ -9,7 +9,7 @@ import {
   TableEvent_Type,
 } from "../../../api/generated/docker/libnetwork/networkdb.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
-import { isDockerMember } from "../../../model/gossip-member.js";
+import { isDockerMember } from "../../../model/network/gossip-member.js";
 import type { GroupMember } from "../group.js";
 import { MemberEntries, type Room } from "./member-entries.js";
 import {

@@ -2,7 +2,7 @@
 
 import { type DockerNodes_Node, EndpointState } from "../../../api/generated/tswarm/v1/link.js";
 import type { Log } from "../../../log/log.js";
-import { isDockerMember } from "../../../model/gossip-member.js";
+import { isDockerMember } from "../../../model/network/gossip-member.js";
 import type { Endpoint, TaskRow } from "../../cluster-view.js";
 import type { RowGossip } from "../../link/merged-directory.js";
 import type { GossipedRows } from "../../link/merged-rows.js";

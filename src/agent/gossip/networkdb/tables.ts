@@ -17,8 +17,8 @@ import {
   ServiceResolution,
   type ServiceRow,
 } from "../../../api/generated/tswarm/v1/link.js";
-import { bareAddress, withPrefixLength } from "../../../model/address.js";
-import { isDockerMember } from "../../../model/gossip-member.js";
+import { bareAddress, withPrefixLength } from "../../../model/network/address.js";
+import { isDockerMember } from "../../../model/network/gossip-member.js";
 import type { Endpoint, TaskRow } from "../../cluster-view.js";
 import type { NetworkFacts } from "../../network/network-facts.js";
 import { isBackend } from "../../network/rows/row-table.js";

@@ -5,7 +5,7 @@
  * (go-msgpack 0.5 to 2.1) takes `bin` for bytes and `str 8` for strings, so the package's encoder is used as it is.
  */
 import { Decoder, Encoder } from "@msgpack/msgpack";
-import { formatIp, parseAddress } from "../../../model/address.js";
+import { formatIp, parseAddress } from "../../../model/network/address.js";
 
 /** Thrown for bytes that are no valid message. */
 export class WireError extends Error {

@@ -8,7 +8,7 @@ import {
   type ImageParts,
   type NeededImage,
 } from "../../../api/generated/tswarm/v1/cluster_images.js";
-import { manifestDigest } from "../../../model/cluster-images.js";
+import { manifestDigest } from "../../../model/images/cluster-images.js";
 import { callUnary } from "../../../rpc/client-call.js";
 import { unavailable } from "../../../rpc/status-error.js";
 import type { CallConnection } from "../../calls/call-server.js";

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Blob, ImageParts } from "../../../api/generated/tswarm/v1/cluster_images.js";
-import { MANIFEST_TYPE, manifestDigest, manifestOf } from "../../../model/cluster-images.js";
+import { MANIFEST_TYPE, manifestDigest, manifestOf } from "../../../model/images/cluster-images.js";
 import { Semaphore } from "../../concurrency.js";
 import { LOOPBACK, LOOPBACK_REPOSITORY } from "../engine-names.js";
 

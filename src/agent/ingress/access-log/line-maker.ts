@@ -2,7 +2,7 @@
  * Turns HAProxy's datagrams into lines of the access log. It runs for every request, so it copies bytes, and reads only what it has not seen before.
  * It does no I/O.
  */
-import { isRefusal, type Refusal } from "../../../model/access-log.js";
+import { isRefusal, type Refusal } from "../../../model/ingress/access-log.js";
 import { type Outcome, parseOutcome, WHOLE_LINE } from "../haproxy/log-rules.js";
 
 export type OnRefusal = (cause: Refusal, serviceId: string, hostHeader: string) => void;

@@ -1,7 +1,7 @@
 /** Appends to a node's access log, of which it keeps two files of limited size. A slow or full disk costs lines, and delays nothing. */
 import { mkdir, open, rename } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { ACCESS_LOG_FOLDER } from "../../../model/access-log.js";
+import { ACCESS_LOG_FOLDER } from "../../../model/ingress/access-log.js";
 
 const MAX_FILE_BYTES = 64 * 1024 * 1024;
 const MAX_WAITING_BYTES = 8 * 1024 * 1024;

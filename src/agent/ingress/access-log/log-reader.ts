@@ -8,7 +8,7 @@ import {
 } from "../../../api/generated/tswarm/v1/access_log.js";
 import { timestampMs } from "../../../api/time.js";
 import { pause } from "../../../async/timeout.js";
-import { matches, parseLine, timeOfLine } from "../../../model/access-log.js";
+import { matches, parseLine, timeOfLine } from "../../../model/ingress/access-log.js";
 import { failedPrecondition } from "../../../rpc/status-error.js";
 import { type CallHandler, streamHandler } from "../../calls/call-handler.js";
 import { olderFile } from "./log-file.js";

@@ -7,7 +7,7 @@ import { attempt } from "../../../async/attempt.js";
 import { within } from "../../../async/timeout.js";
 import { readIfExists } from "../../../host/missing-file.js";
 import type { Log } from "../../../log/log.js";
-import { hostName, MAX_REFUSAL_COUNTS, type Refusal, wildcardOf } from "../../../model/access-log.js";
+import { hostName, MAX_REFUSAL_COUNTS, type Refusal, wildcardOf } from "../../../model/ingress/access-log.js";
 import { counted } from "../../../model/text/format.js";
 import type { SocketKeeper } from "../../dns/keeper/socket-keeper.js";
 import { replaceStateFileSync } from "../../state-file.js";

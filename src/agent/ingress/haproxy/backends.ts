@@ -8,7 +8,7 @@ import type { HttpTarget, ProxyRoute, RouteShare } from "../../../api/generated/
 import { type PasswordFile, RouteRules, type Upstream } from "../../../api/generated/tswarm/v1/route_rules.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
 import { oneLine } from "../../../log/one-line.js";
-import { isProtected, withTrueWeights } from "../../../model/released-proxy.js";
+import { isProtected, withTrueWeights } from "../../../model/ingress/released-proxy.js";
 import type { Paths } from "./paths.js";
 import { backendRules } from "./rules/backend-rules.js";
 import { RETRY_ALL } from "./rules/retry.js";

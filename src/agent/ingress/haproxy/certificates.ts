@@ -3,7 +3,7 @@
 import { createHash, createPrivateKey, X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
 import { oneLine } from "../../../log/one-line.js";
-import { isWildcard } from "../../../model/http-routes.js";
+import { isWildcard } from "../../../model/ingress/http-routes.js";
 import { decodePem, encodePem } from "../../../security/pki/pem.js";
 import { invalid, isHost } from "./values.js";
 

@@ -1,6 +1,6 @@
 /** Translates what is wanted into HAProxy's terms: backends, servers, entries of maps, certificates. This module is pure. */
 import type { ProxyChallenge, ProxyRoute } from "../../../api/generated/tswarm/v1/ingress.js";
-import { formatRange, rangeOf } from "../../../model/address.js";
+import { formatRange, rangeOf } from "../../../model/network/address.js";
 import type { ProxyWanted, WantedServer } from "../wanted.js";
 import { type Backend, type Placement, placeRoutes } from "./backends.js";
 import { type CertificateEntry, type CheckedCertificate, certificateEntries } from "./certificates.js";

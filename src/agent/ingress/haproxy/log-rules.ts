@@ -5,7 +5,7 @@
  * `1767225600000 200|--||SERVICE|SERVER|BACKEND "client":"…",…`. Without an access log only the proxy's own answers are sent, with only their host.
  */
 import type { AccessLogConfig } from "../../../api/generated/tswarm/v1/access_log.js";
-import { type Cause, isRefusal } from "../../../model/access-log.js";
+import { type Cause, isRefusal } from "../../../model/ingress/access-log.js";
 import type { Paths } from "./paths.js";
 
 export interface LogSettings {

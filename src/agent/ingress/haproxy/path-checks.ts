@@ -3,7 +3,7 @@
  * module is pure.
  */
 import { getOrAdd } from "../../../async/get-or-add.js";
-import { barePath, matchOf, routeOfRequest } from "../../../model/route-paths.js";
+import { barePath, matchOf, routeOfRequest } from "../../../model/ingress/route-paths.js";
 import type { PlacedRoute } from "./backends.js";
 
 /**

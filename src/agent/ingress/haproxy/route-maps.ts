@@ -1,6 +1,6 @@
 /** Turns routes into the entries of the two maps that request-rules.ts describes. This module is pure. */
 import { getOrAdd } from "../../../async/get-or-add.js";
-import { barePath, routeOfRequest } from "../../../model/route-paths.js";
+import { barePath, routeOfRequest } from "../../../model/ingress/route-paths.js";
 import type { Backend, PlacedRoute } from "./backends.js";
 import { END, needsSlash, pathChecks, prefixOf } from "./path-checks.js";
 import { BY_CLIENT, CLOSED, UNAVAILABLE } from "./request-rules.js";

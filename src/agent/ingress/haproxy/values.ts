@@ -7,10 +7,10 @@ import { isIPv4 } from "node:net";
 import type { ProxyChallenge, ProxyRoute, RouteShare } from "../../../api/generated/tswarm/v1/ingress.js";
 import type { Cors, RequestHeader, Upstream } from "../../../api/generated/tswarm/v1/route_rules.js";
 import { oneLine } from "../../../log/one-line.js";
-import { MAX_WEIGHT } from "../../../model/http-routes.js";
-import { requestHeaderProblem } from "../../../model/http-settings.js";
-import { ALGORITHMS } from "../../../model/load-balancing.js";
-import { barePath, matchOf } from "../../../model/route-paths.js";
+import { MAX_WEIGHT } from "../../../model/ingress/http-routes.js";
+import { requestHeaderProblem } from "../../../model/ingress/http-settings.js";
+import { barePath, matchOf } from "../../../model/ingress/route-paths.js";
+import { ALGORITHMS } from "../../../model/network/load-balancing.js";
 import type { WantedServer } from "../wanted.js";
 
 const ID = /^[A-Za-z0-9][\w-]{0,63}$/;

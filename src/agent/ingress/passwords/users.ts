@@ -1,7 +1,7 @@
 /** Reads each password file of a config once. This module is pure. */
 import { createHash } from "node:crypto";
 import type { PasswordFile } from "../../../api/generated/tswarm/v1/route_rules.js";
-import { passwordFileProblem, passwordHashes } from "../../../model/password-file.js";
+import { passwordFileProblem, passwordHashes } from "../../../model/ingress/password-file.js";
 
 export interface Users {
   /** A digest of the file, so that no password that was right for one text counts for another. */

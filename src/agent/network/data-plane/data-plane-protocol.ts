@@ -3,7 +3,7 @@
 import type { Algorithm, BackendTraffic } from "../../../../ipvs/load-balancer.js";
 import type { ObserveRequest, ObserveResult, RowUpdate } from "../../../api/generated/tswarm/v1/link.js";
 import type { ClosedPort } from "../../../api/generated/tswarm/v1/network_report.js";
-import type { Encryption } from "../../../model/network-encryption.js";
+import type { Encryption } from "../../../model/encryption/network-encryption.js";
 import type { NetworkKey } from "../encryption/network-key-ring.js";
 import type { ContainerNamespace, LocalTask } from "../local-task.js";
 import type { NetworkFacts } from "../network-facts.js";

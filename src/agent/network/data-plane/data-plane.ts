@@ -9,7 +9,7 @@
 import type { LoadBalancer, VirtualService } from "../../../../ipvs/load-balancer.js";
 import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
 import type { NodeWanted, Sandbox } from "../../../../overlay/wanted.js";
-import { bareAddress } from "../../../model/address.js";
+import { bareAddress } from "../../../model/network/address.js";
 import type { ServiceRow } from "../../cluster-view.js";
 import { ENCRYPTION, EncryptedNetworks } from "../encryption/encrypted-networks.js";
 import type { NetworkKeyStore } from "../encryption/network-key-store.js";

@@ -1,7 +1,7 @@
 /** Finds out which kinds of encryption this node supports for its networks. */
 import { espFeature, wireguardFeature, xfrmInterfaceFeature } from "../../../../native-bindings/features/index.js";
-import { NO_IPSEC_THROUGH_NAT } from "../../../model/nat.js";
-import type { Encryption } from "../../../model/network-encryption.js";
+import type { Encryption } from "../../../model/encryption/network-encryption.js";
+import { NO_IPSEC_THROUGH_NAT } from "../../../model/network/nat.js";
 import type { DataPlaneFacts } from "../data-plane/data-plane-protocol.js";
 
 /** The kernel features that each kind of encryption needs. */

@@ -4,7 +4,7 @@ import { IPV6_MTU_MIN } from "../../../../overlay/ipv6.js";
 import { VXLAN_OVERHEAD_IPV4_BYTES, VXLAN_OVERHEAD_IPV6_BYTES } from "../../../../overlay/mtu.js";
 import type { NodeWanted, OverlayNetwork } from "../../../../overlay/wanted.js";
 import type { TunnelPeer, TunnelWanted } from "../../../../wireguard/index.js";
-import { wireguardPort } from "../../../model/data-path.js";
+import { wireguardPort } from "../../../model/network/data-path.js";
 import type { Endpoint } from "../../cluster-view.js";
 import type { RowTable } from "../rows/row-table.js";
 

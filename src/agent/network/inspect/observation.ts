@@ -12,7 +12,7 @@ import {
   type ObserveResult,
   RotationRole,
 } from "../../../api/generated/tswarm/v1/link.js";
-import type { Encryption } from "../../../model/network-encryption.js";
+import type { Encryption } from "../../../model/encryption/network-encryption.js";
 import type { Endpoint } from "../../cluster-view.js";
 import type { DataPlane } from "../data-plane/data-plane.js";
 import type { DataPlaneOptions } from "../data-plane/data-plane-protocol.js";

@@ -1,9 +1,9 @@
 /** Describes the paths of packets, one line for each service and direction, from the wanted state. */
 
 import { EndpointKind, type ObserveRequest } from "../../../api/generated/tswarm/v1/link.js";
-import { addressesPrefix } from "../../../model/host-address.js";
-import { portRanges, publishedText, targetText } from "../../../model/port-ranges.js";
-import { rowPorts } from "../../../model/publish-rows.js";
+import { addressesPrefix } from "../../../model/ports/host-address.js";
+import { portRanges, publishedText, targetText } from "../../../model/ports/port-ranges.js";
+import { rowPorts } from "../../../model/ports/publish-rows.js";
 import type { Endpoint } from "../../cluster-view.js";
 import type { DataPlane } from "../data-plane/data-plane.js";
 import type { DataPlaneOptions } from "../data-plane/data-plane-protocol.js";

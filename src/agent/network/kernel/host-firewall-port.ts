@@ -6,7 +6,7 @@ import { anotherPacketFilter, type PacketFilterName } from "../../../../netns/pa
 import { kernelHasIpv6 } from "../../../../netns/packet-filter/kernel-families.js";
 import type { RuleFamily } from "../../../../netns/packet-filter/rules.js";
 import { checkNodeTraffic } from "../../../host/node-firewall.js";
-import { encryptedTraffic } from "../../../model/data-path.js";
+import { encryptedTraffic } from "../../../model/network/data-path.js";
 import type { DataPlaneOptions } from "../data-plane/data-plane-protocol.js";
 import type { HostFirewallPort } from "./kernel-port.js";
 

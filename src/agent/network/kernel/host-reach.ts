@@ -5,7 +5,7 @@ import { RouteSocket } from "../../../../native-bindings/route/index.js";
 import { isIpv6 } from "../../../../overlay/ipv6.js";
 import { PAIRED_RANGE } from "../../../../overlay/paired-ipv6.js";
 import { attempt } from "../../../async/attempt.js";
-import { includes, parseRange } from "../../../model/address.js";
+import { includes, parseRange } from "../../../model/network/address.js";
 import type { Destinations, HostReach } from "../wanted/ipv6-egress.js";
 
 /** Addresses that stand for the internet, those of a.root-servers.net. Only their routes are looked up; nothing is sent. */

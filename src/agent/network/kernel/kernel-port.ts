@@ -6,7 +6,7 @@ import type { TrafficPath } from "../../../../netns/host-firewall/traffic-paths.
 import type { PacketFilter, PacketRules, RuleDrift } from "../../../../netns/packet-filter/rules.js";
 import type { NodeWanted } from "../../../../overlay/wanted.js";
 import type { ObservedItem } from "../../../api/generated/tswarm/v1/link.js";
-import type { Encryption } from "../../../model/network-encryption.js";
+import type { Encryption } from "../../../model/encryption/network-encryption.js";
 import type {
   DataPlaneFacts,
   DataPlaneProblem,

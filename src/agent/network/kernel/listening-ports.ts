@@ -8,8 +8,8 @@ import { portRuns } from "../../../../netns/packet-filter/port-runs.js";
 import type { ListeningPorts } from "../../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
 import { readIfExists } from "../../../host/missing-file.js";
-import { GOSSIP_PORT } from "../../../model/gossip-port.js";
-import { MAX_PORT } from "../../../model/ports.js";
+import { GOSSIP_PORT } from "../../../model/network/gossip-port.js";
+import { MAX_PORT } from "../../../model/ports/ports.js";
 import type { PublishedPort } from "../local-task.js";
 
 /**

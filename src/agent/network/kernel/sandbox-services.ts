@@ -2,7 +2,7 @@
 import { applyWithAborts } from "../../../../ipvs/aborts.js";
 import type { LoadBalancer, VirtualService } from "../../../../ipvs/load-balancer.js";
 import { hasChanges, serviceChanges } from "../../../../ipvs/service-changes.js";
-import { portRanges, publishedText } from "../../../model/port-ranges.js";
+import { portRanges, publishedText } from "../../../model/ports/port-ranges.js";
 import type { ServiceRow } from "../../cluster-view.js";
 import { type RowTable, serviceKey } from "../rows/row-table.js";
 import { withAlgorithm } from "../wanted/algorithms.js";

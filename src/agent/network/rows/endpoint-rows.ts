@@ -1,8 +1,8 @@
 /** Builds the rows that a node publishes itself: one for each task and network, and one for its ingress sandbox. */
 import { macFromAddress } from "../../../../overlay/mac-address.js";
 import { EndpointKind, EndpointState } from "../../../api/generated/tswarm/v1/link.js";
-import { bareAddress } from "../../../model/address.js";
-import { withPorts } from "../../../model/http-targets.js";
+import { withPorts } from "../../../model/ingress/http-targets.js";
+import { bareAddress } from "../../../model/network/address.js";
 import type { Endpoint } from "../../cluster-view.js";
 import type { LocalTask } from "../local-task.js";
 

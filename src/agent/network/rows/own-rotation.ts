@@ -3,9 +3,9 @@
  * that term only by passing its check again, so one that is silent loses its traffic. The class is pure.
  */
 import type { PrimaryClaim } from "../../../api/generated/tswarm/v1/link.js";
-import { afterAnswer, newestClaim, type PrimaryAnswer } from "../../../model/primary-claims.js";
-import type { Readiness } from "../../../model/readiness.js";
-import { highestTerm, type Standing } from "../../../model/rotation.js";
+import { afterAnswer, newestClaim, type PrimaryAnswer } from "../../../model/readiness/primary-claims.js";
+import type { Readiness } from "../../../model/readiness/readiness.js";
+import { highestTerm, type Standing } from "../../../model/readiness/rotation.js";
 import type { Endpoint, ServiceRow } from "../../cluster-view.js";
 import type { LocalTask } from "../local-task.js";
 

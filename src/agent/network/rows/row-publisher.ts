@@ -1,6 +1,6 @@
 /** Publishes the rows of this node's own tasks and of its ingress sandbox, each with a later revision than the one before. */
 import type { EndpointState } from "../../../api/generated/tswarm/v1/link.js";
-import { rotatedRow } from "../../../model/rotation.js";
+import { rotatedRow } from "../../../model/readiness/rotation.js";
 import type { EndpointDirectory } from "../../cluster-view.js";
 import type { IngressFacts } from "../data-plane/data-plane-protocol.js";
 import type { LocalTask } from "../local-task.js";

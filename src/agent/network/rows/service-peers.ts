@@ -1,6 +1,6 @@
 /** Reads from the rows what a task that starts or stops has to know of the other tasks of its service. The module is pure. */
 import { EndpointState, type ListeningPorts } from "../../../api/generated/tswarm/v1/link.js";
-import { DEFAULT_DRAIN_TIMEOUT_MS } from "../../../model/service-traffic.js";
+import { DEFAULT_DRAIN_TIMEOUT_MS } from "../../../model/network/service-traffic.js";
 import type { ClusterView, ServiceRow } from "../../cluster-view.js";
 import type { LocalTask } from "../local-task.js";
 import { serviceKey } from "./row-table.js";

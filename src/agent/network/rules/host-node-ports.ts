@@ -3,8 +3,8 @@
  * firewalls that admit only the nodes to these ports would admit it too.
  */
 import type { PacketMatch, PacketRule } from "../../../../netns/packet-filter/rules.js";
-import { wireguardPort } from "../../../model/data-path.js";
-import { GOSSIP_PORT } from "../../../model/gossip-port.js";
+import { wireguardPort } from "../../../model/network/data-path.js";
+import { GOSSIP_PORT } from "../../../model/network/gossip-port.js";
 
 /** Each new connection passes three rules for each node. A larger cluster closes the ports on all machines instead. */
 const MAX_NAMED_NODES = 64;

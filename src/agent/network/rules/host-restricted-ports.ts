@@ -10,8 +10,8 @@ import type {
   TransportProtocol,
 } from "../../../../netns/packet-filter/rules.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
-import { formatRange, includes, rangeOf } from "../../../model/address.js";
-import { addressRange, isInterface } from "../../../model/host-address.js";
+import { formatRange, includes, rangeOf } from "../../../model/network/address.js";
+import { addressRange, isInterface } from "../../../model/ports/host-address.js";
 import { RELAY_RANGE } from "./host-relay-rules.js";
 
 /** Where the proxy for IPv6 clients connects to a restricted port, which need not be open on 127.0.0.1. Like that, only the host itself reaches it. */

@@ -7,7 +7,7 @@
 import type { Rule } from "../../../../native-bindings/route/index.js";
 import type { PacketRule } from "../../../../netns/packet-filter/rules.js";
 import { MAIN_TABLE } from "../../../../overlay/expected-objects.js";
-import { includes, rangeAround, rangeOf } from "../../../model/address.js";
+import { includes, rangeAround, rangeOf } from "../../../model/network/address.js";
 
 export interface HostAddress {
   readonly address: string;

@@ -22,7 +22,7 @@ import { RETURN_TABLES } from "../../../../overlay/administered.js";
 import { readIpv4 } from "../../../../overlay/ipv4.js";
 import type { ReturnRoute } from "../../../../overlay/wanted.js";
 import { EndpointKind } from "../../../api/generated/tswarm/v1/link.js";
-import { RETURN_NODES_MAX } from "../../../model/mesh-limits.js";
+import { RETURN_NODES_MAX } from "../../../model/network/mesh-limits.js";
 import type { Endpoint } from "../../cluster-view.js";
 
 export { RETURN_NODES_MAX };

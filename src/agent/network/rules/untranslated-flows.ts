@@ -5,7 +5,7 @@
 import { IPPROTO_UDP, IPS_DST_NAT, IPS_SRC_NAT } from "../../../../native-bindings/conntrack/constants.js";
 import type { ConntrackEntry } from "../../../../native-bindings/conntrack/index.js";
 import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
-import { includes, rangeOf } from "../../../model/address.js";
+import { includes, rangeOf } from "../../../model/network/address.js";
 
 /** @param rules the host's rules of one family @param isLocal returns whether the host has an address */
 export function missedBy(

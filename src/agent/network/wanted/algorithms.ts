@@ -1,6 +1,6 @@
 /** Gives services their algorithm. One whose algorithm the node's driver lacks is balanced by round robin, and is reported. */
 import type { Algorithm, VirtualService } from "../../../../ipvs/load-balancer.js";
-import { algorithmRemedy } from "../../../model/load-balancing.js";
+import { algorithmRemedy } from "../../../model/network/load-balancing.js";
 import type { ServiceRow } from "../../cluster-view.js";
 import type { BalancerFacts } from "../data-plane/data-plane-protocol.js";
 

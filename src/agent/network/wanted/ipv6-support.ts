@@ -1,6 +1,6 @@
 /** Decides on which networks this node supports IPv6. Pure. */
 import { IPV6_MTU_MIN } from "../../../../overlay/ipv6.js";
-import { networkMtu } from "../../../model/network-mtu.js";
+import { networkMtu } from "../../../model/network/network-mtu.js";
 import type { NetworkFacts } from "../network-facts.js";
 
 /** The properties of the node that decide whether it carries IPv6. */

@@ -17,9 +17,9 @@ import type {
 } from "../../../../overlay/wanted.js";
 import { tunnelNamespace } from "../../../../wireguard/wanted.js";
 import { EndpointKind } from "../../../api/generated/tswarm/v1/link.js";
-import { bareAddress } from "../../../model/address.js";
-import { linkMtu } from "../../../model/network-mtu.js";
-import { SANDBOX_SYSCTLS, UNPRIVILEGED_PORT_START } from "../../../model/sandbox-sysctls.js";
+import { bareAddress } from "../../../model/network/address.js";
+import { linkMtu } from "../../../model/network/network-mtu.js";
+import { SANDBOX_SYSCTLS, UNPRIVILEGED_PORT_START } from "../../../model/network/sandbox-sysctls.js";
 import type { LocalAttachment, LocalTask } from "../local-task.js";
 import type { NetworkFacts } from "../network-facts.js";
 import type { RowTable } from "../rows/row-table.js";

@@ -5,8 +5,8 @@
 
 import { describeProblem } from "../../../../overlay/errors.js";
 import { wantedProblems } from "../../../../overlay/validation.js";
-import { formatRange, rangeAround } from "../../../model/address.js";
-import { CHOOSE_GATEWAY } from "../../../model/gateway-subnet.js";
+import { formatRange, rangeAround } from "../../../model/network/address.js";
+import { CHOOSE_GATEWAY } from "../../../model/network/gateway-subnet.js";
 import type { LocalAttachment, LocalTask } from "../local-task.js";
 import { RowTable } from "../rows/row-table.js";
 import { type NodeNetworkState, nodeWanted } from "./node-wanted.js";

@@ -5,7 +5,7 @@ import { DESTINATIONS_MAX } from "../../../../ipvs/validation.js";
 import { isIpv6 } from "../../../../overlay/ipv6.js";
 import { EndpointKind, EndpointState, RotationRole } from "../../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
-import { rowPorts } from "../../../model/publish-rows.js";
+import { rowPorts } from "../../../model/ports/publish-rows.js";
 import { awaitsHealth, type Endpoint, type ServiceRow } from "../../cluster-view.js";
 import { isBackend, type RowTable, serviceKey } from "../rows/row-table.js";
 import { addressNumber } from "../rules/mesh-return.js";

@@ -10,11 +10,11 @@ import type { PacketRules, RuleFamily } from "../../../../netns/packet-filter/ru
 import type { NodeWanted, Sandbox } from "../../../../overlay/wanted.js";
 import { EndpointKind } from "../../../api/generated/tswarm/v1/link.js";
 import { LastResult } from "../../../async/last-result.js";
-import { bareAddress, canonicalIp } from "../../../model/address.js";
-import { gatewayCapacity } from "../../../model/gateway-subnet.js";
-import { portNumbers } from "../../../model/http-targets.js";
-import { portRanges } from "../../../model/port-ranges.js";
-import { rowPorts } from "../../../model/publish-rows.js";
+import { portNumbers } from "../../../model/ingress/http-targets.js";
+import { bareAddress, canonicalIp } from "../../../model/network/address.js";
+import { gatewayCapacity } from "../../../model/network/gateway-subnet.js";
+import { portRanges } from "../../../model/ports/port-ranges.js";
+import { rowPorts } from "../../../model/ports/publish-rows.js";
 import type { ServiceRow } from "../../cluster-view.js";
 import type { DataPlaneFacts, DataPlaneOptions, IngressFacts } from "../data-plane/data-plane-protocol.js";
 import { type IpsecState, ipsecWanted, keyAnnouncements } from "../encryption/ipsec-wanted.js";

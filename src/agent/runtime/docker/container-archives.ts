@@ -3,7 +3,7 @@
 import type { IncomingMessage } from "node:http";
 import { Mount_Type as MountType } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { TaskPath_Kind as Kind, TaskPath } from "../../../api/generated/tswarm/v1/access.js";
-import { cleanPath } from "../../../model/volume-directories.js";
+import { cleanPath } from "../../../model/volumes/volume-directories.js";
 import type { EngineClient } from "../../engine/engine-client.js";
 import { ignoreGone, isStatus } from "../../engine/engine-error.js";
 import { type TaskArchives, TaskError } from "../contract.js";

@@ -11,14 +11,14 @@ import {
   Privileges_SeccompOpts_SeccompMode as SeccompMode,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { Duration } from "../../../api/generated/google/protobuf/duration.js";
-import { hasComposeMeaning } from "../../../model/compose-meaning.js";
-import { engineHosts } from "../../../model/extra-hosts.js";
-import { type HostPrivileges, readHostPrivileges } from "../../../model/host-privileges.js";
 import { isOneOff } from "../../../model/labels/task-label.js";
-import { lanNetworksOf } from "../../../model/lan-networks.js";
-import { OCI_RUNTIME } from "../../../model/oci-runtime.js";
-import { SANDBOX_SYSCTLS, sysctlPath } from "../../../model/sandbox-sysctls.js";
-import { containerVariables } from "../../../model/secret-variables.js";
+import { engineHosts } from "../../../model/network/extra-hosts.js";
+import { lanNetworksOf } from "../../../model/network/lan-networks.js";
+import { SANDBOX_SYSCTLS, sysctlPath } from "../../../model/network/sandbox-sysctls.js";
+import { OCI_RUNTIME } from "../../../model/nodes/oci-runtime.js";
+import { type HostPrivileges, readHostPrivileges } from "../../../model/privileges/host-privileges.js";
+import { containerVariables } from "../../../model/secrets/secret-variables.js";
+import { hasComposeMeaning } from "../../../model/stacks/compose-meaning.js";
 import { stopGraceMs } from "../../../model/task-limits.js";
 import { engineNetworkName } from "../../engine/engine-networks.js";
 import type { ContainerDetails, ContainerMount } from "../../engine/engine-types.js";

@@ -3,15 +3,15 @@
 import { totalmem } from "node:os";
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { abortable } from "../../../async/timeout.js";
-import { hasComposeMeaning } from "../../../model/compose-meaning.js";
-import { readHostPrivileges, wantedPrivileges } from "../../../model/host-privileges.js";
 import type { Privilege } from "../../../model/labels/spec-labels.js";
 import { isOneOff, VOLUMES_FROM_LABEL } from "../../../model/labels/task-label.js";
-import { lanNetworksOf } from "../../../model/lan-networks.js";
-import { OUTSIDE_ENDS } from "../../../model/outside-ends.js";
-import { hasProjectFiles } from "../../../model/project-files.js";
+import { lanNetworksOf } from "../../../model/network/lan-networks.js";
+import { readHostPrivileges, wantedPrivileges } from "../../../model/privileges/host-privileges.js";
 import { ownerName } from "../../../model/sidecars.js";
-import { servedVolumes } from "../../../model/standalone-containers.js";
+import { hasComposeMeaning } from "../../../model/stacks/compose-meaning.js";
+import { hasProjectFiles } from "../../../model/stacks/project-files.js";
+import { OUTSIDE_ENDS } from "../../../model/status/outside-ends.js";
+import { servedVolumes } from "../../../model/volumes/standalone-containers.js";
 import type { Clock } from "../../clock.js";
 import { type Semaphore, SingleFlight } from "../../concurrency.js";
 import {

@@ -1,7 +1,7 @@
 /** Describes how a container ended, or why it could not be started. This module is pure. */
 
-import { OUTSIDE_ENDS } from "../../../model/outside-ends.js";
-import { PHRASE } from "../../../model/sentences.js";
+import { OUTSIDE_ENDS } from "../../../model/status/outside-ends.js";
+import { PHRASE } from "../../../model/status/sentences.js";
 import { formatBytes } from "../../../model/text/format.js";
 import type { ContainerState } from "../../engine/engine-types.js";
 import type { TerminationCause } from "../../engine/termination-cause.js";

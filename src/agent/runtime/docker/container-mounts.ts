@@ -7,7 +7,7 @@ import {
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { IMAGE_VOLUME_DRIVER } from "../../../model/labels/spec-labels.js";
 import { tmpfsOwner } from "../../../model/tmpfs-options.js";
-import { cleanPath } from "../../../model/volume-directories.js";
+import { cleanPath } from "../../../model/volumes/volume-directories.js";
 import type { EngineAnonymousVolume } from "../../engine/anonymous-volumes.js";
 import type { ContainerMount } from "../../engine/engine-types.js";
 

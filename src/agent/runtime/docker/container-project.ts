@@ -1,6 +1,6 @@
 /** Fits the files of a task's project to its engine and its image. */
 import type { Mount } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { mountAt, projectMounts } from "../../../model/project-files.js";
+import { mountAt, projectMounts } from "../../../model/stacks/project-files.js";
 import { type ContainerMount, type EngineInfo, HOST_ROOT } from "../../engine/engine-types.js";
 import { type ContainerFacts, type ProjectNode, TaskFiles } from "../../project-files/task-files.js";
 import { forTask } from "../../volumes/contract.js";

@@ -5,7 +5,7 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { OCI_RUNTIME } from "../../../model/oci-runtime.js";
+import { OCI_RUNTIME } from "../../../model/nodes/oci-runtime.js";
 import { replaceFileSync } from "../../../security/at-rest/replace-file.js";
 import type { EngineInfo } from "../../engine/engine-types.js";
 import { runtimePath } from "../../engine/oci-runtime.js";

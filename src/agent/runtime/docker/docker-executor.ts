@@ -3,7 +3,7 @@
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { PluginDescription } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../../log/log.js";
-import { SOCKET_PLUGIN } from "../../../model/docker-socket.js";
+import { SOCKET_PLUGIN } from "../../../model/docker/docker-socket.js";
 import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL, ENGINE_UNPROVEN } from "../../../model/labels/node-labels.js";
 import {
   CDI_DEVICES,
@@ -12,7 +12,7 @@ import {
   PRIVILEGE_PLUGIN,
   type Privilege,
 } from "../../../model/labels/spec-labels.js";
-import type { TaskSockets } from "../../../model/local-sockets.js";
+import type { TaskSockets } from "../../../model/nodes/local-sockets.js";
 import { containerOf } from "../../../model/workload.js";
 import type { CallHandler } from "../../calls/call-handler.js";
 import { type Clock, systemClock } from "../../clock.js";

@@ -1,6 +1,6 @@
 /** Reads what an engine adds to its node's description, as dockerd does in Swarm mode: its labels and its plugins. */
 import type { PluginDescription } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { CONFIG_PLUGIN, LAN_DRIVERS } from "../../../model/lan-networks.js";
+import { CONFIG_PLUGIN, LAN_DRIVERS } from "../../../model/network/lan-networks.js";
 import type { EngineInfo } from "../../engine/engine-types.js";
 
 const PLUGIN_TYPES: Readonly<Record<string, string>> = { "docker.volumedriver": "Volume", "docker.logdriver": "Log" };

@@ -1,7 +1,7 @@
 /** Finds in an engine's description why it cannot run the containers of tasks. This module is pure. */
 
-import { OCI_RUNTIME } from "../../../model/oci-runtime.js";
-import { unsupportedEngine, unsupportedText } from "../../../model/unsupported-engines.js";
+import { OCI_RUNTIME } from "../../../model/nodes/oci-runtime.js";
+import { unsupportedEngine, unsupportedText } from "../../../model/nodes/unsupported-engines.js";
 import type { EngineInfo } from "../../engine/engine-types.js";
 import { defaultRuntime } from "./default-runtime.js";
 

@@ -1,7 +1,7 @@
 /** Gives a container that may be PostgreSQL a health check that cannot crash it: its own, or that of its image, with a guard. */
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { HealthConfig } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { guardedTest, mayNeedGuard } from "../../../model/postgres-checks.js";
+import { guardedTest, mayNeedGuard } from "../../../model/readiness/postgres-checks.js";
 import type { EngineClient } from "../../engine/engine-client.js";
 import type { ContainerHealthcheck } from "../../engine/engine-types.js";
 

@@ -8,10 +8,15 @@ import {
   ImageLookUpService,
   type FindLocalResponse_Image as LocalImage,
 } from "../../../api/generated/tswarm/v1/image_look_up.js";
-import { isClusterImage } from "../../../model/cluster-images.js";
-import { type ImageReference, normalizedName, normalizedText, parseImage } from "../../../model/image-reference.js";
+import { isClusterImage } from "../../../model/images/cluster-images.js";
+import {
+  type ImageReference,
+  normalizedName,
+  normalizedText,
+  parseImage,
+} from "../../../model/images/image-reference.js";
+import { isImageId } from "../../../model/images/service-images.js";
 import { NODE_LABEL } from "../../../model/labels/spec-labels.js";
-import { isImageId } from "../../../model/service-images.js";
 import { invalidArgument, unavailable } from "../../../rpc/status-error.js";
 import { type CallHandler, streamHandler, unaryHandler } from "../../calls/call-handler.js";
 import type { EngineClient } from "../../engine/engine-client.js";

@@ -1,6 +1,6 @@
 /** Finds the build of a local image that a task's revision was deployed with, although its tag may stand for a later build by now. */
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { namedImages, recordedIds } from "../../../model/service-images.js";
+import { namedImages, recordedIds } from "../../../model/images/service-images.js";
 import type { EngineClient } from "../../engine/engine-client.js";
 import { ignoreGone } from "../../engine/engine-error.js";
 

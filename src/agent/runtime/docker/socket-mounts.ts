@@ -2,9 +2,9 @@
 import { chmodSync, chownSync, statSync, utimesSync } from "node:fs";
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Mount } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { chosenSocket, expectsSwarmSocket, isSocketMount } from "../../../model/docker-socket.js";
+import { chosenSocket, expectsSwarmSocket, isSocketMount } from "../../../model/docker/docker-socket.js";
 import { taskLabel } from "../../../model/labels/task-label.js";
-import type { TaskSockets } from "../../../model/local-sockets.js";
+import type { TaskSockets } from "../../../model/nodes/local-sockets.js";
 import { containerOf } from "../../../model/workload.js";
 import { TaskError } from "../contract.js";
 

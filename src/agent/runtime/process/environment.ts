@@ -1,5 +1,5 @@
 /** Builds the environment of a task. It contains nothing of the agent's, only what the specification sets and what every program relies on. */
-import { isVariableName } from "../../../model/process-rules.js";
+import { isVariableName } from "../../../model/process/process-rules.js";
 
 export const DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 

@@ -7,7 +7,7 @@ import { closeSync, constants, openSync } from "node:fs";
 import { Socket } from "node:net";
 import { dirname, join } from "node:path";
 import type { ConfigReference, FileTarget, SecretReference } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { CONFIGS_FOLDER, fileTargetProblem, SECRETS_FOLDER } from "../../../model/process-rules.js";
+import { CONFIGS_FOLDER, fileTargetProblem, SECRETS_FOLDER } from "../../../model/process/process-rules.js";
 import { quote } from "../../shell.js";
 import type { PayloadFile } from "../contract.js";
 

@@ -2,10 +2,10 @@
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ProcessSpec } from "../../../api/generated/tswarm/v1/process.js";
 import { taskLabel } from "../../../model/labels/task-label.js";
-import { withoutLabelEntries } from "../../../model/process-labels.js";
-import { variableEntries } from "../../../model/secret-variables.js";
-import { servedVolumes, type WrittenVolume } from "../../../model/standalone-containers.js";
+import { withoutLabelEntries } from "../../../model/process/process-labels.js";
+import { variableEntries } from "../../../model/secrets/secret-variables.js";
 import { type ResourceLimits, resourceLimits, stopGraceMs } from "../../../model/task-limits.js";
+import { servedVolumes, type WrittenVolume } from "../../../model/volumes/standalone-containers.js";
 import { readWorkload } from "../../../model/workload.js";
 import { type HealthSpec, readHealthSpec } from "../../health/health-spec.js";
 import { existingVolumes, pinnedDirectories } from "../../volumes/mounted-volume.js";

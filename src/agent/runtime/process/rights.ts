@@ -1,6 +1,6 @@
 /** Determines the capabilities and the resource limits of a task's processes. This module is pure. */
 import type { ContainerSpec_Ulimit } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { capabilityName, ULIMITS } from "../../../model/process-rules.js";
+import { capabilityName, ULIMITS } from "../../../model/process/process-rules.js";
 
 /** The capabilities that Docker leaves to root in a container. */
 const DEFAULT_CAPABILITIES = [

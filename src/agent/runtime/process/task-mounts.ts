@@ -10,9 +10,9 @@ import {
   Mount_BindOptions_Propagation as Propagation,
   Mount_Type as Type,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { fileTargetProblem, subpathProblem } from "../../../model/process-rules.js";
+import { fileTargetProblem, subpathProblem } from "../../../model/process/process-rules.js";
 import { tmpfsOwner } from "../../../model/tmpfs-options.js";
-import { volumeNameProblem } from "../../../model/volume-name.js";
+import { volumeNameProblem } from "../../../model/volumes/volume-name.js";
 import { quote } from "../../shell.js";
 import type { VolumeDraft } from "../../volumes/contract.js";
 import { isVolume, volumeDraft } from "../../volumes/mounted-volume.js";

@@ -2,8 +2,8 @@
 import { namespacePath } from "../../../../netns/index.js";
 import { sandboxNamespace } from "../../../../overlay/names.js";
 import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
-import { withPrefixLength } from "../../../model/address.js";
-import { ingressAttachment } from "../../../model/ingress-attachment.js";
+import { withPrefixLength } from "../../../model/network/address.js";
+import { ingressAttachment } from "../../../model/network/ingress-attachment.js";
 import { readNetwork } from "../../network/network-facts.js";
 import { INGRESS_SANDBOX } from "../../network/wanted/node-wanted.js";
 import type { PeerNetwork } from "./peer-connections.js";

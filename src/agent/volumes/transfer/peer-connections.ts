@@ -8,7 +8,7 @@ import type { Server, Socket } from "node:net";
 import { connect, createServer, type PeerCertificate, type SecureContextOptions, type TLSSocket } from "node:tls";
 import { connectTcp, listenTcp, portOf } from "../../../../netns/index.js";
 import { inSubnet } from "../../../../overlay/ipv4.js";
-import { bareAddress } from "../../../model/address.js";
+import { bareAddress } from "../../../model/network/address.js";
 import { subjectOf } from "../../../rpc/peer-certificate.js";
 import { roleOfOrganizationalUnit } from "../../../security/pki/distinguished-name.js";
 import type { TlsIdentity } from "../../../security/tls/tls-identity.js";

@@ -4,7 +4,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Log } from "../../../log/log.js";
-import { directoryOf } from "../../../model/volume-directories.js";
+import { directoryOf } from "../../../model/volumes/volume-directories.js";
 import { syncFolder } from "../../../security/at-rest/durable-folder.js";
 import type { TlsIdentity } from "../../../security/tls/tls-identity.js";
 import { quote, SETUP_PATH } from "../../shell.js";

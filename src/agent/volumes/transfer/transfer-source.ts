@@ -4,7 +4,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
 import type { TransferStepRequest_Copy as Copy } from "../../../api/generated/tswarm/v1/volume_transfer.js";
-import { directoryOf } from "../../../model/volume-directories.js";
+import { directoryOf } from "../../../model/volumes/volume-directories.js";
 import { quote } from "../../shell.js";
 import { type Volume, VolumeError } from "../contract.js";
 import { activeUsers, notPlainReason } from "../plain-volume.js";

@@ -6,8 +6,8 @@ import {
   VolumeTransferService,
 } from "../../../api/generated/tswarm/v1/volume_transfer.js";
 import { within } from "../../../async/timeout.js";
-import { hostAccessRefusal } from "../../../model/host-access.js";
-import { volumeNameProblem } from "../../../model/volume-name.js";
+import { hostAccessRefusal } from "../../../model/privileges/host-access.js";
+import { volumeNameProblem } from "../../../model/volumes/volume-name.js";
 import { failedPrecondition, invalidArgument, unavailable } from "../../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../../calls/call-handler.js";
 import { type TransferId, transferKey } from "./move-marks.js";

@@ -1,6 +1,6 @@
 import type { Cluster, Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeInfoResponse } from "../../../api/generated/tswarm/v1/node.js";
-import type { LocalSockets } from "../../../model/local-sockets.js";
+import type { LocalSockets } from "../../../model/nodes/local-sockets.js";
 import type { LocalProcess } from "./processes.js";
 
 /** The facts that probes may use. */

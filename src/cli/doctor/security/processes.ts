@@ -1,7 +1,7 @@
 /** Finds the process that listens at a socket, and reads what the kernel reports about it in proc(5). */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
-import { formatIp } from "../../../model/address.js";
+import { formatIp } from "../../../model/network/address.js";
 
 export interface LocalProcess {
   readonly pid: number;

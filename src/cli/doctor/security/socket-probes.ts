@@ -1,6 +1,6 @@
 /** Checks who on this host may open the sockets, and what is exposed to other hosts. */
 import { dirname } from "node:path";
-import { GOSSIP_PORT } from "../../../model/gossip-port.js";
+import { GOSSIP_PORT } from "../../../model/network/gossip-port.js";
 import { listed, octal, statOf } from "./files.js";
 import { fail, pass, type SecurityProbe, unknown, warn } from "./probe.js";
 

@@ -7,7 +7,7 @@ import { ClientError } from "../../../client/failure.js";
 import { currentCluster, listNodes } from "../../../client/objects.js";
 import { Channel, type TlsSettings } from "../../../client/rpc/channel.js";
 import { CallFailure, ConnectError } from "../../../client/rpc/errors.js";
-import { localSockets } from "../../../model/local-sockets.js";
+import { localSockets } from "../../../model/nodes/local-sockets.js";
 import { UsageError } from "../../failure.js";
 import type { Invocation } from "../../invocation.js";
 import { parseSocketAddress } from "../../socket-address.js";

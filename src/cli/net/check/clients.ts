@@ -6,8 +6,8 @@
  */
 import { ProbeOutcome as Outcome, ProbeKind, type ProbeResult } from "../../../api/generated/tswarm/v1/probe.js";
 import { serviceName } from "../../../client/objects.js";
-import { bareAddress, contains, parseAddress, parseRange } from "../../../model/address.js";
 import { outerAddress } from "../../../model/labels/node-labels.js";
+import { bareAddress, contains, parseAddress, parseRange } from "../../../model/network/address.js";
 import { isRunning } from "../../task/running.js";
 import type { CompletedProbe, NetworkFinding } from "./diagnose.js";
 import type { ClusterFacts, PlannedProbe, ProbeSubject } from "./plan.js";

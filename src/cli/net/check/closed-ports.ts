@@ -4,9 +4,9 @@ import { PortConfig_PublishMode as PublishMode } from "../../../api/generated/do
 import { nameList } from "../../../client/name-list.js";
 import { nodeName, serviceName } from "../../../client/objects.js";
 import { hasFeature } from "../../../model/labels/node-labels.js";
-import { portRanges } from "../../../model/port-ranges.js";
-import { restrictionOf } from "../../../model/publish-label.js";
-import { openAddresses } from "../../../model/publish-nodes.js";
+import { portRanges } from "../../../model/ports/port-ranges.js";
+import { restrictionOf } from "../../../model/ports/publish-label.js";
+import { openAddresses } from "../../../model/ports/publish-nodes.js";
 import { servicePorts } from "../../service/list.js";
 import { isRunning } from "../../task/running.js";
 import type { ClusterFacts } from "./plan.js";

@@ -5,7 +5,7 @@ import type { NodeObservation, ObservedItem } from "../../../api/generated/tswar
 import { ProbeOutcome as Outcome, type ProbeResult } from "../../../api/generated/tswarm/v1/probe.js";
 import { humanDuration } from "../../../api/time.js";
 import { isDrifted, itemState } from "../../../client/drift.js";
-import { wireguardPort } from "../../../model/data-path.js";
+import { wireguardPort } from "../../../model/network/data-path.js";
 import { lossCause, type MeasuredLoss } from "./losses.js";
 import type { PlannedProbe, ProbeSubject } from "./plan.js";
 

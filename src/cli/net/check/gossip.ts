@@ -7,8 +7,8 @@ import { ProbeOutcome as Outcome, Probe, ProbeKind } from "../../../api/generate
 import { groupBy } from "../../../async/get-or-add.js";
 import { nameList } from "../../../client/name-list.js";
 import { nodeName } from "../../../client/objects.js";
-import { GOSSIP_PORT, WITHOUT_GOSSIP } from "../../../model/gossip-port.js";
 import { dataPathAddress, TUNNEL_ADDRESS_LABEL } from "../../../model/labels/node-labels.js";
+import { GOSSIP_PORT, WITHOUT_GOSSIP } from "../../../model/network/gossip-port.js";
 import { visible } from "../../render/table.js";
 import { hasAnswered, isGossiping, type NodeView } from "../members/views.js";
 import { proseLines } from "../prose.js";

@@ -1,8 +1,8 @@
 /** Finds Docker's nodes among the members of a view. dockerd gossips under a random name, which is new at each of its starts. Pure. */
 import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { GossipMember } from "../../../api/generated/tswarm/v1/members.js";
-import { isDockerMember } from "../../../model/gossip-member.js";
 import { isDockerNode } from "../../../model/labels/node-labels.js";
+import { isDockerMember } from "../../../model/network/gossip-member.js";
 import { hasAnswered, type NodeView } from "./views.js";
 
 /** Names Docker's members by their nodes, and leaves out the members that a node was before it moved or restarted. */

@@ -1,17 +1,17 @@
 /** Reads the flags that tswarm stores as labels of the service, since SwarmKit has no fields for them. */
 
 import type { Command } from "commander";
+import { PRE_START_LABEL, writePreStart } from "../../../model/hooks/pre-start.js";
 import { PLATFORMS_LABEL, PROGRESS_DEADLINE_LABEL, STRATEGY_LABEL } from "../../../model/labels/spec-labels.js";
-import { ALGORITHM_LABEL, ALGORITHMS } from "../../../model/load-balancing.js";
-import { PRE_START_LABEL, writePreStart } from "../../../model/pre-start.js";
+import { ALGORITHM_LABEL, ALGORITHMS } from "../../../model/network/load-balancing.js";
 import {
   DNS_STARTING_TASKS_LABEL,
   DRAIN_TIMEOUT_FORM,
   DRAIN_TIMEOUT_LABEL,
   parseDrainTimeout,
-} from "../../../model/service-traffic.js";
+} from "../../../model/network/service-traffic.js";
 import { shellOperator } from "../../../model/text/split-words.js";
-import { AT_MOST_ONE_LABEL, PER_NODE, PINNED, VOLUME_SCOPE_LABEL } from "../../../model/volume-use.js";
+import { AT_MOST_ONE_LABEL, PER_NODE, PINNED, VOLUME_SCOPE_LABEL } from "../../../model/volumes/volume-use.js";
 import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import type { FlagReader } from "../../flag-reader.js";

@@ -6,7 +6,7 @@ import {
   type PortConfig,
   PortConfig_PublishMode as PublishMode,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { portRanges } from "../../../model/port-ranges.js";
+import { portRanges } from "../../../model/ports/port-ranges.js";
 import { UsageError } from "../../failure.js";
 import {
   formatPort,

@@ -3,8 +3,8 @@
  * pulled.
  */
 import type { Command } from "commander";
-import { isCdiName, readHostPrivileges as readLabels } from "../../../model/host-privileges.js";
 import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL, PULL_LABEL } from "../../../model/labels/spec-labels.js";
+import { isCdiName, readHostPrivileges as readLabels } from "../../../model/privileges/host-privileges.js";
 import { addSwitch, repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import type { FlagReader } from "../../flag-reader.js";

@@ -13,8 +13,8 @@ import {
   parseHost,
   parseHttpRouting,
   parsePath,
-} from "../../../model/http-routes.js";
-import { barePath, markedPath } from "../../../model/route-paths.js";
+} from "../../../model/ingress/http-routes.js";
+import { barePath, markedPath } from "../../../model/ingress/route-paths.js";
 import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import { type FlagReader, nonEmpty } from "../../flag-reader.js";

@@ -1,7 +1,7 @@
 /** Handles the flags for the image that a service runs. */
 import type { Command } from "commander";
 import type { Platform } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { familiarText, imageProblem, parseImage, withDefaultTag } from "../../../model/image-reference.js";
+import { familiarText, imageProblem, parseImage, withDefaultTag } from "../../../model/images/image-reference.js";
 import { UsageError } from "../../failure.js";
 import type { FlagReader } from "../../flag-reader.js";
 import { parsePlatforms } from "./platforms.js";

@@ -5,7 +5,7 @@ import {
   Mount_BindOptions_Propagation as Propagation,
   Mount_Type as Type,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { imageProblem } from "../../../model/image-reference.js";
+import { imageProblem } from "../../../model/images/image-reference.js";
 import { IMAGE_VOLUME_DRIVER } from "../../../model/labels/spec-labels.js";
 import { UsageError } from "../../failure.js";
 import { oneOf, parseSize } from "../../values/amount.js";

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { type Mount, Mount_Type as Type } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { isImageMount } from "../../../model/service-images.js";
+import { isImageMount } from "../../../model/images/service-images.js";
 import { tmpfsOwner } from "../../../model/tmpfs-options.js";
 import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";

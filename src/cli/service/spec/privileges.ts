@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 import { Privileges } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { readSecurityOption, type SecurityChange } from "../../../model/security-option.js";
+import { readSecurityOption, type SecurityChange } from "../../../model/privileges/security-option.js";
 import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import type { FlagReader } from "../../flag-reader.js";

@@ -1,8 +1,8 @@
 /** Changes a service's ports together with the label that holds their addresses. */
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { bracketed, combineAddresses, isEveryAddress } from "../../../model/host-address.js";
-import { type AskedPort, withoutAddress } from "../../../model/ports.js";
-import { PUBLISH_LABEL, portKey, readRestriction, writeLabel } from "../../../model/publish-label.js";
+import { bracketed, combineAddresses, isEveryAddress } from "../../../model/ports/host-address.js";
+import { type AskedPort, withoutAddress } from "../../../model/ports/ports.js";
+import { PUBLISH_LABEL, portKey, readRestriction, writeLabel } from "../../../model/ports/publish-label.js";
 import { UsageError } from "../../failure.js";
 import { type PortSelector, portFinder } from "../../values/port.js";
 import { type EndpointEdit, editEndpoint } from "./endpoint.js";

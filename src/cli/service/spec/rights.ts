@@ -1,7 +1,7 @@
 /** Reads and changes the capabilities and limits of a task. */
 import type { Command } from "commander";
 import type { ContainerSpec_Ulimit as Ulimit } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { capabilityName, ULIMITS } from "../../../model/process-rules.js";
+import { capabilityName, ULIMITS } from "../../../model/process/process-rules.js";
 import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import type { FlagReader } from "../../flag-reader.js";

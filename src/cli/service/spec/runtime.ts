@@ -6,13 +6,13 @@ import {
 } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Duration } from "../../../api/generated/google/protobuf/duration.js";
 import { type ProcessSpec, ProcessSpec as ProcessSpecCodec } from "../../../api/generated/tswarm/v1/process.js";
-import { isSignal } from "../../../model/process-rules.js";
+import { isSignal } from "../../../model/process/process-rules.js";
 import {
   containerVariables,
   processVariables,
   variableEntries,
   variableLabels,
-} from "../../../model/secret-variables.js";
+} from "../../../model/secrets/secret-variables.js";
 import { processRuntime, readWorkload } from "../../../model/workload.js";
 import { repeated } from "../../command-maker.js";
 import { CommandError, UsageError } from "../../failure.js";

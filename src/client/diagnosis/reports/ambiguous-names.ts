@@ -1,5 +1,5 @@
 /** Finds the services that look up a name which services of several other stacks have. This module is pure. */
-import { describeRivals, rivalsFor } from "../../../model/ambiguous-names.js";
+import { describeRivals, rivalsFor } from "../../../model/network/ambiguous-names.js";
 import { isWanted } from "../../../model/task-states.js";
 import type { ClusterSnapshot } from "../../cluster-snapshot.js";
 import { byName, serviceName } from "../../objects.js";

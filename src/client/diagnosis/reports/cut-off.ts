@@ -1,7 +1,7 @@
 /** Explains a node that has lost its managers to an MTU black hole, in which TLS handshakes vanish too. This module is pure. */
 import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { BlackHole } from "../../../api/generated/tswarm/v1/network_report.js";
-import { MIN_PATH_MTU } from "../../../model/mtu-settings.js";
+import { MIN_PATH_MTU } from "../../../model/network/mtu-settings.js";
 import type { ClusterSnapshot } from "../../cluster-snapshot.js";
 import type { Problem } from "../problem.js";
 import { hostOf, onHost } from "../wording.js";

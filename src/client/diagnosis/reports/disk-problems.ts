@@ -3,11 +3,11 @@
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { FileSystem } from "../../../api/generated/tswarm/v1/host_report.js";
-import { faultText, faultyDisksOf, stopsWrites } from "../../../model/disk-faults.js";
-import { isWriteError } from "../../../model/sentences.js";
+import { faultText, faultyDisksOf, stopsWrites } from "../../../model/nodes/disk-faults.js";
+import { isWriteError } from "../../../model/status/sentences.js";
 import { isWanted, stateOf } from "../../../model/task-states.js";
 import { quote } from "../../../model/text/shell-quote.js";
-import { volumeUses } from "../../../model/volume-use.js";
+import { volumeUses } from "../../../model/volumes/volume-use.js";
 import type { ClusterSnapshot } from "../../cluster-snapshot.js";
 import { diskCommand, diskDetails } from "../../disk-advice.js";
 import { isDown } from "../facts.js";

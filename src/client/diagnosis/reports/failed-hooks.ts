@@ -1,7 +1,7 @@
 /** Finds the services in which the last stop of a slot went on after a failure of `pre_stop`. This module is pure. */
 
 import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { isPreStopFailure } from "../../../model/sentences.js";
+import { isPreStopFailure } from "../../../model/status/sentences.js";
 import { stateOf } from "../../../model/task-states.js";
 import type { ClusterSnapshot } from "../../cluster-snapshot.js";
 import { serviceName } from "../../objects.js";

@@ -2,10 +2,10 @@
 import type { Node, Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { HostResources } from "../../../api/generated/tswarm/v1/resource_report.js";
 import { groupBy } from "../../../async/get-or-add.js";
+import { NOTABLE_THROTTLED_PERCENT } from "../../../model/nodes/usage-history.js";
 import { isJob } from "../../../model/service-spec.js";
 import { NANO } from "../../../model/text/amount.js";
 import { counted, formatBytes } from "../../../model/text/format.js";
-import { NOTABLE_THROTTLED_PERCENT } from "../../../model/usage-history.js";
 import type { ClusterSnapshot } from "../../cluster-snapshot.js";
 import { nameList } from "../../name-list.js";
 import { serviceName } from "../../objects.js";

@@ -1,9 +1,9 @@
 /** Finds where packets are dropped: on the paths between hosts, in their firewalls, and by full tables of their kernels. This module is pure. */
 import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
-import { GOSSIP_PORT } from "../../../model/gossip-port.js";
 import { isDockerNode } from "../../../model/labels/node-labels.js";
-import { MIN_PATH_MTU, MTU_OPTION } from "../../../model/mtu-settings.js";
+import { GOSSIP_PORT } from "../../../model/network/gossip-port.js";
+import { MIN_PATH_MTU, MTU_OPTION } from "../../../model/network/mtu-settings.js";
 import type { ClusterSnapshot } from "../../cluster-snapshot.js";
 import { nameList } from "../../name-list.js";
 import { networkName } from "../../objects.js";

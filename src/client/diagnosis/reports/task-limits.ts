@@ -2,8 +2,8 @@
 
 import type { Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { groupBy } from "../../../async/get-or-add.js";
-import { says } from "../../../model/sentences.js";
 import { isJob } from "../../../model/service-spec.js";
+import { says } from "../../../model/status/sentences.js";
 import { resourceLimits } from "../../../model/task-limits.js";
 import { isWanted } from "../../../model/task-states.js";
 import { NANO } from "../../../model/text/amount.js";

@@ -2,7 +2,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { attempt } from "../../../async/attempt.js";
-import { manifestDigest } from "../../../model/cluster-images.js";
+import { manifestDigest } from "../../../model/images/cluster-images.js";
 import type { Environment } from "./docker-command.js";
 import type { ImageDescription } from "./image-archive.js";
 

@@ -5,7 +5,7 @@ import { PathKind } from "../../../api/generated/tswarm/v1/link.js";
 import { currentPortNote } from "../../../client/current-port-note.js";
 import { nameList } from "../../../client/name-list.js";
 import { byName } from "../../../client/objects.js";
-import { pathNotesOf } from "../../../model/path-notes.js";
+import { pathNotesOf } from "../../../model/status/path-notes.js";
 import { byUrgency } from "../tone.js";
 import type { Finding } from "./drawing.js";
 import { driftTone, type NetworkState, placedTasks, TUNNEL_NAMES } from "./network-state.js";

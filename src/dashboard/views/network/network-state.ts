@@ -4,7 +4,7 @@ import { NodeStatus_State as NodeState, TaskState } from "../../../api/generated
 import { type Drift, type NodeTraffic, PathKind, type TrafficFlow } from "../../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
 import type { ClusterSnapshot } from "../../../client/cluster-snapshot.js";
-import { encryptionOf } from "../../../model/network-encryption.js";
+import { encryptionOf } from "../../../model/encryption/network-encryption.js";
 import type { Tone } from "../tone.js";
 import type { TrafficAnswer } from "../traffic/traffic-source.js";
 

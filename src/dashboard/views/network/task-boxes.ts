@@ -3,10 +3,10 @@
 import type { Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { currentPortNote } from "../../../client/current-port-note.js";
-import { bareAddress } from "../../../model/address.js";
-import { readinessOf, runsWithTraffic } from "../../../model/readiness.js";
-import { hasFinished } from "../../../model/runs-once.js";
+import { bareAddress } from "../../../model/network/address.js";
+import { readinessOf, runsWithTraffic } from "../../../model/readiness/readiness.js";
 import { isJob } from "../../../model/service-spec.js";
+import { hasFinished } from "../../../model/stacks/runs-once.js";
 import { isWanted } from "../../../model/task-states.js";
 import { isRunning } from "../task-rows.js";
 import type { Status } from "../tone.js";

@@ -9,7 +9,7 @@ import type {
 import { getOrAdd } from "../../../async/get-or-add.js";
 import { nameList } from "../../../client/name-list.js";
 import { readTraffic } from "../../../client/traffic.js";
-import { bytesOf, NO_AMOUNTS } from "../../../model/traffic.js";
+import { bytesOf, NO_AMOUNTS } from "../../../model/network/traffic.js";
 import type { ViewContext } from "../view.js";
 
 /** Per second. */

@@ -4,11 +4,18 @@ import type { ServiceTraffic, TrafficAmounts } from "../../../api/generated/tswa
 import { groupBy } from "../../../async/get-or-add.js";
 import type { ClusterSnapshot } from "../../../client/cluster-snapshot.js";
 import { byName } from "../../../client/objects.js";
-import { addressesPrefix } from "../../../model/host-address.js";
-import { portRanges, publishedText } from "../../../model/port-ranges.js";
-import { rowPorts } from "../../../model/publish-rows.js";
-import { serviceRow } from "../../../model/service-row.js";
-import { addAmounts, addSeries, bytesOf, NO_AMOUNTS, TRAFFIC_STEP_MS, TRAFFIC_STEPS } from "../../../model/traffic.js";
+import { serviceRow } from "../../../model/network/service-row.js";
+import {
+  addAmounts,
+  addSeries,
+  bytesOf,
+  NO_AMOUNTS,
+  TRAFFIC_STEP_MS,
+  TRAFFIC_STEPS,
+} from "../../../model/network/traffic.js";
+import { addressesPrefix } from "../../../model/ports/host-address.js";
+import { portRanges, publishedText } from "../../../model/ports/port-ranges.js";
+import { rowPorts } from "../../../model/ports/publish-rows.js";
 import type { Route } from "../../protocol.js";
 import { mapPage, type Page, pageOf, searchOf } from "../paging.js";
 import type { ComputedPart, View } from "../view.js";

@@ -3,7 +3,7 @@
 import type { AttachedContainer } from "../../../api/generated/tswarm/v1/attachment.js";
 import { KeyedQueue } from "../../../async/keyed-queue.js";
 import { NODE_LABEL } from "../../../model/labels/spec-labels.js";
-import { OCI_RUNTIME } from "../../../model/oci-runtime.js";
+import { OCI_RUNTIME } from "../../../model/nodes/oci-runtime.js";
 import { ApiError } from "../../route.js";
 import { type Backends, bodyOf } from "../backends.js";
 import { type ServerCall, type ServerRoute, TO_ENGINE } from "../server-call.js";

@@ -2,7 +2,7 @@
  * Reads which networks a client requests for a container, and rewrites the request so that the engine creates the container for tswarm's OCI runtime,
  * with only the engine's own networks. Keys are compared without regard to case, as the engine does. This module is pure.
  */
-import { OCI_RUNTIME } from "../../../model/oci-runtime.js";
+import { OCI_RUNTIME } from "../../../model/nodes/oci-runtime.js";
 import { ApiError } from "../../route.js";
 
 type Fields = Readonly<Record<string, unknown>>;

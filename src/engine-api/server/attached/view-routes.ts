@@ -2,7 +2,7 @@
 
 import type { AttachedContainer } from "../../../api/generated/tswarm/v1/attachment.js";
 import type { TaskNetworks } from "../../../api/generated/tswarm/v1/local_networks.js";
-import { OCI_RUNTIME } from "../../../model/oci-runtime.js";
+import { OCI_RUNTIME } from "../../../model/nodes/oci-runtime.js";
 import { Filters, parseFilters } from "../../swarm/filters.js";
 import { type Backends, bodyOf, engineBody } from "../backends.js";
 import { type ServerCall, type ServerRoute, TO_ENGINE } from "../server-call.js";

@@ -1,5 +1,5 @@
 /** The filters of `GET /containers/json` that concern networks, ports and tasks, of which the engine knows too little. This module is pure. */
-import { rangeEnds } from "../../../model/ports.js";
+import { rangeEnds } from "../../../model/ports/ports.js";
 import { ApiError } from "../../route.js";
 import type { Filters } from "../../swarm/filters.js";
 import { type ListedContainer, taskIdOf } from "../attached/container-json.js";

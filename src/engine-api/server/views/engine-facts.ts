@@ -1,6 +1,6 @@
 /** What the views of containers need from the engine beyond the answer that they edit. Each question has a fallback for an engine that does not answer. */
 
-import { OCI_RUNTIME } from "../../../model/oci-runtime.js";
+import { OCI_RUNTIME } from "../../../model/nodes/oci-runtime.js";
 import type { InspectedContainer } from "../attached/container-json.js";
 import { bodyOf } from "../backends.js";
 import type { EngineProxy } from "../engine-proxy.js";

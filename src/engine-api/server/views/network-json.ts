@@ -2,7 +2,7 @@
 import type { AttachedContainer } from "../../../api/generated/tswarm/v1/attachment.js";
 import type { Endpoint } from "../../../api/generated/tswarm/v1/link.js";
 import type { NetworkMembersResponse } from "../../../api/generated/tswarm/v1/local_networks.js";
-import { withPrefixLength } from "../../../model/address.js";
+import { withPrefixLength } from "../../../model/network/address.js";
 import { endpointId, type Fields } from "../attached/container-json.js";
 
 /** The fields of a listed network that are needed here. */

@@ -8,8 +8,8 @@ import {
   PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { isEveryAddress } from "../../../model/host-address.js";
-import { PUBLISH_LABEL } from "../../../model/publish-label.js";
+import { isEveryAddress } from "../../../model/ports/host-address.js";
+import { PUBLISH_LABEL } from "../../../model/ports/publish-label.js";
 import { ApiError } from "../../route.js";
 import { asObject, type Codec, listOf, objectCodec, pathOf, valueAt } from "./codec.js";
 import { namedEnum, text, uint32 } from "./values.js";

@@ -1,8 +1,8 @@
 import type { Network } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { NetworkSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { Driver, IPAMConfig, IPAMOptions } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { withoutDnsMark } from "../../../model/internal-dns.js";
-import { networkDriver } from "../../../model/node-local-networks.js";
+import { withoutDnsMark } from "../../../model/network/internal-dns.js";
+import { networkDriver } from "../../../model/network/node-local-networks.js";
 import { ApiError } from "../../route.js";
 import { asObject, listOf, objectCodec, pathOf, valueAt } from "./codec.js";
 import { driver } from "./mount.js";

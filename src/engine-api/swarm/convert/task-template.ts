@@ -9,7 +9,7 @@ import {
   RestartPolicy_RestartCondition as RestartCondition,
   RestartPolicy,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { shownContainer } from "../../../model/process-container.js";
+import { shownContainer } from "../../../model/process/process-container.js";
 import { ApiError } from "../../route.js";
 import { always, asObject, type Codec, group, listOf, objectCodec, pathOf, unknownPart, valueAt } from "./codec.js";
 import { containerSpec } from "./container.js";

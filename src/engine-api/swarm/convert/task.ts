@@ -1,8 +1,8 @@
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState, TaskStatus } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { IMAGE_IDS_LABEL } from "../../../model/images/service-images.js";
 import { errorOf } from "../../../model/labels/task-label.js";
-import { IMAGE_IDS_LABEL } from "../../../model/service-images.js";
 import { containerOf } from "../../../model/workload.js";
 import { port } from "./endpoint.js";
 import { attachedNetworkToJson } from "./network.js";

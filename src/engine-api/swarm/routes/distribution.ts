@@ -4,8 +4,8 @@ import { ClusterImagesService } from "../../../api/generated/tswarm/v1/cluster_i
 import type { Connection } from "../../../client/connection.js";
 import type { ImageFacts } from "../../../client/image/image-facts.js";
 import { lookUpImage, RELAYED_HEADER } from "../../../client/image/look-up.js";
-import { CLUSTER_DOMAIN } from "../../../model/cluster-images.js";
-import { parseImage } from "../../../model/image-reference.js";
+import { CLUSTER_DOMAIN } from "../../../model/images/cluster-images.js";
+import { parseImage } from "../../../model/images/image-reference.js";
 import { ApiError } from "../../route.js";
 import { lookUpOnce } from "../client-look-ups.js";
 import type { Handlers } from "../handlers.js";

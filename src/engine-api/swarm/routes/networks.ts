@@ -6,7 +6,7 @@ import { releasesIfAny } from "../../../client/history/releases.js";
 import { listNetworks, listServices, listTasks, networkName } from "../../../client/objects.js";
 import { Status } from "../../../client/rpc/status.js";
 import { labelWarnings } from "../../../model/labels/label-faults.js";
-import { predefinedNetwork } from "../../../model/node-local-networks.js";
+import { predefinedNetwork } from "../../../model/network/node-local-networks.js";
 import { ApiError } from "../../route.js";
 import { toApiError } from "../api-errors.js";
 import { networkFromJson, networkToJson } from "../convert/network.js";

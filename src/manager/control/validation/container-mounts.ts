@@ -2,10 +2,10 @@
 
 import { normalize } from "node:path/posix";
 import { type Mount, Mount_Type as MountType } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { imageProblem } from "../../../model/image-reference.js";
+import { imageProblem } from "../../../model/images/image-reference.js";
 import { IMAGE_VOLUME_DRIVER } from "../../../model/labels/spec-labels.js";
 import { tmpfsOptionsOf } from "../../../model/tmpfs-options.js";
-import { volumeNameProblem } from "../../../model/volume-name.js";
+import { volumeNameProblem } from "../../../model/volumes/volume-name.js";
 import { invalidArgument, unimplemented } from "../../../rpc/status-error.js";
 import { refuseSharedTargets } from "./common-settings.js";
 

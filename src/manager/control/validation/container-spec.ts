@@ -14,11 +14,11 @@ import {
   type Privileges,
   Privileges_SeccompOpts_SeccompMode as SeccompMode,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { HOST_GATEWAY } from "../../../model/extra-hosts.js";
-import { readHostPrivileges } from "../../../model/host-privileges.js";
-import { imageProblem } from "../../../model/image-reference.js";
-import { capabilityName, ULIMITS } from "../../../model/process-rules.js";
-import { sysctlPath } from "../../../model/sandbox-sysctls.js";
+import { imageProblem } from "../../../model/images/image-reference.js";
+import { HOST_GATEWAY } from "../../../model/network/extra-hosts.js";
+import { sysctlPath } from "../../../model/network/sandbox-sysctls.js";
+import { readHostPrivileges } from "../../../model/privileges/host-privileges.js";
+import { capabilityName, ULIMITS } from "../../../model/process/process-rules.js";
 import { invalidArgument, unimplemented } from "../../../rpc/status-error.js";
 import { checkDuration } from "./change-policy.js";
 import { checkHealth, checkUlimit } from "./common-settings.js";

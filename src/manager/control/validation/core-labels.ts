@@ -2,9 +2,9 @@
 import { containerLabel, internalLabel, type Label, oneOf, serviceLabel } from "../../../model/labels/label.js";
 import * as names from "../../../model/labels/spec-labels.js";
 import { VERSION_LABEL } from "../../../model/labels/stack-labels.js";
-import * as traffic from "../../../model/service-traffic.js";
-import { STOPPED_LABEL } from "../../../model/stopped-service.js";
-import { HOLD_LABEL } from "../../../model/volume-hold.js";
+import * as traffic from "../../../model/network/service-traffic.js";
+import { STOPPED_LABEL } from "../../../model/stacks/stopped-service.js";
+import { HOLD_LABEL } from "../../../model/volumes/volume-hold.js";
 import { parseProgressDeadline } from "../../orchestrator/progress-deadline.js";
 import { parseSwitch, SSH_PORT_TAKEN_LABEL } from "./endpoint-spec.js";
 

@@ -1,7 +1,7 @@
 /** File references are the secrets and configs that a task gets as files. Texts are SwarmKit's. */
 import type { TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { FileTarget } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { CONFIGS_FOLDER, fileTargetProblem, SECRETS_FOLDER } from "../../../model/process-rules.js";
+import { CONFIGS_FOLDER, fileTargetProblem, SECRETS_FOLDER } from "../../../model/process/process-rules.js";
 import { readWorkload, type WorkloadSettings } from "../../../model/workload.js";
 import { invalidArgument } from "../../../rpc/status-error.js";
 import type { StoreReader } from "../../../store/tables.js";

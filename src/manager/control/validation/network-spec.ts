@@ -6,6 +6,8 @@ import {
   IPAMConfig_AddressFamily as AddressFamily,
   type IPAMConfig,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { encryptionOf, encryptionProblem } from "../../../model/encryption/network-encryption.js";
+import { labelsAt } from "../../../model/labels/label-faults.js";
 import {
   contains,
   formatIp,
@@ -17,12 +19,10 @@ import {
   parseAddress,
   parseRange,
   rangeAround,
-} from "../../../model/address.js";
-import { labelsAt } from "../../../model/labels/label-faults.js";
-import { hasOwnSettings, isLanNetwork } from "../../../model/lan-networks.js";
-import { encryptionOf, encryptionProblem } from "../../../model/network-encryption.js";
-import { leastMtuOfIpv6, MTU_OPTION } from "../../../model/network-mtu.js";
-import { PREDEFINED_LABEL } from "../../../model/node-local-networks.js";
+} from "../../../model/network/address.js";
+import { hasOwnSettings, isLanNetwork } from "../../../model/network/lan-networks.js";
+import { leastMtuOfIpv6, MTU_OPTION } from "../../../model/network/network-mtu.js";
+import { PREDEFINED_LABEL } from "../../../model/network/node-local-networks.js";
 import { failedPrecondition, invalidArgument, permissionDenied, unimplemented } from "../../../rpc/status-error.js";
 import { AllocationError } from "../../allocator/allocation-error.js";
 import { readVni } from "../../allocator/network-record.js";

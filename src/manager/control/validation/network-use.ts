@@ -1,7 +1,7 @@
 /** This module checks what services can do on the networks that every node has by itself. */
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { isLanNetwork } from "../../../model/lan-networks.js";
-import { predefinedNetwork } from "../../../model/node-local-networks.js";
+import { isLanNetwork } from "../../../model/network/lan-networks.js";
+import { predefinedNetwork } from "../../../model/network/node-local-networks.js";
 import { containerOf } from "../../../model/workload.js";
 import { invalidArgument, unimplemented } from "../../../rpc/status-error.js";
 import type { StoreReader } from "../../../store/tables.js";

@@ -2,9 +2,9 @@
 
 import { type Mount, Mount_Type as MountType } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { IMAGE_VOLUME_DRIVER } from "../../../model/labels/spec-labels.js";
-import { fileTargetProblem, subpathProblem } from "../../../model/process-rules.js";
+import { fileTargetProblem, subpathProblem } from "../../../model/process/process-rules.js";
 import { isOwnerOption, tmpfsOptionsOf } from "../../../model/tmpfs-options.js";
-import { volumeNameProblem } from "../../../model/volume-name.js";
+import { volumeNameProblem } from "../../../model/volumes/volume-name.js";
 import { invalidArgument, type StatusError } from "../../../rpc/status-error.js";
 import { refuseSharedTargets } from "./common-settings.js";
 

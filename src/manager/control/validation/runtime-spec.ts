@@ -2,7 +2,7 @@
 import type { GenericRuntimeSpec, TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { HealthConfig } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { ProcessSpec } from "../../../api/generated/tswarm/v1/process.js";
-import { capabilityName, isSignal, isVariableName, ULIMITS } from "../../../model/process-rules.js";
+import { capabilityName, isSignal, isVariableName, ULIMITS } from "../../../model/process/process-rules.js";
 import { readWorkload } from "../../../model/workload.js";
 import { invalidArgument, unimplemented } from "../../../rpc/status-error.js";
 import { checkDuration } from "./change-policy.js";

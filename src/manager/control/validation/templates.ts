@@ -1,8 +1,8 @@
 /** Templates are filled in on the nodes. What would fail there is refused here, before it replaces a running task. */
 import type { ConfigSpec, SecretSpec, ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { checkPayload, checkPayloadsOf } from "../../../model/payload-template.js";
-import { checkTemplates } from "../../../model/task-template.js";
+import { checkPayload, checkPayloadsOf } from "../../../model/template/payload-template.js";
 import { TemplateError } from "../../../model/template/syntax.js";
+import { checkTemplates } from "../../../model/template/task-template.js";
 import type { StoreReader } from "../../../store/tables.js";
 import { orInvalid } from "../../refusals.js";
 

@@ -1,8 +1,8 @@
 /** Keeps the UDP port of WireGuard free where a network of the cluster is encrypted by it: a published port would take its packets on every node. */
 import type { EndpointSpec, NetworkSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { PortConfig_Protocol as Protocol } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { DEFAULT_DATA_PATH_PORT, wireguardPort } from "../../../model/data-path.js";
-import { encryptionOf } from "../../../model/network-encryption.js";
+import { encryptionOf } from "../../../model/encryption/network-encryption.js";
+import { DEFAULT_DATA_PATH_PORT, wireguardPort } from "../../../model/network/data-path.js";
 import { failedPrecondition, invalidArgument } from "../../../rpc/status-error.js";
 import { portKey, type StoreReader } from "../../../store/tables.js";
 

@@ -5,7 +5,7 @@
 import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { Privileges_SeccompOpts_SeccompMode as SeccompMode } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { socketProblems } from "../../../model/docker-socket.js";
+import { socketProblems } from "../../../model/docker/docker-socket.js";
 import { containerOf } from "../../../model/workload.js";
 import { invalidArgument } from "../../../rpc/status-error.js";
 

@@ -1,6 +1,6 @@
 /** Explains the errors of a CA. The module is pure. */
 import { CertificateCause as Cause, type CertificateProblem } from "../../../api/generated/tswarm/v1/ingress.js";
-import { HTTP_CERTIFICATE_LABEL } from "../../../model/http-routes.js";
+import { HTTP_CERTIFICATE_LABEL } from "../../../model/ingress/http-routes.js";
 import type { AcmeError, ChallengeType } from "../acme/answers.js";
 import type { NoAnswerError } from "../acme/http-request.js";
 import { problemOf } from "./problems.js";

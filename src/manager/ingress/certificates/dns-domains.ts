@@ -1,7 +1,7 @@
 /** Says which hosts are validated by DNS-01, and which certificate they share. The module is pure. */
 import type { IngressSettings } from "../../../api/generated/tswarm/v1/ingress.js";
 import { CertificateCause, type CertificateProblem } from "../../../api/generated/tswarm/v1/ingress.js";
-import { HTTP_CERTIFICATE_LABEL, isWildcard } from "../../../model/http-routes.js";
+import { HTTP_CERTIFICATE_LABEL, isWildcard } from "../../../model/ingress/http-routes.js";
 import { invalidArgument } from "../../../rpc/status-error.js";
 import { problemOf } from "./problems.js";
 

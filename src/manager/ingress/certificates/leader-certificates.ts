@@ -11,7 +11,7 @@ import {
 import { timestampOf } from "../../../api/time.js";
 import { DeadlineTimer } from "../../../async/deadline-timer.js";
 import { stackOf } from "../../../log/stack-trace.js";
-import { type CertificateSource, formatCertificateSource } from "../../../model/http-routes.js";
+import { type CertificateSource, formatCertificateSource } from "../../../model/ingress/http-routes.js";
 import type { StoreEvent } from "../../../store/change.js";
 import type { Clock } from "../../../store/clock.js";
 import type { StoreReader } from "../../../store/tables.js";

@@ -10,7 +10,7 @@ import {
   type CertificateProblem,
   type IngressSettings,
 } from "../../../api/generated/tswarm/v1/ingress.js";
-import { HTTP_CERTIFICATE_LABEL } from "../../../model/http-routes.js";
+import { HTTP_CERTIFICATE_LABEL } from "../../../model/ingress/http-routes.js";
 import { isLetsEncrypt, isPublicName } from "../acme/directory-url.js";
 import { isByDns, wildcardProblem } from "./dns-domains.js";
 import { countedUntilMs, DAY_MS, HOUR_MS, MINUTE_MS, rateLimitWaits, type Wait } from "./limits.js";

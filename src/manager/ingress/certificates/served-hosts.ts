@@ -2,7 +2,7 @@
 import type { CertificateRecord } from "../../../api/generated/tswarm/v1/certificates.js";
 import type { IngressSettings } from "../../../api/generated/tswarm/v1/ingress.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
-import { type CertificateSource, isWildcard } from "../../../model/http-routes.js";
+import { type CertificateSource, isWildcard } from "../../../model/ingress/http-routes.js";
 import type { StoreReader } from "../../../store/tables.js";
 import { directoryOf } from "../acme/directory-url.js";
 import { ingressSettings } from "../settings.js";

@@ -11,7 +11,7 @@ import {
 } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec, ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { withDnsMark } from "../../../model/internal-dns.js";
+import { withDnsMark } from "../../../model/network/internal-dns.js";
 import { callUnary, type UnaryMethod } from "../../../rpc/client-call.js";
 import type { ProxyTarget } from "../../../rpc/proxy/call-proxy.js";
 import { failedPrecondition, StatusError, unavailable } from "../../../rpc/status-error.js";

@@ -17,7 +17,7 @@ import { SchedulesService } from "../../../api/generated/tswarm/v1/schedules.js"
 import { ServiceImagesService } from "../../../api/generated/tswarm/v1/service_images.js";
 import { type CheckServiceRequest, VolumePinsService } from "../../../api/generated/tswarm/v1/volume_pins.js";
 import { VolumeAccessService } from "../../../api/generated/tswarm/v1/volumes.js";
-import { otherChanges } from "../../../model/image-change.js";
+import { otherChanges } from "../../../model/images/image-change.js";
 import {
   viewerCluster,
   viewerIngress,
@@ -25,7 +25,7 @@ import {
   viewerSchedule,
   viewerVolume,
   withoutDefaults,
-} from "../../../model/viewer-forms.js";
+} from "../../../model/secrets/viewer-forms.js";
 import { failedPrecondition, StatusError } from "../../../rpc/status-error.js";
 import type { Scope } from "./scope.js";
 

@@ -2,11 +2,11 @@
 import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { StoredImageName } from "../../../api/generated/tswarm/v1/cluster_images.js";
-import { CLUSTER_DOMAIN, clusterDigest, clusterImageName } from "../../../model/cluster-images.js";
-import { normalizedName, parseImage } from "../../../model/image-reference.js";
+import { stepsOf } from "../../../model/hooks/pre-start.js";
+import { CLUSTER_DOMAIN, clusterDigest, clusterImageName } from "../../../model/images/cluster-images.js";
+import { normalizedName, parseImage } from "../../../model/images/image-reference.js";
+import { taskImages } from "../../../model/images/service-images.js";
 import { STACK_LABEL } from "../../../model/labels/stack-labels.js";
-import { stepsOf } from "../../../model/pre-start.js";
-import { taskImages } from "../../../model/service-images.js";
 import { containerOf } from "../../../model/workload.js";
 import { serviceName } from "../../names.js";
 

@@ -2,12 +2,12 @@
 import type { Config, Secret, Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Version } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { otherChanges, serviceHostAccess } from "../../../model/image-change.js";
-import { shortReference } from "../../../model/image-reference.js";
+import { PRE_START_OF_LABEL } from "../../../model/hooks/pre-start.js";
+import { otherChanges, serviceHostAccess } from "../../../model/images/image-change.js";
+import { shortReference } from "../../../model/images/image-reference.js";
+import { asWritten } from "../../../model/images/service-images.js";
 import { type ClientLimit, isWithin, limitText } from "../../../model/labels/client-labels.js";
 import { STACK_LABEL } from "../../../model/labels/stack-labels.js";
-import { PRE_START_OF_LABEL } from "../../../model/pre-start.js";
-import { asWritten } from "../../../model/service-images.js";
 import { readWorkload } from "../../../model/workload.js";
 import { permissionDenied, type StatusError, unavailable } from "../../../rpc/status-error.js";
 import type { StoreReader } from "../../../store/tables.js";

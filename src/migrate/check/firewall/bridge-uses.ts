@@ -3,7 +3,7 @@ import { DOCKER_USER } from "../../../../netns/host-firewall/docker-user-plan.js
 import type { Ruleset } from "../../../../netns/host-firewall/firewalls.js";
 import { quote } from "../../../agent/shell.js";
 import { IPV4_TEXT } from "../../../firewall/clients.js";
-import { includes, overlaps, rangeOf } from "../../../model/address.js";
+import { includes, overlaps, rangeOf } from "../../../model/network/address.js";
 import { iptablesOf, isFirewalld, shellWord } from "./commands.js";
 import type { Bridge } from "./facts.js";
 

@@ -5,7 +5,7 @@ import { remedy } from "../../../../netns/host-firewall/remedy.js";
 import { quote } from "../../../agent/shell.js";
 import { type Clients, joinSpans } from "../../../firewall/clients.js";
 import type { Outcome, Passage } from "../../../firewall/outcome.js";
-import { formatIp, rangeOf } from "../../../model/address.js";
+import { formatIp, rangeOf } from "../../../model/network/address.js";
 import type { PublishedPort } from "./facts.js";
 
 /** IPv4 connections to a published port. The rules name no address of a task, since those change. */

@@ -14,10 +14,10 @@ import { PortConfig_PublishMode as PublishMode } from "../../../api/generated/do
 import { attempt } from "../../../async/attempt.js";
 import { interfaceAddresses } from "../../../firewall/native-ports.js";
 import { readIfExists } from "../../../host/missing-file.js";
-import { bareAddress } from "../../../model/address.js";
 import { TASK_LABEL } from "../../../model/labels/spec-labels.js";
-import { networkOfNode, predefinedNetwork } from "../../../model/node-local-networks.js";
-import { PROTOCOLS } from "../../../model/ports.js";
+import { bareAddress } from "../../../model/network/address.js";
+import { networkOfNode, predefinedNetwork } from "../../../model/network/node-local-networks.js";
+import { PROTOCOLS } from "../../../model/ports/ports.js";
 import { allowedHosts } from "../../bound-volumes.js";
 import type { Survey } from "../../survey.js";
 import { askEngine, type ThisHost } from "../../this-host.js";

@@ -13,7 +13,7 @@ import {
   rangesOn,
   unclearRules,
 } from "../../../firewall/outcome.js";
-import { formatIp, type IpRange, rangeOf } from "../../../model/address.js";
+import { formatIp, type IpRange, rangeOf } from "../../../model/network/address.js";
 import type { RuleUse } from "./bridge-uses.js";
 import { closeCommands, openCommands } from "./commands.js";
 import type { Bridge, FirewallFacts, PublishedPort } from "./facts.js";

@@ -1,9 +1,9 @@
 /** Turns the bridge networks of a Compose project into overlays. */
 import type { NetworkSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { IPAMConfig_AddressFamily as Family } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { isEveryAddress } from "../../../model/host-address.js";
-import { isLanNetwork } from "../../../model/lan-networks.js";
-import { MTU_OPTION } from "../../../model/mtu-settings.js";
+import { isLanNetwork } from "../../../model/network/lan-networks.js";
+import { MTU_OPTION } from "../../../model/network/mtu-settings.js";
+import { isEveryAddress } from "../../../model/ports/host-address.js";
 import type { Field } from "../field.js";
 import type { ComposeWarnings } from "../warnings.js";
 

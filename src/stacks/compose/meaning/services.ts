@@ -5,7 +5,7 @@ import {
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { groupBy } from "../../../async/get-or-add.js";
 import { isJob } from "../../../model/service-spec.js";
-import { asText } from "../../../model/task-template.js";
+import { asText } from "../../../model/template/task-template.js";
 import type { StackService } from "../../stack.js";
 import type { StackContext } from "../container.js";
 import type { Field } from "../field.js";

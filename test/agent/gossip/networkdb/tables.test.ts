@@ -13,8 +13,8 @@ import { EndpointRecord } from "../../../../src/api/generated/docker/libnetwork/
 import { TableEvent_Type } from "../../../../src/api/generated/docker/libnetwork/networkdb.js";
 import { Task } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { EndpointState, ServiceResolution } from "../../../../src/api/generated/tswarm/v1/link.js";
-import { rotatedRow } from "../../../../src/model/rotation.js";
-import { serviceRowOfTask } from "../../../../src/model/service-row.js";
+import { serviceRowOfTask } from "../../../../src/model/network/service-row.js";
+import { rotatedRow } from "../../../../src/model/readiness/rotation.js";
 import { forAll } from "../../../for-all.js";
 import { CAPTURED, capturedMessage, layersOf } from "./captured.js";
 import { changesOf, NETWORK, taskRow, WEB } from "./rows.js";

@@ -12,8 +12,8 @@ import { OwnRotation } from "../../../../src/agent/network/rows/own-rotation.js"
 import { RowTable } from "../../../../src/agent/network/rows/row-table.js";
 import { EndpointStates } from "../../../../src/api/generated/tswarm/v1/gossip.js";
 import { EndpointState, RotationRole, RowUpdate } from "../../../../src/api/generated/tswarm/v1/link.js";
-import type { Readiness } from "../../../../src/model/readiness.js";
-import { rotatedRow } from "../../../../src/model/rotation.js";
+import type { Readiness } from "../../../../src/model/readiness/readiness.js";
+import { rotatedRow } from "../../../../src/model/readiness/rotation.js";
 import { forAll } from "../../../for-all.js";
 import { endpoint, update } from "../../network/rows.js";
 

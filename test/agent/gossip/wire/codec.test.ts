@@ -20,7 +20,7 @@ import {
   type StreamMessage,
 } from "../../../../src/agent/gossip/wire/packets.js";
 import { encodeRecord, WireError } from "../../../../src/agent/gossip/wire/record.js";
-import { canonicalIp } from "../../../../src/model/address.js";
+import { canonicalIp } from "../../../../src/model/network/address.js";
 import { forAll } from "../../../for-all.js";
 import { randomNumbers } from "../../../random-numbers.js";
 import { rounds } from "../../../soak.js";

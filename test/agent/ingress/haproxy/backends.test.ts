@@ -7,7 +7,7 @@ import { until } from "../../../../scripts/fabric/poll.js";
 import type { WantedServer } from "../../../../src/agent/ingress/wanted.js";
 import type { HttpTarget, ProxyRoute } from "../../../../src/api/generated/tswarm/v1/ingress.js";
 import type { RouteRules } from "../../../../src/api/generated/tswarm/v1/route_rules.js";
-import { forReleasedProxy } from "../../../../src/model/released-proxy.js";
+import { forReleasedProxy } from "../../../../src/model/ingress/released-proxy.js";
 import { answerer, seenIn, send } from "./clients.js";
 import { RunningHaproxy } from "./running-haproxy.js";
 import { certificate, Task } from "./tasks.js";

@@ -8,7 +8,7 @@ import { until } from "../../../../scripts/fabric/poll.js";
 import { LineMaker } from "../../../../src/agent/ingress/access-log/line-maker.js";
 import type { LogSettings } from "../../../../src/agent/ingress/haproxy/log-rules.js";
 import type { RouteRules } from "../../../../src/api/generated/tswarm/v1/route_rules.js";
-import type { RequestLine } from "../../../../src/model/access-log.js";
+import type { RequestLine } from "../../../../src/model/ingress/access-log.js";
 import { http2Session, open, send, sendHttp2, servedCertificate, WebSocketClient } from "./clients.js";
 import { RunningHaproxy } from "./running-haproxy.js";
 import { certificate, Task } from "./tasks.js";

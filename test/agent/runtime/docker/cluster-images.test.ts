@@ -23,7 +23,7 @@ import {
   type ImageParts,
 } from "../../../../src/api/generated/tswarm/v1/cluster_images.js";
 import { NodeImage_State as State } from "../../../../src/api/generated/tswarm/v1/images.js";
-import { manifestDigest } from "../../../../src/model/cluster-images.js";
+import { manifestDigest } from "../../../../src/model/images/cluster-images.js";
 import { IMAGE_VOLUME_DRIVER } from "../../../../src/model/labels/spec-labels.js";
 import { seededContent } from "../../../chance.js";
 import { skipWithout } from "../../../skip-without.js";

@@ -7,7 +7,7 @@ import { until } from "../../../../scripts/fabric/poll.js";
 import { systemClock } from "../../../../src/agent/clock.js";
 import { sandboxesFolder } from "../../../../src/agent/engine/container-files.js";
 import type { TaskController } from "../../../../src/agent/runtime/contract.js";
-import { SECRET_ENV_LABEL } from "../../../../src/model/secret-variables.js";
+import { SECRET_ENV_LABEL } from "../../../../src/model/secrets/secret-variables.js";
 import { contentsOf, everythingIn } from "../../../security/secrets-search.js";
 import { temporaryDirectory } from "../../../temporary-directory.js";
 import { EngineBed, IMAGE, untilTrapped } from "../engine-bed.js";

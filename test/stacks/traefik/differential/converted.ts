@@ -3,7 +3,7 @@ import { Secret, Service } from "../../../../src/api/generated/docker/swarmkit/v
 import { IngressPolicy } from "../../../../src/api/generated/tswarm/v1/ingress.js";
 import { POLICIES } from "../../../../src/manager/ingress/policy-records.js";
 import { type RouteTable, routeTable } from "../../../../src/manager/ingress/route-table.js";
-import { canonicalKey } from "../../../../src/model/http-settings.js";
+import { canonicalKey } from "../../../../src/model/ingress/http-settings.js";
 import { splitWords } from "../../../../src/model/text/split-words.js";
 import { type Conversion, convert } from "../../../../src/stacks/traefik/convert.js";
 import { readComposeInput } from "../../../../src/stacks/traefik/sources.js";

@@ -1,7 +1,7 @@
 /** Writes the rules that decide whether a request may reach a route's tasks. They read the client's address from `txn.client`. This module is pure. */
 import { createHash } from "node:crypto";
 import type { PasswordFile, RateLimit, RouteRules } from "../../../../api/generated/tswarm/v1/route_rules.js";
-import { formatRange, rangeOf } from "../../../../model/address.js";
+import { formatRange, rangeOf } from "../../../../model/network/address.js";
 import { usersOf } from "../../passwords/users.js";
 import type { Paths } from "../paths.js";
 import { MAX_COOKIES } from "./access-script.js";

@@ -1,7 +1,7 @@
 /** Writes the rules that replace or remove the path of a route. This module is pure. */
 import type { Redirect } from "../../../../api/generated/tswarm/v1/route_rules.js";
-import { continuesSegment } from "../../../../model/redirects.js";
-import { barePath, matchOf } from "../../../../model/route-paths.js";
+import { continuesSegment } from "../../../../model/ingress/redirects.js";
+import { barePath, matchOf } from "../../../../model/ingress/route-paths.js";
 import { literal } from "../values.js";
 
 /** Browsers, and servers that parse a path as a URL, take what follows two slashes or backslashes for a host. */

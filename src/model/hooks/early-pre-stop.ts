@@ -1,0 +1,50 @@
+/**
+ * A task that was told to stop cannot be kept. So where a failed `pre_stop` is to pause an update, the leader first asks
+ * for the hooks by a label of the task, and the node answers in the task's status message. Nodes of different releases
+ * exchange these answers, so their words must not change. The module is pure.
+ */
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Annotations } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { PRE_STOP_FOR_LABEL, taskLabel } from "../labels/task-label.js";
+import { withoutOutput } from "../status/program-output.js";
+
+export const PRE_STOP_FAILURE_LABEL = "tswarm.update.on-pre-stop-failure";
+
+const SUCCESS = "ready to stop";
+const NOT_HANDED_OVER = " has not handed over, and keeps running: ";
+
+export function pausesOnPreStop(service: Annotations | undefined): boolean {
+  return service?.labels[PRE_STOP_FAILURE_LABEL] === "pause";
+}
+
+export function preStopRequest({ annotations }: Task): string | undefined {
+  return annotations?.labels[PRE_STOP_FOR_LABEL];
+}
+
+/**
+ * Returns the status message that answers a request. Every client is shown it, so it lacks the hook's output.
+ * @param failure empty after a success
+ */
+export function preStopAnswer(request: string, failure: string): string {
+  return `${withoutOutput(failure).replace(/^task: /, "") || SUCCESS}${addressee(request)}`;
+}
+
+/** Returns why the requested hooks have failed; empty after a success, and undefined until the node has answered. */
+export function answeredFailure({ status }: Task, request: string): string | undefined {
+  const [answer, notes] = (status?.message ?? "").split(addressee(request));
+  if (notes === undefined) return undefined;
+  return answer === SUCCESS ? "" : answer;
+}
+
+export function pauseMessage(task: Task, failure: string): string {
+  return `update paused because ${taskLabel(task)}${NOT_HANDED_OVER}${failure}`;
+}
+
+/** Whether the update may succeed without a change of the service. */
+export function isPausedByPreStop({ updateStatus }: Service): boolean {
+  return updateStatus?.message.includes(NOT_HANDED_OVER) ?? false;
+}
+
+function addressee(request: string): string {
+  return ` (for task ${request})`;
+}

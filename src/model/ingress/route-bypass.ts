@@ -1,0 +1,18 @@
+/** Finds a published port by which clients reach the tasks of a protected route past its access rules. The module is pure. */
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { type PortConfig, PortConfig_Protocol as Protocol } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { RouteRules } from "../../api/generated/tswarm/v1/route_rules.js";
+import { restrictionOf } from "../ports/publish-label.js";
+import { isProtected } from "./released-proxy.js";
+
+/** A port that is published only on some addresses has an access rule of its own, and does not count. @param port that of the route's tasks */
+export function bypassOf(
+  spec: ServiceSpec | undefined,
+  port: number | undefined,
+  rules: RouteRules | undefined,
+): PortConfig | undefined {
+  if (!isProtected(rules)) return undefined;
+  return spec?.endpoint?.ports.find(
+    (one) => one.targetPort === port && one.protocol === Protocol.TCP && !restrictionOf(spec).addressesOf(one),
+  );
+}

@@ -1,0 +1,228 @@
+/**
+ * The forms of the cluster's objects for the dashboard's viewers and for limited certificates: without the values that may be passwords. Names stay, so
+ * that one can see that there is a value. This module is pure.
+ */
+
+import type { Cluster, Config, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ContainerSpec, ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { Annotations, Driver, Mount } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { FieldChange, Revision } from "../../api/generated/tswarm/v1/history.js";
+import type { IngressStatus, RouteShare } from "../../api/generated/tswarm/v1/ingress.js";
+import type { ScheduleStatus } from "../../api/generated/tswarm/v1/schedules.js";
+import type { ListPinsResponse, VolumeMove } from "../../api/generated/tswarm/v1/volume_pins.js";
+import type { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
+import { getOrAdd } from "../../async/get-or-add.js";
+import { BACKUP_LABEL } from "../backups/labels.js";
+import { isHookLabel, readableHooks, writeHooks } from "../hooks/lifecycle-hooks.js";
+import { PRE_START_LABEL, PreStartError, readPreStart, writePreStart } from "../hooks/pre-start.js";
+import { isSecretHeader } from "../ingress/http-settings.js";
+import { volumeKind } from "../volumes/volume-use.js";
+import { processRuntime, readWorkload } from "../workload.js";
+import { HIDDEN, stepValues, withoutValues } from "./hidden-values.js";
+
+type Values = Readonly<Record<string, string>>;
+
+/** The history keeps these for operators: where backups are, and the URLs of a CA and a DNS provider, which may hold a token. */
+const PRIVATE_FIELD = /^(repository|acme-directory|dns-endpoint)$/;
+
+const services = new WeakMap<Service, Service>();
+const tasks = new WeakMap<Task, Task>();
+
+export function viewerService(service: Service): Service {
+  const { spec, previousSpec, updateStatus } = service;
+  const cleaned = (text: string) =>
+    [spec, previousSpec].reduce((rest, one) => viewerError(rest, one?.task, spec?.annotations, stepValues(one)), text);
+  return getOrAdd(services, service, () => ({
+    ...service,
+    spec: spec && viewerSpec(spec),
+    previousSpec: previousSpec && viewerSpec(previousSpec),
+    updateStatus: updateStatus && { ...updateStatus, message: cleaned(updateStatus.message) },
+  }));
+}
+
+export function viewerTask(task: Task): Task {
+  // The cluster's default log driver is in the task, but not in its specification.
+  const cleaned = (text: string) => viewerError(text, task.spec, task.serviceAnnotations, optionsOf(task.logDriver));
+  return getOrAdd(tasks, task, () => ({
+    ...task,
+    spec: task.spec && viewerTaskSpec(task.spec),
+    serviceAnnotations: viewerAnnotations(task.serviceAnnotations),
+    logDriver: viewerDriver(task.logDriver),
+    status: task.status && { ...task.status, err: cleaned(task.status.err) },
+  }));
+}
+
+function viewerSpec(spec: ServiceSpec): ServiceSpec {
+  return { ...spec, annotations: viewerAnnotations(spec.annotations), task: spec.task && viewerTaskSpec(spec.task) };
+}
+
+export function viewerConfig(config: Config): Config {
+  return { ...config, spec: config.spec && { ...config.spec, data: Buffer.alloc(0) } };
+}
+
+export function viewerVolume(volume: NodeVolume): NodeVolume {
+  return { ...volume, labels: viewerLabels(volume.labels), options: viewerVolumeOptions(volume.options) };
+}
+
+export function viewerMove(move: VolumeMove): VolumeMove {
+  return { ...move, volumes: move.volumes.map((volume) => ({ ...volume, labels: viewerLabels(volume.labels) })) };
+}
+
+export function viewerPins(pins: ListPinsResponse): ListPinsResponse {
+  return { ...pins, moves: pins.moves.map(viewerMove) };
+}
+
+/** The default log driver has options, and the URL and the options of an external CA may hold a token. */
+export function viewerCluster({ rootCa, spec, ...cluster }: Cluster): Cluster {
+  const caConfig = spec?.caConfig && {
+    ...spec.caConfig,
+    externalCas: spec.caConfig.externalCas.map((ca) => ({ ...ca, url: HIDDEN, options: hidden(ca.options) })),
+  };
+  return {
+    ...cluster,
+    rootCa: rootCa && { ...rootCa, joinTokens: undefined },
+    spec: spec && { ...spec, caConfig, taskDefaults: undefined },
+  };
+}
+
+/** Request headers, and the URLs of a CA and of a DNS provider, may hold a token. The diagnosis needs the domains. */
+export function viewerIngress({ settings, ...status }: IngressStatus): IngressStatus {
+  const dns = settings?.dns && { ...settings.dns, secret: "", endpoint: settings.dns.endpoint && HIDDEN };
+  return {
+    ...status,
+    settings: settings && { ...settings, acmeDirectory: settings.acmeDirectory && HIDDEN, dns },
+    policies: status.policies.map(({ policy, ...rest }) => ({
+      ...rest,
+      policy: policy && { ...policy, settings: viewerLabels(policy.settings) },
+    })),
+    routes: status.routes.map(({ route, ...rest }) => ({
+      ...rest,
+      route: route && { ...route, shares: route.shares.map(viewerShare) },
+    })),
+  };
+}
+
+function viewerShare(share: RouteShare): RouteShare {
+  if (!share.rules) return share;
+  const requestHeaders = share.rules.requestHeaders.map(({ name, value }) => ({ name, value: value && HIDDEN }));
+  return { ...share, rules: { ...share.rules, requestHeaders } };
+}
+
+/** The reason of a run under way is its task's error, as the node has sent it. */
+export function viewerSchedule(status: ScheduleStatus): ScheduleStatus {
+  return { ...status, active: status.active.map((run) => ({ ...run, reason: "" })) };
+}
+
+/** Hides what a task has from the cluster's settings, for somebody who may see its service whole. */
+export function withoutDefaults(task: Task): Task {
+  if (task.spec?.logDriver || !task.logDriver) return task;
+  const err = withoutValues(task.status?.err ?? "", undefined, "", optionsOf(task.logDriver));
+  return { ...task, logDriver: viewerDriver(task.logDriver), status: task.status && { ...task.status, err } };
+}
+
+export function viewerRevision(revision: Revision): Revision {
+  return { ...revision, spec: revision.spec && viewerSpec(revision.spec), changes: revision.changes.map(viewerChange) };
+}
+
+export function viewerChange(change: FieldChange): FieldChange {
+  const { field, before, after } = change;
+  return PRIVATE_FIELD.test(field) ? { ...change, before: before && HIDDEN, after: after && HIDDEN } : change;
+}
+
+/** An engine quotes the options of a mount or a log driver that fails, and a health check may print a variable. */
+function viewerError(
+  text: string,
+  spec: TaskSpec | undefined,
+  service: Annotations | undefined,
+  more: readonly string[],
+): string {
+  return text === "" ? text : withoutValues(text, spec, service?.name, [...more, ...optionsOf(spec?.logDriver)]);
+}
+
+function optionsOf(driver: Driver | undefined): readonly string[] {
+  return Object.values(driver?.options ?? {});
+}
+
+function viewerTaskSpec(spec: TaskSpec): TaskSpec {
+  return { ...spec, runtime: viewerRuntime(spec), logDriver: viewerDriver(spec.logDriver) };
+}
+
+function viewerRuntime(spec: TaskSpec): TaskSpec["runtime"] {
+  const workload = readWorkload(spec);
+  if (workload.kind === "container") {
+    return {
+      $case: "container",
+      value: { ...viewerSettings(workload.spec), labels: viewerHooks(workload.spec.labels) },
+    };
+  }
+  if (workload.kind === "process") return processRuntime(viewerSettings(workload.spec));
+  const { runtime } = spec;
+  // A payload that cannot be read may hold anything, as that of a Docker plugin holds its environment.
+  return runtime?.$case === "generic" ? { ...runtime, value: { ...runtime.value, payload: undefined } } : runtime;
+}
+
+function viewerSettings<Spec extends Pick<ContainerSpec, "env" | "mounts">>(spec: Spec): Spec {
+  return {
+    ...spec,
+    env: spec.env.map((text) => text.replace(/=.*/s, `=${HIDDEN}`)),
+    mounts: spec.mounts.map(viewerMount),
+  };
+}
+
+function viewerMount(mount: Mount): Mount {
+  if (!mount.volumeOptions) return mount;
+  const { driverConfig: driver, labels } = mount.volumeOptions;
+  const driverConfig = driver && { ...driver, options: viewerVolumeOptions(driver.options) };
+  return { ...mount, volumeOptions: { ...mount.volumeOptions, driverConfig, labels: viewerLabels(labels) } };
+}
+
+/** Whether a volume's data is on its node is read from its options, so the result still says that much. */
+function viewerVolumeOptions(options: Values): Values {
+  const kind = volumeKind({ driver: "", options, labels: {} });
+  if (kind === "local") return hidden(options);
+  return { ...hidden(options), ...(kind === "remote" ? { o: `addr=${HIDDEN}` } : { type: "tmpfs" }) };
+}
+
+/** The options of a log driver may hold its credentials. */
+function viewerDriver(driver: Driver | undefined): Driver | undefined {
+  return driver && { ...driver, options: hidden(driver.options) };
+}
+
+function viewerAnnotations(annotations: Annotations | undefined): Annotations | undefined {
+  return annotations && { ...annotations, labels: viewerLabels(annotations.labels) };
+}
+
+/** The label with the pre-start steps holds their environment, and the commands of a dump and request headers may hold a password. */
+function viewerLabels(labels: Values): Values {
+  const steps = labels[PRE_START_LABEL];
+  const shown = steps === undefined ? labels : { ...labels, [PRE_START_LABEL]: viewerSteps(steps) };
+  const commands = [BACKUP_LABEL.dump, BACKUP_LABEL.load].filter((key) => key in labels);
+  const headers = Object.keys(labels).filter((key) => isSecretHeader(key, labels[key]!));
+  return { ...shown, ...Object.fromEntries([...commands, ...headers].map((key) => [key, HIDDEN])) };
+}
+
+/** The labels with a container's hooks hold their environment. */
+function viewerHooks(labels: Values): Values {
+  const shown = (text: string) =>
+    writeHooks(
+      readableHooks(text).map((hook) => ({ ...hook, environment: hook.environment && hidden(hook.environment) })),
+    );
+  return Object.fromEntries(
+    Object.entries(labels).map(([name, text]) => [name, isHookLabel(name) ? shown(text) : text]),
+  );
+}
+
+function viewerSteps(text: string): string {
+  try {
+    return writePreStart(
+      readPreStart(text).map((step) => (step.environment ? { ...step, environment: hidden(step.environment) } : step)),
+    );
+  } catch (error) {
+    if (error instanceof PreStartError) return "";
+    throw error;
+  }
+}
+
+function hidden(values: Values): Values {
+  return Object.fromEntries(Object.keys(values).map((name) => [name, HIDDEN]));
+}

@@ -1,0 +1,30 @@
+/** How a stack remembers that its files mean what they mean to `docker compose`, and not what they mean to Swarm. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { PRE_START_OF_LABEL } from "../hooks/pre-start.js";
+import { stackOf } from "../labels/stack-labels.js";
+
+/** `tsctl up` gives it to each service and to its containers, so that agents know it too. */
+export const MEANING_LABEL = "tswarm.stack.meaning";
+/** The names of the variables that had a value when `tsctl up` last changed a service. It is no change by itself. */
+export const VARIABLES_LABEL = "tswarm.stack.variables";
+
+export type Meaning = "compose";
+
+export function hasComposeMeaning(labels: Readonly<Record<string, string>> | undefined): boolean {
+  return labels?.[MEANING_LABEL] === "compose";
+}
+
+/** Says why a stack cannot get services with or without Compose's meaning; undefined if it can. */
+export function meaningConflict(
+  stack: string,
+  isCompose: boolean,
+  services: readonly Pick<Service, "spec">[],
+): string | undefined {
+  const members = services
+    .filter((one) => stackOf(one) === stack)
+    .map(({ spec }) => spec!.annotations!.labels)
+    .filter((labels) => labels[PRE_START_OF_LABEL] === undefined);
+  if (members.length === 0 || members.some((labels) => hasComposeMeaning(labels) === isCompose)) return undefined;
+  const [maker, whose] = isCompose ? ["stack deploy", "Swarm"] : ["tsctl up", "Compose"];
+  return `the stack ${stack} has ${whose}'s meaning: deploy it with "${maker}", or remove it first with "tsctl stack rm ${stack}", which keeps its volumes`;
+}

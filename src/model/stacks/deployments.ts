@@ -1,0 +1,38 @@
+/** What the state of a deployment means. The module is pure. */
+import {
+  type Deployment,
+  type DeploymentBlocker,
+  type DeploymentPlan,
+  DeploymentBlocker_Kind as Kind,
+  Deployment_State as State,
+} from "../../api/generated/tswarm/v1/deployments.js";
+import { Release_State as ReleaseState } from "../../api/generated/tswarm/v1/releases.js";
+import { authorText } from "../history/author.js";
+
+export function isOver({ state }: Pick<Deployment, "state">): boolean {
+  return state >= State.SUCCEEDED;
+}
+
+export function changesServices({ services, removals }: DeploymentPlan): boolean {
+  return removals.length > 0 || services.some(({ spec }) => spec !== undefined);
+}
+
+/** Returns the state of the release when its deployment leaves RUNNING; undefined when the release stays as it is. */
+export function releaseState(plan: DeploymentPlan, { state, failure, release }: Deployment): ReleaseState | undefined {
+  if (release === 0) return undefined;
+  if (state === State.SUCCEEDED && !plan.detach) return ReleaseState.DEPLOYED;
+  // Only a deployment that has seen the services run can say that an earlier failure is over.
+  if (!changesServices(plan)) return undefined;
+  if (state === State.SUCCEEDED) return ReleaseState.DETACHED;
+  return failure ? ReleaseState.FAILED : ReleaseState.INTERRUPTED;
+}
+
+export function blockerText({ kind, service, author }: DeploymentBlocker): string {
+  const what = kind === Kind.MIGRATION ? "migration" : "handover";
+  return `the ${what} of ${service} in the deployment by ${authorText(author)}`;
+}
+
+/** @returns a line that says how to end the wait; none for a handover */
+export function blockerAdvice({ job }: DeploymentBlocker): readonly string[] {
+  return job ? [`if the migration hangs, end it with "tsctl service rm ${job}"`] : [];
+}

@@ -1,0 +1,65 @@
+/** Tells a migration from a server, since no rollback may run an old migration against the present data. */
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { RestartPolicy_RestartCondition as Restart, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { compareTimes } from "../../api/time.js";
+import { HTTP_HOST_LABEL } from "../ingress/http-routes.js";
+import { hasSchedule } from "../schedules/labels.js";
+import { isJob } from "../service-spec.js";
+import { hasEnded, stateOf } from "../task-states.js";
+import { hasComposeMeaning } from "./compose-meaning.js";
+
+const isComplete = (task: Task): boolean => stateOf(task) === TaskState.COMPLETE;
+
+type Version = Partial<Pick<ServiceSpec, "annotations" | "task" | "endpoint">>;
+
+function hasClients({ annotations, endpoint }: Version): boolean {
+  return Boolean(endpoint?.ports.length) || annotations?.labels[HTTP_HOST_LABEL] !== undefined;
+}
+
+/** Under Compose, servers and seeds alike lack `restart`. Only a port or a route tells them apart. */
+export function isComposeServer(spec: Version = {}): boolean {
+  return hasComposeMeaning(spec.annotations?.labels) && hasClients(spec);
+}
+
+/** Whether the service has done its work when it exits with 0, as under Compose. */
+export function mayFinish(spec: Version = {}): boolean {
+  const isRestarted = (spec.task?.restart?.condition ?? Restart.ANY) === Restart.ANY;
+  return !isRestarted && hasComposeMeaning(spec.annotations?.labels) && !hasClients(spec);
+}
+
+/** See {@link mayFinish}. A program that was told to stop is never COMPLETE, whatever its exit status. */
+export function hasFinished(task: Task): boolean {
+  if (!isComplete(task) || task.jobIteration) return false;
+  return mayFinish({ annotations: task.serviceAnnotations, task: task.spec, endpoint: task.endpoint?.spec });
+}
+
+/** Whether an earlier version of a service has run to its end, so that a return to it would repeat its work. */
+export function wouldRunAgain(
+  { spec, specVersion }: Pick<Service, "spec" | "specVersion">,
+  tasks: readonly Task[],
+): boolean {
+  // A version that replaces no task has those of the one before.
+  const own = tasks.filter((task) => (task.specVersion?.index ?? 0) <= (specVersion?.index ?? 0));
+  return !hasClients(spec!) && !hasSchedule(spec!) && hasRunToEnd(spec!, own);
+}
+
+/**
+ * Whether a write would run the service to its end. Restarts on failure prove nothing, since servers have them too.
+ * @param isAwaited whether others wait for it to complete
+ * @param tasks those that the caller knows, for a service whose client has told no dependencies
+ */
+export function isMigration(spec: ServiceSpec, isAwaited: boolean, tasks: readonly Task[] = []): boolean {
+  const isOneShot = (spec.task?.restart?.condition === Restart.NONE || mayFinish(spec)) && tasks.some(isComplete);
+  return isAwaited || (!hasSchedule(spec) && (isJob(spec) || isOneShot));
+}
+
+/** Whether these tasks have finished by themselves, so that a return to them brings back nothing that was serving. */
+export function hasRunToEnd(spec: ServiceSpec, tasks: readonly Task[]): boolean {
+  if ((spec.task?.restart?.condition ?? Restart.ANY) === Restart.ANY || !tasks.every(hasEnded)) return false;
+  // A task that an update has stopped was serving.
+  const last = tasks
+    .filter((task) => isComplete(task) || stateOf(task) === TaskState.SHUTDOWN)
+    .sort((a, b) => compareTimes(b.meta?.createdAt, a.meta?.createdAt))[0];
+  return last !== undefined && isComplete(last);
+}

@@ -1,0 +1,119 @@
+/**
+ * The protections that a service's specification holds by itself, and the changes that lose them. Those of routes
+ * depend on other services and on policies too, and are compared by the manager's ingress. The module is pure.
+ */
+import type { NetworkSpec, ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { Privileges_SeccompOpts_SeccompMode as Seccomp } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { Writer } from "../../api/generated/tswarm/v1/service_images.js";
+import { isSocketMount, readsSocketOnly } from "../docker/docker-socket.js";
+import { type Label, serviceLabel } from "../labels/label.js";
+import { isolatedNetwork, STACK_LABEL } from "../labels/stack-labels.js";
+import { askedEgress } from "../network/ipv6-egress.js";
+import { serviceNetworks } from "../service-spec.js";
+import { ownerName } from "../sidecars.js";
+import { containerOf } from "../workload.js";
+
+export const MAY_DROP_LABEL = "tswarm.may-drop";
+const KEYS = ["network_mode", "security_opt"] as const;
+
+export const PROTECTION_LABELS: readonly Label[] = [
+  serviceLabel(MAY_DROP_LABEL, "the Compose keys that a client which ignores them may take from the service", {
+    form: `${KEYS.join(", ")}, or both with a comma`,
+    parse: (text) => listed(text).every((word) => KEYS.some((key) => key === word)),
+  }),
+];
+
+/** Finds a network by the target of an attachment. */
+export type NetworkLookUp = (target: string) => NetworkSpec | undefined;
+
+export interface Loss {
+  /** What the service loses, as a noun phrase. */
+  readonly what: string;
+  /** What that opens. An automatic rollback pauses instead; without it, the rollback goes on and says so. */
+  readonly opens?: string;
+  /** The Compose key that gives the protection, and the writers that leave it out although the file has it. */
+  readonly ignored?: { readonly key: (typeof KEYS)[number]; readonly by: readonly Writer[] };
+}
+
+/** @param networkOf without it, the isolation that networks give is not compared */
+export function lostProtections(
+  before: ServiceSpec | undefined,
+  after: ServiceSpec,
+  networkOf: NetworkLookUp = () => undefined,
+): readonly Loss[] {
+  if (!before || before.task === after.task) return [];
+  return [...ofNetworks(before, after, networkOf), ...ofContainer(before, after)];
+}
+
+/** Tells a client that does not know the networks whether to involve the leader. */
+export function mayLoseProtection(before: ServiceSpec | undefined, after: ServiceSpec): boolean {
+  const [had, has] = [before, after].map((spec) => String(serviceNetworks(spec).map(({ target }) => target)));
+  return (had !== "" && had !== has) || lostProtections(before, after).length > 0;
+}
+
+/** Returns why a loss is refused: from a writer that ignores the key, it does not show that the file has changed. */
+export function unmeantLoss(losses: readonly Loss[], after: ServiceSpec, writer: Writer): string | undefined {
+  const { name, labels = {} } = after.annotations ?? {};
+  if (labels[STACK_LABEL] === undefined) return undefined;
+  const meant = listed(labels[MAY_DROP_LABEL] ?? "");
+  const unmeant = losses.filter(({ ignored }) => ignored?.by.includes(writer) && !meant.includes(ignored.key));
+  if (unmeant.length === 0) return undefined;
+  const keys = [...new Set(unmeant.map(({ ignored }) => ignored!.key))];
+  const client = writer === Writer.ENGINE_API ? "docker ignores" : "an older client may ignore";
+  return `service ${name} would lose ${lossText(unmeant)}, and ${client} ${keys.join(" and ")}: deploy with the cluster's release of tsctl, or, if you mean it, add ${MAY_DROP_LABEL}=${[...meant, ...keys]} to deploy.labels`;
+}
+
+export function lossText(losses: readonly Loss[]): string {
+  return losses.map(({ what }) => what).join(" and ");
+}
+
+function* ofNetworks(before: ServiceSpec, after: ServiceSpec, networkOf: NetworkLookUp): Iterable<Loss> {
+  const [had = [], has = []] = [before, after].map((spec) =>
+    serviceNetworks(spec).map(({ target }) => networkOf(target)),
+  );
+  const isInternal = (networks: typeof had) => networks.length > 0 && networks.every((one) => one?.internal);
+  const isAlone = (networks: typeof had) =>
+    isInternal(networks) &&
+    networks.every((one) => one?.annotations?.name === isolatedNetwork(before.annotations?.name ?? ""));
+  if (isAlone(has)) return;
+  const owner = ownerName(before.task);
+  if (owner !== undefined && ownerName(after.task) === undefined) {
+    // tsctl 0.3.0 ignores this mode, and its writes cannot be told from those of 0.4.0.
+    const ignored = { key: "network_mode", by: [Writer.ENGINE_API, Writer.UNNAMED] } as const;
+    yield { what: `its confinement to the network of ${owner}`, opens: "a network of its own", ignored };
+  } else if (isAlone(had)) {
+    const ignored = { key: "network_mode", by: [Writer.ENGINE_API] } as const;
+    yield { what: "its isolation from all networks", opens: "its networks", ignored };
+  } else if (isInternal(had) && !isInternal(has)) {
+    yield { what: "its confinement to internal networks" };
+  }
+}
+
+function* ofContainer(before: ServiceSpec, after: ServiceSpec): Iterable<Loss> {
+  // A new option is the likeliest cause of its update's failure, and admits no client, so it rolls back as in Docker.
+  const kept = securityOptions(after);
+  for (const what of securityOptions(before)) {
+    if (!kept.includes(what)) yield { what, ignored: { key: "security_opt", by: [Writer.ENGINE_API] } };
+  }
+  const hasSocket = containerOf(after.task)?.mounts.some(isSocketMount);
+  if (hasSocket && readsSocketOnly(before.task) && !readsSocketOnly(after.task)) {
+    yield { what: "the read-only limit of docker.sock", opens: "docker.sock for writing" };
+  }
+  if (askedEgress(before.task) === false && askedEgress(after.task) !== false) {
+    yield { what: "its block on outbound IPv6", opens: "outbound IPv6" };
+  }
+}
+
+/** Nobody can tell which of two profiles or labels is stricter, so only their presence counts. */
+function securityOptions({ task }: ServiceSpec): readonly string[] {
+  const { noNewPrivileges, seccomp, selinuxContext: label } = containerOf(task)?.privileges ?? {};
+  return [
+    ...(noNewPrivileges ? ["no-new-privileges"] : []),
+    ...(seccomp?.mode === Seccomp.CUSTOM ? ["its seccomp profile"] : []),
+    ...(label && !label.disable && Object.values(label).some(Boolean) ? ["its SELinux label"] : []),
+  ];
+}
+
+function listed(text: string): readonly string[] {
+  return text.split(/[\s,]+/).filter((word) => word !== "");
+}

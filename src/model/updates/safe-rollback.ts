@@ -1,0 +1,60 @@
+/**
+ * Decides what an automatic rollback restores. Nobody watches it, so it keeps what the failed update has restricted: the addresses of published ports, and
+ * the access rules of routes. It does not take place where it would open what no label can keep closed. The module is pure.
+ */
+
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { openedRoute, withAccessRulesOf } from "../ingress/route-opening.js";
+import { PUBLISH_LABEL } from "../ports/publish-label.js";
+import { labelAgainstOpening } from "../ports/publish-opening.js";
+import { lossText, lostProtections, type NetworkLookUp } from "./protections.js";
+
+const KEEPS = "; access stays restricted by ";
+const KEPT_NOTE = new RegExp(`${KEEPS}[^;]*`);
+const MAX_NAMED_LABELS = 5;
+
+export interface SafeRollback {
+  /** Undefined when no rollback can keep the restrictions. */
+  readonly spec: ServiceSpec | undefined;
+  /** Follows the status of the update: what is kept or lost, or why there is no rollback. It is empty for a plain rollback. */
+  readonly note: string;
+}
+
+/**
+ * @param isOnNodeNetwork whether the previous version is on the network host or bridge, where no port can be restricted
+ * @param networkOf without it, the isolation that networks give is not compared
+ */
+export function safeRollback(
+  failed: ServiceSpec | undefined,
+  previous: ServiceSpec,
+  isOnNodeNetwork = false,
+  networkOf?: NetworkLookUp,
+): SafeRollback {
+  const refuse = (what: string) => ({
+    spec: undefined,
+    note: `; it is not rolled back automatically, because that would open ${what} again`,
+  });
+  const losses = lostProtections(failed, previous, networkOf);
+  const opens = losses.find((loss) => loss.opens)?.opens;
+  if (opens) return refuse(opens);
+  const lost = losses.length > 0 ? `; it loses ${lossText(losses)} again` : "";
+  const [tried = {}, before = {}] = [failed, previous].map((spec) => spec?.annotations?.labels);
+  const ofPorts = labelAgainstOpening(failed, previous);
+  if (ofPorts !== undefined && isOnNodeNetwork) return refuse("a restricted port");
+  const opened = openedRoute(tried, before);
+  const ofRoutes = opened === undefined ? before : withAccessRulesOf(tried, before);
+  if (!ofRoutes) return refuse(opened!);
+  const labels: Record<string, string> = { ...ofRoutes, ...(ofPorts !== undefined && { [PUBLISH_LABEL]: ofPorts }) };
+  const kept = Object.keys({ ...before, ...labels }).filter((name) => labels[name] !== before[name]);
+  if (kept.length === 0) return { spec: previous, note: lost };
+  const names = kept.sort().slice(0, MAX_NAMED_LABELS).join(", ") + (kept.length > MAX_NAMED_LABELS ? ", …" : "");
+  return {
+    spec: { ...previous, annotations: { ...previous.annotations!, labels } },
+    note: `${KEEPS}the update's ${kept.length > 1 ? "labels" : "label"} ${names}${lost}`,
+  };
+}
+
+/** Returns the note on kept restrictions in the status of a rollback; empty when it has none. */
+export function keptNoteIn(message: string): string {
+  return KEPT_NOTE.exec(message)?.[0] ?? "";
+}

@@ -1,0 +1,130 @@
+/** Recognizes database servers and their data directories from an image and a command. The module is pure. */
+import { posix } from "node:path";
+import { parseImage } from "../images/image-reference.js";
+import { cleanPath, isWithin } from "./volume-directories.js";
+
+/** What a container or a process runs. */
+export interface Program {
+  /** Empty for a process. */
+  readonly image: string;
+  /** The entrypoint and its arguments, as far as they are known; none for the image's own command. */
+  readonly words: readonly string[];
+  readonly env: readonly string[];
+}
+
+interface Database {
+  /** Forks that open each other's files have one name. */
+  readonly name: string;
+  /** Matches the last part of the names of the images whose own command is the server. */
+  readonly images: RegExp;
+  readonly commands: RegExp;
+  readonly directories: readonly string[];
+  /** Matches the variables with which the official image sets up a database, and so do those built from it. */
+  readonly setUp?: RegExp;
+}
+
+const DATABASES: readonly Database[] = [
+  {
+    name: "PostgreSQL",
+    images: /^(postgres|postgresql|postgis|timescaledb(-ha)?|pgvector|pgvecto-rs|pgautoupgrade)$/,
+    commands: /^(postgres|postmaster|patroni)$/,
+    directories: ["/var/lib/postgresql/data", "/bitnami/postgresql/data", "/home/postgres/pgdata/data"],
+    setUp: /^POSTGRES_(PASSWORD|HOST_AUTH_METHOD)/,
+  },
+  {
+    name: "MySQL",
+    images: /^(mysql|mysql-server|mariadb|percona|percona-server)$/,
+    commands: /^(mysqld|mariadbd)([_-]safe)?$/,
+    directories: ["/var/lib/mysql", "/bitnami/mysql/data", "/bitnami/mariadb/data"],
+    setUp: /^(MYSQL|MARIADB)_\w*(ROOT|EMPTY)_PASSWORD/,
+  },
+  {
+    name: "MongoDB",
+    images: /^(mongo|mongodb|mongodb-community-server)$/,
+    commands: /^mongod$/,
+    directories: ["/data/db", "/bitnami/mongodb/data"],
+    setUp: /^MONGO_INITDB_/,
+  },
+  {
+    name: "Redis",
+    images: /^(redis|redis-stack(-server)?|valkey|keydb)$/,
+    commands: /^(redis|valkey|keydb)-server$/,
+    directories: ["/data", "/var/lib/redis", "/bitnami/redis/data", "/bitnami/valkey/data"],
+  },
+  { name: "etcd", images: /^etcd$/, commands: /^etcd$/, directories: ["/var/lib/etcd", "/bitnami/etcd/data"] },
+  {
+    name: "ClickHouse",
+    images: /^clickhouse(-server)?$/,
+    commands: /^clickhouse-server$/,
+    directories: ["/var/lib/clickhouse"],
+  },
+];
+
+/** Matches the variables and flags that name another data directory. */
+const DATA_VARIABLE = /^(?:PGDATA|PATRONI_POSTGRESQL_DATA_DIR|ETCD_DATA_DIR)=(\/.*)/;
+const DATA_FLAG = /(?:^| )(?:-D|--datadir|--data-dir|--dbpath|--dir)[ =]?["']?(\/[^\s"';]*)/g;
+/** PostgreSQL's image from version 18 on, and Debian's packages, have the version in the path. */
+const POSTGRES_VERSION = /(?<=^\/var\/lib\/postgresql\/)\d+(\/(docker|main))?$/;
+/** Matches the words that may stand before the program in a command. */
+const WRAPPER = /^(-|\w+=)|(^|\/)((a|ba|da)?sh|exec|env|then|else|tini|dumb-init|[\w-]*entrypoint(\.sh)?)$/;
+const OTHER_USER = /\S*\b(?:gosu|su-exec|su(?: -)?|runuser -u) \S+/g;
+/** Matches the names of programs that work beside a server, often in its image and with its mounts. */
+const TOOL = /back(up|rest)|dump|restore|restic|borg|kopia|duplica|barman|wal-?[ge]|exporter|cron/;
+
+/** Returns the name of the database whose server a program is, if that keeps its data in the mount at a target. */
+export function databaseAt(program: Program, target: string): string | undefined {
+  const { words, env } = program;
+  if (words.some((word) => /(^| )--sentinel\b/.test(word))) return undefined;
+  const commands = commandsOf(words);
+  const image = shortName(program.image);
+  const runs = (database: Database): boolean => {
+    if (commands.some((command) => database.commands.test(command))) return true;
+    if (!keepsOwnCommand(words)) return false;
+    return database.images.test(image) || (!TOOL.test(image) && env.some((text) => database.setUp?.test(text)));
+  };
+  const named = [
+    ...env.flatMap((text) => DATA_VARIABLE.exec(text)?.[1] ?? []),
+    ...[...words.join(" ").matchAll(DATA_FLAG)].map(([, path]) => path!),
+  ];
+  return DATABASES.find((database) => {
+    const isNamed = database.images.test(image) || commands.length > 0;
+    return runs(database) && (isNamed ? holds(target, [...database.directories, ...named]) : isHome(target, database));
+  })?.name;
+}
+
+/** Whether an unknown image or script has a mount where only a database keeps its data, and so may start a server. */
+export function mayServeAt({ image, words }: Program, target: string): boolean {
+  if (!DATABASES.some((database) => isHome(target, database))) return false;
+  if (TOOL.test([shortName(image), ...words].join(" "))) return false;
+  return keepsOwnCommand(words) || words.some((word) => /\.sh\b/.test(word));
+}
+
+function shortName(image: string): string {
+  return posix.basename(parseImage(image)?.path ?? "");
+}
+
+/** The entrypoints of the images pass flags, and Redis's also a configuration file, to the server. */
+function keepsOwnCommand([first = "-"]: readonly string[]): boolean {
+  return first.startsWith("-") || first.endsWith(".conf");
+}
+
+/** Lists the programs that a command starts, also by a shell line. "postgres" in `pg_dump -U postgres` is none. */
+function commandsOf(words: readonly string[]): readonly string[] {
+  if (keepsOwnCommand(words)) return [];
+  const line = words.join(" ").replaceAll("\\\n", " ").replace(OTHER_USER, "");
+  return line.split(/[;&|\n]|\bexec /).flatMap((command) => {
+    const first = command.split(/[\s"']+/).find((word) => word !== "" && !WRAPPER.test(word));
+    return first === undefined ? [] : posix.basename(first);
+  });
+}
+
+function holds(target: string, directories: readonly string[]): boolean {
+  const path = cleanPath(target);
+  const paths = [path, path.replace(POSTGRES_VERSION, "data")];
+  return directories.some((directory) => paths.some((one) => isWithin(cleanPath(directory), one)));
+}
+
+/** Whether a target is a database's by its name alone, which /data and /var/lib are not. */
+function isHome(target: string, { directories }: Database): boolean {
+  return !/^\/(data|var(\/lib)?|home|bitnami)?$/.test(cleanPath(target)) && holds(target, directories);
+}

@@ -1,0 +1,60 @@
+/**
+ * Data that does not follow its task to a replacement: files in anonymous volumes, and directories of the host that are bound without a pin. The
+ * module is pure.
+ */
+import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { type Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { ANONYMOUS_DATA_LABEL } from "../labels/node-labels.js";
+import { VOLUMES_FROM_LABEL } from "../labels/task-label.js";
+import { jsonOf } from "../text/decode.js";
+import { readWorkload } from "../workload.js";
+import { cleanPath, isPinnedDirectory } from "./volume-directories.js";
+import { PER_NODE, VOLUME_SCOPE_LABEL } from "./volume-use.js";
+
+/** Matches the name that an engine gives an anonymous volume. */
+export const ANONYMOUS_NAME = /^[0-9a-f]{64}$/;
+/** Matches the paths of sockets, devices and the kernel's files, about which no node needs to be asked. */
+export const NO_DATA = /^\/(?:dev|proc|sys|run|var\/run)(?:\/|$)|\.sock(?:et)?$/;
+
+const reports = new WeakMap<Node, unknown>();
+
+/** Returns the targets of a task's anonymous volumes that hold files, as its node last reported them, unless its service has declared them a cache. */
+export function anonymousData(task: Task, node: Node | undefined, service: Service | undefined): readonly string[] {
+  const text = node?.description?.engine?.labels[ANONYMOUS_DATA_LABEL];
+  if (!node || text === undefined || isCache(service?.spec?.annotations?.labels)) return [];
+  if (!reports.has(node)) reports.set(node, jsonOf(text));
+  const report = reports.get(node) as Record<string, unknown> | null | undefined;
+  // Until the node's next look, inherited volumes are reported for the task that they came from.
+  const targets = report?.[task.id] ?? report?.[task.annotations?.labels[VOLUMES_FROM_LABEL] ?? task.id];
+  if (!Array.isArray(targets)) return [];
+  const caches = readWorkload(task.spec)
+    .settings.mounts.filter(({ volumeOptions }) => isCache(volumeOptions?.labels))
+    .map(({ target }) => cleanPath(target));
+  return targets.filter((target) => typeof target === "string" && !caches.includes(target));
+}
+
+/** Names anonymous volumes in a sentence. */
+export function anonymousText(targets: readonly string[]): string {
+  return `${targets.length === 1 ? "an anonymous volume" : "anonymous volumes"} at ${targets.join(", ")}`;
+}
+
+/** Whether tasks may keep data in a directory of their host. It is cheap enough to ask for every task. */
+export function bindsData(spec: TaskSpec | undefined): boolean {
+  return readWorkload(spec).settings.mounts.some(mayHoldData);
+}
+
+/** Returns the bind mounts that may hold data, and that the service has neither pinned nor declared a cache. Only a node knows what their sources are. */
+export function unpinnedBinds(service: ServiceSpec | undefined): readonly Mount[] {
+  if (isCache(service?.annotations?.labels)) return [];
+  const { mounts } = readWorkload(service?.task).settings;
+  return mounts.filter((mount) => mayHoldData(mount) && !isPinnedDirectory(mount, service?.annotations));
+}
+
+function mayHoldData({ type, readonly, source }: Mount): boolean {
+  return type === MountType.BIND && !readonly && !NO_DATA.test(source);
+}
+
+function isCache(labels: Readonly<Record<string, string>> | undefined): boolean {
+  return labels?.[VOLUME_SCOPE_LABEL] === PER_NODE;
+}

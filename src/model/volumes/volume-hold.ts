@@ -1,0 +1,54 @@
+/**
+ * Docker's scheduler knows no pins. While it may lead, a `node.id` constraint holds a service on the node that has its volumes, and a label of the
+ * service records that the constraint is not the operator's. The module is pure.
+ */
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { specChanges } from "../history/spec-changes.js";
+
+/** Its value is the id of the node. */
+export const HOLD_LABEL = "tswarm.migration.hold";
+/** The kind of the resources in which moves save what a hold overwrites under a Docker leader. Each payload is a Service. */
+export const PREVIOUS_SPECS_KIND = "tswarm.migration.previous-specs";
+
+export function holdConstraint(nodeId: string): string {
+  return `node.id==${nodeId}`;
+}
+
+/** Returns the node on which a service is held; undefined also when only the label is left. */
+export function heldNode(spec: ServiceSpec | undefined): string | undefined {
+  const nodeId = spec?.annotations?.labels[HOLD_LABEL];
+  return nodeId && spec?.task?.placement?.constraints.includes(holdConstraint(nodeId)) ? nodeId : undefined;
+}
+
+/**
+ * Returns the specification with a hold on the node in place of the recorded one; the same object if it has that already.
+ * @param nodeId undefined for no hold
+ */
+export function withHold(spec: ServiceSpec, nodeId: string | undefined): ServiceSpec {
+  const { annotations, task } = spec;
+  const { [HOLD_LABEL]: recorded, ...labels } = annotations?.labels ?? {};
+  if (!annotations || !task || (recorded === nodeId && heldNode(spec) === nodeId)) return spec;
+  const placement = task.placement ?? { constraints: [], preferences: [], platforms: [], maxReplicas: 0 };
+  const at = recorded === undefined ? -1 : placement.constraints.lastIndexOf(holdConstraint(recorded));
+  const constraints = placement.constraints.filter((_, index) => index !== at);
+  if (nodeId !== undefined) {
+    labels[HOLD_LABEL] = nodeId;
+    constraints.push(holdConstraint(nodeId));
+  }
+  return {
+    ...spec,
+    annotations: { ...annotations, labels },
+    task: { ...task, placement: { ...placement, constraints } },
+  };
+}
+
+export function isSameButForHold(a: ServiceSpec | undefined, b: ServiceSpec | undefined): boolean {
+  return a !== undefined && b !== undefined && specChanges(withHold(a, undefined), withHold(b, undefined)).length === 0;
+}
+
+/** Whether two specifications differ in their holds, and in nothing else. */
+export function isHoldChange(before: ServiceSpec | undefined, after: ServiceSpec | undefined): boolean {
+  const labelOf = (spec: ServiceSpec | undefined) => spec?.annotations?.labels[HOLD_LABEL];
+  const isSameHold = labelOf(before) === labelOf(after) && heldNode(before) === heldNode(after);
+  return !isSameHold && isSameButForHold(before, after);
+}
