@@ -7,7 +7,7 @@ import { RestartPolicy_RestartCondition as Restart, TaskState } from "../api/gen
 import { durationMs, timestampMs } from "../api/time.js";
 import { FIRST_FAILURE_LABEL } from "./labels/task-label.js";
 import { DEFAULT_RESTART } from "./policy-defaults.js";
-import { endedFromOutside } from "./status/outside-ends.js";
+import { endedFromOutside } from "./status/task-facts.js";
 import { hasEnded, stateOf } from "./task-states.js";
 
 export interface FirstFailure {

@@ -5,7 +5,7 @@ import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { snapshotOf } from "../../src/client/cluster-snapshot.js";
 import { findProblems } from "../../src/client/diagnosis/problems.js";
 import { namedFailure, seriesLabels } from "../../src/model/failure-series.js";
-import { OUTSIDE_ENDS } from "../../src/model/status/outside-ends.js";
+import { OUTSIDE_ENDS } from "../../src/model/status/failure-reasons.js";
 import { NOW_MS, node, restarting, service, task } from "../client/diagnosis/sample-cluster.js";
 
 const WEB = service("web");

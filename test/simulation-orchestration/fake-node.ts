@@ -5,7 +5,7 @@ import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js
 import { TaskState, type TaskStatus } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { timestampOf } from "../../src/api/time.js";
 import { stateOf } from "../../src/manager/task-life.js";
-import { OUTSIDE_ENDS } from "../../src/model/status/outside-ends.js";
+import { OUTSIDE_ENDS } from "../../src/model/status/failure-reasons.js";
 import type { SeededRandom } from "../simulation/random.js";
 import type { EventRates } from "./event-rates.js";
 

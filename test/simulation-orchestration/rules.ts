@@ -16,7 +16,7 @@ import { updateSettings } from "../../src/manager/orchestrator/update-settings.j
 import { hasEnded, isDrained, isWanted, stateOf } from "../../src/manager/task-life.js";
 import { leavingSinceMs } from "../../src/manager/task-succession.js";
 import { NOT_RESTARTED_LABEL } from "../../src/model/labels/task-label.js";
-import { endedFromOutside } from "../../src/model/status/outside-ends.js";
+import { endedFromOutside } from "../../src/model/status/task-facts.js";
 import type { StoreEvent } from "../../src/store/change.js";
 import type { EventRates } from "./event-rates.js";
 import type { OrchestrationWorld } from "./world.js";

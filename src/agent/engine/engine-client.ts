@@ -202,7 +202,7 @@ export class EngineClient {
     return new EngineError(this.#unreachable(error), NO_ANSWER);
   }
 
-  /** Managers recognize "does not run" and "does not answer": see src/model/status/outside-ends.ts. */
+  /** Managers recognize "does not run" and "does not answer": see src/model/status/failure-reasons.ts. */
   #unreachable({ code, message }: NodeJS.ErrnoException): string {
     // An engine removes its socket when it stops.
     if (code === "ECONNREFUSED" || code === "ENOENT") {

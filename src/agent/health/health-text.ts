@@ -4,7 +4,7 @@ import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { oneLine } from "../../log/one-line.js";
 import { hasSecretVariables } from "../../model/secrets/secret-variables.js";
 import { withoutOutput } from "../../model/status/program-output.js";
-import { PHRASE } from "../../model/status/sentences.js";
+import { writeReport } from "../../model/status/task-report.js";
 
 /** The result of one check. */
 export interface CheckResult {
@@ -20,12 +20,12 @@ const MAX_OUTPUT = 400;
 /** Explains why a task is unhealthy. @param last the failed check that reached the limit */
 export function unhealthyText(failures: number, last: CheckResult, timeoutMs: number): string {
   const which = failures === 1 ? "the check" : `${failures} checks in a row failed, the last`;
-  return `task: ${PHRASE.unhealthy}: ${which} ${describeResult(last, timeoutMs)}`;
+  return writeReport({ failure: { kind: "unhealthy", ...checkResult(which, last, timeoutMs) } }).err;
 }
 
 /** Explains why a task that is still starting is not healthy yet. */
 export function notYetText(last: CheckResult, timeoutMs: number): string {
-  return `task: ${PHRASE.notHealthyYet}: the last check ${describeResult(last, timeoutMs)}`;
+  return writeReport({ failure: { kind: "not-healthy-yet", ...checkResult("the last check", last, timeoutMs) } }).err;
 }
 
 /** Returns a task's error for its status, which all clients read. A check may print the variables that the task has from secrets. */
@@ -34,10 +34,19 @@ export function reportedText(text: string, spec: TaskSpec | undefined): string {
 }
 
 /** Says how a command has ended, as a predicate that {@link withoutOutput} understands. */
-export function describeResult({ status, output }: CheckResult, timeoutMs: number): string {
+export function describeResult(result: CheckResult, timeoutMs: number): string {
+  const { detail, output } = checkResult("", result, timeoutMs);
+  return output ? `${detail}: ${output}` : detail;
+}
+
+/** Returns the texts of a failure that a command's result is. @param subject what the detail begins with, if anything */
+export function checkResult(
+  subject: string,
+  { status, output }: CheckResult,
+  timeoutMs: number,
+): { readonly detail: string; readonly output?: string } {
   const how = status === undefined ? `took longer than ${secondsText(timeoutMs)}` : `exited with status ${status}`;
-  const line = oneLine(output, MAX_OUTPUT);
-  return line ? `${how}: ${line}` : how;
+  return { detail: subject ? `${subject} ${how}` : how, output: oneLine(output, MAX_OUTPUT) || undefined };
 }
 
 function secondsText(ms: number): string {

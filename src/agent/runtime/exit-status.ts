@@ -1,7 +1,7 @@
 /** Describes how a task ended, and converts signals between names and numbers as signal(7) lists them. This module is pure. */
 
 import { constants } from "node:os";
-import { OUTSIDE_ENDS } from "../../model/status/outside-ends.js";
+import { OUTSIDE_ENDS } from "../../model/status/failure-reasons.js";
 import { PHRASE } from "../../model/status/sentences.js";
 import { formatBytes } from "../../model/text/format.js";
 import type { TaskExit } from "./contract.js";

@@ -3,7 +3,7 @@
 import type { PortStatus, TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { withoutReadinessError } from "../../model/readiness/readiness.js";
-import { PHRASE } from "../../model/status/sentences.js";
+import { writeReport } from "../../model/status/task-report.js";
 import type { StartedTask, TaskExit } from "../runtime/contract.js";
 import type { StepStatus } from "./task-step.js";
 
@@ -54,5 +54,5 @@ export function taskRuntimeStatus(status: TaskStatus | undefined): TaskRuntimeSt
 /** Returns SwarmKit's words for a task that failed, with the reason where there is one; undefined for exit code 0. */
 export function exitError(exit: TaskExit): string | undefined {
   if (exit.code === 0) return undefined;
-  return `task: ${PHRASE.exit} (${exit.code})${exit.message ? `: ${exit.message}` : ""}`;
+  return writeReport({ failure: { kind: "exit", exitStatus: exit.code, detail: exit.message } }).err;
 }

@@ -8,7 +8,7 @@ import { RestartPolicy_RestartCondition as Restart, TaskState } from "../../api/
 import { durationMs, timestampMs } from "../../api/time.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
-import { endedFromOutside } from "../../model/status/outside-ends.js";
+import { endedFromOutside } from "../../model/status/task-facts.js";
 import { createdMs, taskName } from "../objects.js";
 import { type ServiceView, slotKey } from "./view.js";
 

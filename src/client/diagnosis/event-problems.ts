@@ -2,10 +2,10 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
-import { readExit } from "../../model/status/sentences.js";
+import { isOutOfMemory, taskFailure } from "../../model/status/task-facts.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { createdMs, serviceName } from "../objects.js";
-import { changedMs, errorText, type ServiceCase } from "./facts.js";
+import { changedMs, type ServiceCase } from "./facts.js";
 import { failureCause } from "./failure-causes.js";
 import type { Problem } from "./problem.js";
 import type { ServiceDiagnosis } from "./service-problems.js";
@@ -54,7 +54,8 @@ export function memoryKillProblems(serviceCase: ServiceCase, { problems }: Servi
     serviceCase,
     (task) =>
       isFailure(task) &&
-      !!readExit(errorText(snapshot, task))?.outOfMemory &&
+      taskFailure(task)?.kind === "exit" &&
+      isOutOfMemory(task) &&
       isSameTask(task.spec, service.spec?.task),
   );
   const last = kills[0];

@@ -116,9 +116,11 @@ async function recentEvents(
   const past: PastEvent[] = [];
   for (const event of all.filter((one, at) => one === change || at >= all.length - EVENTS_COMPARED)) {
     const { time, message, author, warning, serviceId } = event;
-    // A warning may quote the error of a task.
+    // After its colon, a warning may quote the error of a task.
     const service = warning ? snapshot.services.get(serviceId) : undefined;
-    const text = service ? withoutValues(message, service.spec?.task, serviceName(service)) : message;
+    const text = service
+      ? message.replace(/(?<=: ).*/s, (why) => withoutValues(why, service.spec?.task, serviceName(service)))
+      : message;
     past.push({ timeMs: timestampMs(time), message: readable(snapshot, text), author: authorText(author), warning });
   }
   return tellingEvents(past);

@@ -5,9 +5,13 @@ import { NodeSpec_Availability as Availability } from "../../api/generated/docke
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
 import { ENGINE_PROBLEM_LABEL, ENGINE_UNPROVEN } from "../../model/labels/node-labels.js";
-import { withoutValues } from "../../model/secrets/hidden-values.js";
-import { type Quoting, splitOutput } from "../../model/status/program-output.js";
-import { readNodeNames, withoutTaskName } from "../../model/status/sentences.js";
+import { errorWithoutValues } from "../../model/secrets/hidden-values.js";
+import { type Quoting, withoutOutput } from "../../model/status/program-output.js";
+import { readNodeNames } from "../../model/status/sentences.js";
+import { taskFailure } from "../../model/status/task-facts.js";
+import type { Failure } from "../../model/status/task-failure.js";
+import { withoutTaskName } from "../../model/status/task-failure.js";
+import { readReport } from "../../model/status/task-report.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { createdMs } from "../objects.js";
 import { hostOf, readable } from "./wording.js";
@@ -37,15 +41,23 @@ export function notedMs(task: Task): number {
 }
 
 /** Returns a task's error as it may be shown, without the words that say only whose it is. */
-export function errorText(snapshot: ClusterSnapshot, { status, spec, serviceAnnotations }: Task): string {
-  const name = serviceAnnotations?.name ?? "";
-  const own = withoutTaskName(status?.err ?? "", name);
-  return readable(snapshot, withoutValues(own, spec, name));
+export function errorText(snapshot: ClusterSnapshot, task: Task): string {
+  return readable(snapshot, withoutTaskName(errorWithoutValues(task), task.serviceAnnotations?.name));
 }
 
-/** As {@link errorText}, with the output of a check or a hook apart. */
-export function taskError(snapshot: ClusterSnapshot, task: Task): Quoting {
-  return splitOutput(errorText(snapshot, task));
+/** A failure whose texts may be shown. `text` is the whole error without the output, and empty if there is none. */
+export type TaskError = Failure & Quoting;
+
+/** Reads a task's failure, and then hides the values in its texts. */
+export function taskError(snapshot: ClusterSnapshot, task: Task): TaskError {
+  const failure = taskFailure(task);
+  if (!failure) return { kind: "other", text: "" };
+  // A value may reach over several texts, so they are taken from the whole sentence.
+  const err = errorWithoutValues(task);
+  const { detail, output, missing } = readReport({ err }).failure!;
+  const shown = (text: string | undefined) => text && readable(snapshot, text);
+  const text = readable(snapshot, withoutTaskName(withoutOutput(err), task.serviceAnnotations?.name));
+  return { ...failure, text, detail: shown(detail), output: shown(output), missing: shown(missing) };
 }
 
 /** Returns the nodes that a sentence of the leader names: the ids of those that are down, and the names of the others. */

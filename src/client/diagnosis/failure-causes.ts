@@ -18,20 +18,8 @@ import { DEFAULT_RESTART } from "../../model/policy-defaults.js";
 import { NATIVE_IPV6_LABEL } from "../../model/ports/native-ipv6.js";
 import { restrictsPorts } from "../../model/ports/publish-label.js";
 import { isJob } from "../../model/service-spec.js";
-import { endedFromOutside } from "../../model/status/outside-ends.js";
 import { IPV6_MARK } from "../../model/status/port-notes.js";
-import { splitOutput } from "../../model/status/program-output.js";
-import {
-  lacksImage,
-  lacksRegistryLogin,
-  readExit,
-  readMissingProgram,
-  readMissingVolume,
-  readNotHealthyYet,
-  readNotRestarted,
-  readUnhealthy,
-  says,
-} from "../../model/status/sentences.js";
+import { endedFromOutside, isOutOfMemory, whyNotRestarted } from "../../model/status/task-facts.js";
 import { stateOf } from "../../model/task-states.js";
 import { formatBytes, formatEnum } from "../../model/text/format.js";
 import { quote } from "../../model/text/shell-quote.js";
@@ -40,7 +28,7 @@ import { currentPortNote } from "../current-port-note.js";
 import { createdMs, serviceName } from "../objects.js";
 import { restoreAdvice } from "./backup-problems.js";
 import { withCallees } from "./callees.js";
-import { type Cause, changedMs, engineProblem, errorText, type ServiceCase } from "./facts.js";
+import { type Cause, changedMs, engineProblem, type ServiceCase, type TaskError, taskError } from "./facts.js";
 import { rollBackCommand } from "./roll-back.js";
 import { signOfServer } from "./servers.js";
 import { hostOf, onHost, readable, shownTaskName, tsctl } from "./wording.js";
@@ -63,7 +51,7 @@ const STATUS_MEANINGS: Readonly<Record<string, string>> = {
 export function failureCause(serviceCase: ServiceCase, task: Task): Cause {
   const { snapshot, service } = serviceCase;
   const name = serviceName(service);
-  const err = errorText(snapshot, task);
+  const error = taskError(snapshot, task);
   const host = hostOf(snapshot, task.nodeId);
   const image = containerOf(task.spec)?.image;
   const program = image ? `image ${shortReference(image)}` : "its command";
@@ -72,27 +60,27 @@ export function failureCause(serviceCase: ServiceCase, task: Task): Cause {
     const text = `${program} exits with status 0 and is started again: a server has to stay in the foreground, and a program that finishes needs the mode replicated-job`;
     return { text, command: rollBackCommand(serviceCase) ?? command };
   }
-  if (endedFromOutside(task)) return { text: `its task on ${host} was ended from outside: ${err}`, command };
-  const checkResult = readUnhealthy(err);
-  if (checkResult !== undefined) return healthCause(serviceCase, task, "fails", checkResult);
-  const { status, detail, outOfMemory } = readExit(err) ?? {};
-  if (status === undefined) return quotingStartCause(serviceCase, task, err);
-  if (outOfMemory) return memoryCause(serviceCase, task, outOfMemory === "probably");
+  const { kind, reason, exitStatus: status, detail, output } = error;
+  if (endedFromOutside(task))
+    return { text: `its task on ${host} was ended from outside: ${error.text}`, output, command };
+  if (kind === "unhealthy" || reason === "unhealthy") return healthCause(serviceCase, task, "fails", error);
+  if (status === undefined) return { ...startCause(serviceCase, task, error), output };
+  if (isOutOfMemory(task)) return memoryCause(serviceCase, task, reason === "probably-out-of-memory");
   const meaning = detail ?? STATUS_MEANINGS[status];
   const exit = `${program} exits with status ${status}${meaning ? ` (${meaning})` : ""}`;
   const when = ranMs(task) < EARLY_MS ? "right after the start" : `after ${humanDuration(ranMs(task))}`;
   const text = `${isJob(service.spec) || task.jobIteration ? "" : "it crashes: "}${exit} ${when}`;
-  return withCallees(serviceCase, { text, command }, rollBackCommand(serviceCase));
+  return withCallees(serviceCase, { text, output, command }, rollBackCommand(serviceCase));
 }
 
 /** Explains a health check that does not pass. Its output is not in the task's log, which may well be empty. */
-function healthCause(serviceCase: ServiceCase, task: Task, verb: string, result: string): Cause {
+function healthCause(serviceCase: ServiceCase, task: Task, verb: string, error: TaskError): Cause {
   const name = serviceName(serviceCase.service);
-  const program = readMissingProgram(result);
-  if (program === undefined) {
+  const { reason, missing: program, output } = error;
+  if (reason !== "missing-program" && reason !== "missing-shell") {
     // The specification shows the check's command and times, unless they are the image's.
     const isOwn = readWorkload(task.spec).settings.healthcheck?.test.length;
-    const { text, output } = splitOutput(result);
+    const text = reason === "unhealthy" ? error.text : error.detail;
     const command = tsctl(isOwn ? "service inspect --pretty" : "service ps --no-trunc", name);
     return withCallees(
       serviceCase,
@@ -102,10 +90,10 @@ function healthCause(serviceCase: ServiceCase, task: Task, verb: string, result:
   }
   const image = containerOf(task.spec)?.image;
   const where = image ? `in image ${shortReference(image)}` : `on ${hostOf(serviceCase.snapshot, task.nodeId)}`;
-  const needsOtherForm = program === "/bin/sh" || program.includes(" ");
-  const remedy = needsOtherForm
-    ? 'write its test as ["CMD", "PROGRAM", "ARGUMENT"]'
-    : "install it, set another check with --health-cmd";
+  const remedy =
+    reason === "missing-shell"
+      ? 'write its test as ["CMD", "PROGRAM", "ARGUMENT"]'
+      : "install it, set another check with --health-cmd";
   return {
     text: `its health check cannot run: ${program ? `the program "${program}"` : "its program"} is missing ${where}; ${remedy}, or turn the check off`,
     command: rollBackCommand(serviceCase) ?? tsctl("service update --no-healthcheck", name),
@@ -131,14 +119,8 @@ function memoryCause({ snapshot, service }: ServiceCase, task: Task, isGuess: bo
   };
 }
 
-/** The error of a hook that fails quotes its output. */
-function quotingStartCause(serviceCase: ServiceCase, task: Task, err: string): Cause {
-  const { text, output } = splitOutput(err);
-  return { ...startCause(serviceCase, task, text), output };
-}
-
 /** Explains why a node cannot prepare or start a task. */
-function startCause(serviceCase: ServiceCase, task: Task, err: string): Cause {
+function startCause(serviceCase: ServiceCase, task: Task, { text: err, reason, missing }: TaskError): Cause {
   const { snapshot, service } = serviceCase;
   const name = serviceName(service);
   const node = snapshot.nodes.get(task.nodeId);
@@ -148,17 +130,17 @@ function startCause(serviceCase: ServiceCase, task: Task, err: string): Cause {
     const blames = { kind: "node", id: node.id, effect: "cannot start there" } as const;
     return { text, command: onHost(node, "tsctl doctor"), blames };
   }
-  if (node && says(err, "rivalContainer")) return { text, command: onHost(node, "docker ps") };
-  const restore = restoreAdvice(snapshot, readMissingVolume(err));
+  if (node && reason === "rival-container") return { text, command: onHost(node, "docker ps") };
+  const restore = restoreAdvice(snapshot, reason === "missing-volume" ? missing : undefined);
   if (restore) return { text: `${text}; ${restore.backup} can be restored`, command: restore.command };
   const rollBack = rollBackCommand(serviceCase);
-  if (lacksRegistryLogin(err)) {
+  if (reason === "registry-login") {
     return { text, command: tsctl("service update --with-registry-auth", name) };
   }
   if (rollBack) return { text, command: rollBack };
-  if (says(err, "pullNever")) return { text, command: tsctl("service update --pull missing", name) };
-  if (says(err, "pushAgain")) return { text, command: "tsctl image push IMAGE" };
-  if (node && !isClusterImage(image) && lacksImage(err) && parseImage(image)) {
+  if (reason === "pull-never") return { text, command: tsctl("service update --pull missing", name) };
+  if (reason === "push-again") return { text, command: "tsctl image push IMAGE" };
+  if (node && !isClusterImage(image) && reason === "missing-image" && parseImage(image)) {
     return { text, command: onHost(node, `docker pull ${quote(image)}`) };
   }
   return { text, command: tsctl("service inspect", name) };
@@ -177,7 +159,7 @@ export function exitedCause(serviceCase: ServiceCase, task: Task): Cause {
 
 /** Explains a slot whose last task is not replaced. */
 export function givenUpCause(serviceCase: ServiceCase, task: Task): Cause {
-  const said = readNotRestarted(task.status?.message);
+  const said = whyNotRestarted(task);
   const why = task.annotations?.labels[NOT_RESTARTED_LABEL] ?? said ?? "its restart policy does not allow that";
   const restart = tsctl("service update --force", serviceName(serviceCase.service));
   const state = stateOf(task);
@@ -194,10 +176,11 @@ export function givenUpCause(serviceCase: ServiceCase, task: Task): Cause {
 /** Explains a task that makes no progress towards running. */
 export function stuckCause(serviceCase: ServiceCase, task: Task): Cause {
   const { snapshot } = serviceCase;
-  const err = errorText(snapshot, task);
-  const checkResult = readNotHealthyYet(err) ?? readUnhealthy(err);
-  if (checkResult !== undefined) return healthCause(serviceCase, task, "has not passed yet", checkResult);
-  if (err) return quotingStartCause(serviceCase, task, err);
+  const error = taskError(snapshot, task);
+  if (error.kind === "not-healthy-yet" || error.kind === "unhealthy" || error.reason === "unhealthy") {
+    return healthCause(serviceCase, task, "has not passed yet", error);
+  }
+  if (error.text) return { ...startCause(serviceCase, task, error), output: error.output };
   const node = snapshot.nodes.get(task.nodeId);
   const state = formatEnum(TaskState, stateOf(task));
   const said = readable(snapshot, task.status?.message ?? "");

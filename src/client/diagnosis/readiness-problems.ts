@@ -4,7 +4,6 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { RESIGN_MS } from "../../model/readiness/primary-claims.js";
 import { isSuperseded, readinessOf, runsWithTraffic } from "../../model/readiness/readiness.js";
 import { hasSinglePrimary } from "../../model/readiness/readiness-checks.js";
-import { readUnhealthy } from "../../model/status/sentences.js";
 import { isWanted } from "../../model/task-states.js";
 import { serviceName } from "../objects.js";
 import { withCallees } from "./callees.js";
@@ -22,12 +21,12 @@ export function takesTraffic({ state, tasks }: Slot): boolean {
 
 export function unhealthyCause(serviceCase: ServiceCase, task: Task): Cause {
   const { snapshot } = serviceCase;
-  const { text, output } = taskError(snapshot, task);
+  const { kind, text, detail, output } = taskError(snapshot, task);
   const effect = runsWithTraffic(task)
     ? "keeps running and gets traffic, as under Compose, but"
     : "gets no traffic while";
   const cause = {
-    text: `${placed(serviceCase, task)} ${effect} its health check fails: ${readUnhealthy(text) ?? text}`,
+    text: `${placed(serviceCase, task)} ${effect} its health check fails: ${kind === "unhealthy" ? detail : text}`,
     output,
     command: tsctl("task logs --tail 50", task.id),
   };

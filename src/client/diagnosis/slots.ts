@@ -11,8 +11,8 @@ import { COLD_START_REASON } from "../../model/nodes/cold-start.js";
 import { readinessOf, runsWithTraffic } from "../../model/readiness/readiness.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
-import { endedFromOutside } from "../../model/status/outside-ends.js";
-import { readHold, readNotRestarted, says } from "../../model/status/sentences.js";
+import { readHold } from "../../model/status/sentences.js";
+import { endedFromOutside, taskFailure, whyNotRestarted } from "../../model/status/task-facts.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { readWorkload } from "../../model/workload.js";
@@ -137,7 +137,7 @@ function symptomOf(
   }
   const failures = failuresInRow(tasks, current);
   if (failures.length > 0) return failing(failures);
-  if (says(err, "notHealthyYet")) {
+  if (err && taskFailure(current)?.kind === "not-healthy-yet") {
     const startMs = durationMs(readWorkload(current.spec).settings.healthcheck?.startPeriod, 0);
     // A member that is away holds up every drain and update, however long it may take to start.
     const early = hasBudget(serviceCase.service.spec) ? waiting("stuck", STUCK_MS) : undefined;
@@ -193,9 +193,9 @@ function hasEndedByItself(task: Task): boolean {
 }
 
 /** Whether the last task of a slot gets no replacement. */
-function isGivenUp({ annotations, spec, status }: Task): boolean {
-  if (annotations?.labels[NOT_RESTARTED_LABEL] !== undefined || readNotRestarted(status?.message) !== undefined)
-    return true;
+function isGivenUp(task: Task): boolean {
+  const { annotations, spec } = task;
+  if (annotations?.labels[NOT_RESTARTED_LABEL] !== undefined || whyNotRestarted(task) !== undefined) return true;
   return spec?.restart?.condition === Restart.NONE || (spec?.restart?.maxAttempts ?? 0) > 0;
 }
 

@@ -6,7 +6,7 @@ import { seriesLabels } from "../../model/failure-series.js";
 import { preStopRequest } from "../../model/hooks/early-pre-stop.js";
 import { EVICTED_LABEL, NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
 import { hasFinished } from "../../model/stacks/runs-once.js";
-import { PHRASE } from "../../model/status/sentences.js";
+import { writeReport } from "../../model/status/task-report.js";
 import { hasEnded, isOver, isWanted, stateOf } from "../task-life.js";
 import {
   isRebalanced,
@@ -221,9 +221,8 @@ function replaceEnded(slot: Slot, current: Task, rules: SlotRules, context: Clus
   if (stateOf(current) === TaskState.COMPLETE && !isUsedUp) return oneStep([stopped]);
   // The message is lost when the node reports the task's status again; the label stays.
   const marks = isUsedUp ? { ...failed, [NOT_RESTARTED_LABEL]: reason } : failed;
-  return oneStep([
-    { ...desire(current.id, TaskState.SHUTDOWN, marks), message: `${PHRASE.notRestarted}: ${reason}` } as Action,
-  ]);
+  const { message } = writeReport({ step: { kind: "not-restarted", reason } });
+  return oneStep([{ ...desire(current.id, TaskState.SHUTDOWN, marks), message } as Action]);
 }
 
 /** The labels of a replacement. When a task that the update created has lost its node or was ended from outside, its replacement counts as the update's task instead. */

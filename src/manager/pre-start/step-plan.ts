@@ -8,7 +8,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
 import { PRE_START_MESSAGE, stepsOf } from "../../model/hooks/pre-start.js";
-import { endedFromOutside } from "../../model/status/outside-ends.js";
+import { endedFromOutside } from "../../model/status/task-facts.js";
 import { serviceName } from "../names.js";
 import { iterationOf } from "../orchestrator/new-task.js";
 import { deadlineText, progressDeadlineMs } from "../orchestrator/progress-deadline.js";

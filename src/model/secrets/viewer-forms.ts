@@ -18,7 +18,7 @@ import { PRE_START_LABEL, PreStartError, readPreStart, writePreStart } from "../
 import { isSecretHeader } from "../ingress/http-settings.js";
 import { volumeKind } from "../volumes/volume-use.js";
 import { processRuntime, readWorkload } from "../workload.js";
-import { HIDDEN, stepValues, withoutValues } from "./hidden-values.js";
+import { errorWithoutValues, HIDDEN, stepValues, withoutValues } from "./hidden-values.js";
 
 type Values = Readonly<Record<string, string>>;
 
@@ -42,13 +42,13 @@ export function viewerService(service: Service): Service {
 
 export function viewerTask(task: Task): Task {
   // The cluster's default log driver is in the task, but not in its specification.
-  const cleaned = (text: string) => viewerError(text, task.spec, task.serviceAnnotations, optionsOf(task.logDriver));
+  const err = () => errorWithoutValues(task, [task.logDriver, task.spec?.logDriver].flatMap(optionsOf));
   return getOrAdd(tasks, task, () => ({
     ...task,
     spec: task.spec && viewerTaskSpec(task.spec),
     serviceAnnotations: viewerAnnotations(task.serviceAnnotations),
     logDriver: viewerDriver(task.logDriver),
-    status: task.status && { ...task.status, err: cleaned(task.status.err) },
+    status: task.status && { ...task.status, err: err() },
   }));
 }
 

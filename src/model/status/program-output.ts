@@ -6,12 +6,15 @@ export interface Quoting {
 }
 
 /** The words after which nodes of all releases quote a command: see `describeResult` and `writeDump`. */
-const BEFORE_OUTPUT =
-  /(?<= exited with status -?\d+| took longer than [\d.]+m?s| wrote nothing to its standard output): /;
+export const COMMAND_END =
+  / (?:exited with status -?\d+|took longer than [\d.]+m?s|wrote nothing to its standard output)/;
+const BEFORE_OUTPUT = new RegExp(`${COMMAND_END.source}: `);
 
 export function splitOutput(sentence: string): Quoting {
-  const at = sentence.search(BEFORE_OUTPUT);
-  return at < 0 ? { text: sentence } : { text: sentence.slice(0, at), output: sentence.slice(at + 2) };
+  const found = BEFORE_OUTPUT.exec(sentence);
+  if (!found) return { text: sentence };
+  const at = found.index + found[0].length;
+  return { text: sentence.slice(0, at - 2), output: sentence.slice(at) };
 }
 
 export function withoutOutput(sentence: string): string {
@@ -27,4 +30,10 @@ export function withLoadOutput(error: string, output: string): string {
 
 export function withoutLoadOutput(error: string): string {
   return error.split(BEFORE_LOAD_OUTPUT, 1)[0]!;
+}
+
+/** Returns where the output of any program begins in a sentence; its length if it quotes none. */
+export function outputStart(sentence: string): number {
+  const ofCommand = withoutOutput(sentence).length + ": ".length;
+  return Math.min(sentence.length, ofCommand, withoutLoadOutput(sentence).length + BEFORE_LOAD_OUTPUT.length);
 }

@@ -1,14 +1,10 @@
 /**
- * Reads the sentences that nodes and managers store, such as the errors of tasks. Earlier releases and Docker write them too, so their words are fixed:
- * the writers take them from here. New facts belong in fields. This module is pure.
+ * The fixed phrases of stored sentences, and the readers of those that have no report of their own. Earlier releases and
+ * Docker write them too, so their writers take the words from here. New facts belong in fields. This module is pure.
  */
 
 export const PHRASE = {
-  exit: "non-zero exit",
   outOfMemory: "out of memory",
-  unhealthy: "unhealthy",
-  notHealthyYet: "not healthy yet",
-  notRestarted: "not restarted",
   volumeMissing: "is missing on this node",
   volumesApart: "are on different nodes",
   rivalContainer: "and a second server would corrupt the data",
@@ -41,9 +37,6 @@ export const REFUSAL = {
   resources: "insufficient resources",
 } as const;
 
-const EXIT = new RegExp(String.raw`^${PHRASE.exit} \((\d+)\)(?:: (.*))?$`);
-const UNHEALTHY = new RegExp(`^${PHRASE.unhealthy}(?:: )?|(?=${PHRASE.unhealthy} container$)`);
-const MISSING_VOLUME = new RegExp(String.raw`\bvolume (\S+) ${PHRASE.volumeMissing}`);
 const AWAITED_TASK = new RegExp(String.raw`${PHRASE.waitsForTask} (\S+)`);
 const PASSING_WAIT = new RegExp(
   String.raw`^${PHRASE.waitsForTask} \S+ to stop$|^volume \S+ is (moving |being (backed up|restored):)`,
@@ -51,77 +44,9 @@ const PASSING_WAIT = new RegExp(
 const FULL_NETWORK = new RegExp(String.raw`^(?:${PHRASE.noAddresses} )?network (\S+) (?:\(|${PHRASE.noSubnet})`);
 const FAILED_TASK = new RegExp(String.raw`${PHRASE.updateFailedAt} ([^\s;]+)`);
 const WITH_COMMAND = new RegExp(`^(.*): ${PHRASE.createWith} "(.*)"$`);
-/** How runc, crun and shells name a program that does not exist. The exit status does not tell, since most checks end in `|| exit 1`. */
-const MISSING_PROGRAM: readonly RegExp[] = [
-  /exec: "([^"]+)": (?:executable file not found|stat .*no such file)/,
-  /executable file `([^`]+)` not found/,
-  /(?:sh|: \d+|line \d+|exec): ([^\s:]+): (?:command )?not found/,
-  /status 127: .*?'?([^\s:']+)'?: No such file/,
-];
 
 export function says(sentence: string | undefined, phrase: keyof typeof PHRASE): boolean {
   return sentence?.includes(PHRASE[phrase]) ?? false;
-}
-
-/** Returns a task's error without the words that say only whose it is. */
-export function withoutTaskName(err: string, serviceName: string): string {
-  return err.startsWith(`${serviceName}.`) ? err.replace(/^\S+: /, "") : err.replace(/^task: /, "");
-}
-
-export interface Exit {
-  readonly status: string;
-  readonly detail: string | undefined;
-  readonly outOfMemory: "surely" | "probably" | undefined;
-}
-
-/** @param err without the task's name, as for the next two */
-export function readExit(err: string): Exit | undefined {
-  const [, status, detail] = EXIT.exec(err) ?? [];
-  const certainty = detail?.includes("probably") ? "probably" : "surely";
-  return status === undefined
-    ? undefined
-    : { status, detail, outOfMemory: says(detail, "outOfMemory") ? certainty : undefined };
-}
-
-/** @returns what the health check has resulted in */
-export function readUnhealthy(err: string): string | undefined {
-  return UNHEALTHY.test(err) ? err.replace(UNHEALTHY, "") : undefined;
-}
-
-export function readNotHealthyYet(err: string): string | undefined {
-  return after(err, `${PHRASE.notHealthyYet}: `);
-}
-
-/** @param result that of a health check @returns the program's name; empty if it is not known, and undefined if none is missing */
-export function readMissingProgram(result: string): string | undefined {
-  const [program] = MISSING_PROGRAM.flatMap((pattern) => pattern.exec(result)?.[1] ?? []);
-  return program ?? (result.endsWith("exited with status 127") ? "" : undefined);
-}
-
-/** @param message that of a task's status @returns the reason */
-export function readNotRestarted(message: string | undefined): string | undefined {
-  return after(message ?? "", `${PHRASE.notRestarted}: `);
-}
-
-export function readMissingVolume(err: string): string | undefined {
-  return MISSING_VOLUME.exec(err)?.[1];
-}
-
-/** A registry gives the same answer for an image that does not exist. */
-export function lacksRegistryLogin(err: string): boolean {
-  return says(err, "pullDenied") && !says(err, "checkImageName");
-}
-
-export function lacksImage(err: string): boolean {
-  return says(err, "pullFailed") || err.includes("No such image");
-}
-
-export function isPreStopFailure(err: string | undefined): boolean {
-  return err?.startsWith("task: pre_stop hook ") ?? false;
-}
-
-export function isWriteError(err: string | undefined): boolean {
-  return /no space left on device|read-only file system/i.test(err ?? "");
 }
 
 export interface Hold {
@@ -197,8 +122,4 @@ export function readEngineWarning(warning: string): {
 /** Returns the host names in a sentence of the leader about images or backups. */
 export function readNodeNames(sentence: string): readonly string[] {
   return [...sentence.matchAll(/\bnode ([^\s,]+)/g)].map(([, name]) => name!);
-}
-
-function after(sentence: string, start: string): string | undefined {
-  return sentence.startsWith(start) ? sentence.slice(start.length) : undefined;
 }

@@ -8,7 +8,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { LEAVING_SINCE, successorLabels } from "../../../src/manager/task-succession.js";
-import { OUTSIDE_ENDS } from "../../../src/model/status/outside-ends.js";
+import { OUTSIDE_ENDS } from "../../../src/model/status/failure-reasons.js";
 import {
   lines,
   type NodeRow,

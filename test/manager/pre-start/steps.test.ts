@@ -13,7 +13,7 @@ import {
 import { HistoryService } from "../../../src/api/generated/tswarm/v1/history.js";
 import { ServiceImagesService } from "../../../src/api/generated/tswarm/v1/service_images.js";
 import { PRE_START_LABEL, writePreStart } from "../../../src/model/hooks/pre-start.js";
-import { OUTSIDE_ENDS } from "../../../src/model/status/outside-ends.js";
+import { OUTSIDE_ENDS } from "../../../src/model/status/failure-reasons.js";
 import { containerOf } from "../../../src/model/workload.js";
 import { admit } from "../admitted-nodes.js";
 import { nodeId, type PartialServiceSpec, processService, TestCluster } from "../test-cluster.js";

@@ -4,7 +4,7 @@ import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { isWanted, statusAt } from "../../../src/manager/task-life.js";
 import { COLD_START_REASON } from "../../../src/model/nodes/cold-start.js";
-import { OUTSIDE_ENDS } from "../../../src/model/status/outside-ends.js";
+import { OUTSIDE_ENDS } from "../../../src/model/status/failure-reasons.js";
 import { SchedulerWorld } from "./world.js";
 
 const HOSTS = ["a", "b", "c"];

@@ -5,19 +5,7 @@ import * as sentences from "../../../src/model/status/sentences.js";
 
 // biome-ignore format: a table
 const CASES: readonly (readonly [read: (sentence: string) => unknown, sentence: string, meaning: unknown])[] = [
-  [sentences.readExit, "non-zero exit (1)", { status: "1", detail: undefined, outOfMemory: undefined }],
-  [sentences.readExit, "non-zero exit (137): out of memory: killed", { status: "137", detail: "out of memory: killed", outOfMemory: "surely" }],
-  [sentences.readExit, "No such image: web", undefined],
-  [sentences.readUnhealthy, "unhealthy: the check exited with status 1", "the check exited with status 1"],
-  [sentences.readUnhealthy, "non-zero exit (143): dockerexec: unhealthy container", "non-zero exit (143): dockerexec: unhealthy container"],
-  [sentences.readUnhealthy, "non-zero exit (1)", undefined],
-  [sentences.readNotHealthyYet, "not healthy yet: the last check took longer than 1s", "the last check took longer than 1s"],
-  [sentences.readNotRestarted, "not restarted: its restart condition is none", "its restart condition is none"],
-  [sentences.readMissingProgram, "the check exited with status 1: sh: curl: not found", "curl"],
-  [sentences.readMissingProgram, "the check exited with status 127", ""],
-  [sentences.readMissingVolume, "volume data is missing on this node: restore it", "data"],
   [sentences.readFailedTask, "update paused due to failure or early termination of task abc; see its log", "abc"],
-  [sentences.lacksRegistryLogin, "image a cannot be pulled: registry access denied: x: log in, or check the image name", false],
   [sentences.readHold, "volume data is on node h1, which was removed: release it", { volume: "data", taskId: undefined, hostname: "h1", isNodeRemoved: true, isPassing: false }],
   [sentences.readHold, "waits for task abc to stop", { volume: undefined, taskId: "abc", hostname: undefined, isNodeRemoved: false, isPassing: true }],
   [sentences.readShortage, "no available IP addresses in network back (10.0.0.0/29)", { network: "back", isOfPort: false }],

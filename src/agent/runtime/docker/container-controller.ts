@@ -10,7 +10,7 @@ import { readHostPrivileges, wantedPrivileges } from "../../../model/privileges/
 import { ownerName } from "../../../model/sidecars.js";
 import { hasComposeMeaning } from "../../../model/stacks/compose-meaning.js";
 import { hasProjectFiles } from "../../../model/stacks/project-files.js";
-import { OUTSIDE_ENDS } from "../../../model/status/outside-ends.js";
+import { OUTSIDE_ENDS } from "../../../model/status/failure-reasons.js";
 import { servedVolumes } from "../../../model/volumes/standalone-containers.js";
 import type { Clock } from "../../clock.js";
 import { type Semaphore, SingleFlight } from "../../concurrency.js";

@@ -1,6 +1,6 @@
 /** Describes how a container ended, or why it could not be started. This module is pure. */
 
-import { OUTSIDE_ENDS } from "../../../model/status/outside-ends.js";
+import { OUTSIDE_ENDS } from "../../../model/status/failure-reasons.js";
 import { PHRASE } from "../../../model/status/sentences.js";
 import { formatBytes } from "../../../model/text/format.js";
 import type { ContainerState } from "../../engine/engine-types.js";

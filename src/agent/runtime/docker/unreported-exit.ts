@@ -1,5 +1,6 @@
 /** Decides when a container whose process is gone has ended without its engine, which alone knows the exit status. */
-import { OUTSIDE_ENDS, unknownExitText } from "../../../model/status/outside-ends.js";
+
+import { OUTSIDE_ENDS, unknownExitText } from "../../../model/status/failure-reasons.js";
 import type { Clock } from "../../clock.js";
 import type { EngineClient } from "../../engine/engine-client.js";
 import type { EngineContainers } from "../../engine/engine-containers.js";

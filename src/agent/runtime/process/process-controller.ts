@@ -3,7 +3,7 @@
 import { closeSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { within } from "../../../async/timeout.js";
-import { OUTSIDE_ENDS } from "../../../model/status/outside-ends.js";
+import { OUTSIDE_ENDS } from "../../../model/status/failure-reasons.js";
 import type { Gate, Semaphore } from "../../concurrency.js";
 import { type HealthCheck, HealthWatch } from "../../health/health-watch.js";
 import { SETUP_PATH } from "../../shell.js";

@@ -4,7 +4,7 @@ import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js"
 import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { FileSystem } from "../../../api/generated/tswarm/v1/host_report.js";
 import { faultText, faultyDisksOf, stopsWrites } from "../../../model/nodes/disk-faults.js";
-import { isWriteError } from "../../../model/status/sentences.js";
+import { taskFailure } from "../../../model/status/task-facts.js";
 import { isWanted, stateOf } from "../../../model/task-states.js";
 import { quote } from "../../../model/text/shell-quote.js";
 import { volumeUses } from "../../../model/volumes/volume-use.js";
@@ -48,7 +48,7 @@ export function diskProblems(snapshot: ClusterSnapshot): readonly Problem[] {
 
 /** Whether a task has a volume on the disk, or its node has failed to write for it. */
 function writesTo(task: Task, disk: FileSystem | undefined): boolean {
-  if (isWriteError(task.status?.err)) return true;
+  if (taskFailure(task)?.isWriteError) return true;
   const counts = isWanted(task) || stateOf(task) === TaskState.FAILED;
   return counts && volumeUses(task).some(({ name, isWritable }) => isWritable && disk?.volumes.includes(name));
 }

@@ -1,7 +1,7 @@
 /** Finds the services in which the last stop of a slot went on after a failure of `pre_stop`. This module is pure. */
 
 import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { isPreStopFailure } from "../../../model/status/sentences.js";
+import { taskFailure } from "../../../model/status/task-facts.js";
 import { stateOf } from "../../../model/task-states.js";
 import type { ClusterSnapshot } from "../../cluster-snapshot.js";
 import { serviceName } from "../../objects.js";
@@ -19,7 +19,7 @@ export function failedHookProblems(snapshot: ClusterSnapshot, nowMs: number): re
       .sort((a, b) => changedMs(b) - changedMs(a));
     const failed = stopped.find(
       (task) =>
-        isPreStopFailure(task.status?.err) &&
+        taskFailure(task)?.kind === "pre_stop" &&
         task === stopped.find(({ slot, nodeId }) => slot === task.slot && (slot > 0 || nodeId === task.nodeId)),
     );
     if (!failed) return [];

@@ -3,7 +3,7 @@
 import type { Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { groupBy } from "../../../async/get-or-add.js";
 import { isJob } from "../../../model/service-spec.js";
-import { says } from "../../../model/status/sentences.js";
+import { isOutOfMemory } from "../../../model/status/task-facts.js";
 import { resourceLimits } from "../../../model/task-limits.js";
 import { isWanted } from "../../../model/task-states.js";
 import { NANO } from "../../../model/text/amount.js";
@@ -125,7 +125,5 @@ const RECENT_MS = 300_000;
 
 /** Returns the ids of the services of those tasks that have just ended for lack of memory. */
 export function killedServices(tasks: readonly Task[], nowMs: number): readonly string[] {
-  return tasks.flatMap((task) =>
-    says(task.status?.err, "outOfMemory") && nowMs - changedMs(task) < RECENT_MS ? task.serviceId : [],
-  );
+  return tasks.flatMap((task) => (isOutOfMemory(task) && nowMs - changedMs(task) < RECENT_MS ? task.serviceId : []));
 }

@@ -11,7 +11,7 @@ import type { DockerExecutor } from "../../../../src/agent/runtime/docker/docker
 import type { Task } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { EXCLUSIVE_LABEL } from "../../../../src/model/labels/task-label.js";
-import { endedFromOutside } from "../../../../src/model/status/outside-ends.js";
+import { endedFromOutside } from "../../../../src/model/status/task-facts.js";
 import { slowTest } from "../../../slow-test.js";
 import { EngineBed, untilTrapped } from "../engine-bed.js";
 import { runs } from "../task-bed.js";
