@@ -3,6 +3,7 @@
 import { hostname as hostsName } from "node:os";
 import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
 import { hostRoutes } from "../../../overlay/underlay.js";
+import type { AgentNetworkOptions } from "../../agent/network/agent-network.js";
 import type { DataPlaneFacts } from "../../agent/network/data-plane/data-plane-protocol.js";
 import { ipv6Support } from "../../agent/network/wanted/ipv6-support.js";
 import type { Executor } from "../../agent/runtime/contract.js";
@@ -31,6 +32,7 @@ import {
   TUNNEL_ADDRESS_LABEL,
   VERSION_LABEL,
 } from "../../model/labels/node-labels.js";
+import { ipv4PathMtu } from "../../model/network/network-mtu.js";
 import { formatRoutes } from "../../model/network/subnet-clash.js";
 import type { FaultyDisk } from "../../model/nodes/disk-faults.js";
 import { formatAddresses } from "../../model/ports/publish-nodes.js";
@@ -38,6 +40,7 @@ import { NO_HOST_ACCESS } from "../../model/privileges/host-access.js";
 import type { TemplateNode } from "../../model/template/task-template.js";
 import { interfaceAddresses } from "../addresses/interface-addresses.js";
 import { sshPorts } from "../addresses/ssh-ports.js";
+import type { AgentOptions } from "./agent-options.js";
 
 export interface AgentFacts {
   readonly hostname: string;
@@ -109,4 +112,14 @@ export function describeAgent(agent: AgentFacts): NodeDescription {
 export function templateNodeOf(id: string, hostname: string | undefined): TemplateNode {
   const { platform } = describeNode({ engineVersion: "", engineLabels: {}, runtimes: [] });
   return { id, hostname: hostname || hostsName(), architecture: platform?.architecture ?? "", os: platform?.os ?? "" };
+}
+
+/** Returns what the node's rows say of it. */
+export function rowOwnerOf({ nodeId, underlay }: AgentOptions, facts: DataPlaneFacts): AgentNetworkOptions["owner"] {
+  return {
+    nodeId,
+    tunnelAddress: underlay.address,
+    pathMtu: ipv4PathMtu(underlay),
+    ...(facts.wireguardKey && { wireguardKey: Buffer.from(facts.wireguardKey, "base64") }),
+  };
 }

@@ -1,19 +1,24 @@
 /** Answers `tsctl doctor --node` by running this host's own tsctl, so that the checks are those of its release, and do not delay the agent. */
 import { execFile } from "node:child_process";
 import { isIP } from "node:net";
-import { type CallHandler, unaryHandler } from "../../agent/calls/call-handler.js";
+import { type CallHandler, unaryHandler } from "../../../agent/calls/call-handler.js";
 import {
   type DoctorRequest,
   type DoctorResponse,
   NodeReportsService,
-} from "../../api/generated/tswarm/v1/node_reports.js";
-import { bundlePath } from "../../host/installation.js";
-import { invalidArgument, resourceExhausted, unavailable } from "../../rpc/status-error.js";
+} from "../../../api/generated/tswarm/v1/node_reports.js";
+import { bundlePath } from "../../../host/installation.js";
+import { invalidArgument, resourceExhausted, unavailable } from "../../../rpc/status-error.js";
+import type { Part, PartContext } from "../part.js";
 
 /** The checks of the kernel may take 30 s, and the calls to managers 10 s each. */
 const TIMEOUT_MS = 80_000;
 
-export function doctorAccess(controlSocket: string | undefined): CallHandler {
+export function doctor({ options }: PartContext): Part {
+  return { handlers: [doctorAccess(options.controlSocket)] };
+}
+
+function doctorAccess(controlSocket: string | undefined): CallHandler {
   let isRunning = false;
   return unaryHandler(NodeReportsService.doctor, async (request) => {
     if (request.nodeAddresses.some((address) => isIP(address) === 0)) throw invalidArgument("invalid node address");

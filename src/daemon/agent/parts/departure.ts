@@ -1,14 +1,19 @@
 /** Answers `tsctl node retire` by running `tsctl leave` on this host. */
 import { execFile } from "node:child_process";
-import { type CallHandler, unaryHandler } from "../../agent/calls/call-handler.js";
-import { NodeDepartureService } from "../../api/generated/tswarm/v1/departure.js";
-import { abortable } from "../../async/timeout.js";
-import { bundlePath } from "../../host/installation.js";
-import { failedPrecondition } from "../../rpc/status-error.js";
+import { type CallHandler, unaryHandler } from "../../../agent/calls/call-handler.js";
+import { NodeDepartureService } from "../../../api/generated/tswarm/v1/departure.js";
+import { abortable } from "../../../async/timeout.js";
+import { bundlePath } from "../../../host/installation.js";
+import { failedPrecondition } from "../../../rpc/status-error.js";
+import type { Part, PartContext } from "../part.js";
 
 const TIMEOUT_MS = 120_000;
 
-export function departureAccess(controlSocket: string | undefined): CallHandler {
+export function departure({ options }: PartContext): Part {
+  return { handlers: [departureAccess(options.controlSocket)] };
+}
+
+function departureAccess(controlSocket: string | undefined): CallHandler {
   let leaving: Promise<void> | undefined;
   return unaryHandler(NodeDepartureService.leave, async ({ checkOnly }, over) => {
     if (checkOnly) return {};

@@ -1,0 +1,29 @@
+/** The part that gossips with the other nodes, and answers probes of the network. */
+import { membersAccess } from "../../../agent/probe/members.js";
+import { probeAccess } from "../../../agent/probe/probes.js";
+import { AgentGossip, gossipObstacle } from "../agent-gossip.js";
+import { isInDockerSwarm } from "../docker-swarm.js";
+import type { Part, PartContext } from "../part.js";
+
+export function gossip({ options, isLeaving, parts }: PartContext): Part<AgentGossip> {
+  const { nodeId, identity, settings, underlay, log } = options;
+  const offers = new AgentGossip({
+    nodeId,
+    tunnelAddress: underlay.address,
+    identity,
+    stateDir: settings.stateDir,
+    log,
+    obstacle: gossipObstacle(settings, isInDockerSwarm()),
+    relay: parts.relay,
+    networks: () => parts.network.networks,
+    tasks: () => parts.network.tasks,
+    assigned: () => parts.worker.tasks(),
+    onManagerUnreachable: (address) => parts.managers.suspect(address),
+  });
+  return {
+    offers,
+    handlers: [...probeAccess(nodeId, (name) => offers.sealedPing(name)), ...membersAccess(() => offers.view())],
+    start: () => offers.start(),
+    stop: () => offers.stop(isLeaving()),
+  };
+}

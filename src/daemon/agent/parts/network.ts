@@ -1,0 +1,73 @@
+/** The parts that give tasks their networks and names, and count their traffic. */
+import { namespacePath } from "../../../../netns/index.js";
+import { sandboxNamespace } from "../../../../overlay/names.js";
+import { NameServer } from "../../../agent/dns/name-server.js";
+import { AgentNetwork } from "../../../agent/network/agent-network.js";
+import { isServing, loopbackPorts, servedPorts, silentPorts } from "../../../agent/network/kernel/listening-ports.js";
+import { NodeTraffic } from "../../../agent/traffic/node-traffic.js";
+import { expandTask } from "../../../model/template/task-template.js";
+import { rowOwnerOf, templateNodeOf } from "../agent-description.js";
+import type { Part, PartContext } from "../part.js";
+
+export function network({ options, dataPlane, facts, parts }: PartContext): Part<AgentNetwork> {
+  const { nodeId, settings, underlay, log } = options;
+  const templateNode = templateNodeOf(nodeId, settings.hostname);
+  const offers = new AgentNetwork({
+    owner: rowOwnerOf(options, facts()),
+    boundAddress: underlay.boundAddress,
+    stateDir: settings.stateDir,
+    dataPlane,
+    facts: facts(),
+    directory: parts.gossip.directory,
+    names: parts.names,
+    namespacePath: (sandboxId) => namespacePath(sandboxNamespace(nodeId, sandboxId)),
+    isServing: (sandboxId, ignored) => isServing(sandboxNamespace(nodeId, sandboxId), ignored),
+    silentPorts: (sandboxId, ports) => silentPorts(sandboxNamespace(nodeId, sandboxId), ports),
+    servedPorts: (sandboxId) => servedPorts(sandboxNamespace(nodeId, sandboxId)),
+    loopbackPorts: (sandboxId, ports) => loopbackPorts(sandboxNamespace(nodeId, sandboxId), ports),
+    proxyCaughtUp: () => parts.proxy.caughtUp(),
+    expand: (task) => expandTask(task, templateNode),
+    now: Date.now,
+    log,
+  });
+  let starting: Promise<void> | undefined;
+  return {
+    offers,
+    start: () => {
+      starting = offers.start();
+      return starting;
+    },
+    // Before its start it knows no task, and would save that over the record of the last agent.
+    stop: () => starting && offers.stop(),
+    onNode: (node) => offers.onNode(node),
+  };
+}
+
+export function names({ options: { runDir, settings, log }, facts, parts }: PartContext): Part<NameServer> {
+  const offers = new NameServer({
+    directory: parts.gossip.directory,
+    balancesIpv6: facts().balancesIpv6,
+    folders: { runDir, stateDir: settings.stateDir },
+    log,
+  });
+  return { offers, start: () => offers.releaseUntaken(), stop: () => offers.stop() };
+}
+
+/** Releases the sandboxes of the last agent that belong to no task or container any more. */
+export function orphanSandboxes({ parts }: PartContext): Part {
+  const used = () => [...parts.worker.tasks().map(({ id }) => id), ...(parts.attachments?.sandboxIds ?? [])];
+  return { start: () => parts.network.keepOnly(new Set(used())) };
+}
+
+export function traffic({ options, dataPlane, facts, parts }: PartContext): Part<NodeTraffic> {
+  const offers = new NodeTraffic({
+    dataPlane,
+    relay: parts.relay,
+    view: () => parts.gossip.directory.view(),
+    tasks: () => parts.network.tasks,
+    log: options.log,
+    paths: () => parts.gossip.view().paths,
+    loadBalancer: () => facts().loadBalancer,
+  });
+  return { offers, start: () => offers.start(), stop: () => offers.stop() };
+}

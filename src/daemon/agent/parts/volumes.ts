@@ -1,0 +1,28 @@
+/** The parts that keep the node's volumes, and look for data that is in none. */
+import { filesCheck } from "../../../agent/project-files/check-call.js";
+import { projectAccess } from "../../../agent/takeover/project-calls.js";
+import { AnonymousData } from "../../../agent/volumes/anonymous-data.js";
+import { NodeVolumes } from "../../../agent/volumes/node-volumes.js";
+import { volumeAccess } from "../../../agent/volumes/volume-calls.js";
+import type { Part, PartContext } from "../part.js";
+import { assignedTasks } from "./tasks.js";
+
+export function volumes({ options: { nodeId, settings }, parts }: PartContext): Part<NodeVolumes> {
+  const { engineSocket, noHostAccess = false } = settings.containers;
+  const { tasks } = assignedTasks(parts);
+  const offers = new NodeVolumes({ stateDir: settings.stateDir, nodeId, engineSocket, noHostAccess, tasks });
+  return {
+    offers,
+    handlers: [
+      filesCheck(offers),
+      ...volumeAccess(offers, noHostAccess, () => parts.ports.hostListeners),
+      ...projectAccess(offers.projects, noHostAccess),
+    ],
+    stop: () => offers.close(),
+  };
+}
+
+export function anonymousData({ options: { log }, parts }: PartContext): Part<AnonymousData> {
+  const offers = new AnonymousData({ ...assignedTasks(parts), onChange: () => parts.session.describeAnew(), log });
+  return { offers, start: () => void offers.start(), stop: () => offers.stop() };
+}
