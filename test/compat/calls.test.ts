@@ -171,6 +171,19 @@ calls("agent/network/data-plane#DataPlane", [[], []], (Plane) => {
   return [plane.lookAtNode(), plane.teardown()];
 });
 
+calls(
+  "agent/worker/task-manager#TaskManager",
+  "no image",
+  (Manager) =>
+    new Promise((resolve) => {
+      const controller = { prepare: () => Promise.reject(new Error("no image")) };
+      const changed = ({ status }: Task) => status?.err && resolve(status.err);
+      const clock = { now: Date.now, steady: Date.now, pause: () => new Promise(nothing) };
+      const node = { controllerFor: () => controller, network: {}, clock, random: () => 0, changed, log: nothing };
+      new Manager(Task.fromPartial({ desiredState: 512 }), node).start();
+    }),
+);
+
 calls("agent/dns/reverse-name#readReverseName", [10, 0, 0, 0], (read) => [...read("10.in-addr.arpa").bytes]);
 calls("agent/dns/reverse-name#singleAddress", "1.2.3.4", (single) =>
   single({ bytes: Buffer.of(1, 2, 3, 4), prefixLength: 32 }),

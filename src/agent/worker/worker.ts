@@ -20,6 +20,7 @@ import { type Executor, type Payloads, type TaskController, TaskError } from "..
 import { AssignmentSet, type Assignments, type TaskChanges } from "./assignment-set.js";
 import { OneOffController } from "./one-off-controller.js";
 import type { TaskNetwork } from "./sandbox-lifecycle.js";
+import { taskSteps } from "./steps/task-steps.js";
 import { type TaskDependencies, TaskManager } from "./task-manager.js";
 import { type TaskRecords, TaskStore } from "./task-store.js";
 
@@ -222,7 +223,7 @@ export class Worker {
 
   #manage(task: Task, recorded?: Promise<void>): void {
     const isChecked = this.#options.isChecked?.(task) ?? true;
-    const manager = new TaskManager(task, isChecked ? this.#deps : this.#uncheckedDeps);
+    const manager = new TaskManager(task, isChecked ? this.#deps : this.#uncheckedDeps, taskSteps);
     this.#managers.set(task.id, manager);
     manager.start(recorded);
   }

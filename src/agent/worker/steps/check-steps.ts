@@ -1,0 +1,108 @@
+/** The steps that wait for a task to become healthy and to end, and that keep its checks running meanwhile. */
+import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { withoutOutput } from "../../../model/status/program-output.js";
+import { firstEvent } from "../../health/health-watch.js";
+import { type HealthMonitor, type TaskController, TaskError } from "../../runtime/contract.js";
+import { type Call, DONE, INTERRUPTED, type Step, type TaskPart, type Verdict } from "../life-step.js";
+import { CHANGED, type ManagedTask } from "../managed-task.js";
+import { TaskChecks } from "../task-checks.js";
+import type { TaskDependencies } from "../task-dependencies.js";
+import { exitError } from "../task-status.js";
+import type { StepStatus } from "../task-step.js";
+
+export class CheckSteps implements TaskPart {
+  readonly #task: ManagedTask;
+  readonly #deps: TaskDependencies;
+  readonly #checks: TaskChecks;
+
+  constructor(task: ManagedTask, dependencies: TaskDependencies) {
+    this.#task = task;
+    this.#deps = dependencies;
+    this.#checks = new TaskChecks(dependencies, () => task.current, task.amend.bind(task));
+  }
+
+  /** Whether the task's health checks are running, as when a start was interrupted while it waited for them. */
+  get isWatched(): boolean {
+    return this.#checks.isWatched;
+  }
+
+  readonly notYet = (reason: string): void => this.#checks.notYet(reason);
+
+  readonly serve = (controller: TaskController): void => this.#checks.serve(controller);
+
+  /**
+   * Waits until the task is healthy. As a rule, one with a health check gets no traffic, and does not count as running, before that.
+   * @param serveEarly gives traffic to a task whose health is only reported
+   */
+  awaitHealthy(serveEarly: Step): Step {
+    return async (call) => {
+      const watch = this.#checks.watch(call.controller, "starting");
+      if (!watch) return undefined;
+      const early = this.#checks.onlyReports && (await this.#serveUnchecked(call, watch, serveEarly));
+      return early || this.#awaitExit(call, watch, this.#checks.untilRunning(watch));
+    };
+  }
+
+  readonly awaitExit: Step = (call) => this.#awaitExit(call, this.#checks.watch(call.controller, "healthy"));
+
+  readonly beginStop: Step = ({ controller, isAdmitted }): undefined => {
+    this.#checks.beginStop(isAdmitted ? controller : undefined);
+  };
+
+  readonly end: Step = (): undefined => {
+    this.#checks.end();
+  };
+
+  onStatus(status: StepStatus): StepStatus {
+    if (status.state >= TaskState.COMPLETE) this.#checks.end();
+    return this.#checks.noted(status);
+  }
+
+  detach(): void {
+    this.#checks.end();
+  }
+
+  /** Gives a task traffic before it is healthy, as Compose does, unless another one serves. @returns what has prevented that */
+  async #serveUnchecked(call: Call, watch: HealthMonitor, serveEarly: Step): Promise<Verdict> {
+    const over = new AbortController();
+    const due = Promise.race([watch.healthy, this.#deps.network.untilAlone?.(this.#task.current.id, over.signal)]);
+    const ended = await this.#awaitExit(call, watch, due).finally(() => over.abort(CHANGED));
+    const outcome = ended ?? (await serveEarly(call));
+    // This status has the process, for which the dependents wait.
+    if (!outcome) this.#task.amend({ message: "waiting for its health check" });
+    return outcome;
+  }
+
+  /**
+   * Waits for the end of a task: by itself, or because it is unhealthy and therefore stopped.
+   * @param up ends the wait early when it resolves
+   * @returns undefined when `up` ended the wait
+   */
+  async #awaitExit(call: Call, watch: HealthMonitor | undefined, up?: Promise<void>): Promise<Verdict> {
+    const task = this.#task;
+    const result = await firstEvent(call.controller, watch, call.change, up).catch((error: unknown) => {
+      // Only a TaskError means that the task is over; any other error means that the runtime cannot tell at present.
+      if (error instanceof TaskError) this.#ended();
+      throw error;
+    });
+    if (result === undefined) return undefined;
+    if (result === null) return INTERRUPTED;
+    const isUnhealthy = typeof result === "string";
+    if (isUnhealthy) {
+      this.#deps.log(`${task.label}: ${withoutOutput(result)}`);
+      // The connections of a program that hangs would never finish.
+      await task.stopAsFailed(call);
+    }
+    this.#ended();
+    const exit = isUnhealthy ? await call.controller.wait() : result;
+    task.facts = { pid: 0, ...task.facts, exitCode: exit.code };
+    const error = isUnhealthy ? result : exitError(exit);
+    return error === undefined ? DONE : { kind: "fatal", error };
+  }
+
+  /** Withdraws the task from the network at once, before its end is reported. */
+  #ended(): void {
+    this.#checks.end();
+    this.#task.sandbox.ended();
+  }
+}

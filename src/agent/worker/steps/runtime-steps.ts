@@ -1,0 +1,82 @@
+/** The steps in which a task's runtime prepares, starts and stops it. */
+import { aborted } from "../../../async/timeout.js";
+import { KILLED_STATUS } from "../../../model/task-states.js";
+import type { TaskController, TaskSandbox } from "../../runtime/contract.js";
+import { INTERRUPTED, type Step, when } from "../life-step.js";
+import { CHANGED, type ManagedTask } from "../managed-task.js";
+import { limitProgress } from "../status-texts.js";
+import type { TaskDependencies } from "../task-dependencies.js";
+import { isPreparationLost } from "../task-life.js";
+
+type Connect = (hostname: string | undefined) => Promise<TaskSandbox>;
+
+export class RuntimeSteps {
+  readonly #task: ManagedTask;
+  readonly #deps: TaskDependencies;
+  readonly #connect: Connect;
+
+  /** @param connect provides the sandbox in which the task starts */
+  constructor(task: ManagedTask, dependencies: TaskDependencies, connect: Connect) {
+    this.#task = task;
+    this.#deps = dependencies;
+    this.#connect = connect;
+  }
+
+  /** Prepares what the task needs. That may take long. */
+  readonly prepare: Step = async ({ controller }) => {
+    const task = this.#task;
+    const signal = task.newCancellation();
+    const say = (text: string) => task.amend({ message: `preparing: ${text}` });
+    try {
+      await controller.prepare(signal, limitProgress(this.#deps.clock, signal, say));
+    } catch (error) {
+      if (signal.aborted) return INTERRUPTED;
+      throw error;
+    }
+    if (isPreparationLost(task.life)) task.amend({ message: "starting", err: "" });
+    task.note("prepare");
+    return undefined;
+  };
+
+  readonly prepareAgain: Step = when(() => isPreparationLost(this.#task.life), this.prepare);
+
+  /**
+   * Holds back an exclusive task that is known only from the record of an earlier agent. The record may be older than a
+   * report of the task's end, and its replacement may be running.
+   */
+  readonly awaitAssignment: Step = when(
+    () => this.#task.isExclusive && this.#task.life.assignment === "unconfirmed",
+    async ({ controller, change }) => {
+      if (await controller.isRunning()) return undefined;
+      await aborted(change);
+      return INTERRUPTED;
+    },
+  );
+
+  readonly launch: Step = ({ controller }) => this.#deps.starts.run(() => this.#launch(controller));
+
+  /** Sends the stop signal, and kills the task after its grace period. */
+  readonly shutdown: Step = async ({ controller }): Promise<undefined> => {
+    const task = this.#task;
+    if (task.isDetached) throw CHANGED;
+    await controller.shutdown();
+    if (controller.wasKilled) task.facts = { pid: 0, ...task.facts, exitCode: KILLED_STATUS };
+  };
+
+  async #launch(controller: TaskController): Promise<undefined> {
+    const task = this.#task;
+    const fail = (error: unknown): never => {
+      task.sandbox.ended();
+      throw error;
+    };
+    const hostname = controller.hostname && (await controller.hostname().catch(fail));
+    const sandbox = await this.#connect(hostname);
+    task.note("launch");
+    try {
+      task.facts = { ...(await controller.start(sandbox)), exitCode: 0 };
+    } catch (error) {
+      fail(error);
+    }
+    if (task.facts?.warning) this.#deps.log(`${task.label}: Docker warns: ${task.facts.warning}`, "warning");
+  }
+}

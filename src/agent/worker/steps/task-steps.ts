@@ -1,0 +1,42 @@
+/** The steps of a task's life, in their order. This is the only file that knows all of them. */
+import { type TaskSteps, when } from "../life-step.js";
+import type { ManagedTask } from "../managed-task.js";
+import type { TaskDependencies } from "../task-dependencies.js";
+import { CheckSteps } from "./check-steps.js";
+import { HookSteps } from "./hook-steps.js";
+import { NetworkSteps } from "./network-steps.js";
+import { RuntimeSteps } from "./runtime-steps.js";
+import { SidecarSteps } from "./sidecar-steps.js";
+
+export function taskSteps(task: ManagedTask, dependencies: TaskDependencies): TaskSteps {
+  const checks = new CheckSteps(task, dependencies);
+  const sidecars = new SidecarSteps(task, dependencies, checks.notYet);
+  // A primary hands over while it can be reached. A task that may have a replacement already must not wait.
+  const hooks = new HookSteps(task, dependencies, () => task.mayBeReplaced || sidecars.isOrphaned);
+  const network = new NetworkSteps(task, checks.serve, sidecars.isSidecar ? sidecars.borrowSandbox : undefined);
+  const runtime = new RuntimeSteps(task, dependencies, network.connect);
+  return {
+    prepare: [runtime.prepare],
+    start: [
+      runtime.awaitAssignment,
+      runtime.prepareAgain,
+      sidecars.awaitOwner,
+      when(() => !checks.isWatched, runtime.launch),
+      hooks.postStart,
+      checks.awaitHealthy(network.serveEarly),
+      network.serve,
+    ],
+    wait: [network.adopt, hooks.answerRequest, checks.awaitExit],
+    shutdown: [
+      checks.beginStop,
+      sidecars.watchEnd,
+      hooks.preStop,
+      network.drain,
+      checks.end,
+      sidecars.stop,
+      runtime.shutdown,
+      network.release,
+    ],
+    parts: [sidecars, hooks, checks],
+  };
+}
