@@ -9,9 +9,9 @@ import type { Connection } from "../../client/connection.js";
 import { unlessFailed } from "../../client/failure.js";
 import { listServices, serviceName } from "../../client/objects.js";
 import { authorText } from "../../model/history/author.js";
-import { PRE_START_MESSAGE } from "../../model/hooks/pre-start.js";
 import { changesServices } from "../../model/stacks/deployments.js";
 import { isStopped } from "../../model/stacks/stopped-service.js";
+import { hasFailedAtStep, readUpdateFailure } from "../../model/status/update-report.js";
 import type { Change } from "../../stacks/deploy/deploy.js";
 import type { DeploymentSettings } from "../../stacks/deploy/deployment-plan.js";
 import { lastLines, stepFailure } from "../../stacks/deploy/task-failure.js";
@@ -141,7 +141,8 @@ async function stoppedNote(connection: Connection, { stack, origin, handovers }:
 /** Shows what the failed task has written last. @returns the reason with the task and its node */
 async function explain(invocation: Invocation, connection: Connection, failure: DeploymentFailure): Promise<string> {
   const { message, service } = failure;
-  const isStep = service !== "" && message.includes(PRE_START_MESSAGE);
+  const { report } = readUpdateFailure(message);
+  const isStep = service !== "" && report !== undefined && hasFailedAtStep(report);
   const task = isStep ? await stepFailure(connection, service) : failure.task;
   if (!task) return message;
   const { terminal } = invocation;

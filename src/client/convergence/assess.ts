@@ -1,15 +1,15 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { groupBy } from "../../async/get-or-add.js";
-import { MAY_BE_AWAY } from "../../model/budgets/member-budget.js";
 import { awaitedStep } from "../../model/hooks/pre-start.js";
 import { serviceRouting } from "../../model/ingress/http-routes.js";
-import { silentRouteText, updateBlocker, waitsForRoute } from "../../model/ingress/silent-routes.js";
+import { silentRouteText, waitsForRoute } from "../../model/ingress/silent-routes.js";
 import { illnessOf, readinessOf, runsWithTraffic } from "../../model/readiness/readiness.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
 import { engineWarningOf } from "../../model/status/engine-warnings.js";
 import { conflictNoteOf } from "../../model/status/project-files-note.js";
+import { readUpdate, writeUpdateFailure } from "../../model/status/update-report.js";
 import { idleText } from "../jobs/wording.js";
 import { createdMs, serviceName } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
@@ -43,7 +43,8 @@ export function assess(view: ServiceView): Progress {
   const isPossible = ({ slot, nodeId }: Task) => slot > 0 || nodeId === "" || readyNodes.has(nodeId);
   const counted = tasks.filter((task) => isPossible(task) && !(serves(task) && downNodes?.has(task.nodeId)));
   const silenceOf = (task: Task) => silentRouteText(task, serviceRouting(service.spec)?.target);
-  const slots = slotsOf(counted, upToDate, (task) => (waitsForRoute(service) ? silenceOf(task) : undefined));
+  const awaitsRoute = waitsForRoute(service);
+  const slots = slotsOf(counted, upToDate, (task) => (awaitsRoute ? silenceOf(task) : undefined));
   const current = counted.filter(({ id, desiredState }) => upToDate.has(id) && desiredState === TaskState.RUNNING);
   const silence = current.map(silenceOf).find(Boolean);
   const conflicts = current.map(conflictNoteOf).find(Boolean);
@@ -81,10 +82,10 @@ function unhealthyText(task: Task): string {
 
 /** Shows what an update waits for at the slot whose turn it is. */
 function withBudgetWait(slots: readonly SlotProgress[], service: Service): readonly SlotProgress[] {
-  const reason = isUpdating(service) ? updateBlocker(service) : undefined;
-  if (!reason?.includes(MAY_BE_AWAY)) return slots;
-  const named = slots.find(({ slot, nodeId }) => reason.startsWith(`${serviceName(service)}.${slot || nodeId} `));
-  return slots.map((slot) => (slot === named ? { ...slot, reason: reason.slice(reason.indexOf(": ") + 2) } : slot));
+  const wait = isUpdating(service) ? readUpdate(service.updateStatus).wait : undefined;
+  if (wait?.kind !== "budget") return slots;
+  const named = slots.find(({ slot, nodeId }) => wait.member === `${serviceName(service)}.${slot || nodeId}`);
+  return slots.map((slot) => (slot === named ? { ...slot, reason: wait.text } : slot));
 }
 
 /** Whether an update or a rollback is in progress. */
@@ -97,16 +98,15 @@ function serves({ status }: Task): boolean {
 }
 
 function failureOf(service: Service, rollbackWanted: boolean): string | undefined {
-  const name = serviceName(service);
   const status = service.updateStatus;
-  const why = status?.message ? `: ${status.message}` : "";
+  const about = { service: serviceName(service), report: status?.message ? readUpdate(status) : undefined };
   switch (status?.state) {
     case UpdateState.PAUSED:
-      return `the update of service ${name} is paused${why}`;
+      return writeUpdateFailure({ kind: "update-paused", ...about });
     case UpdateState.ROLLBACK_PAUSED:
-      return `the rollback of service ${name} is paused${why}`;
+      return writeUpdateFailure({ kind: "rollback-paused", ...about });
     case UpdateState.ROLLBACK_COMPLETED:
-      return rollbackWanted ? undefined : `the update of service ${name} failed and was rolled back${why}`;
+      return rollbackWanted ? undefined : writeUpdateFailure({ kind: "rolled-back", ...about });
     default:
       return undefined;
   }

@@ -5,6 +5,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { groupBy } from "../../async/get-or-add.js";
+import { readRefusal, writeAdvice } from "../../model/status/refusal.js";
 import { createdMs, taskName } from "../objects.js";
 import { type ServiceView, slotKey } from "./view.js";
 
@@ -12,19 +13,20 @@ import { type ServiceView, slotKey } from "./view.js";
 const NOT_RESTARTED_PREFIX = "not restarted: ";
 /** How many rejections with the same error make a slot count as failed. One or two may be transient; each further one delays the report. */
 const MAX_REJECTIONS = 3;
-/** Matches the scheduler's message for a task that no node of the cluster, busy or not, could ever run. */
-const UNSCHEDULABLE = /no node (?:runs|allows) /;
-/** Matches the part of these messages that only an operator can change, whereas an engine may come back. */
-const NOT_ALLOWED = /no node allows .*/;
 
-/** Looks for a task that asks for a privilege which no node allows. @returns the scheduler's advice */
+/**
+ * Looks for a task that asks for a privilege which no node allows. Only an operator can change that, whereas an engine
+ * may come back.
+ * @returns the scheduler's advice
+ */
 export function missingPrivilege({ tasks, upToDate }: Pick<ServiceView, "tasks" | "upToDate">): string | undefined {
   return tasks
     .filter(
       ({ id, status, desiredState }) =>
         upToDate.has(id) && status?.state === TaskState.PENDING && desiredState <= TaskState.RUNNING,
     )
-    .flatMap(({ status }) => NOT_ALLOWED.exec(status!.err) ?? [])[0];
+    .map(({ status }) => readRefusal(status?.err).advice)
+    .flatMap((advice) => (advice?.kind === "not-allowed" ? writeAdvice(advice) : []))[0];
 }
 
 /** Looks for a slot that cannot run. @returns why a slot will not run, or not complete; undefined while it may */
@@ -48,7 +50,9 @@ function reasonOf(tasks: readonly Task[]): string | undefined {
   if (state === TaskState.COMPLETE && newest.desiredState > TaskState.COMPLETE && !newest.jobIteration) {
     return `task ${taskName(newest)} has completed and is not restarted: use mode replicated-job for tasks that run to completion`;
   }
-  if (state === TaskState.PENDING && UNSCHEDULABLE.test(err)) return err;
+  const advice = state === TaskState.PENDING ? readRefusal(err).advice : undefined;
+  // No node of the cluster, busy or not, could ever run the task.
+  if (advice?.kind === "no-runtime" || advice?.kind === "not-allowed") return err;
   const rejected = tasks.filter(({ status }) => status?.state === TaskState.REJECTED).slice(0, MAX_REJECTIONS);
   const [first] = rejected;
   const isPersistent =

@@ -1,7 +1,6 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { MAY_BE_AWAY } from "../../model/budgets/member-budget.js";
-import { NO_CONNECTIONS } from "../../model/ingress/silent-routes.js";
+import { isUpdateWait } from "../../model/status/update-report.js";
 import { isHeldBackReason } from "../volumes/waiting-task.js";
 
 /** The progress of one slot: a replica of a service, or a node of a global service. */
@@ -24,7 +23,7 @@ export const PREVIOUS_ATTEMPT_PREFIX = "attempt before: ";
 
 /** Whether a slot's reason says what the user has to change, so that it is shown in full. */
 export function isAdvice(reason: string): boolean {
-  return isHeldBackReason(reason) || reason.includes(NO_CONNECTIONS) || reason.includes(MAY_BE_AWAY);
+  return isHeldBackReason(reason) || isUpdateWait(reason);
 }
 
 /** How far a service has converged to its specification. */

@@ -9,6 +9,7 @@ import { humanDuration, timestampMs } from "../../api/time.js";
 import { authorText } from "../../model/history/author.js";
 import { stepValues, withoutValues } from "../../model/secrets/hidden-values.js";
 import { blockerAdvice, blockerText, isOver } from "../../model/stacks/deployments.js";
+import { readUpdateFailure, writeUpdateFailure } from "../../model/status/update-report.js";
 import { counted } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { serviceName } from "../objects.js";
@@ -88,16 +89,13 @@ function failureLines(snapshot: ClusterSnapshot, { stack, failure, undoFailure }
   const service = servicesOfStack(snapshot, stack).find((one) => serviceName(one) === name);
   const specs = [service?.spec, service?.previousSpec];
   const tasks = [...specs.map((spec) => spec?.task), snapshot.tasks.get(task?.id ?? "")?.spec];
+  const quote = (text: string): string =>
+    tasks.reduce((rest, spec) => withoutValues(rest, spec, name, specs.flatMap(stepValues)), text);
   return [
-    message || (name && `service ${name} did not start`),
-    task?.reason && !message.includes(task.reason) ? `task ${task.name}: ${task.reason}` : "",
-    undoFailure && `the rollback: ${undoFailure}`,
+    writeUpdateFailure(readUpdateFailure(message), { quote }) || (name && `service ${name} did not start`),
+    task?.reason && !message.includes(task.reason) ? `task ${task.name}: ${quote(task.reason)}` : "",
+    undoFailure && `the rollback: ${writeUpdateFailure(readUpdateFailure(undoFailure), { quote })}`,
   ]
     .filter((line) => line !== "")
-    .map((line) =>
-      readable(
-        snapshot,
-        tasks.reduce((rest, spec) => withoutValues(rest, spec, name, specs.flatMap(stepValues)), line),
-      ),
-    );
+    .map((line) => readable(snapshot, line));
 }

@@ -20,6 +20,7 @@ import { readinessOf } from "../../model/readiness/readiness.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { withoutValues } from "../../model/secrets/hidden-values.js";
 import { pathNotesOf } from "../../model/status/path-notes.js";
+import { readUpdate, writeUpdate } from "../../model/status/update-report.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { counted, formatBytes, formatEnum } from "../../model/text/format.js";
 import { containerOf } from "../../model/workload.js";
@@ -174,10 +175,11 @@ function progressText(snapshot: ClusterSnapshot, task: Task): string {
 }
 
 function updateFindings({ snapshot, service, nowMs }: ServiceCase): readonly Finding[] {
-  const { state = UpdateState.UNKNOWN, message = "", startedAt, completedAt } = service.updateStatus ?? {};
+  const { state = UpdateState.UNKNOWN, startedAt, completedAt } = service.updateStatus ?? {};
   const agoMs = Math.max(0, nowMs - timestampMs(completedAt ?? startedAt));
   if (state === UpdateState.UNKNOWN || isScheduled(service) || (completedAt && agoMs > UPDATE_SHOWN_MS)) return [];
-  const said = readable(snapshot, withoutValues(message, service.spec?.task, serviceName(service)));
+  const quote = (text: string): string => withoutValues(text, service.spec?.task, serviceName(service));
+  const said = readable(snapshot, writeUpdate(readUpdate(service.updateStatus), { quote }));
   const text = `${said || formatEnum(UpdateState, state)}${completedAt ? " " : "; it began "}${humanDuration(agoMs)} ago`;
   const isWrong = state === UpdateState.PAUSED || state === UpdateState.ROLLBACK_PAUSED;
   return [{ source: "orchestrator", isWrong, text }];

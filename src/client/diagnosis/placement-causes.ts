@@ -8,8 +8,7 @@ import { ConstraintError, nodeMatches, parseConstraints } from "../../model/cons
 import { ENGINE_LABEL, isDockerNode } from "../../model/labels/node-labels.js";
 import { lanNetworksOf } from "../../model/network/lan-networks.js";
 import { portRanges, publishedText } from "../../model/ports/port-ranges.js";
-import { ownerName } from "../../model/sidecars.js";
-import { readRefusal, says } from "../../model/status/sentences.js";
+import { readRefusal, writeAdvice, writeRefusal } from "../../model/status/refusal.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { counted, formatBytes } from "../../model/text/format.js";
 import { volumeUses } from "../../model/volumes/volume-use.js";
@@ -96,9 +95,11 @@ function closedCause({ snapshot }: ServiceCase, allowed: readonly Node[], lacksE
 function refusalCause(serviceCase: ServiceCase, task: Task, usable: readonly Node[]): Cause {
   const { snapshot, service } = serviceCase;
   const name = serviceName(service);
-  const { filters, advice, finding } = readRefusal(readable(snapshot, task.status?.err ?? ""));
+  const refusal = readRefusal(task.status?.err);
+  const { kind, owner = "", advice, objection, objections = objection ? [objection] : [] } = refusal;
+  const filters = new Set(objections.map((one) => one.kind));
   const inspect = usable[0] ? tsctl("node inspect", nodeArgument(snapshot, usable[0])) : "tsctl node ls";
-  if (filters.has("replicasPerNode")) {
+  if (filters.has("maximum replicas")) {
     const mode = service.spec?.mode;
     const limit = task.spec?.placement?.maxReplicas ?? 0;
     const needed = Math.ceil((mode?.$case === "replicated" ? mode.value.replicas : 0) / Math.max(1, usable.length));
@@ -107,8 +108,8 @@ function refusalCause(serviceCase: ServiceCase, task: Task, usable: readonly Nod
       command: tsctl("service update --replicas-max-per-node", String(Math.max(needed, limit + 1)), name),
     };
   }
-  if (filters.has("hostPort")) return hostPortCause(serviceCase, task, usable);
-  if (filters.has("proxyPorts")) {
+  if (filters.has("host ports")) return hostPortCause(serviceCase, task, usable);
+  if (filters.has("ingress proxy")) {
     const text = "it publishes port 80 or 443 in host mode, which the HTTPS proxy has on every node that may run it";
     return { text: `${text}: give it a route instead, or keep the two apart by constraints`, command: LIST_INGRESS };
   }
@@ -118,20 +119,17 @@ function refusalCause(serviceCase: ServiceCase, task: Task, usable: readonly Nod
     const text = `its image is built for ${nameList(wanted)}, and the nodes are ${nameList([...new Set(had)])}`;
     return { text: readable(snapshot, text), command: tsctl("service inspect", name) };
   }
-  if (advice) return { text: advice, command: inspect };
-  const plugin = filters.has("plugin") ? pluginCause(serviceCase, task, usable) : undefined;
+  if (advice) return { text: readable(snapshot, writeAdvice(advice)), command: inspect };
+  const plugin = filters.has("plugins") ? pluginCause(serviceCase, task, usable) : undefined;
   if (plugin) return { text: readable(snapshot, plugin), command: inspect };
   const short = filters.has("resources") ? resourceCause(serviceCase, task, usable) : undefined;
-  return short ?? ownerCause(serviceCase, task) ?? { text: `the scheduler finds ${finding}`, command: inspect };
-}
-
-/** Explains that a sidecar lacks a task of its owner, which no node can help. */
-function ownerCause({ snapshot }: ServiceCase, task: Task): Cause | undefined {
-  const owner = ownerName(task.spec);
-  const err = task.status?.err ?? "";
-  if (owner === undefined || (!says(err, "ownerMissing") && !says(err, "waitsForOwner"))) return undefined;
-  const command = says(err, "ownerMissing") ? "tsctl service ls" : tsctl("service ps", owner);
-  return { text: readable(snapshot, `it ${err}`), command };
+  if (short) return short;
+  const said = readable(snapshot, writeRefusal(refusal));
+  // No node can help a sidecar that lacks a task of its owner.
+  if (kind === "no-owner") return { text: `it ${said}`, command: "tsctl service ls" };
+  if (kind === "no-owner-task") return { text: `it ${said}`, command: tsctl("service ps", owner) };
+  const isFinding = kind === "no-node" || kind === "no-node-with-sidecars";
+  return { text: `the scheduler finds ${isFinding ? "" : "no node: "}${said}`, command: inspect };
 }
 
 function hostPortCause({ snapshot, service }: ServiceCase, task: Task, usable: readonly Node[]): Cause {

@@ -11,11 +11,11 @@ import { withoutValues } from "../../model/secrets/hidden-values.js";
 import { isJob } from "../../model/service-spec.js";
 import { mayFinish } from "../../model/stacks/runs-once.js";
 import { splitOutput } from "../../model/status/program-output.js";
-import { readFailedTask, readHold } from "../../model/status/sentences.js";
+import { quoteOf, readUpdate, writeUpdate } from "../../model/status/update-report.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
 import { serviceName } from "../objects.js";
-import { whyHeldBack } from "../volumes/waiting-task.js";
+import { holdOf } from "../volumes/waiting-task.js";
 import { stoppedForBackup } from "./backup-problems.js";
 import { type Cause, changedMs, type ServiceCase } from "./facts.js";
 import { exitedCause, failureCause, givenUpCause, silentPortCause, stuckCause } from "./failure-causes.js";
@@ -161,7 +161,7 @@ function hasOlderTaskServing({ state, symptom, tasks }: Slot): boolean {
 
 /** Tasks that wait for different nodes have different causes. */
 function groupKey({ kind, task }: Symptom): string {
-  if (kind === "held") return `${kind}/${readHold(whyHeldBack(task)).hostname ?? ""}`;
+  if (kind === "held") return `${kind}/${holdOf(task)?.node ?? ""}`;
   return kind === "lost" ? `${kind}/${task.nodeId}` : kind;
 }
 
@@ -256,13 +256,15 @@ function stepProblem(serviceCase: ServiceCase): Problem | undefined {
 function pausedCause(serviceCase: ServiceCase): Pick<Problem, "cause" | "output" | "command" | "taskId"> {
   const { service, snapshot } = serviceCase;
   const name = serviceName(service);
-  const message = service.updateStatus?.message ?? "";
-  const task = snapshot.tasks.get(readFailedTask(message) ?? "");
+  const report = readUpdate(service.updateStatus);
+  const task = snapshot.tasks.get(report.cause?.taskId ?? "");
   const command = rollBackCommand(serviceCase) ?? tsctl("service update --force", name);
   if (task && isFailure(task)) {
     const { text, output } = failureCause(serviceCase, task);
     return { cause: `a new task failed: ${text}`, output, command, taskId: task.id };
   }
-  const { text, output } = splitOutput(readable(snapshot, withoutValues(message, service.spec?.task, name)));
-  return { cause: text || "no reason is known", output, command };
+  const shown = (text: string): string => readable(snapshot, withoutValues(text, service.spec?.task, name));
+  const { text, output } = splitOutput(quoteOf(report) ?? "");
+  const cause = readable(snapshot, writeUpdate(report, { quote: () => shown(text) }));
+  return { cause: cause || "no reason is known", output: output && shown(output), command };
 }

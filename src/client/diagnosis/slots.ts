@@ -7,11 +7,10 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import { hasBudget } from "../../model/budgets/members.js";
 import { earlierFailure, namedFailure } from "../../model/failure-series.js";
 import { NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
-import { COLD_START_REASON } from "../../model/nodes/cold-start.js";
 import { readinessOf, runsWithTraffic } from "../../model/readiness/readiness.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
-import { readHold } from "../../model/status/sentences.js";
+import { isPassing, readRefusal } from "../../model/status/refusal.js";
 import { endedFromOutside, taskFailure, whyNotRestarted } from "../../model/status/task-facts.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
@@ -20,7 +19,7 @@ import { isUpdating } from "../convergence/assess.js";
 import { isStopping } from "../convergence/view.js";
 import { currentPortNote } from "../current-port-note.js";
 import { createdMs } from "../objects.js";
-import { whyHeldBack } from "../volumes/waiting-task.js";
+import { holdOf } from "../volumes/waiting-task.js";
 import { changedMs, isDown, isOpen, notedMs, type ServiceCase } from "./facts.js";
 import { signOfServer } from "./servers.js";
 
@@ -128,10 +127,10 @@ function symptomOf(
   const waitedMs = serviceCase.nowMs - createdMs(current);
   const waiting = (kind: Symptom["kind"], graceMs: number) =>
     waitedMs >= graceMs ? { kind, task: current, sinceMs: createdMs(current) } : undefined;
-  const held = whyHeldBack(current);
-  if (held) return readHold(held).isPassing ? undefined : waiting("held", WAIT_GRACE_MS);
+  const held = holdOf(current);
+  if (held) return isPassing(held) ? undefined : waiting("held", WAIT_GRACE_MS);
   const err = state < TaskState.RUNNING ? current.status?.err : "";
-  if (err === COLD_START_REASON) return undefined;
+  if (err && readRefusal(err).kind === "cold-start") return undefined;
   if (err && state <= TaskState.PENDING) {
     return waiting(state === TaskState.NEW ? "unallocated" : "unplaced", makesRoom ? STUCK_MS : WAIT_GRACE_MS);
   }

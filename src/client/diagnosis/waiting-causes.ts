@@ -2,9 +2,9 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { readHold, readShortage, says } from "../../model/status/sentences.js";
+import { readRefusal } from "../../model/status/refusal.js";
 import { networkName, nodeName, serviceName } from "../objects.js";
-import { whyHeldBack } from "../volumes/waiting-task.js";
+import { holdOf, whyHeldBack } from "../volumes/waiting-task.js";
 import { restoreAdvice } from "./backup-problems.js";
 import { type Cause, engineProblem, isDown, type ServiceCase } from "./facts.js";
 import { agentCommand } from "./node-problems.js";
@@ -15,16 +15,15 @@ import { hostOf, nodeArgument, onHost, readable, tsctl } from "./wording.js";
  * does: a backup is restored only in place of a volume whose node was removed.
  */
 export function heldCause({ snapshot, service }: ServiceCase, task: Task): Cause {
-  const reason = whyHeldBack(task);
-  const { volume, taskId = "", hostname, isNodeRemoved } = readHold(reason);
-  const said = readable(snapshot, reason);
+  const { kind, volume, taskId = "", node: hostname } = holdOf(task)!;
+  const said = readable(snapshot, whyHeldBack(task));
   const text = volume ? `it waits for a volume: ${said}` : `it ${said}`;
   const awaited = snapshot.tasks.get(taskId);
   const holderId = awaited?.nodeId ?? snapshot.pins?.pins.find(({ name }) => name === volume)?.nodeId;
   const node = snapshot.nodes.get(holderId ?? "") ?? [...snapshot.nodes.values()].find((n) => nodeName(n) === hostname);
   const inspect = volume ? tsctl("volume inspect", volume) : tsctl("service ps --no-trunc", serviceName(service));
   const restore = restoreAdvice(snapshot, volume);
-  if (restore && isNodeRemoved) {
+  if (restore && kind === "node-removed") {
     const lost = `its volume ${volume} was on node ${hostname}, which was removed; ${restore.backup} can be restored`;
     return { text: lost, command: restore.command };
   }
@@ -51,16 +50,19 @@ export function heldCause({ snapshot, service }: ServiceCase, task: Task): Cause
 /** Explains a task that gets no address, or whose service gets no port. */
 export function allocationCause({ snapshot, service }: ServiceCase, task: Task): Cause {
   const reason = readable(snapshot, task.status?.err ?? "");
-  const { network: name, isOfPort } = readShortage(reason);
-  const network = [...snapshot.networks.values()].find((one) => networkName(one) === name);
-  if (network && name) {
+  const { kind, network: named } = readRefusal(task.status?.err);
+  const network = [...snapshot.networks.values()].find((one) => one.id === named || networkName(one) === named);
+  if (network) {
     const blames = { kind: "network", id: network.id, effect: "waits for an address" } as const;
-    return { text: reason, command: tsctl("network inspect", name), blames };
+    return { text: reason, command: tsctl("network inspect", networkName(network)), blames };
   }
   const text = `its network or port cannot be allocated: ${reason}`;
-  if (says(reason, "noIngressNetwork")) return { text, command: "tsctl network create --ingress ingress" };
+  if (kind === "no-ingress") return { text, command: "tsctl network create --ingress ingress" };
   return {
     text,
-    command: isOfPort ? "tsctl service ls" : tsctl("service inspect", serviceName(service)),
+    command:
+      kind === "port-refused" || kind === "no-port"
+        ? "tsctl service ls"
+        : tsctl("service inspect", serviceName(service)),
   };
 }

@@ -1,6 +1,6 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ScheduleStatus } from "../../api/generated/tswarm/v1/schedules.js";
-import { hasSchedule, ON_SCHEDULE } from "../../model/schedules/labels.js";
+import { hasSchedule, runsOnSchedule } from "../../model/schedules/labels.js";
 import { viewerSchedule } from "../../model/secrets/viewer-forms.js";
 import { findSchedules } from "../jobs/calls.js";
 import { concernedServices, IN_USE_MS, type Source, UNUSED_MS } from "./source.js";
@@ -26,5 +26,5 @@ export const SCHEDULES: Source<readonly ScheduleStatus[]> = {
 };
 
 function asksForRuns({ spec, updateStatus }: Service): boolean {
-  return hasSchedule(spec) || updateStatus?.message === ON_SCHEDULE;
+  return hasSchedule(spec) || runsOnSchedule({ updateStatus });
 }

@@ -3,6 +3,7 @@ import { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js
 import type { AllocationContext, wantedNetworkIds } from "../../manager/allocator/allocation-rules.js";
 import type { reconcileSlot } from "../../manager/orchestrator/reconcile-slot.js";
 import { updateSettings } from "../../manager/orchestrator/update-settings.js";
+import type { decideUpdate, failUpdate } from "../../manager/orchestrator/updater.js";
 import { withArguments, withDefaults } from "./arguments.js";
 
 /** Rules without update settings get those of a service that sets none. */
@@ -12,6 +13,26 @@ export function adaptReconcileSlot(current: typeof reconcileSlot): typeof reconc
     rules.settings ? rules : withDefaults(rules, { settings: updateSettings(Service.fromPartial({})) }),
     context,
   ]);
+}
+
+/** The reason was the text that follows "update paused". */
+export function adaptFailUpdate(current: typeof failUpdate): typeof failUpdate {
+  return withArguments(current, (service, settings, cause, nowMs) => [service, settings, quoted(cause), nowMs]);
+}
+
+/** The wait for the budget was a text. */
+export function adaptDecideUpdate(current: typeof decideUpdate): typeof decideUpdate {
+  return withArguments(current, (service, settings, tally, nowMs, budget) => [
+    service,
+    settings,
+    tally,
+    nowMs,
+    budget && { ...budget, wait: quoted(budget.wait) },
+  ]);
+}
+
+function quoted<T>(value: T | string): T | { readonly kind: "other"; readonly quote: string } {
+  return typeof value === "string" ? { kind: "other", quote: value } : value;
 }
 
 /** ae3b577 passed the node's ID. */

@@ -15,7 +15,7 @@ import { withInternalDns } from "../../model/network/internal-dns.js";
 import { withEgressDecision } from "../../model/network/ipv6-egress.js";
 import { withPublishLabel } from "../../model/ports/publish-rows.js";
 import { inRehearsal } from "../../model/rehearsal.js";
-import { PHRASE } from "../../model/status/sentences.js";
+import { writeRefusal } from "../../model/status/refusal.js";
 import type { StoreReader } from "../../store/tables.js";
 import { rehearsalId } from "../state-restore.js";
 import { isOver, isWanted, stateOf, statusAt } from "../task-life.js";
@@ -99,7 +99,7 @@ export function serviceRules({ ingressId, localIds, ports }: AllocationContext):
     plan: (service, read, take) => {
       if (isEndpointComplete(service, ingressId(), localIds)) return undefined;
       if (publishesOnIngress(service) && ingressId() === undefined) {
-        throw new AllocationError("the service publishes ports, but there is no ingress network", INGRESS);
+        throw new AllocationError(writeRefusal({ kind: "no-ingress", text: "publishes ports" }), INGRESS);
       }
       const present = service.endpoint?.virtualIps ?? [];
       const virtualIps = virtualIpNetworkIds(service, ingressId(), localIds).flatMap((networkId) => {
@@ -172,8 +172,8 @@ function networkIdsOf(task: Task, service: Service, { ingressId, localIds }: All
   const ids = taskNetworkIds(service, ingress);
   if (!askedTarget(task) || ids.some((id) => id === ingress || localIds.has(id))) return ids;
   if (ingress !== undefined) return [ingress, ...ids];
-  const remedy = 'run "tsctl network create --ingress ingress"';
-  throw new AllocationError(`the service has HTTP routes, but there is ${PHRASE.noIngressNetwork}: ${remedy}`, INGRESS);
+  const command = "tsctl network create --ingress ingress";
+  throw new AllocationError(writeRefusal({ kind: "no-ingress", text: "has HTTP routes", command }), INGRESS);
 }
 
 /** Nobody has named the ingress network for a routed service, so its exhaustion needs an explanation. @throws AllocationError */
@@ -211,7 +211,7 @@ function allocatedNetwork(read: StoreReader, id: string): Network {
   const network = read.get("network", id);
   if (!network) throw new AllocationError(`network ${id} not found`, { kind: "subnet", id });
   if (!isNetworkAllocated(network)) {
-    throw new AllocationError(`network ${network.spec?.annotations?.name} ${PHRASE.noSubnet} yet`, {
+    throw new AllocationError(writeRefusal({ kind: "no-subnet", network: network.spec?.annotations?.name ?? id }), {
       kind: "subnet",
       id,
     });

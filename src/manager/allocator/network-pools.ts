@@ -14,7 +14,7 @@ import {
   parseAddress,
   parseRange,
 } from "../../model/network/address.js";
-import { PHRASE } from "../../model/status/sentences.js";
+import { writeRefusal } from "../../model/status/refusal.js";
 import { AddressPool } from "./address-pool.js";
 import { AllocationError } from "./allocation-error.js";
 import { readVni, readVnis, spareBySubnet, spareOf, VNI_OPTION, withSpare } from "./network-record.js";
@@ -238,7 +238,10 @@ export class NetworkPools {
   #network(networkId: string): NetworkPool {
     const network = this.#networks.get(networkId);
     if (!network)
-      throw new AllocationError(`network ${networkId} ${PHRASE.noSubnet} yet`, { kind: "subnet", id: networkId });
+      throw new AllocationError(writeRefusal({ kind: "no-subnet", network: networkId }), {
+        kind: "subnet",
+        id: networkId,
+      });
     return network;
   }
 
@@ -324,11 +327,12 @@ function takeNext(networkId: string, network: NetworkPool, family: IpFamily, now
   }
   const pools = poolsOf(network, family);
   const isQuarantined = pools.some((pool) => pool.nextWakeMs(nowMs) !== undefined);
-  const more = isQuarantined ? "; released addresses can be reused after a minute" : "";
-  throw new AllocationError(
-    `${PHRASE.noAddresses} network ${network.name} (${pools.map(({ text }) => text).join(", ")})${more}`,
-    { kind: "address", id: networkId },
-  );
+  const remedy = isQuarantined ? "released addresses can be reused after a minute" : undefined;
+  const subnets = pools.map(({ text }) => text).join(", ");
+  throw new AllocationError(writeRefusal({ kind: "no-address", network: network.name, subnets, remedy }), {
+    kind: "address",
+    id: networkId,
+  });
 }
 
 function poolsOf({ pools }: NetworkPool, family: IpFamily): readonly AddressPool[] {

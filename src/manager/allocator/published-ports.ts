@@ -8,6 +8,7 @@ import {
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import { writeRefusal } from "../../model/status/refusal.js";
 import { AllocationError } from "./allocation-error.js";
 import { SparseBitmap } from "./sparse-bitmap.js";
 
@@ -103,12 +104,13 @@ export class PublishedPorts {
   }
 
   #check(serviceId: string, protocol: Protocol, number: number, claimed: ReadonlySet<string>): void {
-    const name = `port ${number}/${Protocol[protocol]?.toLowerCase()}`;
-    if (number < 1 || number > LAST_PORT) throw new AllocationError(`${name} must be between 1 and ${LAST_PORT}`);
-    if (claimed.has(portKey(protocol, number))) throw new AllocationError(`${name} is published twice`);
+    const port = `${number}/${Protocol[protocol]?.toLowerCase()}`;
+    const refusal = (text: string): string => writeRefusal({ kind: "port-refused", port, text });
+    if (number < 1 || number > LAST_PORT) throw new AllocationError(refusal(`must be between 1 and ${LAST_PORT}`));
+    if (claimed.has(portKey(protocol, number))) throw new AllocationError(refusal("is published twice"));
     const owner = this.#space(protocol).owners.get(number);
     if (owner !== undefined && owner !== serviceId) {
-      throw new AllocationError(`${name} is already published by service ${owner}`, PORT);
+      throw new AllocationError(refusal(`is already published by service ${owner}`), PORT);
     }
   }
 
@@ -123,7 +125,8 @@ export class PublishedPorts {
     };
     const number = free(space.cursor, LAST_DYNAMIC + 1) ?? free(FIRST_DYNAMIC, space.cursor);
     if (number === undefined) {
-      throw new AllocationError(`no ${Protocol[protocol]} port is available in ${FIRST_DYNAMIC}–${LAST_DYNAMIC}`, PORT);
+      const range = `${FIRST_DYNAMIC}–${LAST_DYNAMIC}`;
+      throw new AllocationError(writeRefusal({ kind: "no-port", protocol: Protocol[protocol]!, range }), PORT);
     }
     space.cursor = number + 1;
     return number;

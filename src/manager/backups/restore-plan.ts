@@ -201,7 +201,7 @@ function chooseNode(order: RestoreOrder, { fromNodeId, slots, neighbours }: Node
     const isHolder = node.id === (loading.length > 0 ? PINS.get(read, source)?.nodeId : fromNodeId);
     const refused = isHolder ? -1 : tasks.findIndex((task) => !placement.on(task, entry));
     if (refused < 0) return undefined;
-    return `cannot run service ${serviceName(needed[refused]!.service)} (${placement.refusalOn(tasks[refused]!, entry)})`;
+    return `cannot run service ${serviceName(needed[refused]!.service)} (${placement.refusalText(tasks[refused]!, entry)})`;
   };
   const all = [...state.entries()].filter(({ id, node }) => node && (nodeId === "" || id === nodeId));
   if (all.length === 0) throw notFound(`node ${nodeId} not found`);

@@ -7,16 +7,16 @@ import {
   type UpdateStatus,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs, timestampOf } from "../../api/time.js";
-import { RELEASE_ROLLBACK } from "../../model/stacks/releases.js";
 import { isStopped } from "../../model/stacks/stopped-service.js";
+import { type UpdateReport, writeUpdate } from "../../model/status/update-report.js";
 import { isUnfinished, lastConverged, type ServiceVersion } from "../../model/updates/last-converged.js";
 import { specVersionOf } from "../orchestrator/new-task.js";
-import { DEPLOYMENT_ROLLBACK } from "../orchestrator/update-settings.js";
 import { updatingSince } from "../orchestrator/updater.js";
 import { differInCredentialsOnly } from "../registry-credentials.js";
 import { isSameVersion, isScaling } from "./write-meaning.js";
 
-const REQUESTED = "manually requested rollback";
+const REQUESTED: UpdateReport = { kind: "requested", request: { kind: "previous" } };
+const UNDO: UpdateReport = { kind: "requested", request: { kind: "deployment" } };
 
 /** Applies a specification that a client has written. @param hasCredentials whether the client has sent any */
 export function rewritten(service: Service, spec: ServiceSpec, nowMs: number, hasCredentials: boolean): Service {
@@ -58,19 +58,24 @@ export function rolledBack(service: Service, spec: ServiceSpec, nowMs: number): 
 }
 
 /** Lets a rollback go on, or makes another attempt at it. */
-export function rolledBackAgain(service: Service, spec: ServiceSpec, nowMs: number, message = REQUESTED): Service {
+export function rolledBackAgain(
+  service: Service,
+  spec: ServiceSpec,
+  nowMs: number,
+  report: UpdateReport = REQUESTED,
+): Service {
   if (service.updateStatus?.state === UpdateState.ROLLBACK_STARTED) return { ...service, spec };
-  return { ...service, spec, updateStatus: rollbackStatus(message, nextAttemptMs(service, nowMs)) };
+  return { ...service, spec, updateStatus: rollbackStatus(report, nextAttemptMs(service, nowMs)) };
 }
 
 /** Returns to the version from before a deployment that has failed. The service may have done so by itself. */
 export function undone(service: Service, target: ServiceVersion, nowMs: number): Service {
   if (specVersionOf(target) !== specVersionOf(service)) {
-    return wentBack(service, target, rollbackStatus(DEPLOYMENT_ROLLBACK, nowMs));
+    return wentBack(service, target, rollbackStatus(UNDO, nowMs));
   }
   // Without a rollback to resume, there is no earlier version, and another attempt would repeat a failed migration.
   return service.updateStatus?.state === UpdateState.ROLLBACK_PAUSED
-    ? rolledBackAgain(service, target.spec!, nowMs, DEPLOYMENT_ROLLBACK)
+    ? rolledBackAgain(service, target.spec!, nowMs, UNDO)
     : { ...service, spec: target.spec };
 }
 
@@ -92,8 +97,8 @@ export function returnedTo(
   nowMs: number,
   isRelease = false,
 ): Service {
-  const message = `${isRelease ? RELEASE_ROLLBACK : "manually requested rollback to revision"} ${revision}`;
-  return { ...updated(service, spec), updateStatus: rollbackStatus(message, nowMs) };
+  const request = { kind: isRelease ? "release" : "revision", number: revision } as const;
+  return { ...updated(service, spec), updateStatus: rollbackStatus({ kind: "requested", request }, nowMs) };
 }
 
 /**
@@ -104,12 +109,13 @@ function refreshed(service: Service, spec: ServiceSpec, nowMs: number): Service 
   const state = service.updateStatus?.state;
   const retried = { ...service, spec, specVersion: service.meta?.version };
   if (state === UpdateState.ROLLBACK_PAUSED) {
-    return rolledBackAgain(service, spec, nowMs, "rollback resumed with new registry credentials");
+    return rolledBackAgain(service, spec, nowMs, { kind: "rollback-resumed" });
   }
   const isFirst = service.previousSpec === undefined && state !== UpdateState.ROLLBACK_STARTED;
   return state === UpdateState.PAUSED || isFirst ? { ...retried, updateStatus: undefined } : { ...service, spec };
 }
 
-function rollbackStatus(message: string, nowMs: number): UpdateStatus {
+function rollbackStatus(report: UpdateReport, nowMs: number): UpdateStatus {
+  const message = writeUpdate(report);
   return { state: UpdateState.ROLLBACK_STARTED, startedAt: timestampOf(nowMs), completedAt: undefined, message };
 }

@@ -8,6 +8,7 @@ import { specChanges } from "../../model/history/spec-changes.js";
 import { asWritten } from "../../model/images/service-images.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { stepValues } from "../../model/secrets/hidden-values.js";
+import { quoteOf, readUpdate, requestText, writeUpdate } from "../../model/status/update-report.js";
 import { containerOf } from "../../model/workload.js";
 import type { NewEvent } from "../../store/cause.js";
 import type { StoreEvent } from "../../store/change.js";
@@ -20,7 +21,6 @@ const FAILED_STATES: readonly (UpdateState | undefined)[] = [
   UpdateState.ROLLBACK_STARTED,
   UpdateState.ROLLBACK_PAUSED,
 ];
-const REQUESTED_ROLLBACK = /^manually requested (rollback.*)/;
 
 /** Lists the changed fields of a service, with the names of its networks. */
 export function serviceChanges(
@@ -35,8 +35,9 @@ export function serviceChanges(
 /** Returns "rollback to revision 3" or the like when the change is a rollback, and else nothing. */
 export function rollbackNote(before: Service, { updateStatus }: Service): string {
   if (updateStatus === before.updateStatus || updateStatus?.state !== UpdateState.ROLLBACK_STARTED) return "";
-  const requested = REQUESTED_ROLLBACK.exec(updateStatus.message)?.[1];
-  return requested ?? (updateStatus.message.startsWith("update rolled back") ? "automatic rollback" : "");
+  const { kind, request } = readUpdate(updateStatus);
+  if (request) return requestText(request);
+  return kind === "rolled-back" ? "automatic rollback" : "";
 }
 
 /** The fields of a new service are in its first revision, so its event has only the image. */
@@ -106,21 +107,18 @@ function shown(service: Service): Service {
 
 /** Returns the status of an update, with a task's name and error in place of its id. @param before has the specification that was tried */
 function statusText(before: Service, { updateStatus }: Service, read: StoreReader): string {
-  const { state, message } = updateStatus!;
-  if (state === UpdateState.UPDATING) return "update started";
-  // The message of an update that made no progress quotes a task's error itself.
-  const text = scrubbed(
-    message,
-    before.spec?.task,
-    before.spec?.annotations?.name ?? "",
-    read,
-    stepValues(before.spec),
-  );
-  return text.replace(/(?<=\btask )[0-9a-z]{25}\b/, (id) => {
-    const task = read.get("task", id);
-    if (!task) return id;
-    const error = message.includes(task.status?.err ?? "") ? "" : taskError(task, read);
-    return `${taskText(task, read)}${error && ` (${error})`}`;
+  if (updateStatus?.state === UpdateState.UPDATING) return "update started";
+  const report = readUpdate(updateStatus);
+  const { spec } = before;
+  return writeUpdate(report, {
+    quote: (text) => scrubbed(text, spec?.task, spec?.annotations?.name ?? "", read, stepValues(spec)),
+    taskId(id) {
+      const task = read.get("task", id);
+      if (!task) return id;
+      // An update that made no progress quotes the task's error itself.
+      const error = quoteOf(report) === task.status?.err ? "" : taskError(task, read);
+      return `${taskText(task, read)}${error && ` (${error})`}`;
+    },
   });
 }
 

@@ -12,6 +12,7 @@ import { predefinedNetwork } from "../../model/network/node-local-networks.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import { markOutdatedFiles } from "../../model/stacks/project-files.js";
 import { hasRunToEnd } from "../../model/stacks/runs-once.js";
+import { readUpdate, writeUpdate } from "../../model/status/update-report.js";
 import { hasRunWell, withRanWell } from "../../model/updates/ran-well.js";
 import { type SafeRollback, safeRollback } from "../../model/updates/safe-rollback.js";
 import type { Clock } from "../../store/clock.js";
@@ -175,7 +176,7 @@ function rollbackObstacle(read: StoreReader, service: Service, previous: Service
 function planRollback(read: StoreReader, service: Service, previous: ServiceSpec, features: TaskHooks): SafeRollback {
   const volume = features.removedVolume(read, service);
   const obstacle = volume ? `volume ${volume} was removed` : rollbackObstacle(read, service, previous);
-  if (obstacle) return { spec: undefined, note: `; it is not rolled back, because the previous version's ${obstacle}` };
+  if (obstacle) return { spec: undefined, notes: { obstacle: { kind: "cannot-run", text: obstacle } } };
   const isOnNodeNetwork = serviceNetworks(previous).some(({ target }) =>
     predefinedNetwork(read.get("network", target)),
   );
@@ -186,11 +187,12 @@ function rollBack(tx: Transaction, serviceId: string, updateStatus: UpdateStatus
   const service = tx.get("service", serviceId);
   if (!service?.previousSpec) return;
   const previous = { ...service, spec: service.previousSpec, specVersion: service.previousSpecVersion };
-  const { spec, note } = features.isHeldBack(tx, previous)
-    ? { spec: undefined, note: "; the previous version has never started, so there is nothing to roll back to" }
+  const { spec, notes }: SafeRollback = features.isHeldBack(tx, previous)
+    ? { spec: undefined, notes: { obstacle: { kind: "never-started" } } }
     : planRollback(tx, service, service.previousSpec, features);
+  const { cause = { kind: "other", quote: updateStatus.message } } = readUpdate(updateStatus);
   if (!spec) {
-    const message = updateStatus.message.replace("rolled back", "paused") + note;
+    const message = writeUpdate({ kind: "paused", cause, obstacle: notes.obstacle });
     tx.update("service", {
       ...service,
       updateStatus: { ...service.updateStatus!, state: UpdateState.PAUSED, message },
@@ -205,6 +207,9 @@ function rollBack(tx: Transaction, serviceId: string, updateStatus: UpdateStatus
     specVersion: service.previousSpecVersion,
     previousSpec: undefined,
     previousSpecVersion: undefined,
-    updateStatus: { ...updateStatus, message: updateStatus.message + note },
+    updateStatus: {
+      ...updateStatus,
+      message: writeUpdate({ kind: "rolled-back", cause, kept: notes.kept, lost: notes.lost }),
+    },
   });
 }

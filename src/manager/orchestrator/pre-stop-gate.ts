@@ -2,11 +2,12 @@
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { answeredFailure, pauseMessage, pausesOnPreStop, preStopRequest } from "../../model/hooks/early-pre-stop.js";
+import { answeredFailure, pausesOnPreStop, preStopRequest } from "../../model/hooks/early-pre-stop.js";
 import { hooksOf, hookText } from "../../model/hooks/lifecycle-hooks.js";
 import { hasFeature } from "../../model/labels/node-labels.js";
-import { PRE_STOP_FOR_LABEL } from "../../model/labels/task-label.js";
+import { PRE_STOP_FOR_LABEL, taskLabel } from "../../model/labels/task-label.js";
 import { readinessOf } from "../../model/readiness/readiness.js";
+import { type UpdateCause, writeUpdate } from "../../model/status/update-report.js";
 import { type Action, desire, type Step } from "./action.js";
 import { isUp } from "./node-condition.js";
 import type { ClusterContext } from "./slot.js";
@@ -26,7 +27,9 @@ export function awaitPreStop(service: Service, old: Task, next: Task, context: C
   if (failure === undefined) return preStopRequest(old) === next.id ? [] : [requestPreStop(old, next.id)];
   // Without a successor, the slot gets its turn again in the next update.
   if (service.updateStatus?.state !== UpdateState.UPDATING) return [desire(next.id, TaskState.SHUTDOWN)];
-  const status = { ...service.updateStatus, state: UpdateState.PAUSED, message: pauseMessage(old, failure) };
+  const cause: UpdateCause = { kind: "not-handed-over", member: taskLabel(old), quote: failure };
+  const message = writeUpdate({ kind: "paused", cause });
+  const status = { ...service.updateStatus, state: UpdateState.PAUSED, message };
   return [{ kind: "update-status", of: service, status }];
 }
 

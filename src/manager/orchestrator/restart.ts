@@ -15,7 +15,7 @@ import { PRE_START_OF_LABEL } from "../../model/hooks/pre-start.js";
 import { drainAllowanceMs } from "../../model/network/service-traffic.js";
 import { DEFAULT_RESTART } from "../../model/policy-defaults.js";
 import { ownerTaskId } from "../../model/sidecars.js";
-import { PHRASE } from "../../model/status/sentences.js";
+import { writeHold } from "../../model/status/refusal.js";
 import { endedFromOutside } from "../../model/status/task-facts.js";
 import { stopGraceMs } from "../../model/task-limits.js";
 import { evictionReason } from "../eviction.js";
@@ -142,7 +142,7 @@ export function startWhenDue(slot: Slot, task: Task, context: ClusterContext): O
   if (rival) return waits(task, undefined, context, waitsForEnd(rival, context));
   const before = predecessors(slot, task).filter((old) => isAwaited(old, context));
   const lender = before.find((old) => holdsWhatItNeeds(old, task));
-  if (lender) return waits(task, undefined, context, `${PHRASE.waitsForTask} ${lender.id} to stop`);
+  if (lender) return waits(task, undefined, context, writeHold({ kind: "predecessor", taskId: lender.id }));
   const stopMs = (old: Task) => drainAllowanceMs(old, context.drainTimeoutMs) + stopGraceMs(old.spec);
   const timeoutMs = Math.max(OLD_TASK_TIMEOUT_MS, ...before.map((old) => stopMs(old) + STOP_REPORT_MS));
   // A successor may have been created long before the old task was told to stop, which was that task's last change.
@@ -150,7 +150,7 @@ export function startWhenDue(slot: Slot, task: Task, context: ClusterContext): O
     startsAfter(task) === undefined ? [] : before.map(({ meta }) => Math.floor(timestampMs(meta?.updatedAt)));
   const latestMs = Math.max(earliestMs, ...toldMs) + timeoutMs;
   if (before.length > 0 && context.nowMs < latestMs) {
-    return waits(task, latestMs, context, `${PHRASE.waitsForTask} ${before[0]!.id} to stop`);
+    return waits(task, latestMs, context, writeHold({ kind: "predecessor", taskId: before[0]!.id }));
   }
   return { steps: [[desire(task.id, task.jobIteration ? TaskState.COMPLETE : TaskState.RUNNING)]] };
 }
@@ -219,14 +219,15 @@ function isAwaited(old: Task, context: ClusterContext): boolean {
 
 /** Explains a wait that has no time limit: only the old task's node, or the operator, can say that it has ended. */
 function waitsForEnd(old: Task, context: ClusterContext): string {
-  const text = `${PHRASE.waitsForTask} ${old.id} to stop`;
+  const text = writeHold({ kind: "predecessor", taskId: old.id });
   const node = context.node(old.nodeId);
   if (!node) return text;
   const name = node.description?.hostname || node.id;
   const isDown = node.status?.state === NodeState.DOWN;
   if (!isDown && !lacksEngine(old, node)) return text;
   const why = isDown ? "is down" : "has lost its engine";
-  return `${text} on node ${name}, which ${why}: if that host is permanently down, run "tsctl node rm --force ${name}"`;
+  const rest = `${why}: if that host is permanently down, run "tsctl node rm --force ${name}"`;
+  return writeHold({ kind: "lost-predecessor", taskId: old.id, node: name, text: rest });
 }
 
 function waits(task: Task, wakeAtMs: number | undefined, context: ClusterContext, message: string): Outcome {

@@ -296,7 +296,7 @@ export class ServiceReconciler {
     const task = this.#update.dueToStop();
     const reason = task && view.budgetWait?.(service, task);
     return {
-      wait: reason && `${taskLabel(task)} cannot stop yet: ${reason}`,
+      wait: reason ? { kind: "budget", member: taskLabel(task), text: reason } : undefined,
       changedMs: view.lastMemberChangeMs?.(service) ?? 0,
     };
   }

@@ -8,11 +8,9 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { durationMs } from "../../api/time.js";
 import { DEFAULT_UPDATE } from "../../model/policy-defaults.js";
-import { RELEASE_ROLLBACK } from "../../model/stacks/releases.js";
+import { readUpdate } from "../../model/status/update-report.js";
 import { isPaused } from "../../model/updates/last-converged.js";
 import { progressDeadlineMs } from "./progress-deadline.js";
-
-export const DEPLOYMENT_ROLLBACK = "manually requested rollback after a failed deployment";
 
 export interface UpdateSettings {
   /** How many slots are updated at a time; infinite for all at once. */
@@ -35,8 +33,9 @@ export function updateSettings(service: Service): UpdateSettings {
   const { spec, updateStatus } = service;
   const isRollback =
     updateStatus?.state === UpdateState.ROLLBACK_STARTED || updateStatus?.state === UpdateState.ROLLBACK_PAUSED;
+  const request = isRollback ? readUpdate(updateStatus).request : undefined;
   // Few files have a rollback_config, and the return to a release should fail no more requests than its deployment did.
-  const isOfStack = [RELEASE_ROLLBACK, DEPLOYMENT_ROLLBACK].some((text) => updateStatus?.message.startsWith(text));
+  const isOfStack = request?.kind === "release" || request?.kind === "deployment";
   const ofRollback = spec?.rollback ?? (isOfStack ? spec?.update : undefined);
   const config = (isRollback ? ofRollback : spec?.update) ?? DEFAULT_UPDATE;
   return {

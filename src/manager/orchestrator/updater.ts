@@ -15,10 +15,9 @@ import {
 import { timestampMs, timestampOf } from "../../api/time.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { serviceRouting } from "../../model/ingress/http-routes.js";
-import { silentRouteText, withRouteWait } from "../../model/ingress/silent-routes.js";
-import { PHRASE } from "../../model/status/sentences.js";
+import { silentPortsText } from "../../model/ingress/silent-routes.js";
+import { type Blocker, readUpdate, type UpdateCause, withWait, writeUpdate } from "../../model/status/update-report.js";
 import { hasLeftPrevious } from "../../model/updates/last-converged.js";
-import { keptNoteIn } from "../../model/updates/safe-rollback.js";
 import { volumeUses } from "../../model/volumes/volume-use.js";
 import { acceptsTasks } from "../scheduler/node-entry.js";
 import { stateOf } from "../task-life.js";
@@ -45,7 +44,7 @@ export interface UpdateDecision {
 /** What a service's budget of members means for its update. */
 export interface UpdateBudget {
   /** Says which task must not stop yet, and why. */
-  readonly wait: string | undefined;
+  readonly wait: Blocker | undefined;
   /** When a member last came up or stopped. That is progress, also if it was another service's turn. */
   readonly changedMs: number;
 }
@@ -77,7 +76,7 @@ export function updatingSince(nowMs: number): UpdateStatus {
     state: UpdateState.UPDATING,
     startedAt: timestampOf(nowMs),
     completedAt: undefined,
-    message: "update in progress",
+    message: writeUpdate({ kind: "updating" }),
   };
 }
 
@@ -92,14 +91,14 @@ function continueUpdate(
   const isMonitored = failureAction !== FailureAction.CONTINUE;
   // The ratio is a single-precision float on the wire, so it is compared at that precision.
   if (isMonitored && tally.failed > 0 && Math.fround(tally.failed / tally.total) > maxFailureRatio) {
-    const reason = `due to failure or early ${PHRASE.updateFailedAt} ${tally.lastFailure}`;
-    return { start: 0, change: failUpdate(service, settings, reason, nowMs) };
+    const cause: UpdateCause = { kind: "task-failed", taskId: tally.lastFailure! };
+    return { start: 0, change: failUpdate(service, settings, cause, nowMs) };
   }
   const { awaited } = tally;
   const status = service.updateStatus!;
-  const silence = awaited && silentRouteText(awaited, serviceRouting(service.spec)?.target);
-  const blocker = (silence && `task ${awaited.id} ${silence}`) ?? budget?.wait;
-  const message = withRouteWait(status.message, blocker);
+  const silence = awaited && silentPortsText(awaited, serviceRouting(service.spec)?.target);
+  const blocker: Blocker | undefined = silence ? { kind: "route", taskId: awaited.id, text: silence } : budget?.wait;
+  const message = writeUpdate(withWait(readUpdate(status), blocker));
   if (message !== status.message) return { start: 0, change: setStatus(service, { ...status, message }) };
   if (tally.old === 0 && tally.underWay === 0) {
     const monitorMs = delayMs >= settings.monitorMs ? delayMs + 1000 : settings.monitorMs;
@@ -114,8 +113,8 @@ function continueUpdate(
   const signsMs = [timestampMs(status.startedAt), awaited ? preparedMs(awaited) : 0, budget?.changedMs ?? 0];
   const lateMs = Math.max(tally.lastProgressMs, ...signsMs) + deadlineMs;
   if (nowMs < lateMs) return { start, wakeAtMs: lateMs };
-  const reason = `after no progress for ${deadlineText(deadlineMs)}: ${obstacle}`;
-  return { start: 0, change: failUpdate(service, settings, reason, nowMs) };
+  const cause: UpdateCause = { kind: "deadline", deadline: deadlineText(deadlineMs), blocker: obstacle };
+  return { start: 0, change: failUpdate(service, settings, cause, nowMs) };
 }
 
 /**
@@ -126,29 +125,35 @@ function preparedMs(task: Task): number {
   return stateOf(task) === TaskState.PREPARING && !task.status?.err ? changedMs(task) : 0;
 }
 
-/** Says in one line why a task is not up. */
-function describeBlocker({ id, status, desiredState }: Task): string {
-  const state = TaskState[status?.state ?? TaskState.NEW]!.toLowerCase();
-  const why = status?.err || status?.message;
-  const held = desiredState === TaskState.READY ? ", held in ready" : "";
-  return `task ${id} is ${state}${held}${why ? ` (${why})` : ""}`;
+/** Says why a task is not up. */
+function describeBlocker({ id, status, desiredState }: Task): Blocker {
+  return {
+    kind: "task",
+    taskId: id,
+    state: TaskState[status?.state ?? TaskState.NEW]!.toLowerCase(),
+    isHeld: desiredState === TaskState.READY || undefined,
+    why: status?.err || status?.message || undefined,
+  };
 }
 
-/**
- * Pauses or rolls back an update that has failed.
- * @param reason the text that follows "update paused"
- */
-export function failUpdate(service: Service, { failureAction }: UpdateSettings, reason: string, nowMs: number): Action {
+/** Pauses or rolls back an update that has failed. */
+export function failUpdate(
+  service: Service,
+  { failureAction }: UpdateSettings,
+  cause: UpdateCause,
+  nowMs: number,
+): Action {
   const status = service.updateStatus!;
   if (status.state === UpdateState.ROLLBACK_STARTED) {
     // A rollback is never rolled back.
-    const message = `rollback paused ${reason}${keptNoteIn(status.message)}`;
+    const message = writeUpdate({ kind: "rollback-paused", cause, kept: readUpdate(status).kept });
     return setStatus(service, { ...status, state: UpdateState.ROLLBACK_PAUSED, message });
   }
-  const paused = { ...status, state: UpdateState.PAUSED, message: `update paused ${reason}` };
+  const paused = { ...status, state: UpdateState.PAUSED, message: writeUpdate({ kind: "paused", cause }) };
   if (failureAction !== FailureAction.ROLLBACK || hasLeftPrevious(service)) return setStatus(service, paused);
   if (!service.previousSpec) {
-    return setStatus(service, { ...paused, message: `${paused.message}; there is no previous spec to roll back to` });
+    const message = writeUpdate({ kind: "paused", cause, obstacle: { kind: "no-previous" } });
+    return setStatus(service, { ...paused, message });
   }
   return {
     kind: "roll-back",
@@ -157,7 +162,7 @@ export function failUpdate(service: Service, { failureAction }: UpdateSettings, 
       state: UpdateState.ROLLBACK_STARTED,
       startedAt: timestampOf(nowMs),
       completedAt: undefined,
-      message: `update rolled back ${reason}`,
+      message: writeUpdate({ kind: "rolled-back", cause }),
     },
   };
 }
@@ -169,7 +174,9 @@ function complete(service: Service, nowMs: number): Action {
     ...status,
     state: isRollback ? UpdateState.ROLLBACK_COMPLETED : UpdateState.COMPLETED,
     completedAt: timestampOf(nowMs),
-    message: isRollback ? `rollback completed${keptNoteIn(status.message)}` : "update completed",
+    message: writeUpdate(
+      isRollback ? { kind: "rollback-completed", kept: readUpdate(status).kept } : { kind: "completed" },
+    ),
   });
 }
 

@@ -7,7 +7,8 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampOf } from "../../api/time.js";
-import { PRE_START_MESSAGE, type PreStartStep, stepsOf } from "../../model/hooks/pre-start.js";
+import { type PreStartStep, stepsOf } from "../../model/hooks/pre-start.js";
+import { writeUpdate } from "../../model/status/update-report.js";
 import { meaningOf } from "../../model/task-meaning.js";
 import type { StoreReader } from "../../store/tables.js";
 import { withoutPull } from "../orchestrator/dirty.js";
@@ -65,7 +66,7 @@ export function deferUntilStepsRan(
   const isRollback = sent.updateStatus?.state === UpdateState.ROLLBACK_STARTED;
   if (isRollback && specVersionOf(before!) !== specVersionOf(sent) && pendingRun(tx, sent)) {
     // This is the undo of a deployment, and nobody has asked for another attempt at the migration before it.
-    const message = "rollback paused because this version has never passed its steps";
+    const message = writeUpdate({ kind: "rollback-paused", cause: { kind: "steps-not-passed" } });
     return { ...sent, updateStatus: { ...sent.updateStatus!, state: UpdateState.ROLLBACK_PAUSED, message } };
   }
   if (isRollback || (before && specVersionOf(before) === specVersionOf(sent))) return sent;
@@ -83,7 +84,7 @@ export function deferUntilStepsRan(
   }
   const run = { passed: 0, ...(earlier && isLike(before) ? earlier : {}), version: specVersionOf(service) };
   saveRun(tx, service, run);
-  const message = `${PRE_START_MESSAGE} ${run.passed + 1} of ${steps.length} is next`;
+  const message = writeUpdate({ kind: "step-next", step: run.passed + 1, steps: steps.length });
   const startedAt = timestampOf(nowMs);
   return { ...service, updateStatus: { state: UpdateState.UPDATING, startedAt, completedAt: undefined, message } };
 }

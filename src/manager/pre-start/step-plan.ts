@@ -7,8 +7,9 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
-import { PRE_START_MESSAGE, stepsOf } from "../../model/hooks/pre-start.js";
+import { stepsOf } from "../../model/hooks/pre-start.js";
 import { endedFromOutside } from "../../model/status/task-facts.js";
+import type { Blocker, UpdateCause, UpdateReport } from "../../model/status/update-report.js";
 import { serviceName } from "../names.js";
 import { iterationOf } from "../orchestrator/new-task.js";
 import { deadlineText, progressDeadlineMs } from "../orchestrator/progress-deadline.js";
@@ -28,16 +29,21 @@ export interface StepFacts {
 }
 
 export type StepDecision =
-  | { readonly kind: "wait"; readonly message?: string; readonly untilMs?: number }
+  | { readonly kind: "wait"; readonly report?: UpdateReport; readonly untilMs?: number }
   /** Starts the step that follows those that have passed. */
   | { readonly kind: "start"; readonly passed: number }
   /** All steps have passed, and the service's tasks may be created. */
   | { readonly kind: "release" }
   /** The update has failed. A step that has not ended goes on, and is waited for if the update is resumed. */
-  | { readonly kind: "fail"; readonly reason: string; readonly hasEnded: boolean }
+  | { readonly kind: "fail"; readonly cause: UpdateCause; readonly hasEnded: boolean }
   /** Keeps a step that is no longer wanted from beginning. */
   | { readonly kind: "cancel" }
   | { readonly kind: "remove-job" };
+
+interface StepNumber {
+  readonly step: number;
+  readonly steps: number;
+}
 
 const IDLE: StepDecision = { kind: "wait" };
 
@@ -45,16 +51,16 @@ export function decideStep(facts: StepFacts): StepDecision {
   const { service, run, job } = facts;
   const state = service.updateStatus?.state;
   if (!run || state === UpdateState.PAUSED || state === UpdateState.ROLLBACK_PAUSED) return decideIdle(facts);
-  const step = `${PRE_START_MESSAGE} ${run.passed + 1} of ${stepsOf(service.spec).length}`;
+  const step = { step: run.passed + 1, steps: stepsOf(service.spec).length };
   if (run.started && run.started.jobId !== job?.id) {
-    return { kind: "fail", reason: `because the job of ${step} was removed`, hasEnded: true };
+    return { kind: "fail", cause: { kind: "step-removed", ...step }, hasEnded: true };
   }
   if (job && isEnabled(job) && run.started?.iteration === iterationOf(job)) return follow(facts, run, job, step);
   // Stopping a migration halfway does more harm than waiting for it.
   const earlier = facts.tasks.find((task) => hasBegun(task, facts));
   if (!earlier) return { kind: "start", passed: run.passed };
   const why = `a step of an earlier version is still running; "service rm ${serviceName(job!)}" stops it`;
-  return waitUntilLate(facts, 0, `${step} is waiting: ${why}`, why);
+  return waitUntilLate(facts, 0, { kind: "step-waiting", ...step, error: why }, { kind: "other", quote: why });
 }
 
 /** Decides while no step is to run. The job of a failed version stays, for its logs. */
@@ -67,33 +73,43 @@ function decideIdle(facts: StepFacts): StepDecision {
 }
 
 /** Follows the step that was started. */
-function follow(facts: StepFacts, run: PendingRun, job: Service, step: string): StepDecision {
+function follow(facts: StepFacts, run: PendingRun, job: Service, step: StepNumber): StepDecision {
   const own = ownTasks(job, facts.tasks);
   const last = own.at(-1);
   if (own.some((task) => stateOf(task) === TaskState.COMPLETE)) {
     const passed = run.passed + 1;
     return passed < stepsOf(facts.service.spec).length ? { kind: "start", passed } : { kind: "release" };
   }
-  const logs = `see "service logs ${serviceName(job)}"`;
+  const name = serviceName(job);
   if (last && isLost(last, facts)) return { kind: "start", passed: run.passed };
   if (last && hasFinished(own)) {
-    const advice = stateOf(last) === TaskState.FAILED ? `; ${logs}` : "";
-    return { kind: "fail", reason: `because ${step} failed: ${last.status?.err}${advice}`, hasEnded: true };
+    const logsOf = stateOf(last) === TaskState.FAILED ? name : undefined;
+    const cause: UpdateCause = { kind: "step-failed", ...step, quote: last.status?.err ?? "", logsOf };
+    return { kind: "fail", cause, hasEnded: true };
   }
   const err = last && !hasEnded(last) ? last.status?.err : "";
   const isRunning = last !== undefined && hasBegun(last, facts);
   // A pull reports as it goes, and may take as long as it needs.
   const progressMs = last ? (err ? createdMs(last) : changedMs(last)) : timestampMs(job.jobStatus?.lastExecution);
-  const why = isRunning ? `${step} is still running; ${logs}` : `${step} has not started${err ? `: ${err}` : ""}`;
-  const message = err ? `${step} is waiting: ${err}` : `${step} is running as ${serviceName(job)}`;
-  return waitUntilLate(facts, progressMs, message, why);
+  const blocker: Blocker = isRunning
+    ? { kind: "running-step", ...step, job: name }
+    : { kind: "waiting-step", ...step, error: err || undefined };
+  const report: UpdateReport = err
+    ? { kind: "step-waiting", ...step, error: err }
+    : { kind: "step-running", ...step, job: name };
+  return waitUntilLate(facts, progressMs, report, blocker);
 }
 
-function waitUntilLate({ service, nowMs }: StepFacts, progressMs: number, message: string, why: string): StepDecision {
+function waitUntilLate(
+  { service, nowMs }: StepFacts,
+  progressMs: number,
+  report: UpdateReport,
+  blocker: Blocker,
+): StepDecision {
   const deadlineMs = progressDeadlineMs(service);
   const untilMs = Math.max(progressMs, timestampMs(service.updateStatus?.startedAt)) + deadlineMs;
-  if (nowMs < untilMs) return { kind: "wait", message, untilMs: Number.isFinite(untilMs) ? untilMs : undefined };
-  return { kind: "fail", reason: `after no progress for ${deadlineText(deadlineMs)}: ${why}`, hasEnded: false };
+  if (nowMs < untilMs) return { kind: "wait", report, untilMs: Number.isFinite(untilMs) ? untilMs : undefined };
+  return { kind: "fail", cause: { kind: "deadline", deadline: deadlineText(deadlineMs), blocker }, hasEnded: false };
 }
 
 function ownTasks(job: Service, tasks: readonly Task[]): readonly Task[] {

@@ -5,6 +5,7 @@ import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/doc
 import { timestampOf } from "../../api/time.js";
 import { TimerQueue } from "../../async/timer-queue.js";
 import { preStartLabel, stepsOf } from "../../model/hooks/pre-start.js";
+import { writeUpdate } from "../../model/status/update-report.js";
 import type { StoreEvent } from "../../store/change.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
@@ -111,7 +112,8 @@ export class StepRunner implements Reconciler {
     const status = service.updateStatus;
     switch (decision.kind) {
       case "wait": {
-        const { message, untilMs } = decision;
+        const { report, untilMs } = decision;
+        const message = report && writeUpdate(report);
         if (untilMs !== undefined) this.#timers.set(service.id, untilMs, service.id);
         if (message !== undefined && status && status.message !== message) {
           tx.update("service", { ...service, updateStatus: { ...status, message } });
@@ -126,14 +128,14 @@ export class StepRunner implements Reconciler {
         // The update itself begins anew, as it would without steps; a service that was just created has none.
         const isRollback = status?.state === UpdateState.ROLLBACK_STARTED;
         const again = isRollback
-          ? { ...status, startedAt: timestampOf(nowMs), message: "rollback in progress" }
+          ? { ...status, startedAt: timestampOf(nowMs), message: writeUpdate({ kind: "rolling-back" }) }
           : undefined;
         tx.update("service", { ...service, updateStatus: again });
         return;
       }
       case "fail": {
         if (decision.hasEnded) saveRun(tx, service, { ...run!, started: undefined });
-        this.#actor.perform(tx, service.id, [failUpdate(service, updateSettings(service), decision.reason, nowMs)]);
+        this.#actor.perform(tx, service.id, [failUpdate(service, updateSettings(service), decision.cause, nowMs)]);
         return;
       }
       case "cancel": {

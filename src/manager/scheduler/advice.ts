@@ -7,6 +7,7 @@ import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../../model/labels/node-labe
 import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
 import { CONFIG_PLUGIN, LAN_DRIVERS } from "../../model/network/lan-networks.js";
 import { deniesHostAccess } from "../../model/privileges/host-access.js";
+import { writeAdvice } from "../../model/status/refusal.js";
 import type { ClusterState } from "./cluster-state.js";
 import { DOCKER, ENCRYPTION, HOST_ACCESS, PLUGINS, REHEARSAL } from "./filters.js";
 import { hasPlugin, type NeededPlugin } from "./plugins.js";
@@ -121,14 +122,21 @@ function runtimeAdvice(descriptions: readonly NodeDescription[]): string {
   const [first] = problems.sort(
     (a, b) => Number(b.hasEngine) - Number(a.hasEngine) || (a.hostname < b.hostname ? -1 : 1),
   );
-  if (!first) return 'no node runs containers: install docker.io on one, then run "tswarmd engine-setup" there';
+  if (!first) return noEngine('install docker.io on one, then run "tswarmd engine-setup" there');
   const isCommon = problems.every(({ problem }) => problem === first.problem);
-  return `no node runs containers: ${isCommon ? "" : `on ${first.hostname} `}${first.problem}`;
+  return noEngine(`${isCommon ? "" : `on ${first.hostname} `}${first.problem}`);
+}
+
+function noEngine(why: string): string {
+  return writeAdvice({ kind: "no-runtime", text: `containers: ${why}` });
 }
 
 function hostAccessAdvice(what: string, nodes: readonly Node[]): string | undefined {
   if (!nodes.every(({ description }) => deniesHostAccess(description))) return undefined;
-  return `no node allows ${what}: change the service, or start tswarmd without --no-host-access on a node`;
+  return writeAdvice({
+    kind: "not-allowed",
+    text: `${what}: change the service, or start tswarmd without --no-host-access on a node`,
+  });
 }
 
 function privilegeAdvice(name: string): string {
@@ -136,5 +144,5 @@ function privilegeAdvice(name: string): string {
     return 'no node that allows devices supports CDI names: that needs this release of tswarm and Docker Engine 25 or later with the feature "cdi"';
   }
   const what = name === "privileged" ? "privileged containers" : `containers with ${name} of the host`;
-  return `no node allows ${what}: start tswarmd with --allow ${name} on a suitable node`;
+  return writeAdvice({ kind: "not-allowed", text: `${what}: start tswarmd with --allow ${name} on a suitable node` });
 }

@@ -8,7 +8,7 @@ import { fitsPlatform, nodeMatches } from "../../model/constraint.js";
 import { canEncrypt } from "../../model/encryption/node-encryption.js";
 import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
 import { deniesHostAccess } from "../../model/privileges/host-access.js";
-import { REFUSAL } from "../../model/status/sentences.js";
+import { type FilterName, writeObjection, writeRefusal } from "../../model/status/refusal.js";
 import { portKey } from "../../store/tables.js";
 import type { NodeEntry } from "./node-entry.js";
 import { carriesIpv6, hasPlugins } from "./plugins.js";
@@ -18,7 +18,7 @@ export const PROXY_PORTS: readonly number[] = [80, 443];
 const PROXY_PORT_KEYS = PROXY_PORTS.map((publishedPort) => portKey({ publishedPort, protocol: Protocol.TCP }));
 
 export interface Filter {
-  readonly name: string;
+  readonly name: FilterName;
   /**
    * What the filter depends on: "facts" are what a node reports about itself, "load" also changes with each task, and "service" is the number of
    * the service's own tasks on the node.
@@ -36,20 +36,18 @@ export interface Filter {
   explain(count: number): string;
 }
 
-export const FILTERS: readonly Filter[] = [
+const CHECKS: readonly Omit<Filter, "explain">[] = [
   {
     name: "ready",
     looksAt: "facts",
     concerns: () => true,
     accepts: (entry) => entry.isOpen,
-    explain: (count) => `${nodes(count)} not available for new tasks`,
   },
   {
     name: "rehearsal",
     looksAt: "facts",
     concerns: ({ rehearsal }) => rehearsal !== undefined,
     accepts: ({ node }, { rehearsal }) => !rehearsal?.refusal && hasFeature(node!.description, "rehearsal"),
-    explain: (count) => `cannot be confined on ${nodes(count)}`,
   },
   {
     name: "resources",
@@ -57,49 +55,42 @@ export const FILTERS: readonly Filter[] = [
     concerns: ({ demand, generic }) => demand.nanoCpus > 0 || demand.memoryBytes > 0 || generic.size > 0,
     accepts: (entry, { demand, generic }) =>
       entry.hasRoomFor(demand) && (generic.size === 0 || entry.chooseGeneric(generic) !== undefined),
-    explain: (count) => `${REFUSAL.resources} on ${nodes(count)}`,
   },
   {
     name: "host access",
     looksAt: "facts",
     concerns: ({ hostAccess }) => hostAccess !== undefined,
     accepts: ({ node }) => !deniesHostAccess(node!.description),
-    explain: (count) => `host access disabled on ${nodes(count)}`,
   },
   {
     name: "Docker",
     looksAt: "facts",
     concerns: ({ notOnDocker }) => notOnDocker !== undefined,
     accepts: ({ node }) => !isDockerNode(node!.description),
-    explain: (count) => `needs tswarm, but Docker runs on ${nodes(count)}`,
   },
   {
     name: "plugins",
     looksAt: "facts",
     concerns: ({ plugins }) => plugins.length > 0,
     accepts: ({ node }, { plugins }) => hasPlugins(plugins, node!),
-    explain: (count) => `${REFUSAL.plugin} on ${nodes(count)}`,
   },
   {
     name: "IPv6",
     looksAt: "facts",
     concerns: ({ needsIpv6 }) => needsIpv6,
     accepts: ({ node }) => carriesIpv6(node!),
-    explain: (count) => `IPv6 networks not supported on ${nodes(count)}`,
   },
   {
     name: "encryption",
     looksAt: "facts",
     concerns: ({ encryptions }) => encryptions.length > 0,
     accepts: ({ node }, { encryptions }) => canEncrypt(node!, encryptions),
-    explain: (count) => `encrypted networks not supported on ${nodes(count)}`,
   },
   {
     name: "constraints",
     looksAt: "facts",
     concerns: ({ constraints }) => constraints?.length !== 0,
     accepts: ({ node }, { constraints }) => constraints !== undefined && nodeMatches(constraints, node!),
-    explain: (count) => `scheduling constraints not satisfied on ${nodes(count)}`,
   },
   {
     name: "platform",
@@ -107,30 +98,31 @@ export const FILTERS: readonly Filter[] = [
     concerns: ({ platforms }) => platforms.length > 0,
     accepts: ({ node }, { platforms }) =>
       platforms.some((platform) => fitsPlatform(platform, node!.description?.platform)),
-    explain: (count) => `${REFUSAL.platform} on ${nodes(count)}`,
   },
   {
     name: "ingress proxy",
     looksAt: "facts",
     concerns: ({ demand }) => demand.hostPorts.some((port) => PROXY_PORT_KEYS.includes(port)),
     accepts: (entry) => !entry.runsProxy,
-    explain: (count) => `ports 80 and 443 ${REFUSAL.proxyPorts} on ${nodes(count)}`,
   },
   {
     name: "host ports",
     looksAt: "load",
     concerns: ({ demand }) => demand.hostPorts.length > 0,
     accepts: (entry, { demand }) => entry.hasPortsFree(demand.hostPorts),
-    explain: (count) => `${REFUSAL.hostPort} on ${nodes(count)}`,
   },
   {
     name: "maximum replicas",
     looksAt: "service",
     concerns: () => true,
     accepts: (_entry, _wanted, serviceTasks, maxReplicas) => mayTakeOneMore(serviceTasks, maxReplicas),
-    explain: (count) => `${REFUSAL.replicasPerNode} limit exceed on ${nodes(count)}`,
   },
 ];
+
+export const FILTERS: readonly Filter[] = CHECKS.map((check) => ({
+  ...check,
+  explain: (nodes) => writeObjection({ kind: check.name, nodes }),
+}));
 
 /** The number of the filter that checks for `--no-host-access`. */
 export const HOST_ACCESS = FILTERS.findIndex(({ name }) => name === "host access");
@@ -204,14 +196,12 @@ export function mayTakeOneMore(serviceTasks: number, maxReplicas: number): boole
  * @returns "no suitable node (insufficient resources on 2 nodes; …)", the filter with most nodes first
  */
 export function explain(refusals: ArrayLike<number>, advice?: string): string {
-  const reasons = FILTERS.map((filter, number) => ({ filter, count: refusals[number] ?? 0 }))
-    .filter(({ count }) => count > 0)
-    .sort((a, b) => b.count - a.count)
-    .map(({ filter, count }) => filter.explain(count));
-  const found = reasons.length > 0 ? `no suitable node (${reasons.join("; ")})` : "no suitable node";
-  return advice === undefined ? found : `${found}: ${advice}`;
-}
-
-function nodes(count: number): string {
-  return count === 1 ? "1 node" : `${count} nodes`;
+  const objections = FILTERS.map(({ name }, number) => ({ kind: name, nodes: refusals[number] ?? 0 }))
+    .filter(({ nodes }) => nodes > 0)
+    .sort((a, b) => b.nodes - a.nodes);
+  return writeRefusal({
+    kind: "no-node",
+    objections: objections.length > 0 ? objections : undefined,
+    advice: advice === undefined ? undefined : { kind: "other", text: advice },
+  });
 }

@@ -1,6 +1,7 @@
 /** Finds nodes for tasks of one service and one specification. */
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { GenericResource } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { writeRefusal } from "../../model/status/refusal.js";
 import { isAttachment } from "../task-life.js";
 import { adviceFor } from "./advice.js";
 import { type Candidates, OwnCandidates, SharedCandidates } from "./candidates.js";
@@ -93,7 +94,8 @@ export function placeOnItsNode(
   { serviceId, maxReplicas }: RankingRules,
 ): Decision {
   const entry = state.entry(task.nodeId);
-  if (!entry?.node) return { taskId: task.id, reason: "no suitable node (its node was removed)" };
+  if (!entry?.node)
+    return { taskId: task.id, reason: writeRefusal({ kind: "no-node", objections: [{ kind: "removed" }] }) };
   const tasks = state.replicasOn(serviceId, entry.index);
   // The container of an attachment is on its node already, also on one that is to run no tasks.
   const verdict = isAttachment(task) ? ACCEPTED : new FilterSet(wanted).verdict(entry, tasks, maxReplicas);

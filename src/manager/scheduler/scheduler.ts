@@ -6,7 +6,7 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { COLD_START_REASON } from "../../model/nodes/cold-start.js";
+import { writeRefusal } from "../../model/status/refusal.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
@@ -227,7 +227,7 @@ export class Scheduler implements Reconciler {
     let reason: string | undefined;
     for (let waiting = group.first(); waiting && budget.spend(TASK_WORK); waiting = group.first()) {
       if (allowance-- <= 0) {
-        reason = COLD_START_REASON;
+        reason = writeRefusal({ kind: "cold-start" });
         this.#coldStart?.held(nowMs);
         break;
       }

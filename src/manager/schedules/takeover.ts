@@ -6,7 +6,8 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import { UpdateStatus_UpdateState as UpdateState, type Version } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { JobRun, RestorePause, ScheduleRecord } from "../../api/generated/tswarm/v1/schedules.js";
 import { beginningAt, changedAt } from "../../model/schedules/due-time.js";
-import { OFF_SCHEDULE, ON_SCHEDULE } from "../../model/schedules/labels.js";
+import { hasScheduleStatus } from "../../model/schedules/labels.js";
+import { writeUpdate } from "../../model/status/update-report.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import { dockerManagers } from "../docker-support.js";
@@ -120,7 +121,7 @@ function retimed(
 
 /** Docker's client stops waiting for a job's tasks when its update has completed. */
 function marked({ now }: Transaction, service: Service, wanted: WantedSchedule | undefined): Service {
-  const message = wanted ? ON_SCHEDULE : OFF_SCHEDULE;
+  const message = writeUpdate({ kind: wanted ? "on-schedule" : "off-schedule" });
   if (service.updateStatus?.message === message && service.jobStatus) return service;
   return {
     ...service,
@@ -131,8 +132,7 @@ function marked({ now }: Transaction, service: Service, wanted: WantedSchedule |
 
 function release(tx: Transaction, service: Service): Service {
   SCHEDULES.remove(tx, service.id);
-  const isMarked = [ON_SCHEDULE, OFF_SCHEDULE].includes(service.updateStatus?.message ?? "");
-  const released = { ...service, updateStatus: isMarked ? undefined : service.updateStatus };
+  const released = { ...service, updateStatus: hasScheduleStatus(service) ? undefined : service.updateStatus };
   if (isJob(service)) return released;
   // The slot of a service would count as done for ever with a job's task that has completed.
   for (const task of tx.find("task", "service", service.id)) if (task.jobIteration) removeTask(tx, task.id);

@@ -4,7 +4,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { networkOfNode } from "../../model/network/node-local-networks.js";
 import { ownerName, ownerTaskId } from "../../model/sidecars.js";
-import { PHRASE } from "../../model/status/sentences.js";
+import { writeRefusal } from "../../model/status/refusal.js";
 import type { StoreReader } from "../../store/tables.js";
 import { evictionReason } from "../eviction.js";
 import { serviceName } from "../names.js";
@@ -21,7 +21,7 @@ export function dismissalReason(task: Task): string {
 export function chooseOwnerTask(read: StoreReader, task: Task): Task | string {
   const name = ownerName(task.spec)!;
   const owner = findOwner(read, name, task.serviceAnnotations);
-  if (!owner) return `${PHRASE.ownerMissing} ${name}, which does not exist: create it, or remove this service`;
+  if (!owner) return writeRefusal({ kind: "no-owner", owner: name, text: "create it, or remove this service" });
   // A node reports the end of a sidecar before that of its owner.
   const closing = tasksBeside(read, task, task.serviceId)
     .filter((one) => evictionReason(one) === dismissalReason(one))
@@ -32,7 +32,7 @@ export function chooseOwnerTask(read: StoreReader, task: Task): Task | string {
     .filter((one) => networkOfNode(one) === undefined && ownerName(one.spec) === undefined)
     .sort((a, b) => Number(isRunning(b)) - Number(isRunning(a)) || createdMs(b) - createdMs(a));
   const place = task.slot === 0 ? "on this node" : `in slot ${task.slot}`;
-  return chosen ?? `${PHRASE.waitsForOwner} ${serviceName(owner)} ${place}, whose network it uses`;
+  return chosen ?? writeRefusal({ kind: "no-owner-task", owner: serviceName(owner), text: place });
 }
 
 function isRunning(task: Task): boolean {

@@ -4,6 +4,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { Placement, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { SANDBOX_OF_LABEL } from "../../model/labels/task-label.js";
 import { ownerName } from "../../model/sidecars.js";
+import { type Objection, writeObjection, writeRefusal } from "../../model/status/refusal.js";
 import { volumeUses } from "../../model/volumes/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
 import { nodeNameOf } from "../names.js";
@@ -21,9 +22,6 @@ import { PINS } from "../volumes/records.js";
 import { allowsNode, type VolumeDemand, volumeDemand } from "../volumes/task-demand.js";
 import { VolumePlacement } from "../volumes/volume-placement.js";
 import { chooseOwnerTask } from "./owners.js";
-
-/** The error of a sidecar's task begins with these words while the owner's node does not take it. */
-export const MISFIT = "does not fit beside";
 
 export const COMPANIONS: Companions = {
   includes: (read, { spec }) => ownerName(spec?.task) !== undefined || sidecarsOf(read, spec?.annotations).length > 0,
@@ -48,7 +46,8 @@ function placeSidecar(read: StoreReader, view: PlacementView, task: Task, demand
   const placement = new VolumePlacement(read, view);
   const entry = view.state.entry(owner.nodeId)!;
   const refusal = refusalOn(placement, task, demand, entry);
-  const reason = `${MISFIT} ${ownerName(task.spec)} on node ${nodeNameOf(read, owner.nodeId)}: ${refusal}`;
+  const node = nodeNameOf(read, owner.nodeId);
+  const reason = writeRefusal({ kind: "misfit", owner: ownerName(task.spec)!, node, objection: refusal });
   return (refusal === undefined && placement.on(task, entry)) || { kind: "waits", reason, keys };
 }
 
@@ -62,8 +61,9 @@ function placeOwner(read: StoreReader, view: RankingView, task: Task, demand: Vo
   if (moving) return { kind: "waits", reason: moving.waits ?? "", keys };
   const refusals = groupRefusals(read, view, task);
   if (![...refusals.values()].includes(undefined)) {
-    const reasons = [...new Set(refusals.values())].sort().join("; ");
-    return { kind: "waits", reason: `no suitable node for the task with its sidecars (${reasons})`, keys };
+    const distinct = new Map([...refusals.values()].map((one) => [writeObjection(one!), one!]));
+    const objections = [...distinct.keys()].sort().map((text) => distinct.get(text)!);
+    return { kind: "waits", reason: writeRefusal({ kind: "no-node-with-sidecars", objections }), keys };
   }
   const unfit = [...refusals].flatMap(([id, refusal]) => (refusal === undefined ? [] : `node.id!=${id}`));
   const own = task.spec?.placement ?? Placement.fromPartial({});
@@ -83,7 +83,7 @@ export function groupRefusals(
   read: StoreReader,
   view: PlacementView,
   owner: Task,
-): ReadonlyMap<string, string | undefined> {
+): ReadonlyMap<string, Objection | undefined> {
   const { state } = view;
   const placement = new VolumePlacement(read, view);
   const sidecars = plannedSidecars(read, owner);
@@ -92,15 +92,15 @@ export function groupRefusals(
   const held = present
     .map(({ id }) => ({ id, reservation: state.place(id) }))
     .filter((one) => one.reservation?.entry.node);
-  const tryOn = (entry: NodeEntry): string | undefined => {
+  const tryOn = (entry: NodeEntry): Objection | undefined => {
     for (const { task, demand } of group) {
       const refusal = refusalOn(placement, task, demand, entry);
-      if (refusal !== undefined) return `${task.serviceAnnotations?.name}: ${refusal}`;
+      if (refusal !== undefined) return { ...refusal, service: task.serviceAnnotations?.name };
       placement.on(task, entry);
     }
     return undefined;
   };
-  const refusals = new Map<string, string | undefined>();
+  const refusals = new Map<string, Objection | undefined>();
   for (const { id } of held) state.forget(id);
   for (const entry of [...state.entries()].filter(({ node }) => node)) {
     refusals.set(entry.id, tryOn(entry));
@@ -117,10 +117,15 @@ function plannedSidecars(read: StoreReader, { slot, serviceAnnotations }: Task):
     .map((service) => newTask(service, { id: service.id, slot, nodeId: "", desiredState: TaskState.RUNNING }, 0));
 }
 
-function refusalOn(placement: VolumePlacement, task: Task, demand: VolumeDemand, entry: NodeEntry): string | undefined {
+function refusalOn(
+  placement: VolumePlacement,
+  task: Task,
+  demand: VolumeDemand,
+  entry: NodeEntry,
+): Objection | undefined {
   const { waits: _, ...lasting } = demand;
   if (allowsNode(lasting, entry.id)) return placement.refusalOn(task, entry);
-  return `volume ${(demand.only?.pin ?? demand.released?.[0])?.name} needs another node`;
+  return { kind: "volume", volume: (demand.only?.pin ?? demand.released?.[0])?.name ?? demand.rivals![0]!.volume };
 }
 
 function keysOf(task: Task): readonly string[] {

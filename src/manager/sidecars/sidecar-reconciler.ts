@@ -2,6 +2,7 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ownerName } from "../../model/sidecars.js";
+import { readRefusal } from "../../model/status/refusal.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
@@ -15,7 +16,7 @@ import { placementView } from "../scheduler/plan-placement.js";
 import { findOwner, replicasOf } from "../shared-sandboxes.js";
 import { isSchedulable, isWanted, stateOf } from "../task-life.js";
 import { chooseOwnerTask, dismissalReason } from "./owners.js";
-import { groupRefusals, MISFIT } from "./placement.js";
+import { groupRefusals } from "./placement.js";
 
 /** How often a sidecar that does not fit looks for a better node. Any task's end may make room, and the search reads the whole cluster. */
 const SEARCH_MS = 10_000;
@@ -89,7 +90,7 @@ function isDismissed(task: Task): boolean {
 }
 
 function isMisfit(task: Task): boolean {
-  return isSchedulable(task) && task.status!.err.startsWith(MISFIT);
+  return isSchedulable(task) && readRefusal(task.status?.err).kind === "misfit";
 }
 
 /** Removes the slots above the number of replicas, which an earlier scaling may have left. The orchestrator then fills the lowest ones. */

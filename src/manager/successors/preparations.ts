@@ -5,6 +5,7 @@ import { type Node, Service, type Task } from "../../api/generated/docker/swarmk
 import { ImageLookUpService } from "../../api/generated/tswarm/v1/image_look_up.js";
 import type { PrepareSuccessorRequest, SuccessorProgress } from "../../api/generated/tswarm/v1/successors.js";
 import { withRecords } from "../../model/images/service-images.js";
+import { writeRefusal } from "../../model/status/refusal.js";
 import { tasksAtOnce } from "../../model/volumes/volume-use.js";
 import { containerOf } from "../../model/workload.js";
 import type { ResponseStream } from "../../rpc/server-call.js";
@@ -95,7 +96,8 @@ export class Preparations {
       placeBound: features.binding && boundPlacement(service, new Set(), view, read, features.binding),
     });
     // A global service leaves out the nodes that do not fit.
-    if (count === undefined ? nodes.length === 0 : unplaced > 0) throw failedPrecondition(reason ?? "no suitable node");
+    if (count === undefined ? nodes.length === 0 : unplaced > 0)
+      throw failedPrecondition(reason ?? writeRefusal({ kind: "no-node" }));
     return nodes.flatMap(({ nodeId }) => read.get("node", nodeId) ?? []);
   }
 

@@ -1,5 +1,6 @@
 /** Says why a volume of a restored manager must not be used, backed up or moved. This module is pure. */
 import { VolumePin_Doubt as Doubt, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { writeHold } from "../../model/status/refusal.js";
 import type { StoreReader } from "../../store/tables.js";
 import { TARGETS } from "../backups/records.js";
 import { hostnameOf } from "../names.js";
@@ -9,8 +10,11 @@ export function doubtReason(pin: VolumePin | undefined, read: StoreReader): stri
   if (!pin || !node) return undefined;
   const { name } = pin;
   const host = hostnameOf(node);
-  if (pin.doubt === Doubt.UNCHECKED)
-    return `volume ${name} has not been checked on node ${host} since the cluster was restored: if that lasts, run "tsctl doctor" there`;
+  const where = { volume: name, node: host };
+  if (pin.doubt === Doubt.UNCHECKED) {
+    return writeHold({ kind: "unchecked", ...where, text: 'if that lasts, run "tsctl doctor" there' });
+  }
   const restoring = TARGETS.all(read).length > 0 ? `"tsctl backup restore ${name}" restores a backup; ` : "";
-  return `volume ${name} on node ${host} may be a leftover with other data than the restored cluster had: "tsctl volume pin ${name} --node ${host}" uses it as it is; ${restoring}"tsctl volume release ${name}" starts empty`;
+  const text = `"tsctl volume pin ${name} --node ${host}" uses it as it is; ${restoring}"tsctl volume release ${name}" starts empty`;
+  return writeHold({ kind: "leftover", ...where, text });
 }

@@ -200,7 +200,7 @@ function chooseTarget(request: MoveRequest, from: Node, group: VolumeGroup, read
     if (problem !== undefined) return problem;
     const refused = tasks.find((task) => !placement.on(task, entry));
     const why =
-      refused && `cannot run service ${refused.serviceAnnotations?.name} (${placement.refusalOn(refused, entry)})`;
+      refused && `cannot run service ${refused.serviceAnnotations?.name} (${placement.refusalText(refused, entry)})`;
     for (const { id } of tasks) state.forget(id);
     return why;
   };

@@ -1,4 +1,4 @@
-/** Says why a task waits for its volume, and what helps. Each text is one line; those about a volume begin with "volume NAME". */
+/** Says why a task waits for its volume, and what helps. Each text is one line. */
 
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
@@ -11,7 +11,7 @@ import {
 import { timestampMs, utcText } from "../../api/time.js";
 import { PRE_START_OF_LABEL } from "../../model/hooks/pre-start.js";
 import { ENGINE_PROBLEM_LABEL, ENGINE_UNPROVEN } from "../../model/labels/node-labels.js";
-import { PHRASE, REFUSAL } from "../../model/status/sentences.js";
+import { type Objection, writeHold, writeObjection } from "../../model/status/refusal.js";
 import { formatBytes } from "../../model/text/format.js";
 import { directoryOf } from "../../model/volumes/volume-directories.js";
 import { AT_MOST_ONE_LABEL } from "../../model/volumes/volume-use.js";
@@ -28,6 +28,8 @@ const moving = (name: string) =>
   directoryOf(name) === undefined
     ? `"tsctl volume move ${name} --to NODE"`
     : `"tsctl backup create ${name}" and then "tsctl backup restore ${name} --to NODE"`;
+const removingNode = (node: string) => `if that host is permanently down, run "tsctl node rm --force ${node}"`;
+const unplacedVolume = (volume: string, text: string) => writeHold({ kind: "volume", volume, text });
 const choosing = (name: string) => `"tsctl volume pin ${name} --node NODE"`;
 
 /**
@@ -40,26 +42,30 @@ export function strandedReason(
   name: string,
   nodeName: string,
   node: Node | undefined,
-  refusal: string,
+  refusal: Objection | undefined,
   hasTarget = false,
 ): string {
   const restoring = hasTarget ? `"tsctl backup restore ${name}" restores a backup; ` : "";
-  const where = `volume ${name} is on node ${hostnameOf(node) || nodeName}`;
+  const where = { volume: name, node: hostnameOf(node) || nodeName };
   if (!node) {
-    return `${where}, ${PHRASE.nodeRemoved}: if its host has joined again, run ${choosing(name)}; ${restoring}${releasing(name)}`;
+    const text = `if its host has joined again, run ${choosing(name)}; ${restoring}${releasing(name)}`;
+    return writeHold({ kind: "node-removed", ...where, text });
   }
+  const which = (text: string): string => writeHold({ kind: "stranded", ...where, text });
   const otherwise = `${moving(name)} moves it; ${releasing(name)}`;
   if (node.status?.state !== NodeState.READY) {
     const state = node.status?.state === NodeState.DOWN ? "is down" : "is not responding";
-    return `${where}, which ${state}: once the node is back, the task starts there, or ${moving(name)} moves it; ${restoring}${releasing(name)}`;
+    return which(
+      `${state}: once the node is back, the task starts there, or ${moving(name)} moves it; ${restoring}${releasing(name)}`,
+    );
   }
-  if (node.spec?.availability === Availability.DRAIN) return `${where}, which is drained: ${otherwise}`;
-  if (node.spec?.availability === Availability.PAUSE) return `${where}, which is paused: ${otherwise}`;
+  if (node.spec?.availability === Availability.DRAIN) return which(`is drained: ${otherwise}`);
+  if (node.spec?.availability === Availability.PAUSE) return which(`is paused: ${otherwise}`);
   const engine = node.description?.engine?.labels[ENGINE_PROBLEM_LABEL];
   // A move needs the engine too, and nobody should give up data for an engine that is only stopped.
-  if (engine && engine !== ENGINE_UNPROVEN && refusal === REFUSAL.plugin)
-    return `${where}, which runs no containers: ${engine}`;
-  return `${where}, which cannot run the task (${refusal}): ${otherwise}`;
+  if (engine && engine !== ENGINE_UNPROVEN && refusal?.kind === "plugins")
+    return which(`runs no containers: ${engine}`);
+  return which(`cannot run the task (${refusal ? writeObjection(refusal) : ""}): ${otherwise}`);
 }
 
 /** Lists the copies of a volume among which the operator has to choose. */
@@ -67,7 +73,7 @@ export function undecidedReason({ name, copies }: VolumePin): string {
   const known = copies.filter(({ kind }) => kind !== CopyKind.UNKNOWN);
   const what = known.length > 1 ? "has several copies" : "may be on a node that is not responding";
   const choice = known.length > 0 ? `choose one with ${choosing(name)}` : "the task starts once that is known";
-  return `volume ${name} ${what}: ${copiesText(copies)}; ${choice}; ${releasing(name)}`;
+  return unplacedVolume(name, `${what}: ${copiesText(copies)}; ${choice}; ${releasing(name)}`);
 }
 
 export function copiesText(copies: readonly VolumeCopy[]): string {
@@ -85,55 +91,74 @@ export function remoteReason({ name, copies }: VolumePin): string {
   const nodes = copiesText(
     copies.flatMap((copy) => (copy.kind === CopyKind.REMOTE ? [{ ...copy, usage: undefined }] : [])),
   );
-  return `volume ${name} is defined only on ${nodes}, where the task cannot run: create it on another node, or give the mount its driver options`;
+  return unplacedVolume(
+    name,
+    `is defined only on ${nodes}, where the task cannot run: create it on another node, or give the mount its driver options`,
+  );
 }
 
 export function releasedReason({ name, copies }: VolumePin): string {
   if (copies.length === 0) {
-    return `volume ${name} must start empty, but no node can run the task: check the service's constraints and reservations`;
+    return unplacedVolume(
+      name,
+      `must start empty, but no node can run the task: check the service's constraints and reservations`,
+    );
   }
   if (directoryOf(name) !== undefined) {
-    return `volume ${name} must start empty, but no node without an old copy can run the task: move ${directoryOf(name)} aside on one and create it anew, or use a copy with ${choosing(name)}; the copies are on ${copiesText(copies)}`;
+    return unplacedVolume(
+      name,
+      `must start empty, but no node without an old copy can run the task: move ${directoryOf(name)} aside on one and create it anew, or use a copy with ${choosing(name)}; the copies are on ${copiesText(copies)}`,
+    );
   }
   const removing = `"tsctl volume rm --force --node NODE ${name}"`;
-  return `volume ${name} must start empty, but no node without an old copy can run the task: remove one with ${removing}, or use one with ${choosing(name)}; the copies are on ${copiesText(copies)}`;
+  return unplacedVolume(
+    name,
+    `must start empty, but no node without an old copy can run the task: remove one with ${removing}, or use one with ${choosing(name)}; the copies are on ${copiesText(copies)}`,
+  );
 }
 
 export function splitReason(one: string, other: string): string {
-  return `volume ${one} and volume ${other} ${PHRASE.volumesApart}: bring them together with ${moving(other)}`;
+  const text = `bring them together with ${moving(other)}`;
+  return writeHold({ kind: "split", volume: one, otherVolume: other, text });
 }
 
 export function frozenReason(name: string, target: string): string {
-  return `volume ${name} is moving to node ${target}: the task starts when the last changes are copied`;
+  return writeHold({ kind: "moving", volume: name, target });
 }
 
 /** Explains the wait for a backup or a restore; undefined for a move. */
 export function lockedReason({ name, operation }: VolumePin): string | undefined {
-  if (operation === "backup")
-    return `volume ${name} is being backed up: the task starts when the last changes are copied`;
-  return operation && `volume ${name} is being restored: the task starts when the data is in place`;
+  return operation && writeHold({ kind: operation === "backup" ? "backup" : "restore", volume: name });
 }
 
 export function formerTaskReason(taskId: string, nodeName: string): string {
-  return `${PHRASE.waitsForTask} ${taskId} of the removed service of this name to stop on node ${nodeName}: if that host is permanently down, run "tsctl node rm --force ${nodeName}"`;
+  return writeHold({ kind: "namesake", taskId, node: nodeName, text: removingNode(nodeName) });
 }
 
 export function writerReason(name: string, taskId: string, nodeName: string): string {
-  return `volume ${name} is still in use on node ${nodeName}: ${PHRASE.waitsForTask} ${taskId} to stop; if that node is lost, ${releasing(name)}`;
+  const text = `if that node is lost, ${releasing(name)}`;
+  return writeHold({ kind: "writer", volume: name, node: nodeName, taskId, text });
 }
 
-export function rivalReason(read: StoreReader, waiting: Task, { task, volume, nodeId }: Rival): string {
-  const node = nodeNameOf(read, nodeId);
-  const name = task.serviceAnnotations?.name;
-  const waits = `volume ${directoryOf(volume) ?? volume} takes one server at a time, and ${name} has it on node ${node}: ${PHRASE.waitsForTask} ${task.id} to stop`;
-  if (read.get("node", nodeId)?.status?.state === NodeState.DOWN) {
-    return `${waits}; if that host is permanently down, run "tsctl node rm --force ${node}"`;
-  }
-  if (!isWanted(task)) return waits;
+export function rivalReason(read: StoreReader, waiting: Task, rival: Rival): string {
+  const { task, volume, nodeId } = rival;
+  return writeHold({
+    kind: "rival",
+    volume: directoryOf(volume) ?? volume,
+    service: task.serviceAnnotations?.name ?? "",
+    node: nodeNameOf(read, nodeId),
+    taskId: task.id,
+    remedy: rivalRemedy(read, waiting, rival),
+  });
+}
+
+function rivalRemedy(read: StoreReader, waiting: Task, { task, nodeId }: Rival): string | undefined {
+  if (read.get("node", nodeId)?.status?.state === NodeState.DOWN) return removingNode(nodeNameOf(read, nodeId));
+  if (!isWanted(task)) return undefined;
   if (waiting.serviceAnnotations?.labels[PRE_START_OF_LABEL] === task.serviceId) {
-    return `${waits}; a pre-start step runs beside the old task, so it must not start the server`;
+    return "a pre-start step runs beside the old task, so it must not start the server";
   }
   return task.serviceId === waiting.serviceId
-    ? `${waits}; run fewer replicas, or give each its own volume with {{.Task.Slot}} in the name`
-    : `${waits}; remove one of the two services, or label one that is no server ${AT_MOST_ONE_LABEL}=false`;
+    ? "run fewer replicas, or give each its own volume with {{.Task.Slot}} in the name"
+    : `remove one of the two services, or label one that is no server ${AT_MOST_ONE_LABEL}=false`;
 }

@@ -6,6 +6,7 @@ import { Mount_Type as MountType, TaskState } from "../../api/generated/docker/s
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { hostnamesText } from "../../model/network/load-balancing.js";
+import { foreseenRefusal } from "../../model/status/refusal.js";
 import { directoryOf, PIN_LABEL } from "../../model/volumes/volume-directories.js";
 import {
   PER_NODE,
@@ -175,7 +176,7 @@ function waitReasons(slots: readonly SlotUses[], { service, nowMs }: Proposal, t
   return bound.flatMap(({ task, demand }) => {
     if (demand.rivals?.every((rival) => !isWanted(rival.task))) return [];
     const outcome = placement.place(task, demand);
-    return outcome.kind === "waits" && outcome.reason !== "" ? [`a new task would wait: ${outcome.reason}`] : [];
+    return outcome.kind === "waits" && outcome.reason !== "" ? [foreseenRefusal(outcome.reason)] : [];
   });
 }
 

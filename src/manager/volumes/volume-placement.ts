@@ -2,6 +2,7 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import { type Objection, writeObjection } from "../../model/status/refusal.js";
 import type { JoinedVolumes } from "../../model/volumes/joined-volumes.js";
 import { bindsData } from "../../model/volumes/unpinned-data.js";
 import { namesVolumes, volumeUses } from "../../model/volumes/volume-use.js";
@@ -156,12 +157,18 @@ export class VolumePlacement {
     return entry?.node !== undefined && this.refusalOn(task, entry) === undefined;
   }
 
-  /** Returns why a node does not take a task, in the words of its filter; undefined when it does. */
-  refusalOn(task: Task, entry: NodeEntry): string | undefined {
+  /** Returns why a node does not take a task; undefined when it does. */
+  refusalOn(task: Task, entry: NodeEntry): Objection | undefined {
     const { filters, rules } = this.#factsOf(task);
     const tasks = this.#state.replicasOn(rules.serviceId, entry.index);
     const verdict = filters.verdict(entry, tasks, rules.maxReplicas);
-    return verdict === ACCEPTED ? undefined : FILTERS[verdict]!.explain(1).replace(/ (?:on|by) 1 node$|^1 node /, "");
+    return verdict === ACCEPTED ? undefined : { kind: FILTERS[verdict]!.name };
+  }
+
+  /** As {@link refusalOn}, in words. */
+  refusalText(task: Task, entry: NodeEntry): string | undefined {
+    const refusal = this.refusalOn(task, entry);
+    return refusal && writeObjection(refusal);
   }
 
   /** Places a task on a node, if that takes it. */
@@ -224,7 +231,7 @@ export class VolumePlacement {
     const nodeId = nodeIds[0]!;
     const entry = this.#state.entry(nodeId);
     const nodeName = pin.nodeName || (pin.copies.find((copy) => copy.nodeId === nodeId)?.nodeName ?? nodeId);
-    const refusal = (entry?.node && this.refusalOn(task, entry)) ?? "";
+    const refusal = entry?.node && this.refusalOn(task, entry);
     return strandedReason(pin.name, nodeName, entry?.node, refusal, TARGETS.all(this.#read).length > 0);
   }
 

@@ -8,6 +8,7 @@ import { nodeName } from "../nodes/node-name.js";
 import { isReadinessError, readinessOf } from "../readiness/readiness.js";
 import { isJob, wantedTasks } from "../service-spec.js";
 import { ownerName, ownerTaskId } from "../sidecars.js";
+import { MAY_BE_AWAY } from "../status/update-report.js";
 import { hasEnded, isWanted, stateOf } from "../task-states.js";
 import { groupOf, hasBudget, statedBudget } from "./members.js";
 
@@ -30,8 +31,6 @@ export interface Member {
   readonly absence: string | undefined;
 }
 
-/** Clients know a wait for the budget by these words, so they must not change. */
-export const MAY_BE_AWAY = "may be away at a time";
 const MAX_NAMED = 3;
 
 /** Returns the services that share a service's budget, itself included; none if it has no budget. */

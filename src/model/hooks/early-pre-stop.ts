@@ -5,13 +5,13 @@
  */
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Annotations } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { PRE_STOP_FOR_LABEL, taskLabel } from "../labels/task-label.js";
+import { PRE_STOP_FOR_LABEL } from "../labels/task-label.js";
 import { withoutOutput } from "../status/program-output.js";
+import { readUpdate } from "../status/update-report.js";
 
 export const PRE_STOP_FAILURE_LABEL = "tswarm.update.on-pre-stop-failure";
 
 const SUCCESS = "ready to stop";
-const NOT_HANDED_OVER = " has not handed over, and keeps running: ";
 
 export function pausesOnPreStop(service: Annotations | undefined): boolean {
   return service?.labels[PRE_STOP_FAILURE_LABEL] === "pause";
@@ -36,13 +36,9 @@ export function answeredFailure({ status }: Task, request: string): string | und
   return answer === SUCCESS ? "" : answer;
 }
 
-export function pauseMessage(task: Task, failure: string): string {
-  return `update paused because ${taskLabel(task)}${NOT_HANDED_OVER}${failure}`;
-}
-
 /** Whether the update may succeed without a change of the service. */
 export function isPausedByPreStop({ updateStatus }: Service): boolean {
-  return updateStatus?.message.includes(NOT_HANDED_OVER) ?? false;
+  return readUpdate(updateStatus).cause?.kind === "not-handed-over";
 }
 
 function addressee(request: string): string {

@@ -7,13 +7,12 @@ import { attempt } from "../../async/attempt.js";
 import { imageProblem, parseImage } from "../images/image-reference.js";
 import { internalLabel, type Label, serviceLabel } from "../labels/label.js";
 import { isJob } from "../service-spec.js";
+import { hasFailedAtStep, readUpdate } from "../status/update-report.js";
 import { splitWords } from "../text/split-words.js";
 
 export const PRE_START_LABEL = "tswarm.pre-start";
 /** The label of the job that runs a service's steps. Its value is the id of that service. */
 export const PRE_START_OF_LABEL = "tswarm.pre-start.of";
-/** While steps hold an update back, the message of its status begins with these words. */
-export const PRE_START_MESSAGE = "pre-start step";
 export const MAX_PRE_START_STEPS = 16;
 
 export const PRE_START_LABELS: readonly Label[] = [
@@ -62,11 +61,11 @@ export function whyStepsAreSkipped(spec: ServiceSpec | undefined): string | unde
 
 /** Returns what the status of a service says about the step that its update waits for; undefined when it waits for none. */
 export function awaitedStep({ updateStatus }: Service): string | undefined {
-  return updateStatus?.message.startsWith(PRE_START_MESSAGE) ? updateStatus.message : undefined;
+  return readUpdate(updateStatus).step === undefined ? undefined : updateStatus!.message;
 }
 
 export function isPausedByStep({ updateStatus }: Service): boolean {
-  return updateStatus?.state === UpdateState.PAUSED && updateStatus.message.includes(PRE_START_MESSAGE);
+  return updateStatus?.state === UpdateState.PAUSED && hasFailedAtStep(readUpdate(updateStatus));
 }
 
 /** Returns the value of the label. */

@@ -3,11 +3,8 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import type { HttpTarget } from "../../api/generated/tswarm/v1/ingress.js";
 import { readinessOf } from "../readiness/readiness.js";
 import { portNoteOf } from "../status/port-notes.js";
+import { NO_CONNECTIONS, readUpdate } from "../status/update-report.js";
 import { lacksTarget, portNumbers, taskTarget } from "./http-targets.js";
-
-/** Clients know by these words in the status of an update that the leader waits, so they must not change. */
-const WAITING = "; waiting, because ";
-export const NO_CONNECTIONS = "accepts no connections on its routed port";
 
 /** @param wanted the service's target. A task that has all of its ports is not judged by those of routes that are gone */
 export function silentRoutedPorts(task: Task, wanted: HttpTarget | undefined): readonly number[] {
@@ -20,25 +17,21 @@ export function silentRoutedPorts(task: Task, wanted: HttpTarget | undefined): r
 
 /** Completes "the task …"; undefined when its routed ports accept connections, or it does not run. */
 export function silentRouteText(task: Task, wanted: HttpTarget | undefined): string | undefined {
+  const text = silentPortsText(task, wanted);
+  return text && `${NO_CONNECTIONS} ${text}`;
+}
+
+/** Names those ports, and what the task does instead. */
+export function silentPortsText(task: Task, wanted: HttpTarget | undefined): string | undefined {
   const ports = silentRoutedPorts(task, wanted);
   if (ports.length === 0) return undefined;
   const { listening, loopback } = portNoteOf(task)!;
   const isAmong = (bound: readonly string[]) => ports.some((port) => bound.includes(`${port}/tcp`));
-  const text = `${NO_CONNECTIONS} ${ports.join(", ")}`;
+  const text = ports.join(", ");
   if (isAmong(loopback) || isAmong(listening)) return `${text}: it has to listen on 0.0.0.0`;
   return listening.length > 0 ? `${text}, only on ${listening.join(", ")}` : `${text} yet`;
 }
 
-/** Returns the message of an update in progress. @param blocker the task that it waits for, and why; undefined when there is none */
-export function withRouteWait(message: string, blocker: string | undefined): string {
-  return message.split(WAITING)[0] + (blocker === undefined ? "" : WAITING + blocker);
-}
-
-/** Returns what the service's update waits for, in the words of the leader. */
-export function updateBlocker({ updateStatus }: Service): string | undefined {
-  return updateStatus?.message.split(WAITING)[1];
-}
-
-export function waitsForRoute(service: Service): boolean {
-  return updateBlocker(service)?.includes(NO_CONNECTIONS) ?? false;
+export function waitsForRoute({ updateStatus }: Service): boolean {
+  return readUpdate(updateStatus).wait?.kind === "route";
 }

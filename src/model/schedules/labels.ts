@@ -3,6 +3,7 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { durationOf } from "../../api/time.js";
 import { isJob } from "../service-spec.js";
+import { readUpdate } from "../status/update-report.js";
 import { formatDuration } from "../text/duration.js";
 
 export const SCHEDULE_LABEL = "tswarm.schedule";
@@ -37,13 +38,15 @@ export function hasSchedule(spec: ServiceSpec | undefined): boolean {
   return isJob(spec) && spec?.annotations?.labels[SCHEDULE_LABEL] !== undefined;
 }
 
-/** The messages of the update status of a service that has tasks only for its runs. Clients recognize such services by them, so they must not change. */
-export const ON_SCHEDULE = "runs on its schedule";
-export const OFF_SCHEDULE = "has no schedule, and does not run until its next update";
-
 /** Whether a service has a schedule that the cluster has taken on, by its own labels or by swarm-cronjob's. */
 export function runsOnSchedule({ updateStatus }: Pick<Service, "updateStatus">): boolean {
-  return updateStatus?.message === ON_SCHEDULE;
+  return readUpdate(updateStatus).kind === "on-schedule";
+}
+
+/** Whether the status of a service says that it has tasks only for its runs. */
+export function hasScheduleStatus({ updateStatus }: Pick<Service, "updateStatus">): boolean {
+  const kind = updateStatus && readUpdate(updateStatus).kind;
+  return kind === "on-schedule" || kind === "off-schedule";
 }
 
 /**
@@ -51,7 +54,7 @@ export function runsOnSchedule({ updateStatus }: Pick<Service, "updateStatus">):
  * and a service that is scheduled by the labels of swarm-cronjob.
  */
 export function isScheduled({ spec, previousSpec, jobStatus, updateStatus }: Service): boolean {
-  if (updateStatus?.message === ON_SCHEDULE || updateStatus?.message === OFF_SCHEDULE) return true;
+  if (hasScheduleStatus({ updateStatus })) return true;
   // A rollback has its own status for a moment.
   return isJob(spec) ? hasSchedule(spec) || hasSchedule(previousSpec) : jobStatus !== undefined;
 }

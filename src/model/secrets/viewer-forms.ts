@@ -16,6 +16,7 @@ import { BACKUP_LABEL } from "../backups/labels.js";
 import { isHookLabel, readableHooks, writeHooks } from "../hooks/lifecycle-hooks.js";
 import { PRE_START_LABEL, PreStartError, readPreStart, writePreStart } from "../hooks/pre-start.js";
 import { isSecretHeader } from "../ingress/http-settings.js";
+import { readUpdate, writeUpdate } from "../status/update-report.js";
 import { volumeKind } from "../volumes/volume-use.js";
 import { processRuntime, readWorkload } from "../workload.js";
 import { errorWithoutValues, HIDDEN, stepValues, withoutValues } from "./hidden-values.js";
@@ -36,7 +37,10 @@ export function viewerService(service: Service): Service {
     ...service,
     spec: spec && viewerSpec(spec),
     previousSpec: previousSpec && viewerSpec(previousSpec),
-    updateStatus: updateStatus && { ...updateStatus, message: cleaned(updateStatus.message) },
+    updateStatus: updateStatus && {
+      ...updateStatus,
+      message: writeUpdate(readUpdate(updateStatus), { quote: cleaned }),
+    },
   }));
 }
 

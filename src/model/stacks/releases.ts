@@ -12,8 +12,6 @@ const KEPT_CONVERGED = 2;
 /** This many of the newest releases are listed, and the kept ones. */
 const LISTED_RELEASES = 20;
 export const MAX_RELEASE_MESSAGE = 200;
-/** Begins the update status of a service that returns to a release. */
-export const RELEASE_ROLLBACK = "manually requested rollback to release";
 export const EMPTY_VOLUMES_FLAG = "--allow-empty-volumes";
 /** SwarmKit's request for a rollback has no field for that flag, so it is a label of the request's unused specification. */
 export const EMPTY_VOLUMES_MARK = "tswarm-allow-empty-volumes";

@@ -7,17 +7,16 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import { openedRoute, withAccessRulesOf } from "../ingress/route-opening.js";
 import { PUBLISH_LABEL } from "../ports/publish-label.js";
 import { labelAgainstOpening } from "../ports/publish-opening.js";
+import type { RollbackNotes } from "../status/update-report.js";
 import { lossText, lostProtections, type NetworkLookUp } from "./protections.js";
 
-const KEEPS = "; access stays restricted by ";
-const KEPT_NOTE = new RegExp(`${KEEPS}[^;]*`);
 const MAX_NAMED_LABELS = 5;
 
 export interface SafeRollback {
   /** Undefined when no rollback can keep the restrictions. */
   readonly spec: ServiceSpec | undefined;
-  /** Follows the status of the update: what is kept or lost, or why there is no rollback. It is empty for a plain rollback. */
-  readonly note: string;
+  /** What is kept or lost, or why there is no rollback. A plain rollback has none of them. */
+  readonly notes: RollbackNotes;
 }
 
 /**
@@ -30,14 +29,14 @@ export function safeRollback(
   isOnNodeNetwork = false,
   networkOf?: NetworkLookUp,
 ): SafeRollback {
-  const refuse = (what: string) => ({
+  const refuse = (text: string): SafeRollback => ({
     spec: undefined,
-    note: `; it is not rolled back automatically, because that would open ${what} again`,
+    notes: { obstacle: { kind: "would-open", text } },
   });
   const losses = lostProtections(failed, previous, networkOf);
   const opens = losses.find((loss) => loss.opens)?.opens;
   if (opens) return refuse(opens);
-  const lost = losses.length > 0 ? `; it loses ${lossText(losses)} again` : "";
+  const lost = losses.length > 0 ? lossText(losses) : undefined;
   const [tried = {}, before = {}] = [failed, previous].map((spec) => spec?.annotations?.labels);
   const ofPorts = labelAgainstOpening(failed, previous);
   if (ofPorts !== undefined && isOnNodeNetwork) return refuse("a restricted port");
@@ -46,15 +45,10 @@ export function safeRollback(
   if (!ofRoutes) return refuse(opened!);
   const labels: Record<string, string> = { ...ofRoutes, ...(ofPorts !== undefined && { [PUBLISH_LABEL]: ofPorts }) };
   const kept = Object.keys({ ...before, ...labels }).filter((name) => labels[name] !== before[name]);
-  if (kept.length === 0) return { spec: previous, note: lost };
+  if (kept.length === 0) return { spec: previous, notes: { lost } };
   const names = kept.sort().slice(0, MAX_NAMED_LABELS).join(", ") + (kept.length > MAX_NAMED_LABELS ? ", …" : "");
   return {
     spec: { ...previous, annotations: { ...previous.annotations!, labels } },
-    note: `${KEEPS}the update's ${kept.length > 1 ? "labels" : "label"} ${names}${lost}`,
+    notes: { kept: `${kept.length > 1 ? "labels" : "label"} ${names}`, lost },
   };
-}
-
-/** Returns the note on kept restrictions in the status of a rollback; empty when it has none. */
-export function keptNoteIn(message: string): string {
-  return KEPT_NOTE.exec(message)?.[0] ?? "";
 }

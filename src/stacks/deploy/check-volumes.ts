@@ -6,7 +6,7 @@ import { listNodes } from "../../client/objects.js";
 import { type CheckOptions, volumeWarnings } from "../../client/volumes/check-service.js";
 import { listPins } from "../../client/volumes/pins.js";
 import { openingWarnings } from "../../model/ports/publish-opening.js";
-import { PHRASE } from "../../model/status/sentences.js";
+import { readForeseenRefusal } from "../../model/status/refusal.js";
 import { slotUser, volumeUses } from "../../model/volumes/volume-use.js";
 import { processRuntime, readWorkload } from "../../model/workload.js";
 import { type LiveObjects, stackOf } from "./live-stack.js";
@@ -36,7 +36,8 @@ export async function checkVolumes(
     const named = (text: string) => `service ${service.name}: ${text}`;
     // The leader sees one service at a time, and names only two of its volumes.
     const isNews = (text: string) =>
-      !text.includes(PHRASE.volumesApart) || !splits.some(({ services }) => services.includes(service.name));
+      readForeseenRefusal(text)?.hold?.kind !== "split" ||
+      !splits.some(({ services }) => services.includes(service.name));
     try {
       const change = { current: service.live, spec: specToCheck(service, plan, live), stopped };
       const ofPorts = openingWarnings(service.live?.spec, service.wanted.spec);

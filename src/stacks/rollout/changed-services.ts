@@ -53,7 +53,7 @@ export function removedError(name: string): ClientError {
  * @throws ClientError
  */
 function checkNotWider(before: Service, present: Service, spec?: ServiceSpec): void {
-  const isWider = (other: ServiceSpec): boolean => safeRollback(present.spec, other).note !== "";
+  const isWider = (other: ServiceSpec): boolean => Object.values(safeRollback(present.spec, other).notes).some(Boolean);
   if (!isWider(before.spec!) || (spec && !isWider(spec))) return;
   throw new ClientError(
     `access to service ${serviceName(present)} was restricted after this deployment was planned, and would open again: add that restriction to the files, and deploy again`,

@@ -10,6 +10,7 @@ import {
 import { ClientError } from "../../client/failure.js";
 import { wouldRunAgain } from "../../model/stacks/runs-once.js";
 import { isStopped } from "../../model/stacks/stopped-service.js";
+import { notesText } from "../../model/status/update-report.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { lastConverged, previousVersion } from "../../model/updates/last-converged.js";
 import { safeRollback } from "../../model/updates/safe-rollback.js";
@@ -92,9 +93,10 @@ export function planUndo(
       notes.push(keptMigration(name));
       return [];
     }
-    const { spec, note } = isHandover
-      ? { spec: earlier, note: "" }
+    const { spec, notes: said } = isHandover
+      ? { spec: earlier, notes: {} }
       : safeRollback(before.spec, earlier, false, networkOf);
+    const note = notesText(said);
     const text = `service ${name}${note.replace(/^;/, ":")}`;
     if (!spec) throw new ClientError(text);
     if (note !== "") notes.push(text);

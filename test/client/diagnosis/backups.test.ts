@@ -178,7 +178,7 @@ test("a service that is stopped for the final pass has no problem, until that ta
 test("a volume on a lost node is restored, if it has a backup", (t) => {
   const down = node("h2", DOWN);
   const lost = (holder: Node | undefined, fields: Partial<BackupStatus> = {}) => {
-    const waiting = pending(DB, strandedReason("data", "h2", holder, ""));
+    const waiting = pending(DB, strandedReason("data", "h2", holder, undefined));
     return lines({ ...cluster([status(fields)], waiting, holder ? [H1, holder] : [H1]), pins: undefined }).join("\n");
   };
   t.regex(

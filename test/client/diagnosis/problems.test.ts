@@ -263,7 +263,7 @@ const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> =
   "a volume on a dead node": [
     having(
       WEB,
-      (of) => [task(of, { on: "h2", created: 900 }), pending(of, strandedReason("data", "h2", H2_DOWN, ""))],
+      (of) => [task(of, { on: "h2", created: 900 }), pending(of, strandedReason("data", "h2", H2_DOWN, undefined))],
       {
         nodes: [H1, H2_DOWN],
       },
@@ -271,11 +271,11 @@ const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> =
     /^error h2 \| the node is down, and web lacks replicas \| .* service web waits for its volume data, .* \| ssh 192.0.2.1 systemctl status tswarmd$/,
   ],
   "a volume on a drained node": [
-    having(WEB, (of) => pending(of, strandedReason("data", "h2", H2_DRAINED, "")), { nodes: [H1, H2_DRAINED] }),
+    having(WEB, (of) => pending(of, strandedReason("data", "h2", H2_DRAINED, undefined)), { nodes: [H1, H2_DRAINED] }),
     /^error web .* volume data is on node h2, which is drained.* --move-volumes h2$/,
   ],
   "a volume on a removed node": [
-    having(WEB, (of) => pending(of, strandedReason("data", "h2", undefined, ""))),
+    having(WEB, (of) => pending(of, strandedReason("data", "h2", undefined, undefined))),
     /which was removed.* \| tsctl volume inspect data$/,
   ],
   "a replica that fits nowhere since its node died": [
@@ -407,7 +407,7 @@ test("a stopped engine is the problem of a service whose container it should sto
 
 test("a volume behind a stopped engine is neither to be moved nor released", (t) => {
   const stopped = node("h1", {}, NO_ENGINE);
-  const reason = strandedReason("data", "h1", stopped, "missing plugin");
+  const reason = strandedReason("data", "h1", stopped, { kind: "plugins" });
   const text = lines(having(WEB, (of) => pending(of, reason), { nodes: [stopped] })).join("\n");
   t.regex(reason, /volume data is on node h1, which runs no containers: the Docker Engine/);
   t.notRegex(reason + text, /volume (move|release)/);

@@ -8,7 +8,7 @@ import { ListPinsResponse } from "../../../src/api/generated/tswarm/v1/volume_pi
 import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
 import { STRATEGY_LABEL } from "../../../src/model/labels/spec-labels.js";
-import { COLD_START_REASON } from "../../../src/model/nodes/cold-start.js";
+import { writeRefusal } from "../../../src/model/status/refusal.js";
 import { volumeUses } from "../../../src/model/volumes/volume-use.js";
 import { DOWN, idOf, NOW_MS, node, pending, service, type TaskSpecFields, task } from "./sample-cluster.js";
 
@@ -108,6 +108,10 @@ for (const [name, fine] of Object.entries(FINE)) {
 
 test("a task that waits for its node after a cold start is no problem of its own", (t) => {
   const web = service("web");
-  const snapshot = snapshotOf({ nodes: [node("h1")], services: [web], tasks: [pending(web, COLD_START_REASON)] });
+  const snapshot = snapshotOf({
+    nodes: [node("h1")],
+    services: [web],
+    tasks: [pending(web, writeRefusal({ kind: "cold-start" }))],
+  });
   t.deepEqual(findProblems(snapshot, NOW_MS), []);
 });

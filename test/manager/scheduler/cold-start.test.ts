@@ -3,8 +3,8 @@ import test, { type ExecutionContext } from "ava";
 import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { isWanted, statusAt } from "../../../src/manager/task-life.js";
-import { COLD_START_REASON } from "../../../src/model/nodes/cold-start.js";
 import { OUTSIDE_ENDS } from "../../../src/model/status/failure-reasons.js";
+import { readRefusal } from "../../../src/model/status/refusal.js";
 import { SchedulerWorld } from "./world.js";
 
 const HOSTS = ["a", "b", "c"];
@@ -75,7 +75,7 @@ test("the first replica starts at once, and the others on their nodes as those r
   await world.pass(120_000);
   await boot("a");
   t.is(placed(), "--a");
-  t.is(world.tasks().filter(({ status }) => status?.err === COLD_START_REASON).length, 2);
+  t.is(world.tasks().filter(({ status }) => readRefusal(status?.err).kind === "cold-start").length, 2);
   await world.pass(10_000);
   await boot("b");
   t.is(placed(), "-ab");

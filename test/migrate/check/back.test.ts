@@ -15,7 +15,7 @@ import {
 } from "../../../src/migrate/move/object-digests.js";
 import { needsAssessment, reversalFindings } from "../../../src/migrate/move/prepare.js";
 import type { Survey } from "../../../src/migrate/survey.js";
-import { ON_SCHEDULE } from "../../../src/model/schedules/labels.js";
+import { writeUpdate } from "../../../src/model/status/update-report.js";
 import { JOB, lines, pinned, survey, TSWARM_HOSTS, type Workload } from "../surveys.js";
 
 const NOTHING = /^$/;
@@ -41,7 +41,9 @@ const RESTRICTED = {
   labels: { "tswarm.publish-on": "127.0.0.1:5432" },
   spec: { endpoint: { ports: [{ publishedPort: 5432, targetPort: 5432 }] } },
 };
-const CRONJOB = { service: { updateStatus: UpdateStatus.fromPartial({ message: ON_SCHEDULE }) } };
+const CRONJOB = {
+  service: { updateStatus: UpdateStatus.fromPartial({ message: writeUpdate({ kind: "on-schedule" }) }) },
+};
 const ROUTE = /^refusal service db: .*tswarm.http.host/;
 const PORT = /^refusal service db: .*tswarm.publish-on[^\n]*$/;
 const INGRESS = /^refusal cluster: .*"tsctl ingress disable"[^\n]*$/;

@@ -1,6 +1,7 @@
 /** Tests which changes of a specification lose a protection, and what an automatic rollback does about it. */
 import test from "ava";
 import { stoppedSpec } from "../../../src/model/stacks/stopped-service.js";
+import { notesText } from "../../../src/model/status/update-report.js";
 import { safeRollback } from "../../../src/model/updates/safe-rollback.js";
 import { shop } from "../../stacks/deploy/shop.js";
 
@@ -31,8 +32,8 @@ for (const [from, to, outcome] of CASES) {
     const [failed, previous] = stacks.map(({ services }) => services.find(({ name }) => name === "app")!.spec);
     const networkOf = (name: string) =>
       stacks.flatMap(({ networks }) => networks).find(({ annotations }) => annotations?.name === name);
-    const { spec, note } = safeRollback(failed, previous!, false, networkOf);
-    t.is(spec ? (note === "" ? "is plain" : "says so") : "pauses", outcome);
-    t.is(safeRollback(failed, stoppedSpec(failed!), false, networkOf).note, "", "a handover loses nothing");
+    const { spec, notes } = safeRollback(failed, previous!, false, networkOf);
+    t.is(spec ? (notesText(notes) === "" ? "is plain" : "says so") : "pauses", outcome);
+    t.is(notesText(safeRollback(failed, stoppedSpec(failed!), false, networkOf).notes), "", "a handover loses nothing");
   });
 }

@@ -3,7 +3,8 @@ import { Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.j
 import { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { CheckChangesResponse } from "../../../src/api/generated/tswarm/v1/planner.js";
 import { warningsIn } from "../../../src/client/route-warnings.js";
-import { keptNoteIn, safeRollback } from "../../../src/model/updates/safe-rollback.js";
+import { notesText, readUpdate } from "../../../src/model/status/update-report.js";
+import { safeRollback } from "../../../src/model/updates/safe-rollback.js";
 
 /** @param text labels as "KEY=VALUE KEY=VALUE", those of routes without their prefix */
 function spec(text: string, ports: readonly number[] = [5432, 8080]): ServiceSpec {
@@ -71,19 +72,20 @@ for (const [name, [previous, failed, restored]] of Object.entries(CASES)) {
   test(`the automatic rollback of ${name}`, (t) => {
     const rollback = safeRollback(spec(failed), spec(previous));
     t.deepEqual(rollback.spec, restored === undefined ? undefined : spec(restored));
-    t.is(rollback.note === "", restored === previous);
+    t.is(notesText(rollback.notes) === "", restored === previous);
   });
 }
 
 test("a port keeps its address when its number is rolled back, but not on the host's network", (t) => {
   const failed = spec("publish-on=127.0.0.1:6432", [6432]);
-  const { spec: restored, note } = safeRollback(failed, spec(""));
+  const { spec: restored, notes } = safeRollback(failed, spec(""));
+  const note = notesText(notes);
   t.deepEqual(restored, spec("publish-on=127.0.0.1:5432/tcp"));
   t.is(note, "; access stays restricted by the update's label tswarm.publish-on");
-  t.is(keptNoteIn(`update rolled back${note}; waiting, because of a task`), note);
+  t.is(readUpdate({ message: `update rolled back at once${note}; waiting, because of a task` }).kept, notes.kept);
   t.deepEqual(safeRollback(failed, spec(""), true), {
     spec: undefined,
-    note: "; it is not rolled back automatically, because that would open a restricted port again",
+    notes: { obstacle: { kind: "would-open", text: "a restricted port" } },
   });
 });
 

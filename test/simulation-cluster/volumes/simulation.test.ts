@@ -9,7 +9,7 @@ import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.j
 import { VolumeMove_Phase as Phase, VolumeMove, VolumePin } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
 import { timestampOf } from "../../../src/api/time.js";
 import { MOVES, PINS } from "../../../src/manager/volumes/records.js";
-import { says } from "../../../src/model/status/sentences.js";
+import { readRefusal } from "../../../src/model/status/refusal.js";
 import { rounds } from "../../soak.js";
 import type { ClusterAction } from "../cluster-actions.js";
 import { simulateClusterAndReport } from "../cluster-report.js";
@@ -70,7 +70,7 @@ const PLANTED: Readonly<Record<string, { readonly planted: PlantedInCluster; rea
       write: (kind, object) =>
         kind === "task" &&
         (object as Task).desiredState === TaskState.READY &&
-        says((object as Task).status?.message, "waitsForTask")
+        readRefusal((object as Task).status?.message).hold?.taskId !== undefined
           ? { ...object, desiredState: TaskState.RUNNING }
           : object,
     },
