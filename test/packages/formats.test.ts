@@ -3,7 +3,10 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
+import { sha256 } from "../../src/packages/checksums.js";
 import { COMPRESSIONS, gzip } from "../../src/packages/compress.js";
+import { fileEntry, MODES } from "../../src/packages/layout.js";
+import { writeTar } from "../../src/packages/tar.js";
 import { compareVersions, INSTALLED_VERSION_SCRIPT, versionOf } from "../../src/packages/version.js";
 import { seededContent } from "../chance.js";
 import { temporaryDirectory } from "../temporary-directory.js";
@@ -35,6 +38,19 @@ test("tar reads the archive", async (t) => {
   output("tar", "-xf", path, "-C", folder);
   t.is(output(join(folder, "tswarm-1.2.3-1-linux-amd64/root/usr/bin/tsctl")), "it runs\n");
   t.regex(output("tar", "-tvf", path), /^-rwxr-xr-x root\/root .* 2023-11-1\d .*-amd64\/install\.sh$/m);
+});
+
+test("the same files give the same archive as in earlier releases", (t) => {
+  const entries = [
+    fileEntry(".", "", MODES.folder),
+    fileEntry("./empty", ""),
+    fileEntry("./café", "x".repeat(512), MODES.program),
+    fileEntry("./link", "../target", MODES.link),
+    fileEntry("n".repeat(100), "fits"),
+    fileEntry("n".repeat(100), "", MODES.folder),
+    fileEntry(LONG_PATH, "x".repeat(513)),
+  ];
+  t.is(sha256(writeTar(entries, 1_700_000_000)), "8c0b7563cd3c942e359f6ff97055dc106c31434d8559ecf375fa3bd32d779e82");
 });
 
 test("pieces that were compressed in parallel are one stream for gzip", async (t) => {
