@@ -342,6 +342,15 @@ groups:
           summary: The backup of the cluster's state to {{ $labels.target }} has failed or is overdue
           command: tsctl backup-target inspect {{ $labels.target }}
 
+      - alert: TswarmBackupsKeepFailing
+        expr: max by (job, target) (tswarm_backup_keeps_failing) == 1
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: Backups to target {{ $labels.target }} keep failing
+          command: tsctl backup ls
+
   - name: tswarm-managers
     rules:
       # A manager whose host is down reports nothing, so it counts as one without quorum.

@@ -7,6 +7,7 @@ import {
 import { Consistency, type Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import { compareTimes, timestampMs, utcText } from "../../api/time.js";
 import { type BackupState, backupState, damageText, hasRunEnded, shrinkageText } from "../../model/backups/health.js";
+import { BACKUP_LABEL, NO_SCHEDULE } from "../../model/backups/labels.js";
 import { tsctl } from "../diagnosis/wording.js";
 import type { KnownVolume } from "../volumes/volume-states.js";
 
@@ -76,12 +77,22 @@ export function backupFault(status: BackupStatus): BackupFault | undefined {
   const kept = last ? `the last backup is from ${utcText(timestampMs(last.time))}` : "there is no backup yet";
   const inspect = volume === "" ? tsctl("backup-target inspect", target) : tsctl("volume inspect", volume);
   const command = backupCommand(status) + targetFlag(status);
-  const sinceMs = timestampMs(run?.since) || undefined;
+  // Of several failures, only the time of the last is known.
+  const sinceMs = (!status.keepsFailing && timestampMs(run?.since)) || undefined;
   if (state === "invalid") {
     return { kind: state, summary: "it is not backed up", cause: status.problem, command: inspect, sinceMs: undefined };
   }
   if (state === "failed") {
-    return { kind: state, summary: "its backup has failed", cause: `${run?.error}; ${kept}`, command, sinceMs };
+    const summary = status.keepsFailing ? "its backups keep failing" : "its backup has failed";
+    return { kind: state, summary, cause: `${run?.error}; ${kept}`, command, sinceMs };
+  }
+  if (state === "overdue" && schedule === "") {
+    const advice =
+      volume === ""
+        ? `set one with "${tsctl("backup-target update --cluster-schedule '0 4 * * *'", target)}"`
+        : `set the label ${BACKUP_LABEL.schedule}, to "${NO_SCHEDULE}" if the data needs no backup`;
+    const cause = `${kept}, and there is no schedule: ${advice}`;
+    return { kind: state, summary: "its backup is overdue", cause, command, sinceMs: undefined };
   }
   if (state === "overdue") {
     const running = run && !hasRunEnded(run) ? `; a run began at ${utcText(timestampMs(run.started))}` : "";

@@ -33,8 +33,8 @@ export function backupProblems(snapshot: ClusterSnapshot, nowMs: number): readon
   for (const status of snapshot.backups?.statuses ?? []) {
     const problem = problemOf(snapshot, status, nowMs);
     if (!problem) continue;
-    const key =
-      status.volume === "" ? problem.key : `backup/${status.target}/${backupFault(status)?.kind ?? problem.kind}`;
+    const fault = `${backupFault(status)?.kind ?? problem.kind}${status.keepsFailing ? "/error" : ""}`;
+    const key = status.volume === "" ? problem.key : `backup/${status.target}/${fault}`;
     getOrAdd(alike, key, () => []).push(problem);
   }
   const ofStatuses = [...alike].flatMap(([key, problems]): Problem | readonly Problem[] => {
@@ -99,13 +99,14 @@ function problemOf(snapshot: ClusterSnapshot, status: BackupStatus, nowMs: numbe
   const fault = backupFault({ ...status, run: run && { ...run, error: text } });
   if (!fault) return undefined;
   const { kind, command, sinceMs } = fault;
-  const summary = volume === "" ? `${OF_CLUSTER[kind] ?? fault.summary} (target ${target})` : fault.summary;
+  const ofCluster = status.keepsFailing ? "backups of the cluster's state keep failing" : OF_CLUSTER[kind];
+  const summary = volume === "" ? `${ofCluster ?? fault.summary} (target ${target})` : fault.summary;
   const cause = readable(snapshot, fault.cause);
   const dependsOn = volume === "" ? [] : nodesNamedIn(snapshot, cause);
   return {
     ...about,
     kind: "backup-fault",
-    severity: "warning",
+    severity: status.keepsFailing ? "error" : "warning",
     summary,
     cause,
     output: kind === "failed" ? output : undefined,

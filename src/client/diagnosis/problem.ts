@@ -17,7 +17,7 @@ export interface Problem {
   readonly key: string;
   /** The key under which an earlier release may have sent it. */
   readonly formerKey?: string;
-  /** An error means that something does not serve. */
+  /** An error means that something does not serve, or that backups keep failing. */
   readonly severity: "error" | "warning";
   readonly subject: Subject;
   /** The other services and nodes that suffer from it. They have no problem of their own for that. */

@@ -28,12 +28,19 @@ const STATES: Readonly<Record<BackupState, Status>> = {
   shrunk: { tone: "warning", text: "Shrunk" },
   unloadable: { tone: "warning", text: "Unloadable" },
 };
+const OLD: Status = { tone: "idle", text: "Old" };
+
+/** Tells whether the last backup is old, and no newer one is expected on its target. */
+export function isRetired(status: BackupStatus): boolean {
+  return status.isOld === true && backupState(status) === "ok";
+}
 
 export function backupRow(status: BackupStatus): BackupRow {
   const fault = backupFault(status);
+  const shown = isRetired(status) ? OLD : STATES[backupState(status)];
   return {
     target: status.target,
-    status: STATES[backupState(status)],
+    status: status.keepsFailing ? { ...shown, tone: "error" } : shown,
     lastMs: timestampMs(status.last?.time) || undefined,
     nextMs: timestampMs(status.next) || undefined,
     problem: fault ? cut(`${fault.summary}: ${fault.cause}`) : "",

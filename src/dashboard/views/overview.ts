@@ -6,7 +6,7 @@ import {
 import { gapsOf } from "../../client/diagnosis/gaps.js";
 import { byName } from "../../client/objects.js";
 import type { Route } from "../protocol.js";
-import { isBackedUp } from "./backups.js";
+import { isBackedUp, isRetired } from "./backups.js";
 import { recentEventsPart } from "./history.js";
 import { mapPage, type Page, pageOf } from "./paging.js";
 import { type Assessment, assess, type ProblemRow, problemRow } from "./problems.js";
@@ -40,7 +40,7 @@ export interface OverviewData {
   readonly tasks: Share;
   readonly nodes: Share;
   readonly managers: Share;
-  /** The volumes and targets that have backups or a schedule for them. */
+  /** The volumes and targets that have backups or a schedule for them, unless the backups are old and no more are expected. */
   readonly backups: Share;
   readonly rollouts: readonly ServiceRow[];
   readonly stacks: readonly StackOverview[];
@@ -70,7 +70,7 @@ export function overviewData(assessment: Assessment, route: Route): OverviewData
     },
     nodes: shareOf(nodes, ({ status }) => status?.state === NodeState.READY),
     managers: shareOf(managers, ({ reachability }) => reachability === Reachability.REACHABLE),
-    backups: shareOf(assessment.snapshot.backups?.statuses ?? [], isBackedUp),
+    backups: shareOf(assessment.snapshot.backups?.statuses.filter((one) => !isRetired(one)) ?? [], isBackedUp),
     rollouts: services
       .filter(({ rollout }) => rollout)
       .sort((a, b) => byName(a.name, b.name))

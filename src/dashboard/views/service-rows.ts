@@ -91,7 +91,7 @@ export function serviceRow({ snapshot, problemsById }: Assessment, service: Serv
   if (isLeaderless(snapshot)) return { ...row, status: seenStatus([...tasksAsSeen(snapshot, tasks).keys()]) };
   const problems = (problemsById.get(service.id) ?? []).filter(
     // Routes may be prepared while another proxy still serves them, and no task suffers from a missing backup.
-    (one) => one.kind !== "ingress-off" && (rulesOf(one).area !== "backups" || one.severity === "error"),
+    (one) => one.kind !== "ingress-off" && (rulesOf(one).area !== "backups" || one.kind === "backup-stuck"),
   );
   if (problems.length === 0 && row.ready < row.wanted && stoppedForBackup({ snapshot, service }) !== undefined) {
     return { ...row, status: { tone: "busy", text: "Backing up" } };

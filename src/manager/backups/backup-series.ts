@@ -14,6 +14,7 @@ export function addBackups(page: Exposition, { statuses }: BackupOverview): void
       labels,
     );
     page.add("tswarm_backup_overdue", isOverdue, labels);
+    page.add("tswarm_backup_keeps_failing", status.keepsFailing === true, labels);
     if (last) page.add("tswarm_backup_last_success_timestamp_seconds", timestampMs(last.time) / 1000, labels);
   }
 }

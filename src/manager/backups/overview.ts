@@ -5,49 +5,77 @@ import {
   type BackupRun,
   BackupStatus,
 } from "../../api/generated/tswarm/v1/backups.js";
-import { timestampMs, timestampOf } from "../../api/time.js";
+import { compareTimes, timestampMs, timestampOf } from "../../api/time.js";
+import { groupBy } from "../../async/get-or-add.js";
+import { hasBackupFailed } from "../../model/backups/health.js";
 import { BACKUP_LABEL, NO_SCHEDULE } from "../../model/backups/labels.js";
 import type { StoreReader } from "../../store/tables.js";
+import { isRehearsal } from "../state-restore.js";
 import { PINS } from "../volumes/records.js";
 import { withLoader } from "./dump-loader.js";
 import { volumePolicies } from "./policies.js";
 import { BACKUPS, newestRun, recordOf, subjectKey, TARGETS } from "./records.js";
 import { restorableVolumes } from "./restorable.js";
-import { isOverdue, type Now, nextRun } from "./schedule-plan.js";
+import { isLongOverdue, isOverdue, type Now, nextRun } from "./schedule-plan.js";
 import { type WantedSubject, wantedSubjects } from "./subjects.js";
 import { nextTimeMs, scheduleKey } from "./timetable.js";
+
+/** The age at which a backup without a schedule is old. One by hand or from cron every week is enough. */
+const OLD_MS = 8 * 24 * 3_600_000;
 
 /** Returns the answer of GetBackups. */
 export function backupOverview(read: StoreReader, now: Now): BackupOverview {
   const subjects = wantedSubjects(read);
   const wanted = new Set(subjects.map(subjectKey));
   const others = BACKUPS.all(read).filter((one) => !wanted.has(subjectKey(one)));
-  const statuses = [
+  const found = [
     ...subjects.map((subject) => scheduledStatus(subject, read, now)),
     ...others.flatMap((record) => unscheduledStatus(record, read)),
   ].map((status) => ({ ...withLoader(status, read), run: status.run && byHostClock(status.run, now) }));
+  const canBackUp = TARGETS.all(read).some((one) => !one.isReadOnly);
+  const inNeed = canBackUp ? volumesInNeed(read) : [];
+  const needed = new Set(canBackUp && !isRehearsal(read) ? ["", ...inNeed] : []);
+  const statuses = [...groupBy(found, ({ volume }) => volume)].flatMap(([volume, own]) =>
+    withAges(own, needed.has(volume), now.hostMs),
+  );
+  const known = new Set(
+    statuses.flatMap(({ volume, last, schedule, problem }) => (last || schedule || problem ? volume : [])),
+  );
   return {
     targets: [...TARGETS.all(read)].sort((a, b) => a.name.localeCompare(b.name)),
     statuses: statuses.sort((a, b) => a.volume.localeCompare(b.volume) || a.target.localeCompare(b.target)),
-    volumesWithoutBackups: TARGETS.all(read).every((one) => one.isReadOnly)
-      ? []
-      : volumesWithoutBackups(read, statuses),
+    volumesWithoutBackups: inNeed.filter((name) => !known.has(name)),
     restorable: { volumes: restorableVolumes(read, now.hostMs) },
   };
 }
 
-function volumesWithoutBackups(read: StoreReader, statuses: readonly BackupStatus[]): string[] {
-  const known = new Set(
-    statuses.flatMap(({ volume, last, schedule, problem }) => (last || schedule || problem ? volume : [])),
-  );
+/** Lists the pinned volumes in use, without those whose labels say that they need no backup. */
+function volumesInNeed(read: StoreReader): readonly string[] {
   const policies = volumePolicies(read);
   const isExempt = (name: string) => policies.get(name)?.labels[BACKUP_LABEL.schedule]?.trim() === NO_SCHEDULE;
   return PINS.all(read)
     .filter(
       ({ nodeId, hasData, serviceIds }) => nodeId !== "" && hasData && serviceIds.some((id) => read.get("service", id)),
     )
-    .flatMap(({ name }) => (known.has(name) || isExempt(name) ? [] : name))
+    .flatMap(({ name }) => (isExempt(name) ? [] : name))
     .sort();
+}
+
+/**
+ * Judges the backups that no schedule renews by their age.
+ * @param statuses those of one volume, or of the cluster's state, on all targets
+ */
+function withAges(statuses: readonly BackupStatus[], isNeeded: boolean, hostMs: number): readonly BackupStatus[] {
+  const [newest] = statuses.toSorted((a, b) => compareTimes(b.last?.time, a.last?.time));
+  const isScheduled = statuses.some(({ schedule }) => schedule !== "");
+  return statuses.map((status) => {
+    if (!status.last || hostMs - timestampMs(status.last.time) <= OLD_MS) return status;
+    // Labels that cannot be followed leave a schedule without its runs.
+    if (status.problem !== "") return { ...status, keepsFailing: true };
+    if (status.schedule !== "") return status;
+    const isOverdue = isNeeded && !isScheduled && status === newest;
+    return { ...status, isOld: true, isOverdue, ...(isOverdue && hasBackupFailed(status) && { keepsFailing: true }) };
+  });
 }
 
 /** Of a volume that was removed, only the last backup is still of interest. */
@@ -92,9 +120,11 @@ function scheduledStatus(subject: WantedSubject, read: StoreReader, now: Now): B
   if (schedule === "") return status;
   const hasBegun = record.schedule === scheduleKey(subject);
   const nextMs = hasBegun ? nextRun(subject, record, status.run, now).atMs : nextTimeMs(subject, now.hostMs);
+  const isLate = hasBegun && isOverdue(subject, record, status.run, now.hostMs);
   return {
     ...status,
     next: problem === "" && Number.isFinite(nextMs) ? timestampOf(nextMs) : undefined,
-    isOverdue: hasBegun && isOverdue(subject, record, status.run, now.hostMs),
+    isOverdue: isLate,
+    ...(isLate && isLongOverdue(subject, record, now.hostMs) && { keepsFailing: true }),
   };
 }

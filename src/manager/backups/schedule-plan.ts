@@ -17,6 +17,8 @@ const MINUTE_MS = 60_000;
 const RETRY_MS: readonly number[] = [MINUTE_MS, 5 * MINUTE_MS, 25 * MINUTE_MS];
 /** How long after its time a backup is overdue. It covers all attempts. */
 const GRACE_MS = 60 * MINUTE_MS;
+/** After this long, missing backups are an error however rare the scheduled times are. */
+const MAX_MISSING_MS = 24 * 60 * MINUTE_MS;
 /** How long after its time a dump waits for a task that is starting. */
 const DUMP_WAIT_MS = 3 * MINUTE_MS;
 /** How long the failure of something without a schedule shows, and how long the record of a volume outlives it. */
@@ -68,6 +70,13 @@ export function isOverdue(
 ): boolean {
   const limitMs = firstMissingMs(timetable, record, hostMs) + GRACE_MS;
   return hostMs > limitMs && !(newest && isRunning(newest) && timestampMs(newest.started) <= limitMs);
+}
+
+/** Tells whether an overdue backup has been missing for three scheduled times, or for a day. */
+export function isLongOverdue(timetable: Timetable, record: BackupRecord, hostMs: number): boolean {
+  const firstMs = firstMissingMs(timetable, record, hostMs);
+  const thirdMs = nextTimeMs(timetable, nextTimeMs(timetable, firstMs));
+  return hostMs > Math.min(thirdMs, firstMs + MAX_MISSING_MS) + GRACE_MS;
 }
 
 export interface RecordChanges {

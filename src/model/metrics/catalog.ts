@@ -135,7 +135,8 @@ const BACKUPS = {
     "Whether the last backup failed, is damaged or shrank, or its settings are invalid",
     ...BACKUP,
   ),
-  tswarm_backup_overdue: gauge("Whether a scheduled backup is overdue", ...BACKUP),
+  tswarm_backup_overdue: gauge("Whether a backup is overdue, with or without a schedule", ...BACKUP),
+  tswarm_backup_keeps_failing: gauge("Whether backups have failed or been missing for long", ...BACKUP),
   tswarm_backup_last_success_timestamp_seconds: gauge("Time of the last backup that succeeded", ...BACKUP),
 };
 

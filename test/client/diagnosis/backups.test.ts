@@ -17,6 +17,7 @@ import { describe } from "../../../src/client/diagnosis/describe.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
 import { ClientError } from "../../../src/client/failure.js";
 import { viewerSnapshot } from "../../../src/dashboard/server/hidden-values.js";
+import { backupRow } from "../../../src/dashboard/views/backups.js";
 import { overviewData } from "../../../src/dashboard/views/overview.js";
 import { assessmentOf } from "../../../src/dashboard/views/problems.js";
 import { serviceRow } from "../../../src/dashboard/views/service-rows.js";
@@ -75,6 +76,12 @@ const CASES: Readonly<Record<string, Case>> = {
     "overdue",
     "0 1",
     `its backup is overdue | its schedule is "0 5 * * *", and ${LAST}; a run began at 2027-01-15T07:59:40Z | tsctl backup create data`,
+  ],
+  "an old backup without a schedule": [
+    { schedule: "", next: undefined, isOld: true, isOverdue: true },
+    "overdue",
+    "0 1",
+    `its backup is overdue | ${LAST}, and there is no schedule: set the label tswarm.backup.schedule, to "off" if the data needs no backup | tsctl backup create data --target s3`,
   ],
   "labels that cannot be followed": [
     { problem: "there is no target nas" },
@@ -140,6 +147,32 @@ test("the cluster's state has a problem of its own, and many volumes on one targ
     `warning cluster | 4 volumes have problems with their backups: a, b, c and 1 more | a: its backup has failed: the repository is full; ${LAST} | tsctl backup create a`,
   ]);
   t.deepEqual(overviewData(assess(snapshot), { view: "overview" }).backups, { good: 1, all: 6 });
+});
+
+test("backups that keep failing are errors, apart from the warnings, and leave the service running", (t) => {
+  const lasting = { ...FAILED, isOverdue: true, keepsFailing: true };
+  const others = ["a", "b", "c"].map((volume) => status({ ...FAILED, volume }));
+  const snapshot = viewerSnapshot(cluster([...others, status(lasting), status({ ...lasting, volume: "" })]));
+  t.deepEqual(
+    lines(snapshot).filter((line) => line.startsWith("error")),
+    [
+      `error cluster | backups of the cluster's state keep failing (target s3) | the repository is full; ${LAST} | tsctl backup create --cluster --target s3`,
+      `error data | its backups keep failing | the repository is full; ${LAST} | tsctl backup create data`,
+    ],
+  );
+  t.is(serviceRow(assess(snapshot), DB).status.text, "Running");
+  t.deepEqual(backupRow(status(lasting)).status, { tone: "error", text: "Failed" });
+  const page = new Exposition();
+  addBackups(page, overview(status(lasting)));
+  t.regex(page.text, /^tswarm_backup_keeps_failing\{volume="data",target="s3"\} 1$/m);
+});
+
+test("the dashboard calls no old backup current", (t) => {
+  const old = status({ schedule: "", isOld: true });
+  const snapshot = cluster([status({ volume: "a" }), { ...old, volume: "", isOverdue: true }, old]);
+  t.deepEqual(overviewData(assess(snapshot), { view: "overview" }).backups, { good: 1, all: 2 });
+  t.deepEqual(backupRow(old).status, { tone: "idle", text: "Old" });
+  t.regex(lines(snapshot).join("\n"), /^warning cluster .* --cluster-schedule '0 4 \* \* \*' s3" \| [^\n]+$/);
 });
 
 test("pinned volumes without any backup are one warning, with the label that gives them a schedule", (t) => {

@@ -203,6 +203,12 @@ const CASES: Readonly<Record<string, Case>> = {
     [ALL, 'tswarm_backup_failed{target="nas"}', always(0)],
     [ALL, 'tswarm_backup_failed{volume="data",target="nas"}', always(1)],
   ],
+  TswarmBackupsKeepFailing: [
+    { target: "s3" },
+    [ALL, 'tswarm_backup_keeps_failing{volume="data",target="s3"}', always(1)],
+    [ALL, 'tswarm_backup_keeps_failing{target="s3"}', always(1)],
+    [ALL, 'tswarm_backup_keeps_failing{volume="logs",target="nas"}', always(0)],
+  ],
   TswarmQuorumLost: [{}, [ALL, "tswarm_manager_quorum{}", always(0)]],
   TswarmManagerNotAnswering: [
     HOST,

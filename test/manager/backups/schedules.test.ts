@@ -6,6 +6,7 @@ import { timestampMs } from "../../../src/api/time.js";
 import { BACKUPS, RUNS } from "../../../src/manager/backups/records.js";
 import { BackupWorld, HOUR_MS, labelled, MINUTE_MS, mount, stepName } from "./backup-world.js";
 
+const DAY_MS = 24 * HOUR_MS;
 const NIGHTLY = labelled({ schedule: "0 3 * * *" });
 
 test("a backup runs at its time in its zone, once across leaders, and once for all missed times", async (t) => {
@@ -166,4 +167,76 @@ test("changing the labels of a mount replaces no task, and records end with thei
     world.volumes.store.view((read) => [...BACKUPS.all(read), ...RUNS.all(read)]),
     [],
   );
+});
+
+for (const [schedule, firstHour, errorHour] of [
+  ["0 * * * *", 1, 4],
+  ["0 3 * * *", 3, 28],
+  ["0 3 1 * *", 3, 28],
+] as const) {
+  test(`backups at "${schedule}" that fail from hour ${firstHour} on are an error after hour ${errorHour}`, async (t) => {
+    const world = await BackupWorld.of(t, { labels: labelled({ schedule }) });
+    world.fail("open");
+    for (let hour = 1; hour < errorHour; hour++) await world.pass(HOUR_MS);
+    await world.pass(59 * MINUTE_MS);
+    t.like(world.status(), { isOverdue: true, keepsFailing: undefined });
+    await world.pass(2 * MINUTE_MS);
+    await world.changeLeader();
+    t.true(world.status().keepsFailing);
+    world.onStep = () => true;
+    await world.start();
+    t.like(world.status(), { isOverdue: false, keepsFailing: undefined });
+  });
+}
+
+for (const volume of ["data", ""]) {
+  test(`without a schedule, the backup of ${volume || "the state"} is overdue after eight days`, async (t) => {
+    const world = await BackupWorld.of(t);
+    await world.start(volume);
+    await world.pass(8 * DAY_MS - MINUTE_MS);
+    t.like(world.status(volume), { isOverdue: false, isOld: undefined });
+    await world.pass(2 * MINUTE_MS);
+    t.like(world.status(volume), { isOverdue: true, isOld: true, keepsFailing: undefined });
+    world.fail("open");
+    await world.start(volume);
+    t.true(world.status(volume).keepsFailing);
+    world.onStep = () => true;
+    await world.start(volume);
+    t.like(world.status(volume), { isOverdue: false, isOld: undefined, keepsFailing: undefined });
+  });
+}
+
+const NO_NEED: Readonly<Record<string, (world: BackupWorld) => Promise<unknown>>> = {
+  "its schedule is off": (world) => world.deploy("db", { labels: labelled({ schedule: "off" }) }),
+  "no service uses it": (world) => world.volumes.remove("db"),
+  "no target can be written": (world) => world.putTarget({ isReadOnly: true }, true),
+  "another target has a schedule": async (world) => {
+    await world.putTarget({ name: "s3", repository: "s3:host/other" });
+    await world.deploy("db", { labels: labelled({ schedule: "@yearly", target: "s3" }) });
+  },
+  "another target has a newer one": async (world) => {
+    await world.putTarget({ name: "s3", repository: "s3:host/other" });
+    await world.backups.startBackup({ volume: "data", target: "s3" });
+  },
+};
+
+for (const [reason, change] of Object.entries(NO_NEED)) {
+  test(`the old backup of a volume is not overdue if ${reason}`, async (t) => {
+    const world = await BackupWorld.of(t);
+    await world.start();
+    await world.pass(9 * DAY_MS);
+    await change(world);
+    await world.pass(1000);
+    t.like(world.status(), { target: "nas", isOld: true, isOverdue: false });
+  });
+}
+
+test("labels that cannot be followed are an error once the last backup is old", async (t) => {
+  const world = await BackupWorld.of(t);
+  await world.start();
+  await world.deploy("db", { labels: labelled({ schedule: "@yearly" }) });
+  await world.putTarget({ isReadOnly: true }, true);
+  t.like(world.status(), { next: undefined, keepsFailing: undefined });
+  await world.pass(9 * DAY_MS);
+  t.true(world.status().keepsFailing);
 });
