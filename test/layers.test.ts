@@ -15,7 +15,7 @@ interface Layer {
 }
 
 const KERNEL = ["native-bindings", "netns", "ipsec", "ipvs", "overlay", "wireguard"];
-const BASE = ["src/async", "src/log", "src/api", "src/rpc"];
+const BASE = ["src/async", "src/log", "src/api", "src/rpc", "src/tar"];
 /** The pure modules of the kernel's layers from which a network's MTU follows. */
 const PACKET_SIZES = ["ipsec/overhead.ts", "overlay/ipv6.ts", "overlay/mtu.ts", "wireguard/wanted.ts"];
 
@@ -44,6 +44,7 @@ const LAYERS: readonly Layer[] = [
   },
   { folder: "src/async", imports: [], reason: "timers, queues and maps do not depend on what they hold" },
   { folder: "src/log", imports: [], reason: "every daemon writes the same log" },
+  { folder: "src/tar", imports: [], reason: "packages, images, backups and copies share one reader and one writer" },
   { folder: "src/api", imports: [], reason: "every other layer uses the wire types" },
   { folder: "src/rpc", imports: ["src/api", "src/log"], reason: "all servers and clients use gRPC in the same way" },
   { folder: "src/security", imports: [...BASE], reason: "agent, manager and clients all use certificates" },
@@ -113,7 +114,7 @@ const LAYERS: readonly Layer[] = [
   },
   {
     folder: "src/packages",
-    imports: ["src/host", "src/client"],
+    imports: ["src/tar", "src/host", "src/client"],
     reason: "tsctl and the scripts of a release make packages with the same code, and need no cluster for it",
   },
   {

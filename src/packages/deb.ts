@@ -1,9 +1,10 @@
 /** Writes Debian packages, and reads their parts. See deb(5). */
 import { createHash } from "node:crypto";
+import { padding } from "../tar/format.js";
 import { type Compression, gzip, xz } from "./compress.js";
 import { compressed, type Entry, fileEntry, isFile, MODES, type PackageFacts } from "./layout.js";
 import type { Recipe } from "./recipe.js";
-import { padding, writeTar } from "./tar.js";
+import { writeTar } from "./tar.js";
 
 export const DEB_MAGIC = "!<arch>\n";
 const HEADER_BYTES = 60;

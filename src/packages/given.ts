@@ -15,7 +15,7 @@ export interface FoundPackage extends Identity {
 }
 
 /** @param own tsctl's version @throws ClientError unless it is a whole package of that kind, with the checksum that its folder lists */
-export function givenPackage(source: string, kind: PackageKind, own: string): FoundPackage {
+export async function givenPackage(source: string, kind: PackageKind, own: string): Promise<FoundPackage> {
   const stat = statSync(source, { throwIfNoEntry: false });
   if (!stat) throw new ClientError(`--package ${source}: no such file or folder`);
   const path = stat.isDirectory() ? join(source, chooseName(source, kind)) : source;
@@ -27,7 +27,7 @@ export function givenPackage(source: string, kind: PackageKind, own: string): Fo
   if (checksum !== (readChecksums(dirname(path))?.get(basename(path)) ?? checksum)) {
     throw refusal(`its checksum is not the one in ${CHECKSUMS_FILE}; download or build both again`);
   }
-  const found = identify(file, basename(path));
+  const found = await identify(file, basename(path));
   if (!found)
     throw refusal(
       "not a complete deb, rpm or tar.gz package of tswarm; download it again. A deb before 0.3.0 must keep its name",

@@ -1,10 +1,10 @@
 /** Reads from a package's file what it is. Pure. */
 import { gunzipSync } from "node:zlib";
+import { readTarStream } from "../tar/read.js";
 import { sha256 } from "./checksums.js";
 import { DEB_MAGIC, readDeb } from "./deb.js";
 import { LEAD_BYTES, RPM_MAGIC, RPM_TAGS } from "./rpm.js";
 import { readHeader } from "./rpm-header.js";
-import { readTar } from "./tar.js";
 import { architectureOf, type PackageFormat, type PackageKind } from "./version.js";
 
 export interface Identity extends PackageKind {
@@ -16,20 +16,20 @@ export const MAX_PACKAGE_BYTES = 1 << 30;
 const GZIP_MAGIC = "\x1f\x8b";
 
 /** @param name the file's name, which is needed for a Debian package of a release before 0.3.0 @returns undefined unless it is a whole package of tswarm */
-export function identify(file: Buffer, name: string): Identity | undefined {
+export async function identify(file: Buffer, name: string): Promise<Identity | undefined> {
   const start = file.toString("latin1", 0, DEB_MAGIC.length);
   try {
-    if (start === DEB_MAGIC) return identifyDeb(file, name);
+    if (start === DEB_MAGIC) return await identifyDeb(file, name);
     if (start.startsWith(RPM_MAGIC)) return identifyRpm(file);
-    return start.startsWith(GZIP_MAGIC) ? identifyTar(file) : undefined;
+    return start.startsWith(GZIP_MAGIC) ? await identifyTar(file) : undefined;
   } catch (error) {
-    // zlib's errors, and reading beyond the end.
+    // zlib's errors, a damaged archive, and reading beyond the end.
     if (error instanceof RangeError || (error as NodeJS.ErrnoException).code?.startsWith("Z_")) return undefined;
     throw error;
   }
 }
 
-function identifyDeb(file: Buffer, name: string): Identity | undefined {
+async function identifyDeb(file: Buffer, name: string): Promise<Identity | undefined> {
   const members = readDeb(file);
   if (![...members.keys()].some((one) => one.startsWith("data.tar"))) return undefined;
   const zipped = members.get("control.tar.gz");
@@ -39,7 +39,7 @@ function identifyDeb(file: Buffer, name: string): Identity | undefined {
     const [, version, architecture] = /^tswarm_(.+)-[^-]+_(\w+)\.deb$/.exec(name) ?? [];
     return identity("deb", version, architecture);
   }
-  const control = String(readTar(archive).get("./control"));
+  const control = String((await readTar(archive)).get("./control"));
   const field = (key: string) => new RegExp(`^${key}: (.+)$`, "m").exec(control)?.[1];
   if (field("Package") !== "tswarm") return undefined;
   return identity("deb", field("Version")?.replace(/-[^-]+$/, ""), field("Architecture"));
@@ -52,11 +52,19 @@ function identifyRpm(file: Buffer): Identity | undefined {
   return identity("rpm", strings.get(RPM_TAGS.version), strings.get(RPM_TAGS.architecture));
 }
 
-function identifyTar(file: Buffer): Identity | undefined {
-  const files = readTar(unzip(file));
+async function identifyTar(file: Buffer): Promise<Identity | undefined> {
+  const files = await readTar(unzip(file));
   const [top = ""] = files.keys();
   const [, release, architecture] = /^tswarm-(.+)-[^-]+-linux-(\w+)\/$/.exec(top) ?? [];
   return identity("tar", files.get(`${top}VERSION`)?.toString().trim() ?? release, architecture);
+}
+
+/** Returns the contents by their names. */
+async function readTar(archive: Buffer): Promise<ReadonlyMap<string, Buffer>> {
+  const files = new Map<string, Buffer>();
+  for await (const { path, start, size } of readTarStream([archive], (fault) => new RangeError(fault)))
+    files.set(path, archive.subarray(start, start + size));
+  return files;
 }
 
 function unzip(data: Buffer): Buffer {

@@ -1,5 +1,5 @@
 /** Writes and reads the headers of an RPM file (format 4): an index of numbered tags, followed by their values. Pure. */
-import { padding } from "./tar.js";
+import { padding } from "../tar/format.js";
 
 /** The types of values. A "text" is a string that could have translations. */
 const TYPES = { int16: 3, int32: 4, string: 6, bytes: 7, strings: 8, text: 9 } as const;

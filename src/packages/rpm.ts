@@ -1,10 +1,10 @@
 /** Writes RPM packages. The numbers are those of rpm's rpmtag.h, rpmds.h and rpmfiles.h. */
 import { basename, dirname } from "node:path";
+import { padding } from "../tar/format.js";
 import { sha256 } from "./checksums.js";
 import { type Compression, gzip } from "./compress.js";
 import { DOCUMENTS, type Entry, fileEntry, isFile, MODES, type PackageFacts } from "./layout.js";
 import { type Tag, writeHeader } from "./rpm-header.js";
-import { padding } from "./tar.js";
 import { type Architecture, HOME, MACHINES } from "./version.js";
 
 export const RPM_MAGIC = "\xed\xab\xee\xdb";

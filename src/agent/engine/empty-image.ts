@@ -1,11 +1,10 @@
 /** Makes images for containers that run a program of the host, so that no registry is needed. */
+import { tarEnd } from "../../tar/write.js";
 import type { EngineClient } from "./engine-client.js";
 import { EngineError } from "./engine-error.js";
 
 /** The folders that the host's sleep(1) needs. */
 export const PROGRAM_FOLDERS = ["/bin", "/lib", "/lib64", "/usr"];
-/** An empty tar archive, which consists of two zero blocks of 512 bytes. */
-const EMPTY_ARCHIVE = new Uint8Array(1024);
 
 /** Creates an image without files. @param image such as "tswarm/volumes:latest" @throws EngineError */
 export async function importEmptyImage(client: EngineClient, image: string): Promise<void> {
@@ -17,7 +16,7 @@ export async function importEmptyImage(client: EngineClient, image: string): Pro
     method: "POST",
     path: "/images/create",
     query: { fromSrc: "-", repo, tag },
-    archive: EMPTY_ARCHIVE,
+    archive: tarEnd(),
   });
   const failure = messages.map(({ error, errorDetail }) => errorDetail?.message ?? error).find(Boolean);
   if (failure !== undefined) throw new EngineError(failure, 500);

@@ -2,8 +2,9 @@
 import { lutimes, mkdir, symlink, writeFile } from "node:fs/promises";
 import type { BackupContent } from "../../api/generated/tswarm/v1/backup_files.js";
 import { timestampMs } from "../../api/time.js";
+import { TAR_TYPE } from "../../tar/format.js";
+import { readTarStream } from "../../tar/read.js";
 import { ClientError } from "../failure.js";
-import { readTarStream } from "./tar-stream.js";
 
 /** No setuid, setgid or sticky bit. The umask applies too. */
 const PERMISSIONS = 0o777;
@@ -43,7 +44,7 @@ async function unpackFolder(
   await enter({ name: topName, path: root, modified }, top!.mode);
   const specials = new Set(specialNames);
   let written = 0;
-  for await (const entry of readTarStream(data)) {
+  for await (const entry of readTarStream(data, (fault) => new ClientError(`the folder's archive ${fault}`))) {
     const name = entry.path.replace(/\/$/, "");
     const slash = name.lastIndexOf("/");
     const own = Buffer.from(name.slice(slash + 1), "latin1");
@@ -54,9 +55,10 @@ async function unpackFolder(
     if (open.length === 1 && specials.has(own.toString())) continue;
     const path = Buffer.concat([open.at(-1)!.path, Buffer.from("/"), own]);
     const modified = new Date(entry.modifiedSeconds * 1000);
-    if (entry.type === "5") await enter({ name, path, modified }, entry.mode);
-    else if (entry.type === "2") await symlink(Buffer.from(entry.linkTarget, "latin1"), path);
-    else if (entry.type === "0") await writeFile(path, entry.content, { flag: "wx", mode: entry.mode & PERMISSIONS });
+    if (entry.type === TAR_TYPE.folder) await enter({ name, path, modified }, entry.mode);
+    else if (entry.type === TAR_TYPE.symbolicLink) await symlink(Buffer.from(entry.linkTarget, "latin1"), path);
+    else if (entry.type === TAR_TYPE.file)
+      await writeFile(path, entry.content, { flag: "wx", mode: entry.mode & PERMISSIONS });
     else continue;
     await lutimes(path, modified, modified);
     written++;

@@ -1,7 +1,8 @@
 /** Writes the files of a task to this machine. The task has chosen the names, links and modes, so none of them is trusted. */
 import { link, lstat, lutimes, mkdir, rename, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { readTarStream, type TarEntry } from "../backups/tar-stream.js";
+import { TAR_TYPE } from "../../tar/format.js";
+import { readTarStream, type TarEntry } from "../../tar/read.js";
 import { ClientError } from "../failure.js";
 import type { CopyPlan } from "./plan.js";
 
@@ -9,10 +10,7 @@ import type { CopyPlan } from "./plan.js";
 const PERMISSIONS = 0o777;
 /** A folder has to be filled. */
 const OWNER = 0o700;
-const FILE = "0";
-const HARD_LINK = "1";
-const SYMBOLIC_LINK = "2";
-const FOLDER = "5";
+const { file: FILE, hardLink: HARD_LINK, symbolicLink: SYMBOLIC_LINK, folder: FOLDER } = TAR_TYPE;
 
 interface OpenFolder {
   /** Its name in the archive. */
@@ -38,7 +36,7 @@ export async function extract(
   const skipped: string[] = [];
   const leave = ({ path, modifiedSeconds }: OpenFolder) => setTime(path, modifiedSeconds).catch(() => {});
   let isFirst = true;
-  for await (const entry of readTarStream(data)) {
+  for await (const entry of readTarStream(data, (fault) => new ClientError(`the task's archive ${fault}`))) {
     const name = entry.path.replace(/\/$/, "");
     const slash = name.lastIndexOf("/");
     let path = Buffer.from(join(plan.folder, plan.name));
@@ -54,7 +52,7 @@ export async function extract(
     if (entry.type === FOLDER) {
       await makeFolder(path, entry.mode);
       open.push({ name, path, modifiedSeconds: entry.modifiedSeconds });
-    } else if ([FILE, HARD_LINK, SYMBOLIC_LINK].includes(entry.type)) {
+    } else if ([FILE, HARD_LINK, SYMBOLIC_LINK].some((type) => type === entry.type)) {
       await replace(path, entry, files);
       files.set(name, path);
     } else skipped.push(Buffer.from(name, "latin1").toString());

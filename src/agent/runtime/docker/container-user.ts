@@ -1,8 +1,9 @@
 /** Finds the ids as which a container will run, before it exists. */
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
+import { readTarStream } from "../../../tar/read.js";
 import { Semaphore } from "../../concurrency.js";
 import type { EngineClient } from "../../engine/engine-client.js";
-import { ignoreGone } from "../../engine/engine-error.js";
+import { EngineError, ignoreGone } from "../../engine/engine-error.js";
 import type { RootIds } from "../../engine/engine-types.js";
 import { findAccount } from "../process/accounts.js";
 import { pathStatOf } from "./container-archives.js";
@@ -61,12 +62,17 @@ async function readText(client: EngineClient, path: string, mayBeLink = true): P
   };
   const answer = await client.stream(request).catch(ignoreGone);
   if (!answer) return "";
-  let tar = "";
-  for await (const data of answer.setEncoding("latin1")) {
-    tar += data;
-    if (tar.length > MAX_FILE_BYTES) break;
+  let text = "";
+  try {
+    const failure = (fault: string): Error => new EngineError(`the engine's archive of ${path} ${fault}`, 500);
+    const { done, value: first } = await readTarStream(answer, failure).next();
+    for await (const part of done ? [] : first.content) {
+      text += part.toString("latin1");
+      if (text.length > MAX_FILE_BYTES) break;
+    }
+  } finally {
+    answer.destroy();
   }
   const link = pathStatOf(answer)?.linkTarget;
-  // Headers and padding become lines that describe no account.
-  return link && mayBeLink ? readText(client, link, false) : tar.replace(/\0+/g, "\n");
+  return link && mayBeLink ? readText(client, link, false) : text;
 }
