@@ -6,6 +6,7 @@ import {
   UpdateConfig,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { timestampOf } from "../../src/api/time.js";
 import { processOf } from "../../src/cli/service/spec/runtime.js";
 import { HOST1, HOST2, id, processService, SHOP, taskOf } from "./fixtures.js";
 import { output } from "./output.js";
@@ -350,6 +351,32 @@ test("service ps marks nodes that are down, and tells evictions and what a task 
     rows.map(({ nodeState }: { nodeState: string }) => nodeState),
     ["down", "ready", ""],
   );
+});
+
+test("what a silent node last reported is shown with its age", async (t) => {
+  const { peer } = t.context;
+  const web = processService("web");
+  const sinceMs = Math.floor(Date.now() / 1000 - 3.5 * 3600) * 1000;
+  const silent = { meta: { updatedAt: timestampOf(sinceMs) }, status: { state: NodeState.UNKNOWN } };
+  peer.nodes = [HOST1, Node.fromPartial({ ...HOST2, ...silent })];
+  const tasks = [taskOf(web, 1), taskOf(web, 2), taskOf(web, 4, TaskState.FAILED)];
+  peer.tasks = () => tasks;
+  t.regex(
+    await output(t, "service", "ps", "web"),
+    /STATE +SILENT +ERROR.*\n.* ago\n.*host2 .* ago +3 hours\n.* ago\n$/,
+  );
+  t.regex(await output(t, "task", "inspect", tasks[1]!.id), /^Node silent: +for at least 3 hours/m);
+  t.regex(await output(t, "node", "inspect", "host2"), /^Reports: +silent for at least 3 hours/m);
+  t.is((await tsctl(peer, "node", "ls")).stderr, "host2: silent for at least 3 hours\n");
+  t.is(
+    (await tsctl(peer, "service", "ls")).stderr,
+    "host2 has been silent for at least 3 hours: the state of web there is unknown\n",
+  );
+  const silentSince = new Date(sinceMs).toISOString();
+  const none = { silentSince: undefined };
+  t.like(await json(t, "service", "ps", "web", "--format", "json"), [none, { silentSince }, none]);
+  t.like(await json(t, "node", "ls", "--format", "json"), [none, { silentSince }]);
+  t.like(await json(t, "service", "ls", "--filter", "name=web", "--format", "json"), [{ silentTasks: 1 }]);
 });
 
 test("service inspect tells how an update goes", async (t) => {

@@ -1,9 +1,11 @@
 import { requireIngress } from "../../client/ingress/status.js";
+import { listNodes } from "../../client/objects.js";
 import type { CommandDefinition } from "../command-maker.js";
 import type { Action } from "../invocation.js";
 import { withTemplates } from "../leaf-command.js";
 import { printList, printRemarks } from "../render/list.js";
 import { timestampText } from "../render/time-ago.js";
+import { silenceRemarks, silentTasks } from "../task/silent-tasks.js";
 import {
   backendsText,
   certificateText,
@@ -17,7 +19,8 @@ import {
 
 /** Implements `tsctl ingress ls`. */
 const listRoutes: Action = async (invocation) => {
-  const status = await requireIngress(await invocation.connect());
+  const connection = await invocation.connect();
+  const status = await requireIngress(connection);
   const nowMs = invocation.terminal.now();
   const rows = routeRows(status);
   await printList(invocation, {
@@ -42,7 +45,17 @@ const listRoutes: Action = async (invocation) => {
     },
     json: routeJson,
   });
-  printRemarks(invocation, remarkLines(status, nowMs), "tsctl ingress ls");
+  const nodes = invocation.flags.quiet || invocation.settings.format === "json" ? [] : await listNodes(connection);
+  const silent = await silentTasks(
+    connection,
+    nodes,
+    rows.map(({ backend }) => backend.serviceId),
+  );
+  printRemarks(
+    invocation,
+    [...remarkLines(status, nowMs), ...silenceRemarks(nodes, silent, nowMs)],
+    "tsctl ingress ls",
+  );
 };
 
 /** Defines `tsctl ingress ls` and its flags. */

@@ -3,6 +3,7 @@ import type { ManagerStatusResponse } from "../../api/generated/tswarm/v1/manage
 import { Node } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
 import { diskProblem, encryptionText, networkProblems } from "../../client/node-remarks.js";
 import { findNode, listClusters, listNetworks, listTasks, nodeName, readManagerStatus } from "../../client/objects.js";
+import { silenceText } from "../../client/silent-nodes.js";
 import { deniesHostAccess } from "../../model/privileges/host-access.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { nodeShape } from "../docker-json.js";
@@ -39,7 +40,7 @@ export const inspectNodes: Action = async (invocation) => {
       const tasks = await listTasks(connection, { nodeIds: [node.id] });
       const shown = tasks.filter((task) => task.nodeId === node.id && task.desiredState <= TaskState.COMPLETE);
       return (
-        describe(node, certificate(node).text, problems(node), local) +
+        describe(node, certificate(node).text, problems(node), local, invocation.terminal.now()) +
         renderTasks(invocation, shown, { withNode: false, nodeOf: (id) => id })
       );
     },
@@ -54,7 +55,9 @@ function describe(
   certificateExpires: string,
   problems: readonly string[],
   local: ManagerStatusResponse | undefined,
+  nowMs: number,
 ): string {
+  const silence = silenceText(node, nowMs);
   const { description, status, spec } = node;
   const platform = description?.platform;
   const plugins = [...(description?.engine?.plugins ?? [])].sort((a, b) => (a.type < b.type ? -1 : 1));
@@ -63,6 +66,7 @@ function describe(
     ["Hostname", nodeName(node)],
     ["Role", roleText(node)],
     ["Status", [nodeState(node), status?.message].filter(Boolean).join(": ")],
+    ["Reports", silence && `${silence}, so its facts and tasks may have changed`],
     ["Availability", availability(node)],
     ["Address", status?.addr ?? ""],
     ["Created", timestampText(node.meta?.createdAt)],

@@ -4,6 +4,7 @@ import { NODE_FILTERS } from "../../client/filters.js";
 import { askIfLeaderless, nodeAsSeen } from "../../client/leaderless.js";
 import { diskProblem, networkProblems } from "../../client/node-remarks.js";
 import { byName, listClusters, listNetworks, listNodes, nodeName, readManagerStatus } from "../../client/objects.js";
+import { silenceText, silentSinceMs } from "../../client/silent-nodes.js";
 import { engineVersionOf } from "../../model/labels/node-labels.js";
 import { NOTE_SEPARATOR, pathNotesOf } from "../../model/status/path-notes.js";
 import type { CommandDefinition } from "../command-maker.js";
@@ -42,6 +43,8 @@ export const listNodesCommand: Action = async (invocation) => {
   const leaderless = await askIfLeaderless(connection);
   const seen = leaderless ? found.map((node) => nodeAsSeen(node, leaderless)) : found;
   const nodes = seen.filter(fits).sort((a, b) => byName(nodeName(a), nodeName(b)) || byName(a.id, b.id));
+  // Without a leader, the states are those that this manager's node sees now.
+  const silent = new Set(leaderless ? [] : nodes.filter((node) => silentSinceMs(node) !== undefined));
   await printList(invocation, {
     rows: nodes,
     id: ({ id }) => id,
@@ -87,10 +90,12 @@ export const listNodesCommand: Action = async (invocation) => {
       labels: node.spec?.annotations?.labels ?? {},
       networkProblems: problems(node),
       agent: agentOf(node),
+      ...(silent.has(node) && { silentSince: isoTime(silentSinceMs(node)) }),
     }),
   });
   const recovering = new Set(local?.peers.flatMap((peer) => (peer.recovering ? [peer.nodeId] : [])));
   const problemsOf = (node: Node) => [
+    ...(silent.has(node) ? [silenceText(node, invocation.terminal.now())] : []),
     ...otherNotes(node),
     ...(recovering.has(node.id) ? [RECOVERING] : []),
     ...unfitEngine(node),

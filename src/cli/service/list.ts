@@ -4,6 +4,7 @@ import {
   type ListServiceStatusesResponse_ServiceStatus as ServiceStatus,
 } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { groupBy } from "../../async/get-or-add.js";
 import type { Connection } from "../../client/connection.js";
 import { SERVICE_FILTERS } from "../../client/filters.js";
 import { idleState } from "../../client/jobs/wording.js";
@@ -20,6 +21,7 @@ import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { addFilterFlag, addListFlags, printList, printRemarks, shortId } from "../render/list.js";
 import { updateState } from "../render/words.js";
+import { silenceRemarks, silentTasks } from "../task/silent-tasks.js";
 import { readFilters } from "../values/filter.js";
 import { formatPorts, protocolName, publishModeName } from "../values/port.js";
 import { portWarnings } from "./port-warnings.js";
@@ -63,7 +65,13 @@ export async function printServices(
   const services = found.toSorted((a, b) => byName(serviceName(a), serviceName(b)));
   const rows = invocation.flags.quiet === true ? services.map(withoutCounts) : await countTasks(connection, services);
   const isList = invocation.flags.quiet !== true;
-  const nodes = isList && services.some(publishes) ? await listNodes(connection) : [];
+  const nodes = isList && services.length > 0 ? await listNodes(connection) : [];
+  const silent = await silentTasks(
+    connection,
+    nodes,
+    services.map(({ id }) => id),
+  );
+  const silentOf = groupBy(silent, ({ serviceId }) => serviceId);
   const serviceIds = services.filter(({ spec }) => isList && restrictsPorts(spec)).map(({ id }) => id);
   const tasks = serviceIds.length > 0 ? await listTasks(connection, { serviceIds }) : [];
   const open = (service: Service) => openAddresses(service, tasks);
@@ -112,6 +120,7 @@ export async function printServices(
       update: updateState(service),
       labels: service.spec?.annotations?.labels ?? {},
       portProblems: portProblems(service),
+      ...(silentOf.has(service.id) && { silentTasks: silentOf.get(service.id)!.length }),
     }),
   });
   const remarks = services.flatMap((service) =>
@@ -119,7 +128,11 @@ export async function printServices(
       .flat()
       .map((line) => `${serviceName(service)}: ${line}`),
   );
-  printRemarks(invocation, remarks, "tsctl service ls");
+  printRemarks(
+    invocation,
+    [...silenceRemarks(nodes, silent, invocation.terminal.now()), ...remarks],
+    "tsctl service ls",
+  );
 }
 
 function portsJson(service: Service, addressesOf: AddressesOf): readonly object[] {
@@ -130,10 +143,6 @@ function portsJson(service: Service, addressesOf: AddressesOf): readonly object[
     mode: publishModeName(port.publishMode),
     ...(addressesOf(port) && { addresses: addressesOf(port) }),
   }));
-}
-
-function publishes(service: Service): boolean {
-  return servicePorts(service).length > 0;
 }
 
 /** The width of a command line in the table, in cells; a longer one would push the ports off the screen. */

@@ -1,6 +1,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode as PublishMode, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { byName, createdMs, taskName } from "../../client/objects.js";
+import { isWithNode, silenceSpan } from "../../client/silent-nodes.js";
 import { whyHeldBack } from "../../client/volumes/waiting-task.js";
 import { shortReference } from "../../model/images/image-reference.js";
 import { RESOLVED_IMAGES_LABEL, recordedIds, recordText } from "../../model/images/service-images.js";
@@ -17,6 +18,7 @@ import { timestampText } from "../render/time-ago.js";
 import { capital, currentState, taskState } from "../render/words.js";
 import { runtimeText } from "../service/runtime-text.js";
 import { formatTaskPorts } from "../values/port.js";
+import type { TaskNodes } from "./nodes.js";
 
 /** A task in a list; a task that was replaced by a newer one of its slot is listed below that one. */
 export interface TaskRow {
@@ -39,7 +41,7 @@ export function arrangeTasks(tasks: readonly Task[]): TaskRow[] {
   });
 }
 
-export interface TaskColumnOptions {
+export interface TaskColumnOptions extends Pick<TaskNodes, "silentSinceOf"> {
   readonly withNode: boolean;
   /** Marks tasks on nodes that are down, whose present state is unknown. */
   readonly nodeStateOf?: NameOf;
@@ -64,6 +66,7 @@ export function taskColumns(
     { title: "DESIRED STATE", value: ({ task }) => capital(taskState(task.desiredState)) },
     { title: "CURRENT STATE", value: ({ task }) => currentState(task, invocation.terminal.now()) },
     ...roleColumn(tasks),
+    ...silenceColumn(invocation, tasks, options),
     { title: "ERROR", value: ({ task }) => taskError(task) },
     { title: "PORTS", value: ({ task }) => taskPorts(task).join(", ") },
   ];
@@ -71,7 +74,13 @@ export function taskColumns(
 }
 
 /** Returns one element of the JSON of a list of tasks. */
-export function taskJson(task: Task, nodeOf: NameOf, nodeStateOf: NameOf): Record<string, unknown> {
+export function taskJson(
+  task: Task,
+  nodeOf: NameOf,
+  nodeStateOf: NameOf,
+  silentSinceOf?: TaskNodes["silentSinceOf"],
+): Record<string, unknown> {
+  const silentMs = isWithNode(task) ? silentSinceOf?.(task.nodeId) : undefined;
   return {
     id: task.id,
     name: displayName(task, nodeOf),
@@ -87,6 +96,7 @@ export function taskJson(task: Task, nodeOf: NameOf, nodeStateOf: NameOf): Recor
     message: task.status?.message ?? "",
     error: taskError(task),
     ...(hasRole(task) && { role: roleOf(task) }),
+    ...(silentMs && { silentSince: new Date(silentMs).toISOString() }),
     runs: runtimeText(task.spec),
     addresses: task.networks.flatMap(({ addresses }) => addresses),
     ports: taskPorts(task),
@@ -134,6 +144,19 @@ function hasRole(task: Task): boolean {
 /** The column is there only for tasks that are unhealthy, or may run without getting traffic. */
 function roleColumn(tasks: readonly Task[]): Column<TaskRow>[] {
   return tasks.some(hasRole) ? [{ title: "ROLE", value: ({ task }) => roleOf(task) }] : [];
+}
+
+/** The column is there only while the state and role of a task are the last word of a silent node. */
+function silenceColumn(
+  invocation: Invocation,
+  tasks: readonly Task[],
+  { silentSinceOf }: TaskColumnOptions,
+): Column<TaskRow>[] {
+  const span = (task: Task): string => {
+    const sinceMs = isWithNode(task) ? silentSinceOf?.(task.nodeId) : undefined;
+    return sinceMs === undefined ? "" : silenceSpan(sinceMs, invocation.terminal.now());
+  };
+  return tasks.some(span) ? [{ title: "SILENT", value: ({ task }) => span(task) }] : [];
 }
 
 /** A task that was given up with its node keeps its last status for good. */

@@ -1,5 +1,6 @@
 import { Task } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
 import { findTask, networkName, taskName } from "../../client/objects.js";
+import { isWithNode, silenceSpan } from "../../client/silent-nodes.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { taskShape } from "../docker-json.js";
 import { inspectEach } from "../inspect.js";
@@ -11,6 +12,7 @@ import { timestampText } from "../render/time-ago.js";
 import { currentState, labelLines, taskState } from "../render/words.js";
 import { PAYLOADS, runtimeSections, taskSpecSections } from "../service/describe.js";
 import { formatTaskPorts } from "../values/port.js";
+import { nodesOf, type TaskNodes } from "./nodes.js";
 
 /** Implements `tsctl task inspect TASK…`. */
 export const inspectTasks: Action = async (invocation) => {
@@ -23,7 +25,7 @@ export const inspectTasks: Action = async (invocation) => {
     describe: async (task) =>
       describe(
         task,
-        await namesOf(invocation, connection, "node", [task.nodeId]),
+        await nodesOf(invocation, connection, [task]),
         await namesOf(invocation, connection, "network", task.spec?.networks.map(({ target }) => target) ?? []),
         invocation.terminal.now(),
       ),
@@ -33,7 +35,8 @@ export const inspectTasks: Action = async (invocation) => {
 /** Defines `tsctl task inspect` and its flags. */
 export const TASK_INSPECT_COMMAND: CommandDefinition = { configure: withTemplates, run: inspectTasks };
 
-function describe(task: Task, nodeOf: NameOf, networkOf: NameOf, nowMs: number): string {
+function describe(task: Task, { nodeOf, silentSinceOf }: TaskNodes, networkOf: NameOf, nowMs: number): string {
+  const silentMs = isWithNode(task) ? silentSinceOf?.(task.nodeId) : undefined;
   const status = task.status;
   const container = status?.runtimeStatus?.$case === "container" ? status.runtimeStatus.value : undefined;
   const sections: Section[] = [
@@ -46,6 +49,7 @@ function describe(task: Task, nodeOf: NameOf, networkOf: NameOf, nowMs: number):
     ["Labels", labelLines(task.annotations?.labels)],
     ["Desired state", taskState(task.desiredState)],
     ["Current state", currentState(task, nowMs)],
+    ["Node silent", silentMs ? `for at least ${silenceSpan(silentMs, nowMs)}, so the state may have changed` : ""],
     ["Message", status?.message ?? ""],
     ["Error", status?.err ?? ""],
     ["Container", container?.containerId ?? ""],

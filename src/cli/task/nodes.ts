@@ -1,6 +1,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Connection } from "../../client/connection.js";
 import { listNodes, nodeName } from "../../client/objects.js";
+import { silentSinceMs } from "../../client/silent-nodes.js";
 import type { Invocation } from "../invocation.js";
 import type { NameOf } from "../names.js";
 import { nodeState } from "../render/words.js";
@@ -10,6 +11,8 @@ export interface TaskNodes {
   readonly nodeOf: NameOf;
   /** Returns a node's state: `ready`, `down`, …; empty for a node that is not known. */
   readonly nodeStateOf: NameOf;
+  /** Returns since when a node has been silent. It is absent when the nodes were not listed. */
+  readonly silentSinceOf?: (nodeId: string) => number | undefined;
 }
 
 /** Lists the nodes once. No request is sent, and ids take the place of names, when --no-resolve was given or no task has a node. */
@@ -31,5 +34,6 @@ export async function nodesOf(
       const node = nodes.get(id);
       return node ? nodeState(node) : "";
     },
+    silentSinceOf: (id) => silentSinceMs(nodes.get(id)),
   };
 }

@@ -15,17 +15,18 @@ export async function printTasks(
   tasks: readonly Task[],
   filter: TaskFilter = () => true,
 ): Promise<void> {
-  const { nodeOf, nodeStateOf } = await nodesOf(invocation, connection, tasks);
+  const nodes = await nodesOf(invocation, connection, tasks);
+  const { nodeOf, nodeStateOf, silentSinceOf } = nodes;
   const shown = tasks.filter((task) => filter(task, nodeOf));
   await printList(invocation, {
     rows: arrangeTasks(shown),
     id: ({ task }) => task.id,
-    columns: taskColumns(invocation, shown, nodeOf, { withNode: true, nodeStateOf }),
+    columns: taskColumns(invocation, shown, nodeOf, { withNode: true, ...nodes }),
     fields: {
       Name: ({ task }) => displayName(task, nodeOf),
       Image: ({ task }) => containerOf(task.spec)?.image.replace(/@.*$/, "") ?? "",
     },
-    json: ({ task }) => taskJson(task, nodeOf, nodeStateOf),
+    json: ({ task }) => taskJson(task, nodeOf, nodeStateOf, silentSinceOf),
   });
   const { terminal, flags, settings } = invocation;
   // A table on a screen cuts the explanation before the commands that help.

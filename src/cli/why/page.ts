@@ -47,7 +47,7 @@ export function clusterPage(snapshot: ClusterSnapshot, problems: readonly Proble
   const { services, nodes } = snapshot;
   const { state, all } = routesOf(snapshot);
   const routes = state === "on" ? `, ${counted(all.length, "route")}` : "";
-  const unanswered = gapsOf(snapshot);
+  const unanswered = gapsOf(snapshot, nowMs);
   const calm = `${calmText(unanswered)} with ${counted(services.size, "service")}${routes} and ${counted(nodes.size, "node")}.`;
   return page([
     problems.length === 0 ? wrapped(calm) : [],

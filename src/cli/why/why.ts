@@ -31,7 +31,7 @@ const why: Action = async (invocation) => {
     const problems = findProblems(snapshot, nowMs);
     if (isJson) {
       printJson(invocation, problems.map(problemJson));
-      const gaps = gapsOf(snapshot).map(({ source, reason }) => `${source} not checked: ${reason}`);
+      const gaps = gapsOf(snapshot, nowMs).map(({ source, reason }) => `${source} not checked: ${reason}`);
       printWarnings(terminal, gaps);
     } else terminal.write(clusterPage(snapshot, problems, nowMs));
     return;

@@ -13,6 +13,7 @@ import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { isUpdating } from "../convergence/assess.js";
 import { NotFoundError } from "../failure.js";
 import { createdMs } from "../objects.js";
+import { isWithNode } from "../silent-nodes.js";
 import { describeHost, routeWayProblems } from "./describe-host.js";
 import { describeStack } from "./describe-stack.js";
 import type { Description } from "./description.js";
@@ -93,13 +94,17 @@ function describeService(rules: RuleRunner, service: Service): Description {
   // Every node passes the connections to a published port on through its tunnels, as proxies do with requests.
   const isPublished = service.endpoint?.ports.some((port) => port.publishMode === PublishMode.INGRESS);
   const isInMesh = running.length > 0 && (isPublished || routes.length > 0);
-  const paths = pathProblems(snapshot, [...snapshot.nodes.values()], nowMs);
+  const ofNodes = [...snapshot.nodes.values()].flatMap(nodeDiagnosis(snapshot, nowMs));
+  const paths = ofNodes.filter(({ kind }) => kind === "node-path");
+  const hosts = new Set(slots.flatMap(({ tasks }) => tasks.filter(isWanted)).map(({ nodeId }) => nodeId));
+  const silent = ofNodes.filter(({ kind, subject }) => kind === "node-silent" && hosts.has(subject.id));
   return {
     subject: { ...serviceSubject(service), kind: "service" },
     summary,
     problems: [
       ...problems.map(({ problem }) => problem),
       ...rules.inService(serviceCase, diagnosis),
+      ...silent.slice(0, MAX_ALIKE),
       ...routeWayProblems(snapshot, routes, nowMs),
       ...clusterProblemsOf(rules, id),
       ...(isInMesh ? paths.slice(0, MAX_PATHS) : problemsOf(paths, id).slice(0, MAX_PATHS)),
@@ -148,7 +153,10 @@ function describeTask(snapshot: ClusterSnapshot, task: Task, nowMs: number): Des
     }
   }
   if (node && isNetworked(task)) problems.push(...pathProblems(snapshot, [node], nowMs));
-  if (node && isDown(node) && stateOf(task) <= TaskState.RUNNING && problems.length === 0) {
+  const isUnheard = isDown(node)
+    ? stateOf(task) <= TaskState.RUNNING
+    : node?.status?.state !== NodeState.READY && isWithNode(task);
+  if (node && isUnheard && problems.length === 0) {
     problems.push(...nodeDiagnosis(snapshot, nowMs)(node));
   }
   return {

@@ -62,7 +62,7 @@ export async function explain(
   const sorted = [...errors, ...problems.filter((problem) => !errors.includes(problem))];
   const unanswered: Unanswered[] = [...drift.failed, ...silentNodes(drift.answer), ...history.failed, ...logs.failed];
   for (const { source, reason } of first.failed) unanswered.push({ source, reason: `of the first failure: ${reason}` });
-  unanswered.push(...gapsOf(snapshot, target));
+  unanswered.push(...gapsOf(snapshot, nowMs, target));
   if (history.answer && gap.answer) unanswered.push({ source: "history", reason: gap.answer });
   return {
     subject,

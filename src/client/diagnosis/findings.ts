@@ -28,6 +28,7 @@ import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { currentPortNote } from "../current-port-note.js";
 import { nameList } from "../name-list.js";
 import { networkName, serviceName } from "../objects.js";
+import { isWithNode, silenceText } from "../silent-nodes.js";
 import { isUnderWay } from "../volumes/follow-move.js";
 import { heldBy } from "../volumes/volume-states.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
@@ -64,7 +65,10 @@ export function serviceFindings(serviceCase: ServiceCase, slots: readonly Slot[]
   const allocated = [...addresses, ...(ports.length > 0 ? [`publishes ${nameList(ports)}`] : [])];
   const primaries = wanted
     .filter((task) => readinessOf(task) === "primary" && !isDown(snapshot.nodes.get(task.nodeId)))
-    .map((task) => `${shownTaskName(snapshot, task)} on ${hostOf(snapshot, task.nodeId)}`);
+    .map(
+      (task) =>
+        `${shownTaskName(snapshot, task)} on ${hostOf(snapshot, task.nodeId)}${silenceNote(snapshot, task, nowMs)}`,
+    );
   const unwell = slots.flatMap(({ symptom, state, tasks }) => {
     const task = symptom?.task ?? (state === "missing" ? tasks[0] : undefined);
     return task ? taskFinding(snapshot, task, nowMs, symptom !== undefined) : [];
@@ -125,7 +129,12 @@ export function nodeFindings(snapshot: ClusterSnapshot, node: Node, nowMs: numbe
     ? `; ${reserved("nanoCpus") / 1e9} of ${counted(resources.nanoCpus / 1e9, "CPU")} and ${formatBytes(reserved("memoryBytes"))} of ${formatBytes(resources.memoryBytes)} are reserved`
     : "";
   const volumes = snapshot.pins ? heldBy(node.id, snapshot.pins).map(({ name }) => name) : [];
-  const facts = [formatEnum(NodeState, state), addr && `address ${addr}`, engine && `version ${engine.engineVersion}`];
+  const facts = [
+    formatEnum(NodeState, state),
+    silenceText(node, nowMs),
+    addr && `address ${addr}`,
+    engine && `version ${engine.engineVersion}`,
+  ];
   const { managers, unreachable } = quorumOf(snapshot);
   const role = node.managerStatus?.leader ? "the leader" : unreachable.includes(node) ? "unreachable" : "a follower";
   const raft = `${role}; ${managers.length - unreachable.length} of ${counted(managers.length, "manager")} reachable`;
@@ -150,7 +159,12 @@ export function nodeFindings(snapshot: ClusterSnapshot, node: Node, nowMs: numbe
 export function taskSummary(snapshot: ClusterSnapshot, task: Task, nowMs: number): string {
   const where = isPlaced(task) ? ` on ${hostOf(snapshot, task.nodeId)}` : "";
   const span = humanDuration(Math.max(0, nowMs - changedMs(task)));
-  return `${stateText(task)}${where} ${stateOf(task) <= TaskState.RUNNING ? `for ${span}` : `${span} ago`}`;
+  return `${stateText(task)}${where} ${stateOf(task) <= TaskState.RUNNING ? `for ${span}` : `${span} ago`}${silenceNote(snapshot, task, nowMs)}`;
+}
+
+function silenceNote({ nodes }: ClusterSnapshot, task: Task, nowMs: number): string {
+  const silence = isWithNode(task) && silenceText(nodes.get(task.nodeId), nowMs);
+  return silence ? ` (as last reported: the node has been ${silence})` : "";
 }
 
 /** Quotes a task's status, under the name of the part that has written it. */

@@ -1,11 +1,15 @@
 /** Names all sources that a snapshot lacks, so that finding no problem is not taken for having none. This module is pure. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { isWanted } from "../../model/task-states.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
 import { byName } from "../objects.js";
+import { isWithNode, silenceText } from "../silent-nodes.js";
 import { leaderGaps } from "../sources/sources.js";
 import type { Target, Unanswered } from "./explanation.js";
+import { isDown } from "./facts.js";
+import { servicesOfStack } from "./stacks.js";
 import { hostOf, readable } from "./wording.js";
 
 /** The limit on the different reasons for which hosts are not checked. */
@@ -16,12 +20,17 @@ const WITHOUT_LEADER: Unanswered = {
 };
 
 /** @param target leaves out what cannot concern this object; undefined for the whole cluster */
-export function gapsOf(snapshot: ClusterSnapshot, target?: Target): readonly Unanswered[] {
+export function gapsOf(snapshot: ClusterSnapshot, nowMs: number, target?: Target): readonly Unanswered[] {
   if (snapshot.leaderless) return [WITHOUT_LEADER];
   const hostsByReason = new Map<string, string[]>();
+  const withTasks = new Set(concernedTasks(snapshot, target).flatMap((task) => (isWithNode(task) ? task.nodeId : [])));
   for (const nodeId of new Set(concernedNodes(snapshot, target))) {
+    const node = snapshot.nodes.get(nodeId);
+    // A node that is down is a problem of its own. Only what rests on its tasks is unknown.
+    if (isDown(node) && !withTasks.has(nodeId)) continue;
     const reply = snapshot.reports.get(nodeId);
-    const reasons = !reply ? [] : "report" in reply ? reply.report.unchecked : [reply.problem];
+    const silence = silenceText(node, nowMs);
+    const reasons = silence ? [silence] : !reply ? [] : "report" in reply ? reply.report.unchecked : [reply.problem];
     for (const reason of reasons) getOrAdd(hostsByReason, reason, () => []).push(hostOf(snapshot, nodeId));
   }
   const ofHosts = [...hostsByReason].slice(0, MAX_REASONS).map(
@@ -33,15 +42,22 @@ export function gapsOf(snapshot: ClusterSnapshot, target?: Target): readonly Una
   return [...leaderGaps(snapshot, target), ...ofHosts];
 }
 
-function concernedNodes({ nodes, tasks, tasksByService }: ClusterSnapshot, target?: Target): Iterable<string> {
+/** Lists the tasks from whose states the state of a service, task or stack follows. */
+function concernedTasks(snapshot: ClusterSnapshot, target?: Target): readonly Task[] {
+  if (!target) return [];
+  if (target.kind === "task") return [snapshot.tasks.get(target.id) ?? []].flat();
+  const services = target.kind === "stack" ? servicesOfStack(snapshot, target.id) : [target];
+  return services.flatMap(({ id }) => snapshot.tasksByService.get(id)?.filter(isWanted) ?? []);
+}
+
+function concernedNodes(snapshot: ClusterSnapshot, target?: Target): Iterable<string> {
   switch (target?.kind) {
     case "node":
       return [target.id];
     case "task":
-      return [tasks.get(target.id)?.nodeId ?? ""];
     case "service":
-      return (tasksByService.get(target.id) ?? []).filter(isWanted).map(({ nodeId }) => nodeId);
+      return concernedTasks(snapshot, target).map(({ nodeId }) => nodeId);
     default:
-      return nodes.keys();
+      return snapshot.nodes.keys();
   }
 }

@@ -3,6 +3,7 @@
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { WatchActionKind, type WatchRequest, WatchService } from "../../api/generated/docker/swarmkit/v1/watch.js";
+import { humanDuration } from "../../api/time.js";
 import { pause } from "../../async/timeout.js";
 import { Wakeup } from "../../async/wakeup.js";
 import type { Answers, ClusterSnapshot } from "../cluster-snapshot.js";
@@ -38,8 +39,11 @@ const PROBE_TIMEOUT_MS = 3000;
 /** After so many probes without an answer the connection is opened anew: that to a host without power never ends by itself. */
 const MAX_SILENT_PROBES = 3;
 
-const NO_LEADER =
-  "the managers have no leader: nodes and tasks are shown as this manager's node sees them, the rest is the last agreed state, and nothing can be changed until more than half of them are online";
+/** The age changes once a minute at most, because screen readers announce each new text. */
+function noLeaderText(forMs: number): string {
+  const age = forMs < 120_000 ? "" : ` from at least ${humanDuration(forMs).replace(/^about /, "")} ago`;
+  return `the managers have no leader: nodes and tasks are shown as this manager's node sees them, the rest is the last agreed state${age}, and nothing can be changed until more than half of them are online`;
+}
 
 export class ClusterMirror {
   readonly #connection: Connection;
@@ -157,7 +161,7 @@ export class ClusterMirror {
       try {
         const { nodes } = await connection.call(ControlService.listNodes, MANAGERS, PROBE_TIMEOUT_MS);
         if (this.#objects.setManagerStatuses(nodes)) this.#objectsChanged.wake();
-        this.#probeProblem = connection.staleMs > 0 ? NO_LEADER : "";
+        this.#probeProblem = connection.staleMs > 0 ? noLeaderText(connection.staleMs) : "";
         if (this.#objects.setLeaderless(await askIfLeaderless(connection))) this.#objectsChanged.wake();
         silent = 0;
       } catch (error) {

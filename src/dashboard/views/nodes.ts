@@ -19,7 +19,7 @@ import { eventsPart } from "./history.js";
 import { nodeReference, type Reference, routeNode } from "./objects.js";
 import { mapPage, type Page, pageOf, searchOf } from "./paging.js";
 import { type Assessment, assess, type ProblemRow, problemRowsOf } from "./problems.js";
-import { isRunning, type TaskRow, taskRow, taskStatus } from "./task-rows.js";
+import { isRunning, nodeSilentSinceMs, type TaskRow, taskRow, taskStatus } from "./task-rows.js";
 import { needsAttention, type Status } from "./tone.js";
 import { usagePart } from "./usage.js";
 import { graphsPart, sparklinesPart } from "./usage-graphs.js";
@@ -37,6 +37,7 @@ export interface NodeRow extends Reference {
   readonly status: Status;
   /** The summary of the node's worst problem. */
   readonly problem: string;
+  readonly silentSinceMs: number | undefined;
   readonly role: string;
   readonly address: string;
   readonly runningTasks: number;
@@ -103,6 +104,7 @@ function nodeRow(assessment: Assessment, node: Node): NodeRow {
     ...nodeReference(snapshot, node.id),
     status: statusOf(assessment, node),
     problem: (snapshot.leaderless && node.status?.message) || (problemOf(assessment, node)?.summary ?? ""),
+    silentSinceMs: nodeSilentSinceMs(snapshot, node.id),
     role: roleOf(node),
     address: node.status?.addr ?? "",
     runningTasks: tasks.filter((task) => isRunning(snapshot, task)).length,

@@ -51,14 +51,14 @@ function shareOf<One>(all: readonly One[], isGood: (one: One) => boolean): Share
   return { good: all.filter(isGood).length, all: all.length };
 }
 
-export function overviewData(assessment: Assessment, route: Route): OverviewData {
+export function overviewData(assessment: Assessment, route: Route, nowMs: number = Date.now()): OverviewData {
   const services = [...serviceRows(assessment).values()];
   const nodes = [...assessment.snapshot.nodes.values()];
   const managers = nodes.flatMap(({ managerStatus }) => managerStatus ?? []);
   const stacks = stacksOf(assessment);
   return {
     problems: mapPage(pageOf(assessment.problems, route, MAX_PROBLEMS), problemRow),
-    unchecked: gapsOf(assessment.snapshot).map(({ source, reason }) => (source === "hosts" ? reason : source)),
+    unchecked: gapsOf(assessment.snapshot, nowMs).map(({ source, reason }) => (source === "hosts" ? reason : source)),
     services: shareOf(services, ({ status, ready, wanted, isJob }) =>
       assessment.snapshot.leaderless
         ? status.tone === "ok"
@@ -90,6 +90,6 @@ export function overviewData(assessment: Assessment, route: Route): OverviewData
 }
 
 export const overviewView: View = (route) => ({
-  overview: { compute: (context) => overviewData(assess(context), route) },
+  overview: { compute: (context) => overviewData(assess(context), route, context.now()) },
   events: recentEventsPart(RECENT_EVENTS),
 });

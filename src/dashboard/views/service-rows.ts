@@ -30,7 +30,7 @@ import { capital, formatEnum } from "../../model/text/format.js";
 import { hasHealthCheck } from "../../model/workload.js";
 import { cut, type Reference, serviceReference } from "./objects.js";
 import type { Assessment } from "./problems.js";
-import { isOnLostNode, isRunning, runsText, SEEN, slotsOf } from "./task-rows.js";
+import { isOnLostNode, isRunning, runsText, SEEN, slotsOf, taskSilentSinceMs } from "./task-rows.js";
 import type { Status } from "./tone.js";
 
 const STACK_LABEL = "com.docker.stack.namespace";
@@ -67,6 +67,9 @@ const ROLLOUTS: Readonly<Partial<Record<UpdateState, Status>>> = {
   [UpdateState.ROLLBACK_PAUSED]: { tone: "warning", text: "Rollback paused" },
 };
 
+/** Of a service that seems well by the last word of a silent node. */
+const UNCONFIRMED: Status = { tone: "warning", text: "Unconfirmed" };
+
 const rows = new WeakMap<Assessment, ReadonlyMap<string, ServiceRow>>();
 
 /** Returns the rows of all services by their ids. */
@@ -102,7 +105,9 @@ export function serviceRow({ snapshot, problemsById }: Assessment, service: Serv
   const done = problems.some(({ kind }) => kind === "tasks-exited") ? 0 : ended;
   const counted = { ...row, ready: row.ready + done, wanted: row.wanted + (row.mode === "global" ? ended : 0) };
   const well = row.isJob || row.ready === 0 ? "Complete" : hasHealthCheck(service.spec?.task) ? "Healthy" : "Running";
-  return { ...counted, status: statusOf(counted, problems, well) };
+  const status = statusOf(counted, problems, well);
+  const isUnconfirmed = (task: Task) => isWanted(task) && taskSilentSinceMs(snapshot, task) !== undefined;
+  return { ...counted, status: status.tone === "ok" && tasks.some(isUnconfirmed) ? UNCONFIRMED : status };
 }
 
 /** Counts the slots whose last task has exited with status 0 and is not restarted. */

@@ -10,6 +10,7 @@ import { currentPortNote } from "../../client/current-port-note.js";
 import { shownTaskName } from "../../client/diagnosis/wording.js";
 import { type SeenState, taskAsSeen } from "../../client/leaderless.js";
 import { createdMs } from "../../client/objects.js";
+import { isWithNode, silentSinceMs } from "../../client/silent-nodes.js";
 import { whyHeldBack } from "../../client/volumes/waiting-task.js";
 import { shortReference } from "../../model/images/image-reference.js";
 import { EVICTED_LABEL, errorOf } from "../../model/labels/task-label.js";
@@ -26,6 +27,8 @@ export interface TaskRow extends Reference {
   /** Why the task is not where it should be; empty when nothing is wrong. */
   readonly reason: string;
   readonly sinceMs: number;
+  /** Set while its state is the last word of a silent node. */
+  readonly silentSinceMs: number | undefined;
   readonly node: Reference | undefined;
   readonly runs: string;
   /** Its address on the first of its own networks. */
@@ -45,6 +48,15 @@ export const SEEN: Readonly<Record<SeenState, Status>> = {
 /** A task on a node that is down keeps its last state, although nothing is known of it. */
 export function isOnLostNode({ nodes }: ClusterSnapshot, { nodeId }: Task): boolean {
   return nodeId !== "" && (nodes.get(nodeId)?.status?.state ?? NodeState.DOWN) === NodeState.DOWN;
+}
+
+/** Without a leader the nodes are shown as they are seen now, and the page says how old the rest is. */
+export function nodeSilentSinceMs({ nodes, leaderless }: ClusterSnapshot, nodeId: string): number | undefined {
+  return leaderless ? undefined : silentSinceMs(nodes.get(nodeId));
+}
+
+export function taskSilentSinceMs(snapshot: ClusterSnapshot, task: Task): number | undefined {
+  return isWithNode(task) ? nodeSilentSinceMs(snapshot, task.nodeId) : undefined;
 }
 
 export function isRunning(snapshot: ClusterSnapshot, task: Task): boolean {
@@ -68,6 +80,7 @@ export function taskStatus(snapshot: ClusterSnapshot, task: Task): Status {
   if (hasEnded(task)) return { tone: "idle", text };
   if (snapshot.leaderless) return SEEN[taskAsSeen(task, snapshot.nodes, snapshot.leaderless)];
   if (isOnLostNode(snapshot, task)) return { tone: isWanted(task) ? "error" : "idle", text: "Node down" };
+  if (taskSilentSinceMs(snapshot, task)) return { tone: "warning", text: "Node silent" };
   if (isStopping(task)) return { tone: "busy", text: "Stopping" };
   if (isSuperseded(task)) return { tone: "warning", text: "Superseded" };
   const readiness = readinessOf(task);
@@ -92,6 +105,7 @@ export function taskRow(snapshot: ClusterSnapshot, task: Task): TaskRow {
     status: taskStatus(snapshot, task),
     reason: cut(reasonOf(snapshot, task)),
     sinceMs: timestampMs(task.status?.timestamp),
+    silentSinceMs: taskSilentSinceMs(snapshot, task),
     node: task.nodeId === "" ? undefined : nodeReference(snapshot, task.nodeId),
     runs: runsText(task.spec),
     address: hasEnded(task) ? "" : bareAddress(attachment?.addresses[0] ?? ""),

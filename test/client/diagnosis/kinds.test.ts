@@ -141,5 +141,5 @@ test("a source and a kind are added by one file and one row each", async (t) => 
     t.like(extended.findProblems(extended.viewerSnapshot(snapshot), NOW_MS), [{ cause: "station  says so" }]);
     t.like(extended.observe(snapshot, problems, NOW_MS).conditions, [{ id: "cluster/storm", isEvent: true }]);
   }
-  t.like(extended.gapsOf({ ...snapshots[0], weather: undefined }), [{ source: "weather" }]);
+  t.like(extended.gapsOf({ ...snapshots[0], weather: undefined }, NOW_MS), [{ source: "weather" }]);
 });

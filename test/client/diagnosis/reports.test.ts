@@ -33,7 +33,7 @@ const GAPS: readonly (readonly [string, Target | undefined, RegExp])[] = [
 
 for (const [title, target, expected] of GAPS) {
   test(`the hosts that were not checked, for ${title}`, (t) => {
-    const reasons = gapsOf(SNAPSHOT, target).flatMap(({ source, reason }) => (source === "hosts" ? reason : []));
+    const reasons = gapsOf(SNAPSHOT, 0, target).flatMap(({ source, reason }) => (source === "hosts" ? reason : []));
     t.regex(reasons.join("|"), expected);
   });
 }

@@ -52,7 +52,7 @@ test("the name of a service or a node keeps its meaning", (t) => {
 
 test("the page of a stack says when its deployments are unknown", (t) => {
   t.true(
-    gapsOf(snapshotOf({ services }), { kind: "stack", id: "shop" }).some(({ source }) => source === "deployments"),
+    gapsOf(snapshotOf({ services }), 0, { kind: "stack", id: "shop" }).some(({ source }) => source === "deployments"),
   );
 });
 

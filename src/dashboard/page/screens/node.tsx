@@ -5,11 +5,12 @@ import type { UsageData } from "../../views/usage.js";
 import { ActionButton } from "../actions/actions.js";
 import { Diagnosis } from "../components/diagnosis.js";
 import { History } from "../components/events.js";
-import { Card, Empty, Facts, PageHeader, Stat, Tabs } from "../components/layout.js";
+import { Card, Empty, Facts, Notice, PageHeader, Stat, Tabs } from "../components/layout.js";
 import { Link } from "../components/link.js";
 import { Loaded, LoadedObject } from "../components/loaded.js";
 import { Choice, NoMatch, Pager, Search } from "../components/paging.js";
 import { Problems } from "../components/problems.js";
+import { withSilence } from "../components/silence.js";
 import { Meter, State } from "../components/status.js";
 import { type Column, Table } from "../components/table.js";
 import { Ago } from "../components/time.js";
@@ -41,6 +42,9 @@ function Node(node: NodeData) {
         )}
         <ActionButton verb={capital(kind)} object={name} action={() => ({ kind, nodeId })} />
       </PageHeader>
+      {node.silentSinceMs && (
+        <Notice tone="idle">{withSilence("", node.silentSinceMs)}. Its tasks and details may have changed.</Notice>
+      )}
       {problems.length > 0 && (
         <Card>
           <Problems problems={problems} />

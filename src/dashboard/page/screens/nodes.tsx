@@ -6,9 +6,10 @@ import { Card, PageHeader } from "../components/layout.js";
 import { NameLink } from "../components/link.js";
 import { Loaded } from "../components/loaded.js";
 import { NoMatch, Pager, Search } from "../components/paging.js";
+import { withSilence } from "../components/silence.js";
 import { State } from "../components/status.js";
 import { type Column, Table } from "../components/table.js";
-import { capital, counted, formatBytes, formatCount } from "../format.js";
+import { counted, formatBytes, formatCount } from "../format.js";
 import { usePart } from "../live.js";
 import { SparklinesNote, usageColumns } from "../usage/usage.js";
 
@@ -67,7 +68,7 @@ export function NodesScreen() {
                   columns={columns}
                   rows={page.rows}
                   rowKey={({ id }) => id}
-                  note={({ problem }) => capital(problem)}
+                  note={({ problem, silentSinceMs }) => withSilence(problem, silentSinceMs)}
                 />
                 <Pager page={page} />
               </>

@@ -8,10 +8,10 @@ import { Card, Empty } from "../components/layout.js";
 import { Link, NameLink } from "../components/link.js";
 import { Loaded } from "../components/loaded.js";
 import { NoMatch, Pager, Search } from "../components/paging.js";
+import { withSilence } from "../components/silence.js";
 import { State } from "../components/status.js";
 import { type Column, Table } from "../components/table.js";
 import { Ago } from "../components/time.js";
-import { capital } from "../format.js";
 import { useRoute } from "../route.js";
 import { Runs } from "./services.js";
 
@@ -92,7 +92,7 @@ function SlotTable({ page }: { readonly page: Page<SlotRow> }) {
     },
   ];
   const note = ({ task, slot }: Row) => {
-    if (!slot?.failed) return capital(task.reason);
+    if (!slot?.failed) return withSilence(task.reason, task.silentSinceMs);
     return (
       <>
         The last task failed{slot.failed.reason && `: ${slot.failed.reason}`} ·{" "}

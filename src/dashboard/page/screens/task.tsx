@@ -5,6 +5,7 @@ import { Facts, Notice, PageHeader, Tabs } from "../components/layout.js";
 import { Link } from "../components/link.js";
 import { LoadedObject } from "../components/loaded.js";
 import { Logs } from "../components/logs.js";
+import { withSilence } from "../components/silence.js";
 import { Ago } from "../components/time.js";
 import { capital, formatBytes, formatPercent } from "../format.js";
 import { usePart } from "../live.js";
@@ -19,13 +20,15 @@ export function TaskScreen() {
   );
 }
 
-function Task({ id, name, status, reason, service, node, runs, address, desiredState, sinceMs, hasEnded }: TaskData) {
+function Task(task: TaskData) {
+  const { id, name, status, reason, service, node, runs, address, desiredState, sinceMs, hasEnded } = task;
+  const note = withSilence(reason, task.silentSinceMs);
   const usage = usePart<UsageData>("usage").data?.[id];
   const parent = service ? { title: service.name, to: { view: "service", id: service.id } } : SERVICES;
   return (
     <>
       <PageHeader title={name} parent={parent} status={status} detail={<code>{id}</code>} />
-      {reason && <Notice tone={status.tone}>{capital(reason)}</Notice>}
+      {note && <Notice tone={status.tone}>{note}</Notice>}
       <div class="card summary">
         <Facts
           facts={[
