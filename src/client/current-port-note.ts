@@ -3,7 +3,8 @@ import { PortConfig_Protocol as Protocol } from "../api/generated/docker/swarmki
 import { serviceRouting } from "../model/ingress/http-routes.js";
 import { askedTarget, lacksTarget, portNumbers } from "../model/ingress/http-targets.js";
 import { isRangeTarget } from "../model/ports/port-ranges.js";
-import { type PortNote, portNoteOf } from "../model/status/port-notes.js";
+import { portNoteOf } from "../model/status/task-facts.js";
+import type { PortNote } from "../model/status/task-report.js";
 import type { ClusterSnapshot } from "./cluster-snapshot.js";
 
 /** Reads a task's note without the ports of routes that were removed. The task is not replaced for that, so its node goes on reporting them. */

@@ -1,4 +1,5 @@
 /** Released exports of the agent and the daemon, on top of their successors. */
+import { type CheckResult, checkResult } from "../agent/health/health-text.js";
 import { TaskError } from "../agent/runtime/contract.js";
 import { MountGuard as CurrentMountGuard, type MountRepair } from "../agent/runtime/process/mount-guard.js";
 import { DirectMountRepair, SystemdMountRepair } from "../agent/runtime/process/mount-repair.js";
@@ -59,4 +60,9 @@ function withTaskError<T>(expand: () => T): T {
 /** The successor holds repeated lines back until it is ended, which the release's callers never do. */
 export function logTo(stream: NodeJS.WritableStream, part: string): Log {
   return (line) => void stream.write(`${new Date().toISOString()} ${part}: ${line.replaceAll("\n", " ")}\n`);
+}
+
+export function describeResult(result: CheckResult, timeoutMs: number): string {
+  const { detail, output } = checkResult("", result, timeoutMs);
+  return output ? `${detail}: ${output}` : detail;
 }

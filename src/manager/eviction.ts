@@ -6,7 +6,8 @@
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
 import { EVICTED_LABEL } from "../model/labels/task-label.js";
-import { readinessOf, withReadinessNote } from "../model/readiness/readiness.js";
+import { readinessOf } from "../model/readiness/readiness.js";
+import { writeReport } from "../model/status/task-report.js";
 import type { Transaction } from "../store/transaction.js";
 
 type Labels = Readonly<Record<string, string>>;
@@ -30,6 +31,7 @@ function write(tx: Transaction, task: Task, desiredState: TaskState, reason: str
   const { annotations, status } = task;
   // A task that goes on running still counts as what its checks say.
   const readiness = (desiredState === task.desiredState && readinessOf(task)) || "ready";
+  const { message } = writeReport({ step: { kind: "plain", text: reason }, readiness });
   tx.update("task", {
     ...task,
     desiredState,
@@ -38,6 +40,6 @@ function write(tx: Transaction, task: Task, desiredState: TaskState, reason: str
       indices: annotations?.indices ?? [],
       labels: { ...annotations?.labels, ...labels, [EVICTED_LABEL]: reason },
     },
-    ...(status ? { status: { ...status, message: withReadinessNote(reason, readiness) } } : {}),
+    ...(status ? { status: { ...status, message } } : {}),
   });
 }

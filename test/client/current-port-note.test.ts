@@ -4,7 +4,7 @@ import { Endpoint, NetworkAttachment, type Service } from "../../src/api/generat
 import { snapshotOf } from "../../src/client/cluster-snapshot.js";
 import { currentPortNote } from "../../src/client/current-port-note.js";
 import { findProblems } from "../../src/client/diagnosis/problems.js";
-import { portNoteText } from "../../src/model/status/port-notes.js";
+import { writeReport } from "../../src/model/status/task-report.js";
 import { NOW_MS, service, task } from "./diagnosis/sample-cluster.js";
 import { routed, serving } from "./diagnosis/sample-ingress.js";
 
@@ -21,7 +21,7 @@ const CASES: readonly (readonly [change: string, now: Service, silent: readonly 
 
 for (const [change, now, silent] of CASES) {
   test(`the silent ports of a task when ${change}`, (t) => {
-    const message = `started${portNoteText({ silent: ["8000/tcp", "9000/tcp"], listening: ["3000/tcp"], loopback: [] })}`;
+    const message = `started${writeReport({ ports: { silent: ["8000/tcp", "9000/tcp"], listening: ["3000/tcp"], loopback: [] } }).message}`;
     const networks = [NetworkAttachment.fromPartial({ network: { spec: { ingress: true } } })];
     const running = { ...task(TWO_ROUTES, { message }), networks, endpoint: now.endpoint };
     const snapshot = snapshotOf(serving([now], { tasks: [running] }));
@@ -34,7 +34,7 @@ for (const [change, now, silent] of CASES) {
 test("the unbound ports of a range do not count, which earlier releases report", (t) => {
   const ports = [80, 9000, 9001, 9002, 9003, 9004].map((port) => ({ targetPort: port, publishedPort: port }));
   const silentOf = (...silent: string[]) => {
-    const message = `started${portNoteText({ silent, listening: [], loopback: [] })}`;
+    const message = `started${writeReport({ ports: { silent, listening: [], loopback: [] } }).message}`;
     const running = { ...task(service("web"), { message }), endpoint: Endpoint.fromPartial({ ports }) };
     return currentPortNote(snapshotOf(serving([service("web")], { tasks: [running] })), running)?.silent;
   };

@@ -10,7 +10,7 @@ import type { Lane } from "../../src/dashboard/views/network/drawing.js";
 import { drawNetwork, selectServices } from "../../src/dashboard/views/network/network-view.js";
 import type { TrafficAnswer } from "../../src/dashboard/views/traffic/traffic-source.js";
 import { trafficData } from "../../src/dashboard/views/traffic/traffic-view.js";
-import { portNoteText } from "../../src/model/status/port-notes.js";
+import { writeReport } from "../../src/model/status/task-report.js";
 
 type Reports = Readonly<Record<string, Parameters<typeof TrafficReport.fromPartial>[0] | string>>;
 
@@ -153,7 +153,11 @@ test("drift marks the balancer or the task that it concerns, and fades", (t) => 
 });
 
 test("a thousand nodes are folded, but not those in trouble", (t) => {
-  const snapshot = cluster(1000, 4000, `started${portNoteText({ silent: ["80/tcp"], listening: [], loopback: [] })}`);
+  const snapshot = cluster(
+    1000,
+    4000,
+    `started${writeReport({ ports: { silent: ["80/tcp"], listening: [], loopback: [] } }).message}`,
+  );
   const reports = Object.fromEntries(numbers(499).map((n) => [`h${n}`, vxlanTo("h500")]));
   const { lane, words } = draw(snapshot, reports);
   t.deepEqual(

@@ -18,8 +18,7 @@ import {
   projectFilesLabel,
   projectMounts,
 } from "../../src/model/stacks/project-files.js";
-import { engineWarningOf } from "../../src/model/status/engine-warnings.js";
-import { conflictNoteOf } from "../../src/model/status/project-files-note.js";
+import { conflictNoteOf, engineWarningOf } from "../../src/model/status/task-facts.js";
 import { containerOf } from "../../src/model/workload.js";
 import { refusedAs } from "../manager/control/refused-as.js";
 import { outcomeOf, placeAll, ready, stateOf, tasks } from "../manager/scheduler/sample-cluster.js";

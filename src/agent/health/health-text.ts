@@ -33,12 +33,6 @@ export function reportedText(text: string, spec: TaskSpec | undefined): string {
   return hasSecretVariables(spec) ? withoutOutput(text) : text;
 }
 
-/** Says how a command has ended, as a predicate that {@link withoutOutput} understands. */
-export function describeResult(result: CheckResult, timeoutMs: number): string {
-  const { detail, output } = checkResult("", result, timeoutMs);
-  return output ? `${detail}: ${output}` : detail;
-}
-
 /** Returns the texts of a failure that a command's result is. @param subject what the detail begins with, if anything */
 export function checkResult(
   subject: string,

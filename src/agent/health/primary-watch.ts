@@ -1,9 +1,9 @@
 /** Runs a task's primary check again and again, one at a time, and says which role follows from it. */
-import { PRIMARY_FAULT } from "../../model/readiness/readiness.js";
 import type { PrimaryCheck } from "../../model/readiness/readiness-checks.js";
+import { writeReport } from "../../model/status/task-report.js";
 import type { Clock } from "../clock.js";
 import { TaskError } from "../runtime/contract.js";
-import { type CheckResult, describeResult } from "./health-text.js";
+import { type CheckResult, checkResult } from "./health-text.js";
 
 /** How long a task keeps its role while its runtime is away. An engine that restarts may leave its containers running. */
 const RUNTIME_GRACE_MS = 60_000;
@@ -114,8 +114,9 @@ function answerOf(status: number | undefined): boolean | undefined {
 }
 
 function faultText(result: CheckResult | undefined, timeoutMs: number): string {
-  if (!result) return `${PRIMARY_FAULT}cannot be started`;
-  const { status } = result;
+  const status = result?.status;
   const isAnswer = status !== undefined && status !== CANNOT_RUN && status !== NOT_FOUND;
-  return isAnswer ? "" : PRIMARY_FAULT + describeResult(result, timeoutMs);
+  if (isAnswer) return "";
+  const texts = result ? checkResult("", result, timeoutMs) : { detail: "cannot be started" };
+  return writeReport({ failure: { kind: "primary-check", ...texts } }).err;
 }

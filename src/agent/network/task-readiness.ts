@@ -4,7 +4,7 @@
  */
 import type { ListeningPorts } from "../../api/generated/tswarm/v1/link.js";
 import { isRangeTarget } from "../../model/ports/port-ranges.js";
-import { IPV6_MARK, portNoteText } from "../../model/status/port-notes.js";
+import { IPV6_MARK, writeReport } from "../../model/status/task-report.js";
 import { type Clock, systemClock } from "../clock.js";
 import type { ActivateOptions, DrainOptions } from "../worker/sandbox-lifecycle.js";
 import { type LocalTask, type PublishedPort, routedPorts, servingPorts } from "./local-task.js";
@@ -99,11 +99,12 @@ export function silentPortsNote(task: LocalTask, sockets: SandboxSockets, awaite
   const unused = routedPorts(task).filter(({ targetPort }) => awaited.includes(targetPort));
   const silent = [...unused, ...sockets.silentPorts(id, servingPorts(task))];
   if (silent.length === 0) return "";
-  return portNoteText({
+  const ports = {
     silent: portNames(silent),
     listening: sockets.servedPorts ? portNames(portList(sockets.servedPorts(id))) : [],
     loopback: portNames(sockets.loopbackPorts?.(id, silent) ?? []),
-  });
+  };
+  return writeReport({ ports }).message;
 }
 
 /**

@@ -11,7 +11,8 @@ import { type Hook, type HookKey, hookLimitMs, hooksOf } from "../../model/hooks
 import { taskLabel } from "../../model/labels/task-label.js";
 import { withoutValues } from "../../model/secrets/hidden-values.js";
 import { withoutOutput } from "../../model/status/program-output.js";
-import { type CheckResult, describeResult } from "../health/health-text.js";
+import { readReport, writeReport } from "../../model/status/task-report.js";
+import { type CheckResult, checkResult } from "../health/health-text.js";
 import type { TaskController } from "../runtime/contract.js";
 import type { TaskDependencies } from "./task-dependencies.js";
 import type { StepStatus } from "./task-step.js";
@@ -28,7 +29,7 @@ const HANDED_OVER_MS = 10_000;
 export class HookRunner {
   readonly #deps: Pick<TaskDependencies, "clock" | "log" | "refusal">;
   readonly #task: () => Task;
-  readonly #say: (message: string) => void;
+  readonly #amend: (change: Partial<StepStatus>) => void;
   /** The failure of each key whose hooks are over; empty after a success. */
   readonly #results = new Map<HookKey, string>();
   #running: AbortController | undefined;
@@ -41,7 +42,7 @@ export class HookRunner {
   constructor(dependencies: TaskDependencies, task: () => Task, amend: (change: Partial<StepStatus>) => void) {
     this.#deps = dependencies;
     this.#task = task;
-    this.#say = (message) => amend({ message, err: "" });
+    this.#amend = amend;
   }
 
   /** Why `pre_stop` has failed; empty when it has not. */
@@ -64,12 +65,13 @@ export class HookRunner {
   async run(key: HookKey, controller: TaskController, cancellation?: AbortSignal): Promise<string> {
     const known = this.#results.get(key);
     if (known !== undefined) return known;
-    if (this.#task().status?.message.startsWith(succeeded(key))) return "";
+    const { step } = readReport(this.#task().status);
+    if (step.kind === "hooks" && step.key === key && step.outcome === "succeeded") return "";
     const hasHandedOver = this.#deps.clock.steady() - this.#handedOverAtMs < HANDED_OVER_MS;
     const failure = await (this.#requested ?? (hasHandedOver ? "" : this.#attempt(key, controller, cancellation)));
     if (failure === undefined) return "";
     this.#results.set(key, failure);
-    this.#say(failure === "" ? succeeded(key) : `${key} has failed`);
+    this.#amend(writeReport({ step: { kind: "hooks", key, outcome: failure === "" ? "succeeded" : "failed" } }));
     return failure;
   }
 
@@ -84,7 +86,7 @@ export class HookRunner {
         this.#handedOverAtMs = failure === "" ? this.#deps.clock.steady() : Number.NEGATIVE_INFINITY;
         const task = this.#task();
         if (task.status?.state === TaskState.RUNNING)
-          this.#say(preStopAnswer(preStopRequest(task) ?? request, failure));
+          this.#amend({ message: preStopAnswer(preStopRequest(task) ?? request, failure), err: "" });
         return failure;
       });
   }
@@ -97,7 +99,7 @@ export class HookRunner {
     // A task that the node's policy refuses is still stopped, but nothing more is run in it.
     if (typeof refusal === "string" || this.#isDetached) return undefined;
     if (refusal) return this.#logged(`task: ${key} was not run: cannot check host access: ${refusal.message}`);
-    this.#say(`${key} is running`);
+    this.#amend(writeReport({ step: { kind: "hooks", key, outcome: "running" } }));
     const over = new AbortController();
     this.#running = over;
     const end = () => over.abort();
@@ -134,14 +136,11 @@ export class HookRunner {
       const result = await runHook(hook, controller, limit.signal);
       if (result.status !== 0 && !limit.signal.aborted) await clock.pause(END_NOTICE_MS, over);
       if (over.aborted) break;
-      if (result.status !== 0) return `task: ${key} hook ${at + 1} ${describeResult(result, limitMs)}`;
+      if (result.status === 0) continue;
+      return writeReport({ failure: { kind: key, ...checkResult(`${at + 1}`, result, limitMs) } }).err;
     }
     return "";
   }
-}
-
-function succeeded(key: HookKey): string {
-  return `${key} has run`;
 }
 
 /** Runs one hook. Once `limit` is aborted, it kills the hook and returns without waiting for the runtime. */

@@ -2,11 +2,8 @@
  * Keeps the note on a running task's silent ports up to date. The watch ends once the task has listened on all of them, because reading the sockets
  * of a busy server takes long.
  */
-import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../log/log.js";
-import { withoutPortNote } from "../../model/status/port-notes.js";
 import type { Clock } from "../clock.js";
-import type { StepStatus } from "./task-step.js";
 
 /** The bounds of the interval between two looks, which is how long a note outlives its cause. */
 const FIRST_INTERVAL_MS = 1000;
@@ -60,13 +57,6 @@ export class PortWatch {
       await clock.pause(pauseMs, signal);
     }
   }
-}
-
-/** Returns a status with the note that belongs to it. @param note undefined keeps that of an earlier agent */
-export function withPortNote(step: StepStatus, note: string | undefined): StepStatus {
-  const isRunning = step.state === TaskState.RUNNING;
-  if (isRunning && note === undefined) return step;
-  return { ...step, message: withoutPortNote(step.message) + (isRunning ? note : "") };
 }
 
 /** A single shared error, because an agent that stops ends thousands of watches. */

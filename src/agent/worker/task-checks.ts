@@ -8,14 +8,7 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { aborted } from "../../async/timeout.js";
 import { taskLabel } from "../../model/labels/task-label.js";
 import { RESIGN_MS } from "../../model/readiness/primary-claims.js";
-import {
-  isReadinessError,
-  type Readiness,
-  readinessOf,
-  SUPERSEDED,
-  withoutReadinessError,
-  withReadinessNote,
-} from "../../model/readiness/readiness.js";
+import { type Readiness, readinessOf } from "../../model/readiness/readiness.js";
 import {
   hasSinglePrimary,
   type PrimaryCheck,
@@ -25,12 +18,16 @@ import {
 } from "../../model/readiness/readiness-checks.js";
 import { ownerName } from "../../model/sidecars.js";
 import { withoutOutput } from "../../model/status/program-output.js";
+import { hasFault } from "../../model/status/task-facts.js";
+import { readReport, withoutReadiness, writeReport } from "../../model/status/task-report.js";
 import { execCheck } from "../health/exec-check.js";
 import { TaskHealth } from "../health/health-watch.js";
 import { PrimaryWatch } from "../health/primary-watch.js";
 import { type HealthMonitor, type TaskController, TaskError } from "../runtime/contract.js";
 import type { TaskDependencies } from "./task-dependencies.js";
 import type { StepStatus } from "./task-step.js";
+
+const SUPERSEDED = writeReport({ failure: { kind: "superseded" } }).err;
 
 export class TaskChecks extends TaskHealth {
   /** Whether the task gets traffic whatever its health check says. */
@@ -70,7 +67,7 @@ export class TaskChecks extends TaskHealth {
     this.#isSidecar = ownerName(spec) !== undefined;
     this.#check = this.#isSidecar ? undefined : primaryCheckOf(spec);
     const recorded = readinessOf({ status });
-    const err = recorded && isReadinessError(status?.err ?? "") ? status!.err : "";
+    const err = recorded && !hasFault({ status }) ? status!.err : "";
     if (!this.#check) this.#role = "ready";
     else this.#role = recorded === "primary" ? "primary" : "standby";
     if (recorded === "unhealthy") this.#illness = err;
@@ -131,13 +128,11 @@ export class TaskChecks extends TaskHealth {
   /** Returns a status with what the checks say of a running task. */
   noted(step: StepStatus): StepStatus {
     if (!this.#isUsed) return step;
-    const { state, message, err } = step;
-    if (state !== TaskState.RUNNING) return { ...step, message: withReadinessNote(message, "ready") };
-    return {
-      state,
-      message: withReadinessNote(message, this.#readiness),
-      err: withoutReadinessError(err) || (this.#illness ?? this.#fault),
-    };
+    const { state } = step;
+    const report = readReport(step);
+    if (state !== TaskState.RUNNING) return { state, ...writeReport({ ...report, readiness: "ready" }) };
+    const { message, err } = writeReport({ ...withoutReadiness(report), readiness: this.#readiness });
+    return { state, message, err: err || (this.#illness ?? this.#fault) };
   }
 
   get #isStarting(): boolean {

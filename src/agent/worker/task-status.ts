@@ -2,8 +2,7 @@
 
 import type { PortStatus, TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { withoutReadinessError } from "../../model/readiness/readiness.js";
-import { writeReport } from "../../model/status/task-report.js";
+import { readReport, withoutReadiness, writeReport } from "../../model/status/task-report.js";
 import type { StartedTask, TaskExit } from "../runtime/contract.js";
 import type { StepStatus } from "./task-step.js";
 
@@ -24,7 +23,9 @@ export function taskStatus(
   nowMs: number,
 ): TaskStatus {
   // Lists show the time as that for which the task has been running, which its ports and its readiness do not change.
-  const isSameError = withoutReadinessError(before?.err ?? "") === withoutReadinessError(step.err);
+  const faultIn = (status: TaskStatus | StepStatus | undefined) =>
+    writeReport(withoutReadiness(readReport(status))).err;
+  const isSameError = faultIn(before) === faultIn(step);
   const isOnlyNote = step.state === TaskState.RUNNING && before?.state === step.state && isSameError;
   const now = { seconds: Math.floor(nowMs / 1000), nanos: Math.round((nowMs % 1000) * 1e6) };
   return {

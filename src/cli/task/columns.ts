@@ -8,6 +8,7 @@ import { RESOLVED_IMAGES_LABEL, recordedIds, recordText } from "../../model/imag
 import { EVICTED_LABEL, errorOf } from "../../model/labels/task-label.js";
 import { isSuperseded, readinessOf } from "../../model/readiness/readiness.js";
 import { usesReadiness } from "../../model/readiness/readiness-checks.js";
+import { remarkOf } from "../../model/status/task-facts.js";
 import { isWanted } from "../../model/task-states.js";
 import { containerOf } from "../../model/workload.js";
 import type { Invocation } from "../invocation.js";
@@ -193,9 +194,6 @@ function taskPorts(task: Task): string[] {
   );
 }
 
-/** Status messages that add nothing to the state. */
-const PLAIN: ReadonlySet<string> = new Set(["", "created", "started", "waits for a node"]);
-
 /**
  * Returns why a task is not where it shall be: its error; why it was evicted from its node; else what it waits for while it has no node. Empty when
  * there is no problem.
@@ -207,7 +205,6 @@ export function taskError(task: Task): string {
   if (error) return error;
   const evicted = annotations?.labels[EVICTED_LABEL];
   if (evicted) return evicted;
-  const message = status?.message ?? "";
   const waits = state < TaskState.ASSIGNED && desiredState <= TaskState.COMPLETE;
-  return waits && !PLAIN.has(message) ? message : whyHeldBack(task);
+  return (waits && remarkOf(task)) || whyHeldBack(task);
 }

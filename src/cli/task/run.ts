@@ -6,6 +6,7 @@ import { type Connection, RpcError } from "../../client/connection.js";
 import { NotFoundError } from "../../client/failure.js";
 import { findService, serviceName } from "../../client/objects.js";
 import { Status } from "../../client/rpc/status.js";
+import { readReport } from "../../model/status/task-report.js";
 import { KILLED_STATUS } from "../../model/task-states.js";
 import { splitWords } from "../../model/text/split-words.js";
 import type { CommandDefinition } from "../command-maker.js";
@@ -131,7 +132,7 @@ function parseEntrypoint(text: string, flag: string): readonly string[] {
 }
 
 /** Returns the status that a shell has for a program that cannot be started; undefined for any other failure. */
-export function statusOfFailedStart(reason: string): number | undefined {
-  if (!/\bexec: ".*": /.test(reason)) return undefined;
-  return /executable file not found|no such file or directory/.test(reason) ? 127 : 126;
+function statusOfFailedStart(err: string): number | undefined {
+  const reason = readReport({ err }).failure?.reason;
+  return reason === "missing-command" ? 127 : reason === "unexecutable-command" ? 126 : undefined;
 }

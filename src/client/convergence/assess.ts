@@ -7,8 +7,7 @@ import { silentRouteText, waitsForRoute } from "../../model/ingress/silent-route
 import { illnessOf, readinessOf, runsWithTraffic } from "../../model/readiness/readiness.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
-import { engineWarningOf } from "../../model/status/engine-warnings.js";
-import { conflictNoteOf } from "../../model/status/project-files-note.js";
+import { conflictNoteOf, engineWarningOf } from "../../model/status/task-facts.js";
 import { readUpdate, writeUpdateFailure } from "../../model/status/update-report.js";
 import { idleText } from "../jobs/wording.js";
 import { createdMs, serviceName } from "../objects.js";

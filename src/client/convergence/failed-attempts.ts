@@ -8,7 +8,7 @@ import { RestartPolicy_RestartCondition as Restart, TaskState } from "../../api/
 import { durationMs, timestampMs } from "../../api/time.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
-import { endedFromOutside } from "../../model/status/task-facts.js";
+import { endedFromOutside, failureKey } from "../../model/status/task-facts.js";
 import { createdMs, taskName } from "../objects.js";
 import { type ServiceView, slotKey } from "./view.js";
 
@@ -16,8 +16,6 @@ import { type ServiceView, slotKey } from "./view.js";
 const MAX_SAME_FAILURES = 3;
 /** How many failures of one slot end a wait even if their errors differ. */
 const MAX_FAILURES = 6;
-/** Matches the ids of tasks, containers and endpoints, which differ between attempts that fail for the same reason. */
-const IDS = /\b(?:[0-9a-z]{25}|[0-9a-f]{12,})\b/g;
 
 /** The failed attempts of one service. */
 export class FailedAttempts {
@@ -60,7 +58,7 @@ export class FailedAttempts {
     if (hasFewAttempts(view)) return undefined;
     for (const [key, failures] of this.#bySlot) {
       const last = failures.at(-1)!;
-      const same = failures.filter((task) => causeOf(task) === causeOf(last)).length;
+      const same = failures.filter((task) => failureKey(task) === failureKey(last)).length;
       const isAtLimit = failures.length >= MAX_FAILURES;
       // A task that runs now gets its chance, unless its predecessors ran for a moment too.
       if (succeeds(key, view) && !(isAtLimit && this.#justFailed.has(key))) continue;
@@ -95,10 +93,6 @@ function succeeds(key: string, { tasks, upToDate }: ServiceView): boolean {
 function hasFewAttempts({ service: { spec } }: ServiceView): boolean {
   const { maxAttempts = 0, window } = spec?.task?.restart ?? {};
   return maxAttempts > 0 && durationMs(window, 0) === 0 && (isJob(spec) || maxAttempts < MAX_FAILURES);
-}
-
-function causeOf({ status }: Task): string {
-  return (status?.err ?? "").replace(IDS, "");
 }
 
 function describe(task: Task, count: number): string {

@@ -6,11 +6,10 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { groupBy } from "../../async/get-or-add.js";
 import { readRefusal, writeAdvice } from "../../model/status/refusal.js";
+import { whyNotRestarted } from "../../model/status/task-facts.js";
 import { createdMs, taskName } from "../objects.js";
 import { type ServiceView, slotKey } from "./view.js";
 
-/** The prefix of the orchestrator's message on a task that is not replaced. */
-const NOT_RESTARTED_PREFIX = "not restarted: ";
 /** How many rejections with the same error make a slot count as failed. One or two may be transient; each further one delays the report. */
 const MAX_REJECTIONS = 3;
 
@@ -44,7 +43,7 @@ function reasonOf(tasks: readonly Task[]): string | undefined {
   const [newest] = tasks;
   const { state = TaskState.NEW, message = "", err = "" } = newest?.status ?? {};
   if (!newest) return undefined;
-  if (message.startsWith(NOT_RESTARTED_PREFIX))
+  if (whyNotRestarted(newest) !== undefined)
     return `task ${taskName(newest)} ended (${err || "no reason"}) and is ${message}`;
   // A task of a job is meant to complete.
   if (state === TaskState.COMPLETE && newest.desiredState > TaskState.COMPLETE && !newest.jobIteration) {

@@ -2,7 +2,7 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { drainAllowanceMs, drainTimeoutMs } from "../../model/network/service-traffic.js";
-import { withoutReadinessError } from "../../model/readiness/readiness.js";
+import { hasFault } from "../../model/status/task-facts.js";
 import { stopGraceMs } from "../../model/task-limits.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { quote } from "../../model/text/shell-quote.js";
@@ -17,14 +17,9 @@ export function runsUnwanted(task: Task): boolean {
   return !isWanted(task) && stateOf(task) === TaskState.RUNNING;
 }
 
-/** Whether the node has reported an error of the stop. */
-export function failsToStop({ status }: Task): boolean {
-  return withoutReadinessError(status?.err ?? "") !== "";
-}
-
 /** Returns the time after which a task that still runs counts as one that does not stop. */
 export function stopLimitMs(task: Task, service: Service | undefined): number {
-  if (failsToStop(task)) return MARGIN_MS;
+  if (hasFault(task)) return MARGIN_MS;
   return drainAllowanceMs(task, drainTimeoutMs(service?.spec)) + stopGraceMs(task.spec) + 2 * MARGIN_MS;
 }
 
@@ -36,13 +31,13 @@ export class StopWatch {
   failure({ service, tasks, readyNodes }: ServiceView, nowMs: number): string | undefined {
     let overdue: Task | undefined;
     for (const task of tasks.filter(runsUnwanted)) {
-      const key = `${task.id} ${failsToStop(task)}`;
+      const key = `${task.id} ${hasFault(task)}`;
       if (!readyNodes.has(task.nodeId) || !this.#firstSeenMs.has(key)) this.#firstSeenMs.set(key, nowMs);
       if (nowMs - this.#firstSeenMs.get(key)! >= stopLimitMs(task, service)) overdue ??= task;
     }
     if (!overdue || isUpdating(service)) return undefined;
     const name = serviceName(service);
-    const why = failsToStop(overdue) ? `: ${overdue.status!.err}` : "";
+    const why = hasFault(overdue) ? `: ${overdue.status!.err}` : "";
     return `service ${name} is changed, but its old task ${taskName(overdue)} does not stop${why}; see "tsctl why ${quote(name)}"`;
   }
 }

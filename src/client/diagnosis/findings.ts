@@ -20,6 +20,7 @@ import { readinessOf } from "../../model/readiness/readiness.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { withoutValues } from "../../model/secrets/hidden-values.js";
 import { pathNotesOf } from "../../model/status/path-notes.js";
+import { progressNoteOf } from "../../model/status/task-facts.js";
 import { readUpdate, writeUpdate } from "../../model/status/update-report.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { counted, formatBytes, formatEnum } from "../../model/text/format.js";
@@ -176,16 +177,10 @@ function taskFinding(snapshot: ClusterSnapshot, task: Task, nowMs: number, isWro
     ? readable(snapshot, held)
     : errorText(snapshot, task) ||
       (note && `nothing listens on ${note.silent.join(", ")}`) ||
-      progressText(snapshot, task);
+      readable(snapshot, progressNoteOf(task));
   const source = held ? "orchestrator" : state === TaskState.NEW ? "allocator" : isPlaced(task) ? "agent" : "scheduler";
   const text = `${shownTaskName(snapshot, task)} ${taskSummary(snapshot, task, nowMs)}${said && `: ${said}`}`;
   return { source: held && state === TaskState.PENDING ? "scheduler" : source, isWrong, text };
-}
-
-/** Returns a status message that says more than the state does, such as the progress of a pull. */
-function progressText(snapshot: ClusterSnapshot, task: Task): string {
-  const message = task.status?.message ?? "";
-  return stateOf(task) < TaskState.RUNNING && /\d/.test(message) ? readable(snapshot, message) : "";
 }
 
 function updateFindings({ snapshot, service, nowMs }: ServiceCase): readonly Finding[] {

@@ -3,9 +3,10 @@ import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
 import { groupBy } from "../../async/get-or-add.js";
+import { hasFault } from "../../model/status/task-facts.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
-import { failsToStop, runsUnwanted, stopLimitMs } from "../convergence/unstopped.js";
+import { runsUnwanted, stopLimitMs } from "../convergence/unstopped.js";
 import { slotKey } from "../convergence/view.js";
 import { engineProblem, notedMs, taskError } from "./facts.js";
 import type { Problem } from "./problem.js";
@@ -34,7 +35,7 @@ function problemOf(snapshot: ClusterSnapshot, tasks: readonly Task[]): Problem {
   const isReplaced = next !== undefined && stateOf(next) === TaskState.RUNNING;
   const isAwaited = next?.desiredState === TaskState.READY;
   const effect = isReplaced ? ", and runs beside its replacement" : isAwaited ? ", and its replacement waits" : "";
-  const { text, output } = failsToStop(task)
+  const { text, output } = hasFault(task)
     ? taskError(snapshot, task)
     : { text: "it outlasts its grace period, as a process does that is frozen or waits for a disk", output: undefined };
   const more = tasks.length > 1 ? ` (and ${tasks.length - 1} more)` : "";

@@ -16,6 +16,7 @@ import { shortReference } from "../../model/images/image-reference.js";
 import { EVICTED_LABEL, errorOf } from "../../model/labels/task-label.js";
 import { bareAddress } from "../../model/network/address.js";
 import { isSuperseded, readinessOf } from "../../model/readiness/readiness.js";
+import { withoutTaskName } from "../../model/status/task-failure.js";
 import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
 import { capital, formatEnum } from "../../model/text/format.js";
 import { readWorkload } from "../../model/workload.js";
@@ -94,7 +95,7 @@ export function taskStatus(snapshot: ClusterSnapshot, task: Task): Status {
 
 function reasonOf(snapshot: ClusterSnapshot, task: Task): string {
   const note = currentPortNote(snapshot, task) ? task.status!.message : whyHeldBack(task);
-  return errorOf(task).replace(/^task: /, "") || task.annotations?.labels[EVICTED_LABEL] || note;
+  return withoutTaskName(errorOf(task)) || task.annotations?.labels[EVICTED_LABEL] || note;
 }
 
 export function taskRow(snapshot: ClusterSnapshot, task: Task): TaskRow {

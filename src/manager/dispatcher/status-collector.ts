@@ -6,7 +6,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, type TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { RefusedReport } from "../../api/generated/tswarm/v1/dispatcher.js";
 import { timestampOf } from "../../api/time.js";
-import { withoutReadinessError, withoutReadinessNote } from "../../model/readiness/readiness.js";
+import { readReport, withoutReadiness, writeReport } from "../../model/status/task-report.js";
 import { hasRunWell, withRanWell } from "../../model/updates/ran-well.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
@@ -96,11 +96,7 @@ function isSameReport(a: TaskStatus, b: TaskStatus | undefined): boolean {
 
 function isOnlyReadiness(status: TaskStatus, before: TaskStatus | undefined): boolean {
   if (!before || status.state !== TaskState.RUNNING) return false;
-  const bare = (one: TaskStatus) => ({
-    ...one,
-    message: withoutReadinessNote(one.message),
-    err: withoutReadinessError(one.err),
-  });
+  const bare = (one: TaskStatus) => ({ ...one, ...writeReport(withoutReadiness(readReport(one))) });
   return isSameReport(bare(status), bare(before));
 }
 

@@ -11,6 +11,7 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { taskAction, taskAttributes } from "../../model/history/event-attributes.js";
 import { taskLabel } from "../../model/labels/task-label.js";
+import { whyNotRestarted } from "../../model/status/task-facts.js";
 import type { NewEvent } from "../../store/cause.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";
 import { evictionReason } from "../eviction.js";
@@ -25,8 +26,6 @@ export interface TaskChange {
 
 /** When a transaction has more like events for one service, the first stands for all. */
 const MAX_UNFOLDED = 5;
-/** The orchestrator's status message for a slot that its restart policy gives up. */
-const NOT_RESTARTED = "not restarted: ";
 
 const PHRASES: Readonly<Record<string, string>> = {
   running: "is running",
@@ -81,8 +80,8 @@ export function taskEvents(changes: readonly TaskChange[], read: StoreReader): r
  * @param isRefilled whether the transaction creates a task in its slot
  */
 function decisionOn(task: Task, isRefilled: boolean, read: StoreReader): TaskAction | undefined {
-  const message = task.status?.message ?? "";
-  if (message.startsWith(NOT_RESTARTED)) return { action: "abandon", reason: message.slice(NOT_RESTARTED.length) };
+  const givenUp = whyNotRestarted(task);
+  if (givenUp !== undefined) return { action: "abandon", reason: givenUp };
   if (hasEnded(task)) return isRefilled ? { action: "replace", reason: endText(task, read) } : undefined;
   const leaving = evictionReason(task) ?? nodeProblem(task, read);
   if (leaving !== undefined) {

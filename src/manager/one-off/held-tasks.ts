@@ -4,7 +4,8 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { HoldOneOffRequest, OneOffProgress } from "../../api/generated/tswarm/v1/one_off.js";
 import { isOneOff } from "../../model/labels/task-label.js";
-import { PHRASE } from "../../model/status/sentences.js";
+import { isOutOfMemory } from "../../model/status/task-facts.js";
+import { readReport } from "../../model/status/task-report.js";
 import type { ResponseStream } from "../../rpc/server-call.js";
 import { failedPrecondition, unavailable } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
@@ -115,16 +116,16 @@ function whyNotStarted(task: Task): string | undefined {
 
 /** @param said the notes that the caller has got, to which the new one is added */
 function progressOf(task: Task, said: Set<string>): OneOffProgress {
-  const { err = "", message = "" } = task.status ?? {};
-  // "preparing: pulling IMAGE: 3 MB of 40 MB" gives one note for each image.
-  const [step, what = ""] = message.split(": ");
-  const note = stateOf(task) < TaskState.RUNNING ? err || (step === "preparing" ? what : "") : "";
+  const err = task.status?.err ?? "";
+  const { step } = readReport(task.status);
+  // Without its amount, the progress gives one note for each image.
+  const note = stateOf(task) < TaskState.RUNNING ? err || (step.kind === "progress" ? step.activity : "") : "";
   const notes = note === "" || said.has(note) ? [] : [note];
   said.add(note);
   return {
     taskId: task.id,
     nodeId: stateOf(task) >= TaskState.ASSIGNED ? task.nodeId : "",
     notes,
-    stopReason: evictionReason(task) ?? (err.includes(PHRASE.outOfMemory) ? err : ""),
+    stopReason: evictionReason(task) ?? (isOutOfMemory(task) ? err : ""),
   };
 }

@@ -5,9 +5,10 @@ import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/do
 import { groupBy } from "../../async/get-or-add.js";
 import { nodeMatches, parseConstraints } from "../constraint.js";
 import { nodeName } from "../nodes/node-name.js";
-import { isReadinessError, readinessOf } from "../readiness/readiness.js";
+import { readinessOf } from "../readiness/readiness.js";
 import { isJob, wantedTasks } from "../service-spec.js";
 import { ownerName, ownerTaskId } from "../sidecars.js";
+import { hasFault } from "../status/task-facts.js";
 import { MAY_BE_AWAY } from "../status/update-report.js";
 import { hasEnded, isWanted, stateOf } from "../task-states.js";
 import { groupOf, hasBudget, statedBudget } from "./members.js";
@@ -104,7 +105,7 @@ function memberOf(name: string, tasks: readonly Task[], view: MemberView): Membe
 function isConfirmed({ nodeId, status }: Task, view: MemberView): boolean {
   const node = view.node(nodeId)!;
   if (node.status?.state !== NodeState.READY || view.isJustBack?.(node)) return false;
-  return !status?.err || isReadinessError(status.err);
+  return !hasFault({ status });
 }
 
 export function isServing(task: Task, view: MemberView): boolean {

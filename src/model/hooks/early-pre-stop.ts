@@ -1,17 +1,16 @@
 /**
  * A task that was told to stop cannot be kept. So where a failed `pre_stop` is to pause an update, the leader first asks
- * for the hooks by a label of the task, and the node answers in the task's status message. Nodes of different releases
- * exchange these answers, so their words must not change. The module is pure.
+ * for the hooks by a label of the task, and the node answers in the task's report. The module is pure.
  */
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Annotations } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { PRE_STOP_FOR_LABEL } from "../labels/task-label.js";
 import { withoutOutput } from "../status/program-output.js";
+import { withoutTaskName } from "../status/task-failure.js";
+import { readReport, writeReport } from "../status/task-report.js";
 import { readUpdate } from "../status/update-report.js";
 
 export const PRE_STOP_FAILURE_LABEL = "tswarm.update.on-pre-stop-failure";
-
-const SUCCESS = "ready to stop";
 
 export function pausesOnPreStop(service: Annotations | undefined): boolean {
   return service?.labels[PRE_STOP_FAILURE_LABEL] === "pause";
@@ -26,21 +25,17 @@ export function preStopRequest({ annotations }: Task): string | undefined {
  * @param failure empty after a success
  */
 export function preStopAnswer(request: string, failure: string): string {
-  return `${withoutOutput(failure).replace(/^task: /, "") || SUCCESS}${addressee(request)}`;
+  const said = withoutTaskName(withoutOutput(failure));
+  return writeReport({ step: { kind: "pre-stop-answer", request, failure: said } }).message;
 }
 
 /** Returns why the requested hooks have failed; empty after a success, and undefined until the node has answered. */
 export function answeredFailure({ status }: Task, request: string): string | undefined {
-  const [answer, notes] = (status?.message ?? "").split(addressee(request));
-  if (notes === undefined) return undefined;
-  return answer === SUCCESS ? "" : answer;
+  const { step } = readReport(status);
+  return step.kind === "pre-stop-answer" && step.request === request ? step.failure : undefined;
 }
 
 /** Whether the update may succeed without a change of the service. */
 export function isPausedByPreStop({ updateStatus }: Service): boolean {
   return readUpdate(updateStatus).cause?.kind === "not-handed-over";
-}
-
-function addressee(request: string): string {
-  return ` (for task ${request})`;
 }

@@ -2,7 +2,7 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { HttpTarget } from "../../api/generated/tswarm/v1/ingress.js";
 import { readinessOf } from "../readiness/readiness.js";
-import { portNoteOf } from "../status/port-notes.js";
+import { portNoteOf } from "../status/task-facts.js";
 import { NO_CONNECTIONS, readUpdate } from "../status/update-report.js";
 import { lacksTarget, portNumbers, taskTarget } from "./http-targets.js";
 

@@ -6,7 +6,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
 import { RAN_WELL_LABEL } from "../labels/task-label.js";
-import { portNoteOf } from "../status/port-notes.js";
+import { portNoteOf } from "../status/task-facts.js";
 import { stateOf } from "../task-states.js";
 
 /** A task has been well when it has run for this long, after passing its health check if it has one. */

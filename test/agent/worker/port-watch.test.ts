@@ -1,15 +1,18 @@
 import test from "ava";
-import { PortWatch, withPortNote } from "../../../src/agent/worker/port-watch.js";
+import { PortWatch } from "../../../src/agent/worker/port-watch.js";
+import { reportedStep } from "../../../src/agent/worker/status-texts.js";
+import { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, TaskStatus } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { portNoteOf, portNoteText } from "../../../src/model/status/port-notes.js";
+import { portNoteOf } from "../../../src/model/status/task-facts.js";
+import { writeReport } from "../../../src/model/status/task-report.js";
 import { FakeClock } from "./fakes.js";
 
 const SILENT = { silent: ["80/tcp", "53/udp"], listening: ["3000/tcp"], loopback: ["80/tcp"] };
-const NOTE = portNoteText(SILENT);
+const NOTE = writeReport({ ports: SILENT }).message;
 
 test("only a running task has a note, which stays until this agent has looked", (t) => {
   const message = (state: TaskState, note: string | undefined) =>
-    withPortNote({ state, message: `started${NOTE}`, err: "" }, note).message;
+    reportedStep({ state, message: `started${NOTE}`, err: "" }, Task.fromPartial({}), undefined, note).message;
   t.is(message(TaskState.RUNNING, undefined), `started${NOTE}`);
   t.is(message(TaskState.RUNNING, NOTE), `started${NOTE}`);
   t.is(message(TaskState.RUNNING, ""), "started");

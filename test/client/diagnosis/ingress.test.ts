@@ -7,7 +7,7 @@ import { describe } from "../../../src/client/diagnosis/describe.js";
 import { findTarget } from "../../../src/client/diagnosis/find-target.js";
 import type { Problem } from "../../../src/client/diagnosis/problem.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
-import { portNoteText } from "../../../src/model/status/port-notes.js";
+import { writeReport } from "../../../src/model/status/task-report.js";
 import { ago, DOWN, NOW_MS, node, restarting, service, task } from "./sample-cluster.js";
 import { certificate, H1, routed, SHOP, serving } from "./sample-ingress.js";
 
@@ -49,7 +49,7 @@ for (const [title, objects] of Object.entries(HEALTHY)) {
   test(`no problem: ${title}`, (t) => void t.deepEqual(lines(objects), []));
 }
 
-const silent = `started${portNoteText({ silent: ["8000/tcp"], listening: ["3000/tcp"], loopback: [] })}`;
+const silent = `started${writeReport({ ports: { silent: ["8000/tcp"], listening: ["3000/tcp"], loopback: [] } }).message}`;
 
 const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> = {
   "routes while the ingress is off": [

@@ -18,7 +18,7 @@ import { FILTERS, explain as schedulerText } from "../../../src/manager/schedule
 import { frozenReason, strandedReason } from "../../../src/manager/volumes/reasons.js";
 import * as labels from "../../../src/model/labels/node-labels.js";
 import { pathNote } from "../../../src/model/status/path-notes.js";
-import { portNoteText } from "../../../src/model/status/port-notes.js";
+import { writeReport } from "../../../src/model/status/task-report.js";
 import { ago, DOWN, idOf, manager, NOW_MS, node, pending, restarting, service, task } from "./sample-cluster.js";
 
 const H1 = node("h1");
@@ -36,7 +36,7 @@ const refusedBy = (name: string, advice?: string) =>
     advice,
   );
 const note = (listening: string[], loopback: string[] = [], silent = ["80/tcp"]) =>
-  `started${portNoteText({ silent, listening, loopback })}`;
+  `started${writeReport({ ports: { silent, listening, loopback } }).message}`;
 const updated = (state: UpdateState, message = "") =>
   service("web", {}, { previousSpec: service("old").spec, updateStatus: { state, message, startedAt: ago(30) } });
 

@@ -4,7 +4,7 @@ import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.j
 import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
 import { observe } from "../../../src/manager/notifications/conditions.js";
-import { SUPERSEDED } from "../../../src/model/readiness/readiness.js";
+import { writeReport } from "../../../src/model/status/task-report.js";
 import { DOWN, NOW_MS, node, service, type TaskFacts, task } from "./sample-cluster.js";
 
 const PRIMARY = { message: "started; primary" };
@@ -86,7 +86,7 @@ for (const how of ["exited with status 127", "took longer than 3s"]) {
 }
 
 const SINGLE = { "com.tswarm.primary-check": "is-primary", "com.tswarm.primary-check.single": "true" };
-const OLD_PRIMARY = { ...STANDBY, err: SUPERSEDED };
+const OLD_PRIMARY = { ...STANDBY, err: writeReport({ failure: { kind: "superseded" } }).err };
 
 test("two primaries are named where there should be a single one", (t) => {
   for (const other of [OLD_PRIMARY, PRIMARY]) {

@@ -3,7 +3,8 @@ import type { ExecutionContext } from "ava";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { BUDGET_LABEL, GROUP_LABEL } from "../../../src/model/budgets/members.js";
-import { type Readiness, readinessNote } from "../../../src/model/readiness/readiness.js";
+import type { Readiness } from "../../../src/model/readiness/readiness.js";
+import { writeReport } from "../../../src/model/status/task-report.js";
 import { BackupWorld } from "../backups/backup-world.js";
 import type { VolumeWorld, Wish } from "../volumes/volume-world.js";
 
@@ -30,7 +31,8 @@ export function member(world: VolumeWorld, slot: number, name = "db"): Task {
 }
 
 export async function setReadiness(world: VolumeWorld, task: Task, readiness: Readiness): Promise<void> {
-  await world.report(task, TaskState.RUNNING, "", `started${readinessNote(readiness)}`);
+  const { message } = writeReport({ step: { kind: "plain", text: "started" }, readiness });
+  await world.report(task, TaskState.RUNNING, "", message);
   await world.settle();
 }
 

@@ -4,7 +4,7 @@ import { KILLED_STATUS } from "../../../model/task-states.js";
 import type { TaskController, TaskSandbox } from "../../runtime/contract.js";
 import { INTERRUPTED, type Step, when } from "../life-step.js";
 import { CHANGED, type ManagedTask } from "../managed-task.js";
-import { limitProgress } from "../status-texts.js";
+import { limitProgress, progressMessage } from "../status-texts.js";
 import type { TaskDependencies } from "../task-dependencies.js";
 import { isPreparationLost } from "../task-life.js";
 
@@ -26,7 +26,7 @@ export class RuntimeSteps {
   readonly prepare: Step = async ({ controller }) => {
     const task = this.#task;
     const signal = task.newCancellation();
-    const say = (text: string) => task.amend({ message: `preparing: ${text}` });
+    const say = (text: string) => task.amend({ message: progressMessage(text) });
     try {
       await controller.prepare(signal, limitProgress(this.#deps.clock, signal, say));
     } catch (error) {

@@ -1,7 +1,7 @@
 /** Finds the services whose tasks run although their engine has warned of their settings. This module is pure. */
 
-import { engineWarningOf } from "../../../model/status/engine-warnings.js";
 import { readEngineWarning } from "../../../model/status/sentences.js";
+import { engineWarningOf } from "../../../model/status/task-facts.js";
 import { isWanted } from "../../../model/task-states.js";
 import type { ClusterSnapshot } from "../../cluster-snapshot.js";
 import { nameList } from "../../name-list.js";
