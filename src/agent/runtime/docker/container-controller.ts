@@ -1,39 +1,30 @@
 /** Runs one task as a container of the node's Docker Engine, in the sandbox that the agent created for it. */
 
 import { totalmem } from "node:os";
-import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { abortable } from "../../../async/timeout.js";
 import type { Privilege } from "../../../model/labels/spec-labels.js";
-import { isOneOff, VOLUMES_FROM_LABEL } from "../../../model/labels/task-label.js";
 import { lanNetworksOf } from "../../../model/network/lan-networks.js";
 import { readHostPrivileges, wantedPrivileges } from "../../../model/privileges/host-privileges.js";
-import { ownerName } from "../../../model/sidecars.js";
 import { hasComposeMeaning } from "../../../model/stacks/compose-meaning.js";
 import { hasProjectFiles } from "../../../model/stacks/project-files.js";
 import { OUTSIDE_ENDS } from "../../../model/status/failure-reasons.js";
 import { servedVolumes } from "../../../model/volumes/standalone-containers.js";
 import type { Clock } from "../../clock.js";
-import { type Semaphore, SingleFlight } from "../../concurrency.js";
+import { SingleFlight } from "../../concurrency.js";
 import {
   anonymousVolumes,
   anonymousVolumesOf,
   type EngineAnonymousVolume,
-  inheritedLabel,
   removeUnused,
 } from "../../engine/anonymous-volumes.js";
 import type { ContainerFiles } from "../../engine/container-files.js";
-import type { EngineClient } from "../../engine/engine-client.js";
 import type { ContainerCondition, EngineContainers } from "../../engine/engine-containers.js";
 import { EngineError, ignoreGone, isStatus, NO_ANSWER } from "../../engine/engine-error.js";
 import type { EngineNetworks } from "../../engine/engine-networks.js";
-import { type ContainerDetails, type EngineInfo, HOST_ROOT } from "../../engine/engine-types.js";
+import type { ContainerDetails } from "../../engine/engine-types.js";
 import { isHostShuttingDown } from "../../host-shutdown.js";
-import type { ImageStore } from "../../images/image-store.js";
 import { removeStage } from "../../project-files/task-files.js";
-import { createDirectories } from "../../project-files/volume-folder.js";
 import { forTask } from "../../volumes/contract.js";
-import { existingVolumes, pinnedDirectories } from "../../volumes/mounted-volume.js";
-import type { NodeVolumes } from "../../volumes/node-volumes.js";
 import {
   type ExecSession,
   type ExecSpec,
@@ -51,52 +42,29 @@ import {
   type TaskSandbox,
   type TaskUsage,
 } from "../contract.js";
-import { secretValues } from "../secret-values.js";
 import { containerArchives } from "./container-archives.js";
-import { attachToContainer, needsInit } from "./container-attach.js";
-import { containerConfig, hostPorts } from "./container-config.js";
+import { attachToContainer } from "./container-attach.js";
+import { hostPorts } from "./container-config.js";
+import { ContainerCreation, type CreationDependencies } from "./container-creation.js";
 import { execInContainer } from "./container-exec.js";
 import { containerExit, startFailure } from "./container-exit.js";
 import { ContainerHealthMonitor } from "./container-health.js";
-import { inheritable, mountProblem, withInherited } from "./container-mounts.js";
 import { ContainerProcess } from "./container-process.js";
 import { ContainerProject } from "./container-project.js";
 import { killStrays } from "./container-strays.js";
 import { type ContainerTask, runsOnce } from "./container-task.js";
 import { type EngineStats, usageOf } from "./container-usage.js";
-import { creationWarning } from "./creation-warnings.js";
-import { containerRoot, hasSelinux, labelledMounts } from "./engine-confinement.js";
-import { guardedCheck } from "./guarded-check.js";
-import { withImageNames } from "./image-names.js";
-import type { LogLimits } from "./log-limit.js";
-import { earlierBuilds } from "./recorded-images.js";
 import { killEarlierCommands, listedCommand } from "./running-commands.js";
-import { type NodeSockets, withSocket } from "./socket-mounts.js";
 import { type ExitSource, HOST_RESTARTED, unreportedExit } from "./unreported-exit.js";
 
-export interface ContainerDependencies {
-  readonly client: EngineClient;
-  readonly containers: EngineContainers;
+export interface ContainerDependencies extends CreationDependencies {
   /** Without it, no task can be on a macvlan or ipvlan network. */
   readonly networks?: EngineNetworks;
-  readonly images: Pick<ImageStore, "ensure">;
-  /** Without it, containers have the log options of their service and their engine only. */
-  readonly logLimits?: LogLimits | undefined;
-  /** Returns the engine's description, after the OCI runtime has been told of it. Without it, the engine has Docker's defaults. */
-  readonly engine?: () => Promise<EngineInfo>;
-  /** Returns why this engine must not be given new containers. */
-  readonly problem?: ((engine: EngineInfo) => string | undefined) | undefined;
-  readonly creations: Semaphore;
   readonly clock: Clock;
   /** Privileges beyond Docker's defaults that this node allows containers to have. */
   readonly allowed: readonly Privilege[];
-  readonly volumes: NodeVolumes;
-  /** Without them, a mount of Docker's socket stays as it is. */
-  readonly sockets?: NodeSockets;
 }
 
-/** The first release of Docker that writes no /etc/hostname for a container with `NetworkDisabled`. */
-const FIRST_WITHOUT_HOSTNAME_FILE = 28;
 /** A single shared error, because creating one for each task is costly. */
 const WAIT_OVER = new Error("the container's end is no longer awaited");
 
@@ -108,6 +76,7 @@ export class ContainerController implements TaskController {
   readonly #payloads: Payloads;
   readonly #process: ContainerProcess;
   readonly #project: ContainerProject | undefined;
+  readonly #creation: ContainerCreation;
   readonly #detached = new AbortController();
   #id: string | undefined;
   /** True while the container is as this controller created it: its state need not be read from the engine. */
@@ -133,6 +102,7 @@ export class ContainerController implements TaskController {
     this.#process = new ContainerProcess(files, task.task.status?.state);
     this.#id = this.#process.containerId;
     this.#project = hasProjectFiles(task.spec) ? new ContainerProject(task, dependencies, payloads) : undefined;
+    this.#creation = new ContainerCreation(task, files, dependencies, payloads, this.#project);
   }
 
   get resolvConfPath(): string {
@@ -145,19 +115,11 @@ export class ContainerController implements TaskController {
     payloadData(this.#task.payloads, this.#payloads, this.#task.label);
     await this.#withTaskErrors(async () => {
       if (await this.#find()) return;
-      const pullAndCreate = async () => {
-        const names = new Map(await earlierBuilds(this.#deps.client, this.#task.spec));
-        for (const one of this.#task.images) {
-          if (!names.has(one.image)) names.set(one.image, await this.#deps.images.ensure(one, signal, progress));
-        }
-        signal.throwIfAborted();
-        const spec = withImageNames(this.#task.spec, names);
-        const healthcheck = await guardedCheck(this.#deps.client, this.#task.spec, spec.image);
-        const init = isOneOff(this.#task.task) ? await needsInit(this.#deps.client, spec) : spec.init;
-        await this.#deps.creations.run(() => this.#create({ ...spec, healthcheck, init }));
-      };
-      // Somebody may remove the image between the two steps, as `docker image prune` does.
-      await pullAndCreate().catch((error: unknown) => (isStatus(error, 404) ? pullAndCreate() : Promise.reject(error)));
+      const { id, platformNote, warning } = await this.#creation.create(signal, progress);
+      this.#id = id;
+      this.#isNew = true;
+      this.#platformNote = platformNote;
+      if (warning !== "") this.#files.keepWarning(warning);
     });
   }
 
@@ -179,7 +141,7 @@ export class ContainerController implements TaskController {
         (await this.#deps.volumes.projects?.twinOf(this.#task.task));
       if (rival) throw new TaskError(`${this.#task.label}: ${rival}`, false);
       // The files are lost if the host was restarted since the container was created.
-      if (!this.#files.areThere()) await this.#makeFiles();
+      if (!this.#files.areThere()) await this.#creation.makeFiles();
       await this.#project?.deliver(found?.Image);
       const id = this.#id!;
       if (this.#task.network === "sandbox") await this.#files.join(id, { ...sandbox, hostname });
@@ -359,66 +321,6 @@ export class ContainerController implements TaskController {
     if (refused === undefined) return;
     const what = refused === "privileged" ? "privileged containers" : `containers with host ${refused}`;
     this.#fail(`this node does not allow ${what}: start tswarmd with --allow ${refused}`);
-  }
-
-  async #create(spec: ContainerSpec): Promise<void> {
-    const { name, network, task, label } = this.#task;
-    const problem = mountProblem(this.#project?.otherMounts ?? spec.mounts, await this.#deps.client.version());
-    if (problem !== undefined) this.#fail(problem);
-    const engine = await this.#deps.engine?.();
-    const unfit = engine && this.#deps.problem?.(engine);
-    // It is the node's fault and may pass, so the task waits, as it does for an engine that is down.
-    if (unfit !== undefined) throw new TaskError(`${label}: ${unfit}`, false);
-    const hasUserNamespace = engine !== undefined && containerRoot(engine) !== HOST_ROOT;
-    if (hasUserNamespace && lanNetworksOf(task).length > 0)
-      this.#fail("macvlan and ipvlan networks need an engine without userns-remap");
-    const user = { taskId: task.id, name };
-    await forTask(label, this.#deps.volumes.checkExisting(existingVolumes(task)));
-    await forTask(label, createDirectories(this.#deps.volumes, task, spec.mounts));
-    await forTask(label, this.#deps.volumes.useDirectories(pinnedDirectories(task)));
-    const wanted = this.#deps.sockets ? withSocket(task, spec.mounts, this.#deps.sockets) : spec.mounts;
-    const held = await forTask(label, this.#deps.volumes.containerMounts(user, wanted));
-    await this.#makeFiles();
-    const mounts = (await this.#project?.prepare(spec.image, held)) ?? held;
-    const writesHostname = Number.parseInt(engine?.ServerVersion ?? "", 10) < FIRST_WITHOUT_HOSTNAME_FILE;
-    const own = this.#files.mounts(this.#task.payloads, network === "sandbox", spec, !writesHostname);
-    const files = this.#project?.withTrees(own) ?? own;
-    const shared = ownerName(task.spec) === undefined ? undefined : this.resolvConfPath;
-    const labelled = engine && hasSelinux(engine) ? labelledMounts(files, spec.mounts, mounts, shared) : undefined;
-    if (labelled?.problem !== undefined) this.#fail(labelled.problem);
-    const limited = (await this.#deps.logLimits?.limited(task, spec.image)) ?? task;
-    const inherited = inheritable(await this.#earlierVolumes(), spec.mounts).filter(
-      ({ target }) => !files.some(({ Target }) => Target === target),
-    );
-    const config = containerConfig({
-      ...this.#task,
-      task: limited,
-      hasUserNamespace,
-      labels: { ...this.#task.labels, ...inheritedLabel(inherited) },
-      spec: { ...spec, mounts: withInherited(labelled?.mounts ?? mounts, inherited) },
-      ...(labelled ? { files: [], binds: labelled.binds } : { files }),
-    });
-    const { id, platformNote, warnings = [] } = await this.#deps.containers.create(task.id, name, config);
-    this.#id = id;
-    this.#isNew = true;
-    this.#platformNote = platformNote;
-    const warning = creationWarning(warnings, task);
-    if (warning !== "") this.#files.keepWarning(warning);
-  }
-
-  /** Lists the anonymous volumes of the task whose data this one continues with. */
-  async #earlierVolumes(): Promise<readonly EngineAnonymousVolume[]> {
-    const taskId = this.#task.task.annotations?.labels[VOLUMES_FROM_LABEL];
-    const [id] = taskId === undefined ? [] : await this.#deps.containers.of(taskId);
-    return id === undefined ? [] : anonymousVolumesOf(this.#deps.client, id);
-  }
-
-  async #makeFiles(): Promise<void> {
-    const { payloads, label, network } = this.#task;
-    const engine = await this.#deps.engine?.();
-    const data = payloadData(payloads, this.#payloads, label);
-    const values = secretValues(this.#task.secretVariables, this.#payloads, label, this.#files.runDir);
-    await this.#files.make(payloads, data, network === "sandbox", engine && containerRoot(engine), values);
   }
 
   #started(found: ContainerDetails): StartedTask {

@@ -1,0 +1,159 @@
+/** Creates the container of a task: it pulls the images, provides the volumes and the files, and asks the engine. */
+
+import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
+import { isOneOff, VOLUMES_FROM_LABEL } from "../../../model/labels/task-label.js";
+import { lanNetworksOf } from "../../../model/network/lan-networks.js";
+import { ownerName } from "../../../model/sidecars.js";
+import type { Semaphore } from "../../concurrency.js";
+import { anonymousVolumesOf, type EngineAnonymousVolume, inheritedLabel } from "../../engine/anonymous-volumes.js";
+import type { ContainerFiles } from "../../engine/container-files.js";
+import type { EngineClient } from "../../engine/engine-client.js";
+import type { EngineContainers } from "../../engine/engine-containers.js";
+import { isStatus } from "../../engine/engine-error.js";
+import { type EngineInfo, HOST_ROOT } from "../../engine/engine-types.js";
+import type { ImageStore } from "../../images/image-store.js";
+import { createDirectories } from "../../project-files/volume-folder.js";
+import { forTask } from "../../volumes/contract.js";
+import { existingVolumes, pinnedDirectories } from "../../volumes/mounted-volume.js";
+import type { NodeVolumes } from "../../volumes/node-volumes.js";
+import { type Payloads, payloadData, TaskError } from "../contract.js";
+import { secretValues } from "../secret-values.js";
+import { needsInit } from "./container-attach.js";
+import { containerConfig } from "./container-config.js";
+import { inheritable, mountProblem, withInherited } from "./container-mounts.js";
+import type { ContainerProject } from "./container-project.js";
+import type { ContainerTask } from "./container-task.js";
+import { creationWarning } from "./creation-warnings.js";
+import { containerRoot, hasSelinux, labelledMounts } from "./engine-confinement.js";
+import { guardedCheck } from "./guarded-check.js";
+import { withImageNames } from "./image-names.js";
+import type { LogLimits } from "./log-limit.js";
+import { earlierBuilds } from "./recorded-images.js";
+import { type NodeSockets, withSocket } from "./socket-mounts.js";
+
+export interface CreationDependencies {
+  readonly client: EngineClient;
+  readonly containers: EngineContainers;
+  readonly images: Pick<ImageStore, "ensure">;
+  /** Without it, containers have the log options of their service and their engine only. */
+  readonly logLimits?: LogLimits | undefined;
+  /** Returns the engine's description, after the OCI runtime has been told of it. Without it, the engine has Docker's defaults. */
+  readonly engine?: () => Promise<EngineInfo>;
+  /** Returns why this engine must not be given new containers. */
+  readonly problem?: ((engine: EngineInfo) => string | undefined) | undefined;
+  readonly creations: Semaphore;
+  readonly volumes: NodeVolumes;
+  /** Without them, a mount of Docker's socket stays as it is. */
+  readonly sockets?: NodeSockets;
+}
+
+export interface CreatedContainer {
+  readonly id: string;
+  /** Why the container may fail to run, as the engine has warned. */
+  readonly platformNote: string | undefined;
+  /** What the engine has said of the task's settings; empty when it has said nothing. */
+  readonly warning: string;
+}
+
+/** The first release of Docker that writes no /etc/hostname for a container with `NetworkDisabled`. */
+const FIRST_WITHOUT_HOSTNAME_FILE = 28;
+
+export class ContainerCreation {
+  readonly #task: ContainerTask;
+  readonly #files: ContainerFiles;
+  readonly #deps: CreationDependencies;
+  readonly #payloads: Payloads;
+  readonly #project: ContainerProject | undefined;
+
+  constructor(
+    task: ContainerTask,
+    files: ContainerFiles,
+    dependencies: CreationDependencies,
+    payloads: Payloads,
+    project: ContainerProject | undefined,
+  ) {
+    this.#task = task;
+    this.#files = files;
+    this.#deps = dependencies;
+    this.#payloads = payloads;
+    this.#project = project;
+  }
+
+  /** @param signal aborts the pulls @throws TaskError, EngineError */
+  async create(signal: AbortSignal, progress: (text: string) => void): Promise<CreatedContainer> {
+    const pullAndCreate = async () => {
+      const names = new Map(await earlierBuilds(this.#deps.client, this.#task.spec));
+      for (const one of this.#task.images) {
+        if (!names.has(one.image)) names.set(one.image, await this.#deps.images.ensure(one, signal, progress));
+      }
+      signal.throwIfAborted();
+      const spec = withImageNames(this.#task.spec, names);
+      const healthcheck = await guardedCheck(this.#deps.client, this.#task.spec, spec.image);
+      const init = isOneOff(this.#task.task) ? await needsInit(this.#deps.client, spec) : spec.init;
+      return this.#deps.creations.run(() => this.#create({ ...spec, healthcheck, init }));
+    };
+    // Somebody may remove the image between the two steps, as `docker image prune` does.
+    return pullAndCreate().catch((error: unknown) => (isStatus(error, 404) ? pullAndCreate() : Promise.reject(error)));
+  }
+
+  /** Writes the files that the container mounts, such as its secrets. They are lost when the host restarts. */
+  async makeFiles(): Promise<void> {
+    const { payloads, label, network } = this.#task;
+    const engine = await this.#deps.engine?.();
+    const data = payloadData(payloads, this.#payloads, label);
+    const values = secretValues(this.#task.secretVariables, this.#payloads, label, this.#files.runDir);
+    await this.#files.make(payloads, data, network === "sandbox", engine && containerRoot(engine), values);
+  }
+
+  async #create(spec: ContainerSpec): Promise<CreatedContainer> {
+    const { name, network, task, label } = this.#task;
+    const problem = mountProblem(this.#project?.otherMounts ?? spec.mounts, await this.#deps.client.version());
+    if (problem !== undefined) this.#fail(problem);
+    const engine = await this.#deps.engine?.();
+    const unfit = engine && this.#deps.problem?.(engine);
+    // It is the node's fault and may pass, so the task waits, as it does for an engine that is down.
+    if (unfit !== undefined) throw new TaskError(`${label}: ${unfit}`, false);
+    const hasUserNamespace = engine !== undefined && containerRoot(engine) !== HOST_ROOT;
+    if (hasUserNamespace && lanNetworksOf(task).length > 0)
+      this.#fail("macvlan and ipvlan networks need an engine without userns-remap");
+    const user = { taskId: task.id, name };
+    await forTask(label, this.#deps.volumes.checkExisting(existingVolumes(task)));
+    await forTask(label, createDirectories(this.#deps.volumes, task, spec.mounts));
+    await forTask(label, this.#deps.volumes.useDirectories(pinnedDirectories(task)));
+    const wanted = this.#deps.sockets ? withSocket(task, spec.mounts, this.#deps.sockets) : spec.mounts;
+    const held = await forTask(label, this.#deps.volumes.containerMounts(user, wanted));
+    await this.makeFiles();
+    const mounts = (await this.#project?.prepare(spec.image, held)) ?? held;
+    const writesHostname = Number.parseInt(engine?.ServerVersion ?? "", 10) < FIRST_WITHOUT_HOSTNAME_FILE;
+    const own = this.#files.mounts(this.#task.payloads, network === "sandbox", spec, !writesHostname);
+    const files = this.#project?.withTrees(own) ?? own;
+    const shared = ownerName(task.spec) === undefined ? undefined : this.#files.resolvConfPath;
+    const labelled = engine && hasSelinux(engine) ? labelledMounts(files, spec.mounts, mounts, shared) : undefined;
+    if (labelled?.problem !== undefined) this.#fail(labelled.problem);
+    const limited = (await this.#deps.logLimits?.limited(task, spec.image)) ?? task;
+    const inherited = inheritable(await this.#earlierVolumes(), spec.mounts).filter(
+      ({ target }) => !files.some(({ Target }) => Target === target),
+    );
+    const config = containerConfig({
+      ...this.#task,
+      task: limited,
+      hasUserNamespace,
+      labels: { ...this.#task.labels, ...inheritedLabel(inherited) },
+      spec: { ...spec, mounts: withInherited(labelled?.mounts ?? mounts, inherited) },
+      ...(labelled ? { files: [], binds: labelled.binds } : { files }),
+    });
+    const { id, platformNote, warnings = [] } = await this.#deps.containers.create(task.id, name, config);
+    return { id, platformNote, warning: creationWarning(warnings, task) };
+  }
+
+  /** Lists the anonymous volumes of the task whose data this one continues with. */
+  async #earlierVolumes(): Promise<readonly EngineAnonymousVolume[]> {
+    const taskId = this.#task.task.annotations?.labels[VOLUMES_FROM_LABEL];
+    const [id] = taskId === undefined ? [] : await this.#deps.containers.of(taskId);
+    return id === undefined ? [] : anonymousVolumesOf(this.#deps.client, id);
+  }
+
+  #fail(reason: string): never {
+    throw new TaskError(`${this.#task.label}: ${reason}`, true);
+  }
+}
