@@ -298,11 +298,13 @@ groups:
           summary: Tasks of service {{ $labels.service }} run, but none takes the requests of its routes
           command: tsctl why {{ $labels.service }}
 
-      # `for` is longer than the range, so that one burst of errors does not fire.
+      # `for` is longer than the range, so that one burst of errors does not fire. Rates miss a quiet or hung site, and
+      # fall when its visitors give up; the leader's series stays until a request succeeds.
       - alert: TswarmHttpServerErrors
         expr: |
           sum by (job, service) (rate(tswarm_ingress_errors_total{class="5xx"}[5m])) >= 0.1
           > 0.05 * sum by (job, service) (rate(tswarm_ingress_requests_total[5m]))
+          or max by (job, service) (max_over_time(tswarm_ingress_service_failing[2m]))
         for: 10m
         labels:
           severity: warning

@@ -54,7 +54,7 @@ export interface ProxyState {
 
 export interface ProxyMetrics extends ProxyState {
   /** The counts by service name. They are up to five seconds old. */
-  readonly services: ReadonlyMap<string, RequestCounts>;
+  readonly services: ReadonlyMap<string, RequestCounts & { readonly unanswered?: number }>;
 }
 
 /** How often the proxy is looked at. It bounds the time until a crash is noticed, and a look reads a few files of /proc and /run. */
@@ -119,7 +119,8 @@ export class NodeProxy {
     const { runner, directory, ingress } = this.#options;
     const named = [...runner.counts].flatMap(([serviceId, counts]) => {
       const row = directory.view().services.get(serviceKey({ serviceId, networkId: ingress()?.id ?? "" }));
-      return row ? [[row.name, counts] as const] : [];
+      const unanswered = runner.outcomes.get(serviceId)?.unanswered ?? 0;
+      return row ? [[row.name, { ...counts, unanswered }] as const] : [];
     });
     return { ...state, services: new Map(named) };
   }
@@ -294,8 +295,12 @@ export class NodeProxy {
 
   #report(): void {
     if (!this.#received) return;
-    const { version, counts, records } = this.#options.runner;
-    const services = [...counts].map(([serviceId, one]) => ({ serviceId, counts: one }));
+    const { version, counts, outcomes, records } = this.#options.runner;
+    const services = [...counts].map(([serviceId, one]) => ({
+      serviceId,
+      counts: one,
+      outcomes: outcomes.get(serviceId),
+    }));
     const report = { revision: this.#served?.revision ?? 0, problem: this.#problem, version, services, records };
     if (isDeepStrictEqual(report, this.#lastReport)) return;
     this.#lastReport = report;

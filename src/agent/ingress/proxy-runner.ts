@@ -4,7 +4,7 @@ import { rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { namespaceInode } from "../../../netns/namespace.js";
 import type { ProxyRecords } from "../../api/generated/tswarm/v1/access_log.js";
-import type { RequestCounts } from "../../api/generated/tswarm/v1/ingress.js";
+import type { RequestCounts, RequestOutcomes } from "../../api/generated/tswarm/v1/ingress.js";
 import { pause } from "../../async/timeout.js";
 import { isInMemory } from "../../host/in-memory.js";
 import { readIfExists } from "../../host/missing-file.js";
@@ -65,6 +65,7 @@ export class ProxyRunner {
   isAnswering = false;
   /** By service id, as of the last maintenance. */
   counts: ReadonlyMap<string, RequestCounts> = new Map();
+  outcomes: ReadonlyMap<string, RequestOutcomes> = new Map();
   /** As of the last maintenance. */
   records: ProxyRecords | undefined;
   readonly #options: ProxyRunnerOptions;
@@ -240,6 +241,7 @@ export class ProxyRunner {
     await this.#followUpgrade(running);
     this.version = (await control.version()) ?? this.version;
     this.counts = await control.counts();
+    this.outcomes = control.outcomes;
     this.records = this.#options.recorder?.records();
     running.maintainedMs = performance.now();
     if ((statSync(launch.output, { throwIfNoEntry: false })?.size ?? 0) > MAX_OUTPUT_BYTES) truncateSync(launch.output);
@@ -301,13 +303,18 @@ export class ProxyRunner {
     this.#running = undefined;
     this.isAnswering = false;
     this.counts = new Map();
+    this.outcomes = new Map();
     this.records = undefined;
   }
 
   #controlOf({ owner, hasIpv6, maxDescriptors }: ProxyLaunch): HaproxyControl {
     const listeners = listenerNumbers(hasIpv6);
     const { recorder } = this.#options;
-    const recording = recorder && { logPort: LOG_PORT, onLost: recorder.countLost.bind(recorder) };
+    const recording = recorder && {
+      logPort: LOG_PORT,
+      onLost: recorder.countLost.bind(recorder),
+      takeFailures: () => recorder.takeFailures(),
+    };
     return new HaproxyControl({ folder: this.#folder.haproxy, owner, listeners, maxDescriptors, ...recording });
   }
 }

@@ -6,6 +6,7 @@ import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { rulesOf } from "./kinds.js";
 import type { Problem, ProblemKind, Subject } from "./problem.js";
 import { groupId } from "./problem-id.js";
+import { trafficEnding } from "./route-traffic.js";
 import { routesOf, routesOfHost } from "./routes.js";
 import { RuleRunner } from "./run-rules.js";
 import { diagnoseService } from "./service-problems.js";
@@ -37,7 +38,6 @@ const WITHOUT: Partial<Record<ProblemKind, string>> = {
   quorum: "the quorum is no longer at risk",
   "release-unfinished": "it no longer has half a release",
   "task-limit": "its tasks stay within their limits",
-  "route-traffic": "its requests no longer fail",
   certificate: "its certificate has no fault any more",
   "backup-fault": "its backups have no fault any more",
   "backup-stuck": "no backup keeps its services stopped",
@@ -52,7 +52,8 @@ export function endingOf(snapshot: ClusterSnapshot, problems: readonly Problem[]
     .flatMap((problem) => problem.parts ?? problem)
     .filter((one) => one.subject.id === subject.id && !one.isPast && !rulesOf(one).isEvent);
   const isOfKind = kind && id !== groupId(subject, "tasks") && others.every((other) => other.kind !== kind);
-  const state = (isOfKind && WITHOUT[kind]) || stateOf(snapshot, subject, nowMs) || "the problem has ended";
+  const without = kind === "route-traffic" ? trafficEnding(snapshot, subject.id) : kind && WITHOUT[kind];
+  const state = (isOfKind && without) || stateOf(snapshot, subject, nowMs) || "the problem has ended";
   const rest = others.length > 0 ? `; it still has ${counted(others.length, "other problem")}` : "";
   return { isRemoved: false, now: oneLine(state, 200) + rest };
 }

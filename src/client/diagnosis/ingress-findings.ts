@@ -12,7 +12,7 @@ import { serviceName } from "../objects.js";
 import type { Finding } from "./explanation.js";
 import { isDown } from "./facts.js";
 import { nodeRefusals, routeRefusals } from "./refusal-findings.js";
-import { hasManyErrors } from "./route-problems.js";
+import { byLastMinute, streakText } from "./route-traffic.js";
 import {
   type HttpRoute,
   isClosed,
@@ -53,7 +53,7 @@ export function routeFindings(
       }),
     ...(routes.length > 0 ? proxyFindings(snapshot) : []),
     ...routeRefusals(snapshot, hosts, only ? [only.id] : [...shares.keys()].map(({ id }) => id)),
-    ...[...shares.values()].flatMap((share) => (only && share.service !== only ? [] : requestFindings(share))),
+    ...[...shares.values()].flatMap((share) => (only && share.service !== only ? [] : requestFindings(share, nowMs))),
   ];
   // Only the first lines of a source are shown.
   return findings.toSorted((a, b) => Number(b.isWrong) - Number(a.isWrong));
@@ -99,13 +99,21 @@ function proxyFindings(snapshot: ClusterSnapshot): readonly Finding[] {
   return [{ source: "proxy", isWrong, text: failing.length > 0 ? `${text}; not ${names(failing)}` : text }];
 }
 
-function requestFindings({ service, backend }: Share): readonly Finding[] {
+function requestFindings({ service, backend }: Share, nowMs: number): readonly Finding[] {
   const counts = backend?.lastMinute;
-  if (!counts) return [];
+  if (!backend || !counts) return [];
   const { requests, clientErrors, serverErrors } = counts;
   const errors = requests > 0 ? `, ${clientErrors} with status 4xx, ${serverErrors} with 5xx` : "";
-  const text = `${serviceName(service)}: ${counted(requests, "request")} in the last minute${errors}`;
-  return [{ source: "proxy", isWrong: hasManyErrors(counts), text }];
+  const unanswered = backend.lastMinuteOutcomes?.unanswered;
+  const left = unanswered ? `, ${unanswered} without an answer` : "";
+  const text = `${serviceName(service)}: ${counted(requests, "request")} in the last minute${errors}${left}`;
+  const { failures } = backend;
+  const streak = failures && {
+    isWrong: failures.isOutage,
+    text: `${serviceName(service)}: ${streakText(failures, nowMs)}`,
+  };
+  const minute = { isWrong: byLastMinute(backend) !== undefined, text };
+  return [minute, ...(streak ? [streak] : [])].map((one) => ({ source: "proxy", ...one }));
 }
 
 export function nodeProxyFindings(snapshot: ClusterSnapshot, nodeId: string): readonly Finding[] {

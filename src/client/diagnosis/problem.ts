@@ -39,7 +39,7 @@ export interface Problem {
   /** Whether the cause and the command have been adapted to a service of a stack, which must happen only once. */
   readonly hasStackAdvice?: boolean;
   readonly sinceMs: number | undefined;
-  /** Whether the fault has stopped. One that comes in bursts is shown for up to a minute longer. */
+  /** Whether the fault has stopped, or may be a mere burst. It is then shown, but not sent. */
   readonly isPast?: boolean;
   /** For how much longer than others it has to be gone before its end is sent, because it tends to return. */
   readonly returnsWithinMs?: number | undefined;

@@ -29,13 +29,13 @@ export function rollBackCommand(serviceCase: ServiceCase): string | undefined {
 /** Returns the command that undoes an update whose tasks run, and have never answered requests well; otherwise undefined. */
 export function rollBackForErrors(
   serviceCase: ServiceCase,
-  { lastWell, lastTenSeconds }: BackendStatus,
+  { lastWell, lastTenSeconds, failures }: BackendStatus,
 ): string | undefined {
   const { snapshot, service, nowMs } = serviceCase;
   const completedMs = timestampMs(service.updateStatus?.completedAt);
   const countedMs = completedMs + COUNTS_LAG_MS;
-  if (!lastWell || timestampMs(lastWell) > countedMs || nowMs < countedMs || !lastTenSeconds?.serverErrors)
-    return undefined;
+  const isFailing = failures?.isOutage || lastTenSeconds?.serverErrors;
+  if (!lastWell || timestampMs(lastWell) > countedMs || nowMs < countedMs || !isFailing) return undefined;
   // While a task is replaced, as after a reboot, the errors may be the proxy's own.
   const wanted = (snapshot.tasksByService.get(service.id) ?? []).filter(isWanted);
   const areUpdates = wanted.every(

@@ -1,8 +1,7 @@
 /** Finds what keeps HTTP requests from a service, or makes them fail. This module is pure. */
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { RequestCounts } from "../../api/generated/tswarm/v1/ingress.js";
-import { humanDuration, timestampMs } from "../../api/time.js";
+import { timestampMs } from "../../api/time.js";
 import {
   HTTP_HOST_LABEL,
   HTTP_WEIGHT_LABEL,
@@ -12,27 +11,20 @@ import {
   routeLabel,
 } from "../../model/ingress/http-routes.js";
 import { taskTarget } from "../../model/ingress/http-targets.js";
-import { runsWithTraffic } from "../../model/readiness/readiness.js";
 import { readUnmetClaim } from "../../model/status/sentences.js";
-import { isWanted } from "../../model/task-states.js";
 import { isUpdating } from "../convergence/assess.js";
 import { nameList } from "../name-list.js";
 import { serviceName } from "../objects.js";
-import { withCallees } from "./callees.js";
-import { type Cause, changedMs, type ServiceCase } from "./facts.js";
+import type { ServiceCase } from "./facts.js";
 import { matchingNodes } from "./placement-causes.js";
 import type { Problem } from "./problem.js";
-import { rollBackForErrors } from "./roll-back.js";
+import { failingRequests } from "./route-traffic.js";
 import { type HttpRoute, lacksTasks, routesOf, routingOf, siteName } from "./routes.js";
 import { bypassedRoutes, closedRoutes, lostMiddlewares, type RouteFault, withoutLogin } from "./rule-problems.js";
 import type { ServiceDiagnosis } from "./service-problems.js";
 import { LIST_INGRESS, readable, serviceSubject, tsctl } from "./wording.js";
 
 const FAULTS = ["labels", "closed", "login", "claim", "bypass", "traffic", "middlewares"] as const;
-/** Server errors are many when they are both this part of the requests and this number in a minute. The alert rules use the same figures. */
-const MANY_ERRORS = { part: 0.05, perMinute: 6 };
-/** For how long a request is among those of the last minute. */
-const COUNTED_MS = 60_000;
 /** How long after a change of a service its update may begin. */
 const UPDATE_GRACE_MS = 5000;
 
@@ -49,7 +41,7 @@ export function routeProblems(serviceCase: ServiceCase, diagnosis: ServiceDiagno
     const login = withoutLogin(serviceCase, own);
     const traffic = isExplained
       ? undefined
-      : (withoutTasks(serviceCase, own, diagnosis) ?? (closed || login ? undefined : serverErrors(serviceCase, own)));
+      : (withoutTasks(serviceCase, own, diagnosis) ?? (closed || login ? undefined : failingRequests(serviceCase)));
     return { closed, login, claim: unmetClaims(serviceCase, own), bypass: bypassedRoutes(serviceCase, own), traffic };
   };
   const faults: Partial<Record<(typeof FAULTS)[number], RouteFault | undefined>> = routing
@@ -145,44 +137,4 @@ function inactiveCause(
   // The leader's count may be a moment older than the tasks, and an update a moment away.
   if (running.some(taskTarget) || nowMs - timestampMs(service.meta?.updatedAt) < UPDATE_GRACE_MS) return undefined;
   return { cause: "its tasks were started before it had a route", command: tsctl("service update --force", name) };
-}
-
-function serverErrors(serviceCase: ServiceCase, own: readonly HttpRoute[]): RouteFault | undefined {
-  const backend = own[0]?.shares.find(({ service }) => service === serviceCase.service)?.backend;
-  const counts = backend?.lastMinute;
-  if (!backend || !counts || !hasManyErrors(counts)) return undefined;
-  const { requests, serverErrors: errors } = counts;
-  const text = `${errors} of ${requests} responses in the last minute had a status of 500 or more, from its tasks or from the HTTPS proxy when it got no answer from them`;
-  const isPast = backend.lastTenSeconds?.serverErrors === 0;
-  const { text: cause, command } =
-    (isPast && afterRestart(serviceCase, text)) ||
-    withCallees(
-      serviceCase,
-      { text, command: tsctl("service logs --tail 50", serviceName(serviceCase.service)) },
-      rollBackForErrors(serviceCase, backend),
-    );
-  return {
-    severity: errors >= requests / 2 ? "error" : "warning",
-    summary: `${Math.min(100, Math.round((100 * errors) / requests))}% of its requests fail`,
-    cause,
-    command,
-    isPast,
-  };
-}
-
-/** Explains errors that have stopped by the time in which the service had no task, as after a reboot. */
-function afterRestart({ snapshot, service, nowMs }: ServiceCase, text: string): Cause | undefined {
-  const running = (snapshot.tasksByService.get(service.id) ?? []).filter(
-    (task) => isWanted(task) && runsWithTraffic(task),
-  );
-  const upMs = nowMs - running.reduce((first, task) => Math.min(first, changedMs(task)), nowMs);
-  if (running.length === 0 || upMs >= COUNTED_MS) return undefined;
-  return {
-    text: `${text}; they have stopped: its tasks started ${humanDuration(upMs)} ago, and the HTTPS proxy answers 503 while there is none`,
-    command: tsctl("service ps", serviceName(service)),
-  };
-}
-
-export function hasManyErrors({ requests, serverErrors: errors }: RequestCounts): boolean {
-  return requests > 0 && errors >= MANY_ERRORS.perMinute && errors > MANY_ERRORS.part * requests;
 }

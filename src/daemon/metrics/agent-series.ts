@@ -28,10 +28,11 @@ export function addDataPlane(page: Exposition, { services, driftRepairs, unreach
 export function addProxy(page: Exposition, { isUp, isCurrent, services }: ProxyMetrics): void {
   page.add("tswarm_ingress_proxy_up", isUp);
   page.add("tswarm_ingress_proxy_current", isCurrent);
-  for (const [service, { requests, clientErrors, serverErrors }] of services) {
+  for (const [service, { requests, clientErrors, serverErrors, unanswered = 0 }] of services) {
     page.add("tswarm_ingress_requests_total", requests, { service });
     page.add("tswarm_ingress_errors_total", clientErrors, { service, class: "4xx" });
     page.add("tswarm_ingress_errors_total", serverErrors, { service, class: "5xx" });
+    page.add("tswarm_ingress_errors_total", unanswered, { service, class: "unanswered" });
   }
 }
 

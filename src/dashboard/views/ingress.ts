@@ -6,7 +6,7 @@ import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { certificateFault } from "../../client/diagnosis/certificate-problems.js";
 import { isDown } from "../../client/diagnosis/facts.js";
 import { rulesOf } from "../../client/diagnosis/kinds.js";
-import { hasManyErrors } from "../../client/diagnosis/route-problems.js";
+import { judgeRequests } from "../../client/diagnosis/route-traffic.js";
 import {
   type HttpRoute,
   INGRESS_UNKNOWN,
@@ -23,6 +23,7 @@ import { ENABLE_INGRESS } from "../../client/diagnosis/wording.js";
 import { destinationText, protectionsOf } from "../../client/ingress/rule-text.js";
 import { byName, serviceName } from "../../client/objects.js";
 import { certificateState, secretOf } from "../../model/ingress/host-certificate.js";
+import { NO_COUNTS } from "../../model/ingress/request-outcomes.js";
 import type { Route } from "../protocol.js";
 import { cut, nodeReference, type Reference, serviceReference } from "./objects.js";
 import type { Share } from "./overview.js";
@@ -35,7 +36,6 @@ import type { View } from "./view.js";
 const MAX_PROBLEMS = 3;
 /** The limit on the services of one route that are listed. */
 const MAX_SHARES = 10;
-const NO_COUNTS: RequestCounts = { requests: 0, clientErrors: 0, serverErrors: 0 };
 
 export interface IngressData {
   readonly state: Routes["state"];
@@ -133,9 +133,13 @@ function routeStatus(snapshot: ClusterSnapshot, route: HttpRoute, nowMs: number)
   if (isClosed(route)) return { tone: "error", text: "Closed" };
   if (lacksTasks(route)) return { tone: "error", text: "No active task" };
   if (route.shares.some((share) => deadLogin(snapshot, share))) return { tone: "error", text: "No login service" };
-  const isFailing = route.shares.some(({ backend }) => hasManyErrors(backend?.lastMinute ?? NO_COUNTS));
   if (route.shares.every(({ rules }) => rules?.denies)) return { tone: "ok", text: "Denied" };
-  return isFailing ? { tone: "warning", text: "Server errors" } : { tone: "ok", text: "Serving" };
+  const verdicts = route.shares.flatMap(
+    ({ service, backend }) => judgeRequests({ snapshot, service, nowMs }, backend) ?? [],
+  );
+  const worst = verdicts.find(({ severity }) => severity === "error") ?? verdicts[0];
+  if (!worst) return { tone: "ok", text: "Serving" };
+  return { tone: worst.severity, text: worst.isUnanswered ? "No answer" : "Server errors" };
 }
 
 /** Puts the rows with problems first. The others keep their order, so that they stay in place while they change. */

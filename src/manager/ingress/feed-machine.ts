@@ -15,6 +15,8 @@ import type { ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
 import { timestampOf } from "../../api/time.js";
 import { oneLine } from "../../log/one-line.js";
 import { isRefusal, MAX_REFUSAL_COUNTS } from "../../model/ingress/access-log.js";
+import { NO_COUNTS, NO_OUTCOMES } from "../../model/ingress/request-outcomes.js";
+import { FailureStreaks } from "./failure-streaks.js";
 import { RecentRequests } from "./recent-requests.js";
 
 /** The size of the certificates in one message, unless a single one is larger. Rows share the link, and must not wait long behind them. */
@@ -34,7 +36,7 @@ export interface ProxyContent {
   readonly accessLog?: AccessLogConfig | undefined;
 }
 
-export type Requests = Pick<BackendStatus, "counts" | "lastMinute" | "lastTenSeconds" | "lastWell">;
+export type Requests = Omit<BackendStatus, "serviceId" | "serviceName" | "activeTasks">;
 
 /** How far a linked node is. */
 export interface Progress {
@@ -74,6 +76,7 @@ interface Link {
 }
 
 export class FeedMachine {
+  readonly streaks = new FailureStreaks();
   readonly #links = new Map<string, Link>();
   /** The last counts of each node, by service. They outlast a link, so that sums do not drop while an agent restarts. */
   readonly #counts = new Map<string, ReadonlyMap<string, RequestCounts>>();
@@ -166,9 +169,14 @@ export class FeedMachine {
     if (!link.sent?.isEnabled) return;
     link.records = records && this.#plausibleRecords(nodeId, records);
     const routed = services.filter(({ serviceId }) => this.#serviceIds.has(serviceId));
-    const kept = routed.map(({ serviceId, counts }) => ({ serviceId, counts: plausible(counts) }));
+    const kept = routed.map(({ serviceId, counts, outcomes }) => ({
+      serviceId,
+      counts: plausible(NO_COUNTS, counts),
+      outcomes: outcomes && plausible(NO_OUTCOMES, outcomes),
+    }));
     this.#counts.set(nodeId, new Map(kept.map(({ serviceId, counts }) => [serviceId, counts])));
-    this.#recent.add(nodeId, kept, nowMs);
+    for (const growth of this.#recent.add(nodeId, kept, nowMs))
+      this.streaks.add(growth, () => this.#recent.lastMinute(growth.serviceId, nowMs).counts, nowMs);
   }
 
   /** @returns undefined for a node without a link that takes configs */
@@ -197,11 +205,16 @@ export class FeedMachine {
       counts.serverErrors += own?.serverErrors ?? 0;
     }
     const wellMs = this.#recent.lastWellMs(serviceId);
+    const minute = this.#recent.lastMinute(serviceId, nowMs);
+    const tenSeconds = this.#recent.lastTenSeconds(serviceId, nowMs);
     return {
       counts,
       lastWell: wellMs === undefined ? undefined : timestampOf(wellMs),
-      lastMinute: this.#recent.lastMinute(serviceId, nowMs),
-      lastTenSeconds: this.#recent.lastTenSeconds(serviceId, nowMs),
+      lastMinute: minute.counts,
+      lastTenSeconds: tenSeconds.counts,
+      lastMinuteOutcomes: minute.outcomes,
+      lastTenSecondsOutcomes: tenSeconds.outcomes,
+      failures: this.streaks.of(serviceId),
     };
   }
 
@@ -244,11 +257,7 @@ export class FeedMachine {
   }
 }
 
-function plausible(counts: RequestCounts | undefined): RequestCounts {
-  const count = (value = 0) => (Number.isSafeInteger(value) && value > 0 ? value : 0);
-  return {
-    requests: count(counts?.requests),
-    clientErrors: count(counts?.clientErrors),
-    serverErrors: count(counts?.serverErrors),
-  };
+function plausible<Counts extends Record<keyof Counts, number>>(none: Counts, counts: Counts = none): Counts {
+  const count = (value: number) => (Number.isSafeInteger(value) && value > 0 ? value : 0);
+  return Object.fromEntries(Object.keys(none).map((key) => [key, count(counts[key as keyof Counts])])) as Counts;
 }

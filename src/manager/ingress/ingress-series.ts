@@ -4,6 +4,7 @@ import { CertificateCause, type CertificateStatus, type IngressStatus } from "..
 import { timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { type CertificateState, certificateState } from "../../model/ingress/host-certificate.js";
+import { isLastingOutage } from "../../model/ingress/request-outcomes.js";
 import type { Exposition } from "../../model/metrics/exposition.js";
 import type { StoreReader } from "../../store/tables.js";
 import { nodeLabels } from "../metrics/cluster-series.js";
@@ -24,14 +25,15 @@ export function addIngress(page: Exposition, status: IngressStatus, read: StoreR
 }
 
 function addRoutes(page: Exposition, { routes }: IngressStatus): void {
-  const services = new Map<string, { routes: number; readonly activeTasks: number }>();
-  for (const { serviceName, activeTasks } of routes.flatMap(({ backends }) => backends)) {
-    getOrAdd(services, serviceName, () => ({ routes: 0, activeTasks })).routes++;
+  const services = new Map<string, { routes: number; readonly activeTasks: number; readonly isFailing: boolean }>();
+  for (const { serviceName, activeTasks, failures } of routes.flatMap(({ backends }) => backends)) {
+    getOrAdd(services, serviceName, () => ({ routes: 0, activeTasks, isFailing: isLastingOutage(failures) })).routes++;
   }
-  for (const [service, { routes: count, activeTasks }] of services) {
+  for (const [service, { routes: count, activeTasks, isFailing }] of services) {
     const labels = { service };
     page.add("tswarm_ingress_routes", count, labels);
     page.add("tswarm_ingress_backends_active", activeTasks, labels);
+    if (isFailing) page.add("tswarm_ingress_service_failing", 1, labels);
   }
 }
 

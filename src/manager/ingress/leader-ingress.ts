@@ -39,7 +39,7 @@ export class LeaderIngress {
 
   constructor(options: LeaderIngressOptions) {
     this.#options = options;
-    this.proxies = new ProxyFeed(options.store);
+    this.proxies = new ProxyFeed(options.store, options.log);
     this.#certificates = new LeaderCertificates({ ...options, proxies: this.proxies });
   }
 

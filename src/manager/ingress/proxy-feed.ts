@@ -4,6 +4,7 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ProxyRecords } from "../../api/generated/tswarm/v1/access_log.js";
 import type { ProxyReport, ProxyStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import type { ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
+import type { Log } from "../../log/log.js";
 import { forReleasedProxy } from "../../model/ingress/released-proxy.js";
 import { hasFeature, outerAddress } from "../../model/labels/node-labels.js";
 import type { ResponseStream } from "../../rpc/server-call.js";
@@ -18,9 +19,12 @@ import { isProxyNode } from "./proxy-nodes.js";
 import { isDown, proxyStatuses, stoppingStatus } from "./proxy-status.js";
 import { changesRoutes, type RouteTable, routeTable } from "./route-table.js";
 import { ingressSettings, SETTINGS } from "./settings.js";
+import { storedStreaks, storeStreaks } from "./streak-record.js";
 
 /** How long changes are collected, so that the services of a stack or a batch of certificates lead to few configs. */
 const FLUSH_DELAY_MS = 30;
+/** The store gets the failed requests of routes at most this often. */
+const RECORD_DELAY_MS = 1000;
 /** How long a challenge waits for a proxy. Agents are back at a new leader well within this time. */
 export const CHALLENGE_TIMEOUT_MS = 5000;
 
@@ -29,9 +33,11 @@ type CertificateFeed = Pick<Certificates, "served" | "challenges" | "onChange">;
 
 export class ProxyFeed implements Proxies {
   readonly #store: Store;
+  readonly #log: Log;
   readonly #machine = new FeedMachine();
   readonly #streams = new Map<string, FeedStream>();
   readonly #flush = new Coalescer(FLUSH_DELAY_MS, () => this.#feedAll());
+  readonly #record = new Coalescer(RECORD_DELAY_MS, () => void this.#storeStreaks());
   /** The nodes that are chosen and have a release that can run a proxy. */
   readonly #running = new Set<string>();
   /** The nodes that were among those, and have not confirmed that their proxy has stopped. */
@@ -45,22 +51,26 @@ export class ProxyFeed implements Proxies {
   #isStale = true;
   #endWatch: () => void = () => {};
 
-  constructor(store: Store) {
+  constructor(store: Store, log: Log = () => {}) {
     this.#store = store;
+    this.#log = log;
   }
 
   /** @param certificates must have read the store, because a config without a certificate makes the proxies drop it */
   start(certificates: CertificateFeed): void {
     this.#certificates = certificates;
+    this.#machine.streaks.restore(this.#store.view(storedStreaks));
     certificates.onChange(() => this.#contentChanged());
     this.#endWatch = this.#store.watch(
       [{ kind: "service" }, { kind: "node" }, { kind: "secret" }, SETTINGS.selector, POLICIES.selector],
       (events) => {
         for (const event of events) this.#handleEvent(event);
+        this.#followStreaks();
       },
     );
     this.#chooseAll();
     this.#feedAll();
+    this.#followStreaks();
   }
 
   /** Sends nothing from now on. The proxies keep what they have. */
@@ -68,6 +78,7 @@ export class ProxyFeed implements Proxies {
     this.#certificates = undefined;
     this.#endWatch();
     this.#flush.stop();
+    this.#record.stop();
     this.#running.clear();
     this.#checkWaiters();
   }
@@ -88,6 +99,7 @@ export class ProxyFeed implements Proxies {
     this.#machine.reported(nodeId, report, this.#store.clock.now());
     if (this.#machine.progress(nodeId, false)?.isCurrent) this.#stopping.delete(nodeId);
     this.#checkWaiters();
+    this.#followStreaks();
   }
 
   unlinked(nodeId: string): void {
@@ -231,6 +243,17 @@ export class ProxyFeed implements Proxies {
       challenges,
       accessLog,
     });
+  }
+
+  #followStreaks(): void {
+    const hasAny = !this.#machine.streaks.isEmpty || this.#store.view(storedStreaks).length > 0;
+    if (hasAny && this.#certificates) this.#record.trigger();
+  }
+
+  async #storeStreaks(): Promise<void> {
+    const { streaks } = this.#machine;
+    streaks.keepOnly(this.#store.view(ingressSettings).isEnabled ? this.table().routes : []);
+    if (!(await storeStreaks(this.#store, streaks.lasting(), this.#log))) this.#followStreaks();
   }
 
   #checkWaiters(): void {

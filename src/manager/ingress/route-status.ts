@@ -1,8 +1,9 @@
 /** Adds to each route what its services are called, how many of their tasks take requests, and what the proxies have counted. The module is pure. */
 
-import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { BackendStatus, ProxyRoute, RouteStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import { serviceRouting } from "../../model/ingress/http-routes.js";
 import { portNumbers, taskTarget } from "../../model/ingress/http-targets.js";
 import { silentRoutedPorts } from "../../model/ingress/silent-routes.js";
 import { runsWithTraffic } from "../../model/readiness/readiness.js";
@@ -22,6 +23,8 @@ export function routeStatuses(
     serviceName: nameOf(read, serviceId),
     activeTasks: read.find("task", "service", serviceId).filter((task) => takesRequests(task, read)).length,
     ...requestsOf(serviceId),
+    // A service that was stopped on purpose can have no success.
+    ...(isScaledToZero(read.get("service", serviceId)) && { failures: undefined }),
   });
   return routes.map((route) => ({
     route,
@@ -31,6 +34,12 @@ export function routeStatuses(
 
 export function nameOf(read: StoreReader, serviceId: string): string {
   return read.get("service", serviceId)?.spec?.annotations?.name ?? serviceId;
+}
+
+function isScaledToZero(service: Service | undefined): boolean {
+  const mode = service?.spec?.mode;
+  const hasUpstream = serviceRouting(service?.spec)?.routes.some(({ upstream }) => upstream);
+  return mode?.$case === "replicated" && mode.value.replicas === 0 && !hasUpstream;
 }
 
 /** A task from before its service was routed takes none, nor does a standby, or one that listens on no routed port. */

@@ -7,6 +7,7 @@ import { endingOf } from "../../client/diagnosis/endings.js";
 import { rulesOf } from "../../client/diagnosis/kinds.js";
 import type { Problem, Subject } from "../../client/diagnosis/problem.js";
 import { groupId, problemId } from "../../client/diagnosis/problem-id.js";
+import { backendOf } from "../../client/diagnosis/route-traffic.js";
 import { isBeingDeployed } from "../../client/diagnosis/stacks.js";
 import { leaderGaps } from "../../client/sources/sources.js";
 import { oneLine } from "../../log/one-line.js";
@@ -30,6 +31,7 @@ export function observe(snapshot: ClusterSnapshot, problems: readonly Problem[],
     isHidden: (alert) =>
       (alert.subject.kind !== "node" && covered.has(alert.subject.id)) ||
       isUnjudged(alert) ||
+      awaitsSuccess(snapshot, alert) ||
       lacksSource(snapshot, alert),
     endingOf: (alert) => endingOf(snapshot, problems, alert, nowMs),
   };
@@ -57,6 +59,11 @@ function conditionsOf(snapshot: ClusterSnapshot, problem: Problem, nowMs: number
     isEvent,
     problem,
   }));
+}
+
+/** Requests also stop failing when the visitors give up. */
+function awaitsSuccess(snapshot: ClusterSnapshot, { kind, subject }: Alert): boolean {
+  return kind === "route-traffic" && backendOf(snapshot, subject.id)?.failures !== undefined;
 }
 
 /** Whether a source that may have shown an alert has not answered. */

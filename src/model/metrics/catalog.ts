@@ -105,6 +105,10 @@ const INGRESS = {
   tswarm_ingress_enabled: gauge("Whether the HTTPS proxy is enabled"),
   tswarm_ingress_routes: gauge("Number of routes in which a service has a share", "service"),
   tswarm_ingress_backends_active: gauge("Number of tasks of a routed service that take requests", "service"),
+  tswarm_ingress_service_failing: gauge(
+    "1 for a service whose requests have only failed for a minute or more",
+    "service",
+  ),
   tswarm_ingress_node_failing: gauge(
     "Whether a ready node that is chosen to run the HTTPS proxy has a problem",
     ...NODE,
@@ -126,7 +130,11 @@ const PROXY = {
   ),
   tswarm_ingress_refusals_total: counter("Requests that this node's HTTPS proxy itself has refused or failed", "cause"),
   tswarm_ingress_access_log_lost_lines_total: counter("Lines that this node could not write to its access log"),
-  tswarm_ingress_errors_total: counter("Responses of this node's HTTPS proxy with an error status", "service", "class"),
+  tswarm_ingress_errors_total: counter(
+    "Requests at this node's HTTPS proxy that got an error status or no answer",
+    "service",
+    "class",
+  ),
 };
 
 /** What every manager that has quorum says about the backups of each volume, and of the cluster's state on each target. */

@@ -255,6 +255,15 @@ const DAEMONS = ALL.split(" ").map(
 
 /** Further faults, each of which must fire the same alert. */
 const MORE_CASES: Readonly<Record<string, readonly Case[]>> = {
+  // Nobody visits the site any more, and the leader has changed.
+  TswarmHttpServerErrors: [
+    [
+      WEB,
+      ["h1", 'tswarm_ingress_service_failing{service="web"}', "1+0x64 stale"],
+      ["h2", 'tswarm_ingress_service_failing{service="web"}', "_x66 1+0x4"],
+      ["h1", 'tswarm_ingress_service_failing{service="repaired"}', "1+0x60 stale"],
+    ],
+  ],
   TswarmQuorumLost: [[{}, ["h1", "tswarm_manager_quorum{}", "1+0x30 stale"], ["h1", "up{}", "1+0x30 0+0x40"]]],
 };
 

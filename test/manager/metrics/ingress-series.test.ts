@@ -4,7 +4,7 @@ import { CertificateCause as Cause, IngressStatus } from "../../../src/api/gener
 import { addIngress } from "../../../src/manager/ingress/ingress-series.js";
 import { Exposition } from "../../../src/model/metrics/exposition.js";
 import type { StoreReader } from "../../../src/store/tables.js";
-import { DOWN, NOW_MS, node } from "../../client/diagnosis/sample-cluster.js";
+import { ago, DOWN, NOW_MS, node } from "../../client/diagnosis/sample-cluster.js";
 import { certificate, DAY, H1, routed, serving } from "../../client/diagnosis/sample-ingress.js";
 
 const H2 = node("h2", DOWN);
@@ -19,6 +19,16 @@ function series(status: IngressStatus): readonly string[] {
 test("an ingress that is off has no series that could raise an alert", (t) => {
   t.deepEqual(series(IngressStatus.create()), []);
   t.deepEqual(series(serving([routed("web")], { settings: { isEnabled: false } }).ingress), ["enabled 0"]);
+});
+
+test("a service is failing once its outage has lasted for a minute, however long ago", (t) => {
+  const failing = (isOutage: boolean, seconds: number) => {
+    const { ingress } = serving([routed("web")]);
+    const failures = { count: 9, unanswered: 0, isOutage, first: ago(DAY + seconds), last: ago(DAY) };
+    Object.assign(ingress.routes[0]!.backends[0]!, { failures });
+    return series(ingress).includes('service_failing{service="web"} 1');
+  };
+  t.deepEqual([failing(true, 60), failing(true, 40), failing(false, 60)], [true, false, false]);
 });
 
 test("routes, proxies and certificates have their series, and a missing certificate its cause", (t) => {

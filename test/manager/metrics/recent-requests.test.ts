@@ -22,7 +22,7 @@ for (const [title, [expected, ...reports]] of Object.entries(CASES)) {
       const services = counts.map((one) => ({ serviceId: "web", counts: one }));
       recent.add(node, services, second * 1000);
     }
-    t.deepEqual(recent.lastMinute("web", 100_000), {
+    t.deepEqual(recent.lastMinute("web", 100_000).counts, {
       requests: expected,
       clientErrors: 0,
       serverErrors: expected / 10,
@@ -35,9 +35,9 @@ test("errors leave the last ten seconds long before they leave the last minute",
   for (const requests of [0, 9]) {
     recent.add("a", [{ serviceId: "web", counts: { requests, clientErrors: 0, serverErrors: requests } }], 1000);
   }
-  const errors = [5000, 14_999, 15_000].map((nowMs) => recent.lastTenSeconds("web", nowMs).serverErrors);
+  const errors = [5000, 14_999, 15_000].map((nowMs) => recent.lastTenSeconds("web", nowMs).counts.serverErrors);
   t.deepEqual(errors, [9, 9, 0]);
-  t.is(recent.lastMinute("web", 15_000).serverErrors, 9);
+  t.is(recent.lastMinute("web", 15_000).counts.serverErrors, 9);
 });
 
 test("a service is well after ten good requests in a row, and may have been before the first report", (t) => {

@@ -2,14 +2,32 @@
  * Turns HAProxy's datagrams into lines of the access log. It runs for every request, so it copies bytes, and reads only what it has not seen before.
  * It does no I/O.
  */
-import { isRefusal, type Refusal } from "../../../model/ingress/access-log.js";
+import { type Cause, isRefusal, type Refusal } from "../../../model/ingress/access-log.js";
 import { type Outcome, parseOutcome, WHOLE_LINE } from "../haproxy/log-rules.js";
 
 export type OnRefusal = (cause: Refusal, serviceId: string, hostHeader: string) => void;
 
+/** A request that a service has not answered, or with a server error. */
+export interface FailedRequest extends Pick<Outcome, "serviceId" | "status"> {
+  /** Whether its client left first. */
+  readonly hasLeft: boolean;
+  readonly method: string;
+  /** Without the query string. */
+  readonly path: string;
+  readonly durationMs: number;
+}
+
 /** With the end of its lines. */
 type KnownOutcome = Outcome & { readonly end: Buffer };
 
+/** A route without a task or a login service is a problem by itself, which ends without a request. */
+const FAILURES: ReadonlySet<Cause> = new Set([
+  "client-left",
+  "no-connection",
+  "no-response",
+  "response-timeout",
+  "invalid-response",
+]);
 const MAX_OUTCOMES = 10_000;
 const FIRST_BYTES = 64 * 1024;
 const SPACE = 0x20;
@@ -21,6 +39,7 @@ export class LineMaker {
   readonly #node: string;
   readonly #names: ReadonlyMap<string, string>;
   readonly #onRefusal: OnRefusal;
+  readonly #onFailure: (request: FailedRequest) => void;
   /** False for those that are left out. */
   readonly #outcomes = new Map<string, KnownOutcome | false>();
   #last: { readonly ms: string; readonly start: Buffer } | undefined;
@@ -29,10 +48,16 @@ export class LineMaker {
   #lines = 0;
 
   /** @param serviceNames by id */
-  constructor(nodeName: string, serviceNames: Readonly<Record<string, string>>, onRefusal: OnRefusal) {
+  constructor(
+    nodeName: string,
+    serviceNames: Readonly<Record<string, string>>,
+    onRefusal: OnRefusal,
+    onFailure: (request: FailedRequest) => void,
+  ) {
     this.#node = JSON.stringify(nodeName);
     this.#names = new Map(Object.entries(serviceNames));
     this.#onRefusal = onRefusal;
+    this.#onFailure = onFailure;
   }
 
   /** @param length that of the datagram without its line break */
@@ -49,8 +74,14 @@ export class LineMaker {
     }
     const outcome = this.#outcomeOf(head.slice(timeEnd + 1, -1));
     if (!outcome) return;
-    const { cause, serviceId, end } = outcome;
-    const text = datagram.toString("latin1", members, cause === "" ? members + WHOLE_LINE.length : length);
+    const { status, cause, serviceId, end } = outcome;
+    const hasFailed = cause === "" ? status >= 500 : FAILURES.has(cause);
+    const text = datagram.toString(
+      "latin1",
+      members,
+      cause === "" && !hasFailed ? members + WHOLE_LINE.length : length,
+    );
+    if (hasFailed) this.#onFailure(failedRequest(outcome, text));
     if (cause !== "" && isRefusal(cause)) this.#onRefusal(cause, serviceId, /"host":"([^"]*)"/.exec(text)?.[1] ?? "");
     if (!text.startsWith(WHOLE_LINE)) return;
     // HAProxy makes up a status for a client that has left.
@@ -106,4 +137,11 @@ export class LineMaker {
     this.#outcomes.set(text, made);
     return made;
   }
+}
+
+/** @param members those of an old worker of an earlier release have only the host */
+function failedRequest({ serviceId, status, cause }: Outcome, members: string): FailedRequest {
+  const [, method = "", path = ""] = /"method":"([^"]*)","path":"([^"?]*)/.exec(members) ?? [];
+  const durationMs = Number(/"durationMs":(\d+)/.exec(members)?.[1] ?? 0);
+  return { serviceId, status, hasLeft: cause === "client-left", method, path: path.replaceAll("\\/", "/"), durationMs };
 }

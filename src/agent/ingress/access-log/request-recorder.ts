@@ -1,4 +1,4 @@
-/** Takes what a node's HAProxy reports about requests: it counts the refusals, and writes the access log while that is on. */
+/** Takes what a node's HAProxy reports about requests: it counts refusals and failures, and writes the access log while that is on. */
 import { closeSync, openSync } from "node:fs";
 import { close } from "../../../../native-bindings/libc.js";
 import { namespaceInode } from "../../../../netns/namespace.js";
@@ -11,9 +11,11 @@ import { hostName, MAX_REFUSAL_COUNTS, type Refusal, wildcardOf } from "../../..
 import { counted } from "../../../model/text/format.js";
 import type { SocketKeeper } from "../../dns/keeper/socket-keeper.js";
 import { replaceStateFileSync } from "../../state-file.js";
+import type { Logged } from "../haproxy/request-ledger.js";
 import type { ProxySettings } from "../wanted.js";
+import { FailureCounter } from "./failure-counter.js";
 import { HourCounts, type Steps } from "./hour-counts.js";
-import { LineMaker } from "./line-maker.js";
+import { LineMaker, type OnRefusal } from "./line-maker.js";
 import { LogFile } from "./log-file.js";
 import { LogSocket } from "./log-socket.js";
 
@@ -62,6 +64,7 @@ export class RequestRecorder {
   #config: AccessLogConfig | undefined;
   #hosts: ReadonlySet<string> = new Set();
   #maker: LineMaker;
+  readonly #failures = new FailureCounter();
   readonly #refusals: Partial<Record<Refusal, number>>;
   readonly #recentRefusals: HourCounts;
   /** By their reason. */
@@ -118,6 +121,7 @@ export class RequestRecorder {
     if (settings.routes !== this.#settings?.routes || settings.accessLog !== this.#settings.accessLog) {
       this.#read();
       this.#hosts = new Set(settings.routes.map(({ host }) => host));
+      this.#failures.follow(settings.routes);
     }
     const hasLogged = isProxyRunning && this.#config !== undefined && this.#settings === undefined;
     if (settings.accessLog !== this.#config) {
@@ -139,6 +143,12 @@ export class RequestRecorder {
   /** Counts requests of which HAProxy sends no line, so their host is not known. */
   countLost(serviceId: string, count: number): void {
     this.#refuse("connection-closed", "", serviceId, count);
+  }
+
+  /** Returns the failures since the last call, by service id. */
+  takeFailures(): ReadonlyMap<string, Logged> {
+    this.#read();
+    return this.#failures.take();
   }
 
   /** Returns what the leader is to know, and keeps it for the next agent. */
@@ -252,12 +262,14 @@ export class RequestRecorder {
   }
 
   #newMaker(): LineMaker {
-    return new LineMaker(this.#options.nodeName, this.#config?.serviceNames ?? {}, (cause, serviceId, header) => {
+    const onRefusal: OnRefusal = (cause, serviceId, header) => {
       const name = hostName(header);
       // Clients choose the header, so only routed hosts are told apart.
       const host = [name, wildcardOf(name)].find((one) => this.#hosts.has(one)) ?? "";
       this.#refuse(cause, host, serviceId, 1);
-    });
+    };
+    const names = this.#config?.serviceNames ?? {};
+    return new LineMaker(this.#options.nodeName, names, onRefusal, (request) => this.#failures.add(request));
   }
 
   #refuse(cause: Refusal, host: string, serviceId: string, count: number): void {

@@ -1,7 +1,7 @@
 /** Makes a running HAProxy serve what is wanted: observe, plan, apply. Another module starts and stops its process. */
 
 import { setImmediate as yieldToOthers } from "node:timers/promises";
-import type { RequestCounts } from "../../../api/generated/tswarm/v1/ingress.js";
+import type { RequestCounts, RequestOutcomes } from "../../../api/generated/tswarm/v1/ingress.js";
 import { KeyedQueue } from "../../../async/keyed-queue.js";
 import { PasswordChecker } from "../passwords/password-checker.js";
 import type { ProxySettings, ProxyWanted } from "../wanted.js";
@@ -17,11 +17,12 @@ import { LingeringBackends } from "./lingering.js";
 import { logSettings } from "./log-rules.js";
 import { LostRequests } from "./lost-requests.js";
 import {
+  type Counters,
   observe,
   observeCounters,
-  observeCounts,
   observeMap,
   observeRetired,
+  observeSuccesses,
   observeWorker,
   type Worker,
 } from "./observe.js";
@@ -29,7 +30,7 @@ import { OutsideWatch, type Resolve } from "./outside.js";
 import { type Paths, pathsOf } from "./paths.js";
 import { needsReload, plan, planSweep, planWithoutReload, type Served, type Step, servedAfter } from "./plan.js";
 import { reloadWorker, unlessSilent } from "./reload.js";
-import { EMPTY_LEDGER, withReading } from "./request-ledger.js";
+import { EMPTY_LEDGER, hasNewRequests, type Logged, withReading } from "./request-ledger.js";
 import { RETRY_ALL } from "./rules/retry.js";
 
 export { HaproxyError } from "./haproxy-error.js";
@@ -47,6 +48,8 @@ export interface HaproxyOptions extends Omit<StartSettings, "log"> {
   readonly resolve?: Resolve;
   /** Is told by {@link HaproxyControl.counts} of the requests that a repeat might have saved: see lost-requests.ts. */
   readonly onLost?: (serviceId: string, count: number) => void;
+  /** Returns what the log has said since the last call. Without it there are no outcomes. */
+  readonly takeFailures?: () => ReadonlyMap<string, Logged>;
 }
 
 const SWEEP_SECONDS = 30;
@@ -57,6 +60,8 @@ const RELOAD_PAUSE_MS = 10_000;
 export class HaproxyControl {
   /** Whether a reload has succeeded, for whatever reason. */
   hasReloaded = false;
+  /** By service id, as of the last {@link counts}. */
+  outcomes: ReadonlyMap<string, RequestOutcomes> = new Map();
   readonly #paths: Paths;
   readonly #configFor: (accessLog: ProxyWanted["accessLog"]) => Config;
   #config: Config;
@@ -70,6 +75,7 @@ export class HaproxyControl {
   readonly #lingering: LingeringBackends;
   readonly #lost = new LostRequests();
   readonly #onLost: HaproxyOptions["onLost"];
+  readonly #takeFailures: HaproxyOptions["takeFailures"];
   #wanted: ProxyWanted | undefined;
   #layout: Layout | undefined;
   #checked: ReadonlyMap<string, CheckedCertificate> = new Map();
@@ -87,8 +93,10 @@ export class HaproxyControl {
     sweepSeconds = SWEEP_SECONDS,
     resolve,
     onLost,
+    takeFailures,
   }: HaproxyOptions) {
     this.#onLost = onLost;
+    this.#takeFailures = takeFailures;
     this.#paths = pathsOf(folder);
     this.#configFor = (accessLog) =>
       configOf(this.#paths, { listeners, maxDescriptors, log: logSettings(logPort, accessLog) });
@@ -114,7 +122,7 @@ export class HaproxyControl {
       this.#failedReload = undefined;
       this.#folder.forget();
       this.#write(wanted);
-      this.#folder.writeLedger({ ...EMPTY_LEDGER, totals: this.#folder.readLedger().totals });
+      this.#folder.writeLedger({ ...this.#folder.readLedger(), workerId: EMPTY_LEDGER.workerId });
     });
   }
 
@@ -157,9 +165,10 @@ export class HaproxyControl {
   counts(): Promise<ReadonlyMap<string, RequestCounts>> {
     return this.#inTurn(() =>
       this.#withWorker(async (session, worker) => {
-        const { counts, unanswered } = await observeCounters(session);
-        await this.#noteLost(session, worker, unanswered);
-        return this.#count(session, worker, counts);
+        const counters = await observeCounters(session);
+        const counts = await this.#count(session, worker, counters);
+        await this.#noteLost(session, worker, counters.unanswered);
+        return counts;
       }),
     );
   }
@@ -302,16 +311,18 @@ export class HaproxyControl {
       this.#onLost?.(serviceId, count);
   }
 
-  async #count(
-    session: ApiSession,
-    worker: Worker,
-    reading?: ReadonlyMap<string, RequestCounts>,
-  ): Promise<ReadonlyMap<string, RequestCounts>> {
+  async #count(session: ApiSession, worker: Worker, counters?: Counters): Promise<ReadonlyMap<string, RequestCounts>> {
+    const { counts, hasOpenRequests } = counters ?? (await observeCounters(session));
+    // At once, so that the log and the counters have the same requests.
+    const reading = { workerId: worker.id, counts, logged: this.#takeFailures?.() };
     const known = this.#known?.workerId === worker.id ? this.#known.served : undefined;
     const owners: Entries = known?.maps.services ?? (await observeMap(session, this.#paths.maps.services));
-    const counts = reading ?? (await observeCounts(session));
-    const ledger = withReading(this.#folder.readLedger(), worker.id, counts, owners);
+    const last = this.#folder.readLedger();
+    const isActive = hasOpenRequests || hasNewRequests(last, reading);
+    const successes = isActive ? await observeSuccesses(session) : undefined;
+    const ledger = withReading(last, { ...reading, successes }, owners);
     this.#folder.writeLedger(ledger);
+    if (reading.logged) this.outcomes = new Map(Object.entries(ledger.outcomes ?? {}));
     return new Map(Object.entries(ledger.totals));
   }
 }

@@ -2,7 +2,8 @@
  * Writes the rules by which HAProxy tells the agent of requests, and reads what it sends. This module is pure.
  *
  * A datagram has the time in milliseconds, an outcome that many requests share, and then members of a JSON object, which the agent copies unread:
- * `1767225600000 200|--||SERVICE|SERVER|BACKEND "client":"…",…`. Without an access log only the proxy's own answers are sent, with only their host.
+ * `1767225600000 200|--||SERVICE|SERVER|BACKEND "client":"…",…`. Without an access log only server errors and the requests that no task
+ * has answered are sent, with fewer members.
  */
 import type { AccessLogConfig } from "../../../api/generated/tswarm/v1/access_log.js";
 import { type Cause, isRefusal } from "../../../model/ingress/access-log.js";
@@ -15,6 +16,8 @@ export interface LogSettings {
 }
 
 export interface Outcome {
+  /** For a client that has left, HAProxy makes up 400 or 503, or has -1. */
+  readonly status: number;
   readonly cause: Cause | "";
   readonly serviceId: string;
   readonly taskId: string;
@@ -52,7 +55,10 @@ export function logRules(paths: Paths, log: LogSettings | undefined): string {
     `log 127.0.0.1:${log.port} len ${MAX_DATAGRAM_BYTES} format raw local0`,
     "capture request header host len 260",
     ...(log.detail === "refusals"
-      ? [`log-format '${head} ${host}'`, "http-response set-log-level silent"]
+      ? [
+          `log-format '${head} ${host},"method":%{+Q,+E}HM,"path":%{+Q,+E}HPO,"durationMs":%Ta'`,
+          "http-response set-log-level silent if { status lt 500 }",
+        ]
       : [
           `log-format '${head} ${members.join(",")}'`,
           "capture request header user-agent len 400",
@@ -83,14 +89,15 @@ export function parseOutcome(text: string): Outcome | undefined {
   // A request that the parser refuses has not even the frontend for its backend.
   const isUnread = backend === "-" && state === "PR";
   const cause = isRefusal(named) ? named : isUnread ? "unreadable-request" : causeOf(Number(status), state, server);
-  return { cause, serviceId, taskId };
+  return { status: Number(status), cause, serviceId, taskId };
 }
 
 /** @param state who ended the request and in which phase: see "Session state at disconnection" in HAProxy's manual */
 function causeOf(status: number, [who, phase]: string, server: string): Cause | "" {
   const hasResponse = phase === "-" || phase === "D" || phase === "L";
   if (who === "c" && status === 408) return "request-timeout";
-  if (who === "C" || who === "c") return hasResponse && status > 0 ? "" : "client-left";
+  // When a client resets its connection or stream, HAProxy 3.0 logs the phase of a response, and the status 400.
+  if (who === "C" || who === "c") return hasResponse && status > 0 && status !== 400 ? "" : "client-left";
   if (hasResponse && status > 0) return "";
   if (who === "I" || who === "R") return "proxy-error";
   if (phase === "C" || phase === "Q") return server.startsWith("<") ? "no-task" : "no-connection";

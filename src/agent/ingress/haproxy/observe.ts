@@ -8,6 +8,7 @@ import { HaproxyError } from "./haproxy-error.js";
 import type { Entries } from "./layout.js";
 import { MAP_NAMES, type MapName, type Paths } from "./paths.js";
 import type { RetiredServer, Served } from "./plan.js";
+import type { Successes } from "./request-ledger.js";
 import { isManaged, isSlot } from "./servers.js";
 
 export interface Worker {
@@ -68,6 +69,7 @@ export interface Counters {
   readonly counts: Map<string, RequestCounts>;
   /** The requests that have ended without one. */
   readonly unanswered: Map<string, number>;
+  readonly hasOpenRequests: boolean;
 }
 
 export async function observeCounters(session: ApiSession): Promise<Counters> {
@@ -81,11 +83,21 @@ export async function observeCounters(session: ApiSession): Promise<Counters> {
       serverErrors: count(row.hrsp_5xx),
     })),
     unanswered: byBackend((row) => Math.max(0, count(row.stot) - count(row.scur) - count(row.req_tot))),
+    hasOpenRequests: rows.some((row) => count(row.scur) > 0),
   };
 }
 
-export async function observeCounts(session: ApiSession): Promise<Map<string, RequestCounts>> {
-  return (await observeCounters(session)).counts;
+/** Unlike a backend, a server counts only its own responses, and when they begin. So a stream that ends during an outage is no success. */
+export async function observeSuccesses(session: ApiSession): Promise<Successes> {
+  const successes: Record<string, Record<string, number>> = {};
+  const columns = ["pxname", "svname", "hrsp_1xx", "hrsp_2xx", "hrsp_3xx"];
+  for (const { pxname = "", svname = "", ...row } of rowsOf(await session.ask("show stat -1 4 -1"), ",", columns)) {
+    const count = Number(row.hrsp_1xx) + Number(row.hrsp_2xx) + Number(row.hrsp_3xx);
+    if (!(count > 0 && isManaged(pxname))) continue;
+    successes[pxname] ??= {};
+    successes[pxname][svname] = count;
+  }
+  return successes;
 }
 
 export async function observeMap(session: ApiSession, path: string): Promise<Entries> {
@@ -118,14 +130,15 @@ function isActive(row: Row): boolean {
   return (Number(row.srv_admin_state) & ~0x04) === 0;
 }
 
-/** Reads a table whose header is the line that begins with "# ". */
-function rowsOf(reply: string, separator: string): Row[] {
+/** Reads a table whose header is the line that begins with "# ". @param wanted by default all columns */
+function rowsOf(reply: string, separator: string, wanted?: readonly string[]): Row[] {
   const lines = reply.split("\n");
   const start = lines.findIndex((line) => line.startsWith("# "));
   const names = lines[start]?.slice(2).split(separator);
   if (names === undefined) throw new HaproxyError(`HAProxy answers with no table: ${oneLine(reply)}`);
+  const columns = [...names.entries()].filter(([, name]) => wanted?.includes(name) ?? true);
   return lines.slice(start + 1).map((line) => {
     const values = line.split(separator);
-    return Object.fromEntries(names.map((name, index) => [name, values[index]]));
+    return Object.fromEntries(columns.map(([index, name]) => [name, values[index]]));
   });
 }

@@ -21,7 +21,12 @@ async function start(t: ExecutionContext, detail: LogSettings["detail"], more: P
   await once(socket, "listening");
   const lines: string[] = [];
   const refusals: string[] = [];
-  const maker = new LineMaker("host1", { web: "shop_web" }, (...refusal) => refusals.push(refusal.join(" ").trim()));
+  const maker = new LineMaker(
+    "host1",
+    { web: "shop_web" },
+    (...refusal) => refusals.push(refusal.join(" ").trim()),
+    () => {},
+  );
   socket.on("message", (datagram) => {
     maker.add(datagram, datagram.length - 1);
     const line = maker.take().text.toString();

@@ -178,7 +178,11 @@ test("counts go on through a new worker, and begin anew for a backend's next ser
   const counts = (requests: number) => ({ requests, clientErrors: 0, serverErrors: requests / 10 });
   let ledger = EMPTY_LEDGER;
   const read = (workerId: string, requests: number, serviceId: string): unknown => {
-    ledger = withReading(ledger, workerId, new Map([["s0", counts(requests)]]), new Map([["s0", serviceId]]));
+    ledger = withReading(
+      ledger,
+      { workerId, counts: new Map([["s0", counts(requests)]]) },
+      new Map([["s0", serviceId]]),
+    );
     return ledger.totals;
   };
   t.deepEqual(read("1", 10, "web"), { web: counts(10) });

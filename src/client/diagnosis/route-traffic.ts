@@ -1,0 +1,126 @@
+/** Judges a service by its requests: by those since its last success, and by those of the last minute. This module is pure. */
+import type { BackendStatus, FailedRequests } from "../../api/generated/tswarm/v1/ingress.js";
+import { humanDuration, timestampMs } from "../../api/time.js";
+import { isLastingOutage } from "../../model/ingress/request-outcomes.js";
+import { runsWithTraffic } from "../../model/readiness/readiness.js";
+import { isWanted } from "../../model/task-states.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { createdMs, serviceName } from "../objects.js";
+import { withCallees } from "./callees.js";
+import { type Cause, changedMs, type ServiceCase } from "./facts.js";
+import type { Problem } from "./problem.js";
+import { rollBackForErrors } from "./roll-back.js";
+import { routesOf, usesTasks } from "./routes.js";
+import type { RouteFault } from "./rule-problems.js";
+import { tsctl } from "./wording.js";
+
+export interface Verdict extends Pick<Problem, "severity" | "sinceMs" | "isPast"> {
+  readonly percent: number;
+  /** Whether most of the requests that failed got no answer at all. */
+  readonly isUnanswered: boolean;
+  readonly hasStopped: boolean;
+  /** What was counted. */
+  readonly text: string;
+}
+
+/** Failures are many when they are both this part of the requests and this number in a minute. The alert rules use the same figures. */
+const MANY = { part: 0.05, perMinute: 6 };
+/** For how long a request is among those of the last minute. */
+const COUNTED_MS = 60_000;
+/** As often as a proxy reports. */
+const REPORT_MS = 5000;
+
+export function backendOf(snapshot: ClusterSnapshot, serviceId: string): BackendStatus | undefined {
+  const [route] = routesOf(snapshot).byService.get(serviceId) ?? [];
+  return route?.shares.find(({ service }) => service.id === serviceId)?.backend;
+}
+
+/** @returns undefined for a service whose requests are well */
+export function judgeRequests(serviceCase: ServiceCase, backend: BackendStatus | undefined): Verdict | undefined {
+  if (!backend) return undefined;
+  const outage = backend.failures?.isOutage ? byStreak(serviceCase, backend.failures) : undefined;
+  return isLastingOutage(backend.failures) ? outage : (byLastMinute(backend) ?? outage);
+}
+
+export function failingRequests(serviceCase: ServiceCase): (RouteFault & Pick<Problem, "sinceMs">) | undefined {
+  const { snapshot, service } = serviceCase;
+  const backend = backendOf(snapshot, service.id);
+  const verdict = judgeRequests(serviceCase, backend);
+  if (!backend || !verdict) return undefined;
+  const { severity, percent, text, hasStopped, isPast = hasStopped, sinceMs } = verdict;
+  const { text: cause, command } =
+    (hasStopped && afterRestart(serviceCase, text)) ||
+    withCallees(
+      serviceCase,
+      { text, command: tsctl("service logs --tail 50", serviceName(service)) },
+      hasStopped ? undefined : rollBackForErrors(serviceCase, backend),
+    );
+  return { severity, summary: `${percent}% of its requests fail`, cause, command, isPast, sinceMs };
+}
+
+/** Says what is true of a service whose requests are no problem any more. */
+export function trafficEnding(snapshot: ClusterSnapshot, serviceId: string): string {
+  const gets = (routesOf(snapshot).byService.get(serviceId) ?? [])
+    .flatMap(({ shares }) => shares)
+    .filter(({ service, weight }) => service.id === serviceId && weight > 0)
+    .some((share) => share.backend && (usesTasks(share) ? share.backend.activeTasks > 0 : share.rules?.upstream));
+  return gets ? "its requests no longer fail" : "no route passes requests to it any more";
+}
+
+export function streakText({ count, unanswered, last }: FailedRequests, nowMs: number): string {
+  const [left, status] = ["got no answer before the client gave up", "got a status of 500 or more"];
+  const how = unanswered === count ? left : unanswered === 0 ? status : `have failed, of which ${unanswered} ${left}`;
+  const quietMs = nowMs - timestampMs(last);
+  const age = quietMs >= COUNTED_MS ? `, the last ${humanDuration(quietMs)} ago` : "";
+  return `since its last success, ${count} requests ${how}${age}`;
+}
+
+function byStreak({ snapshot, service, nowMs }: ServiceCase, failures: FailedRequests): Verdict | undefined {
+  const lastMs = timestampMs(failures.last);
+  const tasks = (snapshot.tasksByService.get(service.id) ?? []).filter(isWanted);
+  const isReplaced = tasks.length > 0 && tasks.every((task) => createdMs(task) > lastMs - REPORT_MS);
+  const isLasting = isLastingOutage(failures);
+  if (isReplaced && !isLasting) return undefined;
+  const hasStopped = isReplaced || (!isLasting && nowMs - lastMs >= 2 * REPORT_MS);
+  return {
+    severity: hasStopped ? "warning" : "error",
+    percent: 100,
+    isUnanswered: failures.unanswered > failures.count / 2,
+    hasStopped,
+    // Short streaks are shown, but must not add up to a message over many deployments.
+    isPast: hasStopped || !isLasting,
+    sinceMs: isLasting ? timestampMs(failures.first) : undefined,
+    text: streakText(failures, nowMs) + (isReplaced ? "; its new tasks have answered no request yet" : ""),
+  };
+}
+
+/** Of the requests without an answer only those for a front page count, since any other may be a long poll. */
+export function byLastMinute(backend: BackendStatus): Verdict | undefined {
+  const { requests = 0, serverErrors: errors = 0 } = backend.lastMinute ?? {};
+  const unanswered = backend.lastMinuteOutcomes?.frontPageUnanswered ?? 0;
+  const failed = errors + unanswered;
+  if (requests === 0 || failed < MANY.perMinute || failed <= MANY.part * requests) return undefined;
+  const ofErrors = `${errors} of ${requests} responses in the last minute had a status of 500 or more, from its tasks or from the HTTPS proxy when it got no answer from them`;
+  const ofUnanswered = `${unanswered} of ${requests} requests in the last minute got no answer before the client gave up`;
+  return {
+    severity: failed >= requests / 2 ? "error" : "warning",
+    percent: Math.min(100, Math.round((100 * failed) / requests)),
+    isUnanswered: unanswered > errors,
+    hasStopped: backend.lastTenSeconds?.serverErrors === 0 && !backend.lastTenSecondsOutcomes?.frontPageUnanswered,
+    sinceMs: undefined,
+    text: [errors > 0 && ofErrors, unanswered > 0 && ofUnanswered].filter(Boolean).join("; "),
+  };
+}
+
+/** Explains errors that have stopped by the time in which the service had no task, as after a reboot. */
+function afterRestart({ snapshot, service, nowMs }: ServiceCase, text: string): Cause | undefined {
+  const running = (snapshot.tasksByService.get(service.id) ?? []).filter(
+    (task) => isWanted(task) && runsWithTraffic(task),
+  );
+  const upMs = nowMs - running.reduce((first, task) => Math.min(first, changedMs(task)), nowMs);
+  if (running.length === 0 || upMs >= COUNTED_MS) return undefined;
+  return {
+    text: `${text}; they have stopped: its tasks started ${humanDuration(upMs)} ago, and the HTTPS proxy answers 503 while there is none`,
+    command: tsctl("service ps", serviceName(service)),
+  };
+}
