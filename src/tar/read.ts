@@ -107,7 +107,7 @@ function parseHeader(block: Buffer): TarHeader | undefined {
 type Extended = { -readonly [Key in keyof TarHeader]?: TarHeader[Key] };
 
 /** The parsers of the headers that are no entries, by their types. They return undefined for damage. */
-const EXTENSIONS: ReadonlyMap<string, (text: string) => Extended | undefined> = new Map([
+const EXTENSIONS = new Map<string, (text: string) => Extended | undefined>([
   [TAR_TYPE.pax, parsePax],
   [TAR_TYPE.globalPax, () => ({})],
   [TAR_TYPE.longName, (text) => ({ path: untilNul(text) })],
