@@ -33,7 +33,7 @@ export function reportedText(text: string, spec: TaskSpec | undefined): string {
   return hasSecretVariables(spec) ? withoutOutput(text) : text;
 }
 
-/** Returns the texts of a failure that a command's result is. @param subject what the detail begins with, if anything */
+/** Describes a command's result for a failure. @param subject what the detail begins with, if anything */
 export function checkResult(
   subject: string,
   { status, output }: CheckResult,

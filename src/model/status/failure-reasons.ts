@@ -1,6 +1,6 @@
 /**
- * Finds the reason of a failure in the words of nodes, engines and shells. Nodes of all releases use these words, so they
- * must not change. The groups of each pattern are its free text: see own-words.ts. This module is pure.
+ * Finds the reason of a failure in the words of nodes, engines and shells. Nodes of all releases use these words, so
+ * they must not change. The groups of each pattern are its free text: see own-words.ts. This module is pure.
  */
 import { PHRASE } from "./sentences.js";
 

@@ -1,6 +1,6 @@
 /**
- * The fixed phrases of stored sentences, and the readers of those that have no report of their own. Earlier releases and
- * Docker write them too, so their writers take the words from here. New facts belong in fields. This module is pure.
+ * The fixed phrases of stored sentences, and the readers of those that have no report of their own. Earlier releases
+ * and Docker write them too, so their writers take the words from here. New facts belong in fields. This is pure.
  */
 
 export const PHRASE = {

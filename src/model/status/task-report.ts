@@ -95,7 +95,7 @@ export function writeReport(report: Partial<TaskReport>): StatusText {
   return { message, err: failure ? writeFailure(failure) : "" };
 }
 
-/** Reads any status, also Docker's. Words that it does not know become a plain step, or a failure of the kind "other". */
+/** Reads any status, also Docker's. Unknown words become a plain step, or a failure of the kind "other". */
 export function readReport({ message = "", err = "" }: Partial<StatusText> = {}): TaskReport {
   const report = USUAL.get(message) ?? readMessage(message);
   return err === "" ? report : { ...report, failure: readFailure(err) };

@@ -69,7 +69,7 @@ const FAULTS: readonly (readonly [slot: Slot, err: string])[] = [
   [waiting, "volume data is on node h2, which was removed: release it"],
 ];
 
-/** Returns each word of a text, and each run of words up to this length, with and without the punctuation at its ends. */
+/** Returns each run of a text's words up to this length, with and without the punctuation at its ends. */
 function runsOf(text: string, length: number): readonly string[] {
   const words = text.split(" ");
   const runs = words.flatMap((_, at) => Array.from({ length }, (_, more) => words.slice(at, at + more + 1).join(" ")));
