@@ -74,7 +74,7 @@ const AGENT: readonly Folder[] = [
     imports: "runtime health logs volumes",
     reason: "processes run without a Docker Engine",
   },
-  { folder: "usage", imports: "calls network runtime/process", reason: "cgroups are read without the engine" },
+  { folder: "usage", imports: "calls network volumes runtime/process", reason: "cgroups are read without the engine" },
   {
     folder: "runtime/docker",
     imports: "calls runtime health network engine images volumes project-files runtime/process",

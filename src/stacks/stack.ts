@@ -98,10 +98,8 @@ export interface NewKey {
   readonly refusal?: string;
 }
 
-/** Where `shm_size` mounts a tmpfs. */
-export const SHM_PATH = "/dev/shm";
-
 export { isolatedNetwork } from "../model/labels/stack-labels.js";
+export { SHM_PATH } from "../model/shared-memory.js";
 
 /** The keys of a service that change what its containers may do on their host, and that `docker stack deploy` does not apply. */
 export type RightsKey = "privileged" | "devices" | "gpus" | "security_opt";

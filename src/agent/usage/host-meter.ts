@@ -21,6 +21,8 @@ const LOW_MEMORY_SHARE = 0.05;
 /** A large host works well with a small share of its memory available, as under a database or ZFS. */
 const EXHAUSTED_BYTES = 128 * 2 ** 20;
 const STALLED_PERCENT = 10;
+/** With less than both of these available, a host is about to run out. */
+const RESERVE = { share: 0.1, bytes: 2 ** 30 };
 
 export function readHost(): HostCounters {
   const stat = readFileSync("/proc/stat", "utf8");
@@ -53,11 +55,16 @@ export function isOutOfMemory({
   return isLow && (availableBytes + freeSwapBytes < EXHAUSTED_BYTES || stalledPercent >= STALLED_PERCENT);
 }
 
+export function isLowOnMemory({ totalMemoryBytes, availableBytes }: HostCounters): boolean {
+  return availableBytes < Math.min(RESERVE.share * totalMemoryBytes, RESERVE.bytes);
+}
+
 export class HostMeter {
   /** The kernel's count for the host includes kills at the limit of any cgroup, so this follows those in tasks. */
   readonly killing = new EpisodeTracker(EVENT);
   readonly #saturated = new EpisodeTracker(STATE);
   readonly #exhausted = new EpisodeTracker(STATE);
+  readonly #low = new EpisodeTracker(STATE);
   #last: HostCounters | undefined;
   #busyPercent: number | undefined;
 
@@ -73,6 +80,7 @@ export class HostMeter {
     this.#busyPercent = 100 * Math.min(1, Math.max(0, share));
     this.#saturated.add(this.isSaturated, nowMs);
     this.#exhausted.add(isOutOfMemory(counters), nowMs);
+    this.#low.add(isLowOnMemory(counters), nowMs);
   }
 
   resources(nowMs: number): HostResources | undefined {
@@ -85,6 +93,7 @@ export class HostMeter {
       memoryBytes: totalMemoryBytes - availableBytes,
       cpuSaturated: this.#saturated.episode(nowMs),
       memoryExhausted: this.#exhausted.episode(nowMs),
+      memoryLow: this.#low.episode(nowMs),
       killing: this.killing.episode(nowMs),
     };
   }

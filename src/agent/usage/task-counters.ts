@@ -1,10 +1,12 @@
 /** Reads the kernel's counters for a task, with cgroup version 1 or 2. It never asks the engine, which is slow to answer and may hang. */
 import { closeSync, existsSync, openSync, readSync } from "node:fs";
 import { join } from "node:path";
+import type { Zombies } from "../../api/generated/tswarm/v1/resource_report.js";
 import { unlessMissing } from "../../host/missing-file.js";
 import type { ResourceLimits } from "../../model/task-limits.js";
 import { LISTENING, parseSockets } from "../network/kernel/listening-ports.js";
 import { outOfMemoryKills } from "../runtime/process/cgroup-plan.js";
+import { parseStat } from "../runtime/process/process-identity.js";
 import { cpuNanos, droppableBytes, sumProcessUsage } from "../runtime/process/task-usage.js";
 
 export interface TaskCounters {
@@ -13,12 +15,16 @@ export interface TaskCounters {
   readonly throttledPeriods: number;
   readonly oomKills: number;
   readonly refusedForks: number;
+  /** All of its shared memory, of which /dev/shm is one kind. */
+  readonly sharedBytes?: number;
   /** For how long the task has waited for a CPU; undefined unless that was asked for. */
   readonly waitedNanos?: number | undefined;
 }
 
 /** The limit on the processes or threads that are read one by one, for what the cgroups of a kernel do not count. */
 const MAX_MEMBERS = 64;
+/** The limit on the children that are read to find zombies. */
+const MAX_CHILDREN = 200;
 /** Memory is charged in batches, so the peak of a task that was killed at its limit may be slightly lower. */
 const NEAR_LIMIT = 0.9;
 
@@ -53,6 +59,27 @@ export class TaskCgroups {
     return ["tcp", "tcp6"].some((table) => parseSockets(procText(this.#pid, `net/${table}`), LISTENING.tcp).length > 0);
   }
 
+  /**
+   * Counts the task's zombies. Cgroups do not list them, but their parents do, and they count towards the limit on
+   * processes. Kernels without CONFIG_PROC_CHILDREN show none.
+   * @returns undefined if there are fewer than `least`
+   */
+  zombies(least: number): Zombies | undefined {
+    const count = (): Zombies | undefined => {
+      if (Number(this.#text("pids.current") ?? Infinity) < least) return undefined;
+      const threads = new Set([this.#pid, ...this.#threads()]);
+      const children = [...threads].flatMap((id) => procText(id, `task/${id}/children`).match(/\d+(?= )/g) ?? []);
+      const unlisted = children.map(Number).filter((id) => !threads.has(id));
+      if (unlisted.length < least) return undefined;
+      // Children are listed in the order of their birth, so a server's workers come first.
+      const stats = unlisted.slice(-MAX_CHILDREN).map((id) => parseStat(procText(id, "stat")));
+      const parents = stats.flatMap((stat) => (stat?.state === "Z" ? stat.parentPid : []));
+      const ofFirstProcess = parents.filter((id) => id === this.#pid).length;
+      return parents.length < least ? undefined : { count: parents.length, ofFirstProcess };
+    };
+    return unlessMissing(count, "ENODEV");
+  }
+
   #read(withWaits: boolean): TaskCounters {
     const { nanoCpus, pids } = this.#limits;
     // Both versions have a cpu.stat, with different lines, and a host may have both.
@@ -60,13 +87,13 @@ export class TaskCgroups {
     const throttling =
       nanoCpus > 0 ? (this.#text("cpu.stat", "cpu.max") ?? this.#text("cpu.stat", "cpu.cfs_quota_us")) : "";
     const memory = this.#text("memory.current") ?? this.#text("memory.usage_in_bytes");
+    const memoryStat = this.#text("memory.stat") ?? "";
     const sums = sumProcessUsage(cpu === undefined || memory === undefined ? this.#members("cgroup.procs") : []);
     return {
       cpuNanos: Number(cpu ?? sums.cpuNanos),
-      memoryBytes: Math.max(
-        0,
-        Number(memory ?? sums.memoryBytes) - (droppableBytes(this.#text("memory.stat") ?? "") ?? 0),
-      ),
+      memoryBytes: Math.max(0, Number(memory ?? sums.memoryBytes) - (droppableBytes(memoryStat) ?? 0)),
+      // Version 1 has the sum with the cgroups below in a line of its own.
+      sharedBytes: numberIn(memoryStat, /^total_shmem (\d+)/m) || numberIn(memoryStat, /^shmem (\d+)/m),
       throttledPeriods: numberIn(throttling, /^nr_throttled (\d+)/m),
       oomKills: outOfMemoryKills(this.#text("memory.events") ?? this.#text("memory.oom_control") ?? ""),
       refusedForks: pids > 0 ? numberIn(this.#text("pids.events"), /^max (\d+)/m) : 0,
@@ -77,8 +104,11 @@ export class TaskCgroups {
   #waitedNanos(): number {
     const pressure = unlessMissing(() => this.#text("cpu.pressure"), "ENOTSUP");
     if (pressure !== undefined) return 1000 * numberIn(pressure, /^some .* total=(\d+)/);
-    const threads = [...new Set([...this.#members("tasks"), ...this.#members("cgroup.threads")])];
-    return threads.reduce((sum, id) => sum + numberIn(procText(id, "schedstat"), /^\d+ (\d+)/), 0);
+    return this.#threads().reduce((sum, id) => sum + numberIn(procText(id, "schedstat"), /^\d+ (\d+)/), 0);
+  }
+
+  #threads(): readonly number[] {
+    return [...new Set([...this.#members("tasks"), ...this.#members("cgroup.threads")])];
   }
 
   #members(name: string): readonly number[] {

@@ -23,9 +23,11 @@ import { resourceLimits } from "../../model/task-limits.js";
 import { stateOf } from "../../model/task-states.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
+import { ScriptRunner, type ScriptRunnerOptions } from "../volumes/transfer/script-runner.js";
 import { cgroupFolders } from "./cgroup-folders.js";
 import { forgetEnded, History, Series } from "./history.js";
 import { HostMeter, readHost } from "./host-meter.js";
+import { measureSharedMemory, type SharedMemoryGauge } from "./shared-memory.js";
 import { TaskCgroups } from "./task-counters.js";
 import { TaskMeter } from "./task-meter.js";
 
@@ -33,6 +35,8 @@ export interface SamplerOptions {
   readonly tasks: () => readonly Task[];
   /** Returns what was last read of the watched file systems. */
   readonly disks: () => readonly { readonly path: string; readonly usedBytes: number; readonly freeBytes: number }[];
+  /** Where privileged scripts run. An agent that is a systemd unit must give this. */
+  readonly scripts?: ScriptRunnerOptions;
 }
 
 interface SampledTask {
@@ -61,9 +65,14 @@ export class UsageSampler {
   #mountinfo: string | undefined;
   #unchecked: readonly string[] = [];
   #stop: (() => void) | undefined;
+  readonly #stopped = new AbortController();
+  readonly #scripts: ScriptRunner;
+  /** The one measurement of a /dev/shm that is under way. */
+  #measuring: Promise<void> | undefined;
 
   constructor(options: SamplerOptions) {
     this.#options = options;
+    this.#scripts = new ScriptRunner({ name: "", unitFolder: undefined, ...options.scripts, purpose: "usage" });
   }
 
   start(): void {
@@ -73,6 +82,12 @@ export class UsageSampler {
 
   stop(): void {
     this.#stop?.();
+    this.#stopped.abort();
+  }
+
+  /** Resolves when the measurement that a sample has begun has ended. */
+  async settled(): Promise<void> {
+    await this.#measuring;
   }
 
   sample(nowMs: number = performance.now()): void {
@@ -91,9 +106,9 @@ export class UsageSampler {
 
   report(nowMs: number = performance.now()): Pick<HealthReport, "resources" | "unchecked"> {
     const host = this.#host.resources(nowMs);
-    const isHostShort = host?.cpuSaturated ?? host?.memoryExhausted ?? host?.killing;
-    const isAtLimit = ({ oomKills, refusedForks, throttled, throttledPercent }: TaskResources) =>
-      oomKills + refusedForks > 0 || throttled || throttledPercent >= NOTABLE_THROTTLED_PERCENT;
+    const isHostShort = host?.cpuSaturated ?? host?.memoryExhausted ?? host?.memoryLow ?? host?.killing;
+    const isAtLimit = ({ oomKills, refusedForks, throttled, throttledPercent, shmFull, unreaped }: TaskResources) =>
+      oomKills + refusedForks > 0 || throttled || shmFull || unreaped || throttledPercent >= NOTABLE_THROTTLED_PERCENT;
     const tasks = this.#running(nowMs).filter((task) => isHostShort || isAtLimit(task));
     return { resources: { host, tasks }, unchecked: this.#unchecked };
   }
@@ -149,13 +164,16 @@ export class UsageSampler {
     for (const task of started.slice(0, MAX_TASKS)) {
       const sampled: SampledTask = earlier.get(task.id) ?? {
         serviceId: task.serviceId,
-        meter: new TaskMeter(this.#sampledMs),
+        meter: new TaskMeter(this.#sampledMs, task.spec),
       };
       this.#tasks.set(task.id, sampled);
       try {
         sampled.cgroups ??= this.#findCgroups(task);
         if (sampled.cgroups) sampled.meter.sample(sampled.cgroups, this.#host.isSaturated, nowMs);
         isKilling ||= sampled.meter.isKilledByHost;
+        const { shm } = sampled.meter;
+        if (shm.isDue(nowMs)) this.#measuring ??= this.#measureShm(task, shm, nowMs);
+        if (shm.error) this.#unchecked = [`task ${task.id}: ${shm.error}`];
       } catch (error) {
         // A process that is ending has already left its cgroups, so one failure means nothing.
         if (sampled.hasFailed) this.#unchecked = [`cannot measure task ${task.id}: ${(error as Error).message}`];
@@ -163,6 +181,12 @@ export class UsageSampler {
       }
     }
     this.#host.killing.add(isKilling, nowMs);
+  }
+
+  async #measureShm({ status }: Task, gauge: SharedMemoryGauge, nowMs: number): Promise<void> {
+    const measured = measureSharedMemory(this.#scripts, status?.runtimeStatus?.value.pid ?? 0, this.#stopped.signal);
+    gauge.record(await measured.catch((error: Error) => error), nowMs);
+    this.#measuring = undefined;
   }
 
   /** @returns undefined while the task has no process */

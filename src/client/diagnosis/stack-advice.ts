@@ -33,9 +33,12 @@ const LABEL_EDITS: Readonly<Record<string, (value: string) => string>> = {
 const COMPOSE_KEYS: Readonly<Record<string, string>> = {
   "--constraint-rm": "deploy.placement.constraints",
   "--dns-rm": "dns",
+  "--health-start-period": "healthcheck.start_period",
+  "--init": "init",
   "--limit-cpu": "deploy.resources.limits.cpus",
   "--limit-memory": "deploy.resources.limits.memory",
   "--limit-pids": "deploy.resources.limits.pids",
+  "--mount-add": "shm_size, or the tmpfs at /dev/shm,",
   "--network-add": "networks",
   "--no-healthcheck": "healthcheck",
   "--publish-rm": "ports",

@@ -2,6 +2,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { TaskResources } from "../../api/generated/tswarm/v1/resource_report.js";
 import { NOTABLE_THROTTLED_PERCENT } from "../../model/nodes/usage-history.js";
+import { SHM_PATH } from "../../model/shared-memory.js";
 import { resourceLimits } from "../../model/task-limits.js";
 import { hasEnded } from "../../model/task-states.js";
 import { NANO } from "../../model/text/amount.js";
@@ -39,10 +40,21 @@ export function forksNote({ task, refusedForks }: MeasuredTask): string {
   return `the kernel has refused it a new process or thread ${counted(refusedForks, "time")}; its limit is ${resourceLimits(task.spec).pids}`;
 }
 
+export function shmNote({ shm }: MeasuredTask): string {
+  const { usedBytes = 0, sizeBytes = 0 } = shm ?? {};
+  return `it has filled its ${SHM_PATH}: ${formatBytes(usedBytes)} of ${formatBytes(sizeBytes)} were used`;
+}
+
+export function zombiesNote({ zombies }: MeasuredTask): string {
+  return `at least ${zombies?.count ?? 0} of its processes have ended and stay as zombies`;
+}
+
 export function limitNotes(measured: MeasuredTask): readonly string[] {
   return [
     ...(measured.oomKills > 0 ? [killsNote(measured)] : []),
     ...(measured.refusedForks > 0 ? [forksNote(measured)] : []),
+    ...(measured.shmFull ? [shmNote(measured)] : []),
+    ...(measured.unreaped ? [zombiesNote(measured)] : []),
     ...(measured.throttledPercent >= NOTABLE_THROTTLED_PERCENT ? [throttlingNote(measured)] : []),
   ];
 }

@@ -60,3 +60,21 @@ test("a task without cgroups of its own is named as not measured", (t) => {
   for (const nowMs of [0, 10_000]) sampler.sample(nowMs);
   t.deepEqual(sampler.report().unchecked, ["cannot measure task no-such-id: it has no cgroup that the agent can see"]);
 });
+
+test("the full /dev/shm of a process is seen", async (t) => {
+  const bed = makeTaskBed(t);
+  const command = ["sh", "-c", "head -c 70M /dev/zero >/dev/shm/a; echo ready; exec sleep 600"];
+  const controller = bed.controller(command);
+  await controller.prepare();
+  const task = running(processTask(controller.id, command), (await controller.start(bed.sandbox)).pid);
+  await bed.said(controller.id, "ready");
+  const sampler = new UsageSampler({ tasks: () => [task], disks: () => [] });
+  for (const nowMs of [0, 10_000, 20_000]) {
+    sampler.sample(nowMs);
+    await sampler.settled();
+  }
+  t.like(sampler.report(), {
+    unchecked: [],
+    resources: { tasks: [{ shm: { usedBytes: 2 ** 26, sizeBytes: 2 ** 26 } }] },
+  });
+});

@@ -3,7 +3,9 @@ import test from "ava";
 import { cgroupFolders } from "../../../src/agent/usage/cgroup-folders.js";
 import { EpisodeTracker, EVENT, STATE } from "../../../src/agent/usage/episode.js";
 import { forgetEnded, History, Series } from "../../../src/agent/usage/history.js";
-import { isOutOfMemory } from "../../../src/agent/usage/host-meter.js";
+import { isLowOnMemory, isOutOfMemory } from "../../../src/agent/usage/host-meter.js";
+import { SharedMemoryGauge } from "../../../src/agent/usage/shared-memory.js";
+import { TaskSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 
 const V2 = "30 24 0:26 / /cg rw shared:4 - cgroup2 cgroup2 rw,nsdelegate";
 const V1 =
@@ -88,3 +90,58 @@ for (const [name, total, available, swap, stalledPercent, isOut] of [
     t.is(isOutOfMemory({ cpus: 1, busyTicks: 0, allTicks: 0, ...memory, stalledPercent }), isOut);
   });
 }
+
+for (const [total, available, isLow] of [
+  [1000, 101, false],
+  [1000, 99, true],
+  [256_000, 4000, false],
+  [256_000, 900, true],
+] as const) {
+  test(`${available} MB of ${total} are ${isLow ? "" : "not "}little`, (t) => {
+    const rest = { cpus: 1, busyTicks: 0, allTicks: 0, freeSwapBytes: 0, stalledPercent: 0 };
+    t.is(isLowOnMemory({ ...rest, totalMemoryBytes: total * 1e6, availableBytes: available * 1e6 }), isLow);
+  });
+}
+
+const MIB = 2 ** 20;
+
+// Each step has the MiB in a /dev/shm of 64, and those that the cgroup counts besides. "m" is a measurement, and a capital or "F" means full.
+// biome-ignore format: a table
+for (const [name, steps, expected] of [
+  ["a task with little shared memory is never measured", [[0, 0], [20, 5], [50, 0]], "..."],
+  ["a full /dev/shm is measured once, and once more when it has room", [[10, 0], [64, 0], [64, 0], [5, 0], [5, 0]], ".MFm."],
+  ["a database's buffers are measured only while they grow", [[1, 70], [1, 100], [1, 128], [1, 128], [1, 128]], "m.m.."],
+  ["a /dev/shm that fills beside buffers is found", [[1, 128], [30, 128], [62, 128]], "m.M"],
+  ["buffers that were freed hide nothing", [[1, 128], [1, 0], [62, 0]], "m.M"],
+  ["a full /dev/shm that is swapped out stays full", [[64, 0], [64, -40], [64, -40]], "MMF"],
+] as const) {
+  test(name, (t) => {
+    const gauge = new SharedMemoryGauge(undefined);
+    const marks = steps.map(([used, other], minute) => {
+      gauge.count((used + other) * MIB);
+      if (!gauge.isDue(minute * 60_000)) return gauge.full ? "F" : ".";
+      gauge.record({ usedBytes: used * MIB, sizeBytes: 64 * MIB }, minute * 60_000);
+      return gauge.full ? "M" : "m";
+    });
+    t.is(marks.join(""), expected);
+  });
+}
+
+test("a measurement that has failed is named while it is needed, and repeated after ten minutes", (t) => {
+  const gauge = new SharedMemoryGauge(undefined);
+  gauge.count(64 * MIB);
+  gauge.record(new Error("no stat"), 0);
+  t.deepEqual(
+    [gauge.error, gauge.full, gauge.isDue(599_000), gauge.isDue(600_000)],
+    ["no stat", undefined, false, true],
+  );
+  gauge.count(0);
+  t.is(gauge.error, undefined);
+});
+
+test("the host's /dev/shm is not measured for a task", (t) => {
+  const mounts = [{ source: "/dev/shm", target: "/dev/shm/" }];
+  const gauge = new SharedMemoryGauge(TaskSpec.fromPartial({ runtime: { $case: "container", value: { mounts } } }));
+  gauge.count(64 * MIB);
+  t.false(gauge.isDue(0));
+});

@@ -1,7 +1,7 @@
 /** Tests which reports of CPU and memory are problems. */
 import test from "ava";
 import type { Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { Mount_Type as MountType, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { HealthReport } from "../../../src/api/generated/tswarm/v1/node_reports.js";
 import type { HostResources, TaskResources } from "../../../src/api/generated/tswarm/v1/resource_report.js";
 import { type ClusterSnapshot, snapshotOf } from "../../../src/client/cluster-snapshot.js";
@@ -43,6 +43,15 @@ const SATURATED = { cpuSaturated: NOW };
 const BUSY = { cpuPercent: 180 };
 const WAITS: Measured = [web, { starved: NOW }];
 const KILLED = { oomKills: 19, killed: NOW };
+const LOW = { memoryLow: NOW };
+const HUGE = { memoryBytes: 9e8 };
+const FULL_SHM = { shmFull: NOW, shm: { usedBytes: 2 ** 26, sizeBytes: 2 ** 26 } };
+const ORPHANS = { unreaped: NOW, zombies: { count: 60, ofFirstProcess: 60 } };
+const cache = service("cache", { resources: { reservations: { memoryBytes: 95e7 } } });
+const withShm = (tmpfsOptions: { mode?: number; options?: string }) =>
+  service("app", {
+    runtime: { $case: "container", value: { mounts: [{ type: MountType.TMPFS, target: "/dev/shm", tmpfsOptions }] } },
+  });
 
 const CASES: readonly (readonly [string, Partial<HostResources>, readonly Measured[], command?: string])[] = [
   [
@@ -99,7 +108,75 @@ const CASES: readonly (readonly [string, Partial<HostResources>, readonly Measur
     "a host that a task fills",
     { memoryExhausted: NOW },
     [[hog, { memoryBytes: 9e8 }]],
+    "tsctl service update --limit-memory 512M hog",
+  ],
+  [
+    "a host that several services fill",
+    { memoryExhausted: NOW },
+    [
+      [hog, { memoryBytes: 4e8 }],
+      [large, { memoryBytes: 4e8 }],
+    ],
     "tsctl top --sort memory --type node h1",
+  ],
+  ["a host that a job fills", { memoryExhausted: NOW }, [[job, HUGE]], "tsctl top --sort memory --type node h1"],
+  [
+    "a host that two replicas are filling",
+    LOW,
+    [
+      [hog, { memoryBytes: 4e8 }],
+      [hog, { memoryBytes: 4e8 }],
+    ],
+    "tsctl service update --limit-memory 256M hog",
+  ],
+  ["a host that is full of a task with a reservation", LOW, [[cache, HUGE]]],
+  ["a host that is full of other programs", LOW, [[hog, { memoryBytes: 1e6 }]]],
+  ["a large task on a host with room", {}, [[hog, HUGE]]],
+  [
+    "a kill that has freed the host",
+    { killing: NOW, memoryBytes: 1e8 },
+    [[hog, { oomKills: 1 }]],
+    "tsctl service update --limit-memory 512M hog",
+  ],
+  [
+    "a kill beside the task that fills the host",
+    { killing: NOW },
+    [
+      [large, { oomKills: 1 }],
+      [hog, HUGE],
+    ],
+    "tsctl service update --limit-memory 512M hog",
+  ],
+  [
+    "a kill that has freed little",
+    { killing: NOW },
+    [[hog, { oomKills: 1 }]],
+    "tsctl top --sort memory --type node h1",
+  ],
+  [
+    "a full /dev/shm",
+    {},
+    [[web, FULL_SHM]],
+    "tsctl service update --mount-add type=tmpfs,dst=/dev/shm,tmpfs-size=128M web",
+  ],
+  [
+    "a full /dev/shm with a mode",
+    {},
+    [[withShm({ mode: 0o700 }), FULL_SHM]],
+    "tsctl service update --mount-add type=tmpfs,dst=/dev/shm,tmpfs-size=128M,tmpfs-mode=700 app",
+  ],
+  [
+    "a full /dev/shm with an owner",
+    {},
+    [[withShm({ options: '[["uid","7"]]' }), FULL_SHM]],
+    "tsctl top --type service app",
+  ],
+  ["orphans that nobody reaps", {}, [[web, ORPHANS]], "tsctl service update --init web"],
+  [
+    "zombies that fill the limit on processes",
+    {},
+    [[web, { ...ORPHANS, forksRefused: NOW }]],
+    "tsctl service update --init web",
   ],
   [
     "a host that another program fills",
@@ -113,6 +190,29 @@ for (const [name, host, measured, command] of CASES) {
   test(`${name}: ${command ?? "no problem"}`, (t) => {
     const found = findProblems(cluster(host, measured), NOW_MS).map((problem) => [problem.command, problem.sinceMs]);
     t.deepEqual(found, command ? [[command, NOW_MS - NOW.ageMs]] : []);
+  });
+}
+
+for (const [name, host, measured, cause] of [
+  ["the task that fills a host", LOW, [hog, HUGE], /858\S* MiB are taken by hog\.1, with no memory limit$/],
+  [
+    "the task that had filled a host",
+    { killing: NOW, memoryBytes: 1e8 },
+    [hog, { oomKills: 1 }],
+    /was taken by hog\.1/,
+  ],
+  ["the size of /dev/shm", {}, [web, FULL_SHM], /web\.1 .* 64 MiB of 64 MiB were used; shm_size, or a tmpfs mount/],
+] as const) {
+  test(`the cause names ${name}`, (t) => t.regex(findProblems(cluster(host, [measured]), NOW_MS)[0]!.cause, cause));
+}
+
+for (const [name, measured] of [
+  ["of another parent", [web, { ...ORPHANS, zombies: { count: 60, ofFirstProcess: 2 } }]],
+  ["under an init", [service("app", { runtime: { $case: "container", value: { init: true } } }), ORPHANS]],
+] as const) {
+  test(`no init is advised for zombies ${name}`, (t) => {
+    const [problem] = findProblems(cluster({}, [measured]), NOW_MS);
+    t.regex(`${problem?.cause} | ${problem?.command}`, /their parent has to wait for them \| tsctl task top \w+$/);
   });
 }
 

@@ -27,6 +27,12 @@ const ADVICE: readonly (readonly [given: string, note: RegExp, command?: string]
   ["update --label-add 'a=0 3 * * *' shop_db", /set "a=0 3 \* \* \*" in deploy.labels of db /, DEPLOY],
   ["update --http-port 3000 shop_web", /set "tswarm.http.port=3000" in deploy.labels of web /, DEPLOY],
   ["update --limit-memory 128M shop_web", /deploy.resources.limits.memory of web in the Compose file/],
+  ["update --init shop_web", /change init of web in the Compose file/],
+  [
+    "update --mount-add type=tmpfs,dst=/dev/shm,tmpfs-size=128M shop_db",
+    /change shm_size, .* of db in the Compose file/,
+  ],
+  ["update --health-start-period 5m shop_db", /change healthcheck.start_period of db in the Compose file/],
   ["scale shop_db=1", /deploy.replicas of db /],
   ["update --force shop_web", /^$/],
   [`update --label-add ${ALLOW_LABEL}=id shop_web`, /^$/],

@@ -35,7 +35,11 @@ export interface ScriptRunnerOptions {
   readonly purpose?: keyof typeof DESCRIPTIONS;
 }
 
-const DESCRIPTIONS = { move: "a volume is being moved", backup: "a backup is being made or restored" };
+const DESCRIPTIONS = {
+  move: "a volume is being moved",
+  backup: "a backup is being made or restored",
+  usage: "a task's /dev/shm is measured",
+};
 const ENVIRONMENT = { PATH: SETUP_PATH, LC_ALL: "C" };
 /** The status of a script that was killed, as a shell reports SIGKILL. */
 const KILLED = 137;

@@ -4,6 +4,7 @@ import type { HostResources } from "../../../api/generated/tswarm/v1/resource_re
 import { groupBy } from "../../../async/get-or-add.js";
 import { NOTABLE_THROTTLED_PERCENT } from "../../../model/nodes/usage-history.js";
 import { isJob } from "../../../model/service-spec.js";
+import { resourceLimits } from "../../../model/task-limits.js";
 import { NANO } from "../../../model/text/amount.js";
 import { counted, formatBytes } from "../../../model/text/format.js";
 import type { ClusterSnapshot } from "../../cluster-snapshot.js";
@@ -11,7 +12,7 @@ import { nameList } from "../../name-list.js";
 import { serviceName } from "../../objects.js";
 import { type MeasuredTask, measuredTasks, sumOf } from "../../usage/limit-notes.js";
 import type { Problem } from "../problem.js";
-import { nodeArgument, nodeSubject, onHost, serviceSubject, tsctl } from "../wording.js";
+import { nodeArgument, nodeSubject, onHost, serviceSubject, shownTaskName, tsctl } from "../wording.js";
 import { reportsOf } from "./reports.js";
 import { killedServices } from "./task-limits.js";
 
@@ -34,6 +35,7 @@ interface HostCase {
 /** The share of a host's CPUs from which a service takes most of them, and the share that is suggested as its limit. */
 const NOISY_SHARE = 0.6;
 const SUGGESTED_SHARE = 0.5;
+const MIB = 2 ** 20;
 
 export function hostResourceProblems(snapshot: ClusterSnapshot, nowMs: number): readonly Problem[] {
   return reportsOf(snapshot).flatMap(([node, { resources }]) => {
@@ -51,23 +53,29 @@ export function hostResourceProblems(snapshot: ClusterSnapshot, nowMs: number): 
 }
 
 function memoryProblems({ snapshot, node, host, shares, nowMs }: HostCase): readonly Problem[] {
-  const { killing, memoryExhausted, memoryBytes, totalMemoryBytes } = host;
-  if (!killing && !memoryExhausted) return [];
-  const victims = shares.flatMap(({ service, tasks }) =>
-    killing && tasks.some((one) => one.oomKills > 0 && !one.killed) ? serviceSubject(service) : [],
-  );
+  const { killing, memoryExhausted, memoryLow, memoryBytes, totalMemoryBytes } = host;
+  const victims = shares.filter(({ tasks }) => killing && tasks.some((one) => one.oomKills > 0 && !one.killed));
   const [largest] = [...shares].sort((a, b) => b.memoryBytes - a.memoryBytes);
+  const holder = largest && largest.memoryBytes > totalMemoryBytes / 2 ? largest : undefined;
+  // The kernel kills the largest process. If that has freed most of the memory, its task had taken it.
+  const taker = holder ?? (victims.length === 1 && memoryBytes < totalMemoryBytes / 2 ? victims[0] : undefined);
+  const isOut = killing !== undefined || memoryExhausted !== undefined;
+  // A host may well be full of tasks that use what they were given.
+  if (!isOut && !(memoryLow && holder?.tasks.some(takesFreely))) return [];
   const outsideBytes = memoryBytes - sumOf(shares, (one) => one.memoryBytes);
-  // After a kill the memory is free again, and only the graphs show who had it.
-  const isOutside = memoryExhausted && outsideBytes > memoryBytes / 2;
+  const isOutside = !taker && memoryExhausted && outsideBytes > memoryBytes / 2;
+  const killed = victims.map(({ service }) => serviceSubject(service));
   const facts = [
     killing &&
-      `the kernel has killed processes of ${nameList(victims.map(({ name }) => name)) || "tasks"} that had reached no limit of their own`,
+      `the kernel has killed processes of ${nameList(killed.map(({ name }) => name)) || "tasks"} that had reached no limit of their own`,
     `${formatBytes(totalMemoryBytes - memoryBytes)} of ${formatBytes(totalMemoryBytes)} are available now`,
     isOutside
       ? `${formatBytes(outsideBytes)} are used outside of tasks`
-      : largest && `the largest service is ${serviceName(largest.service)}, with ${formatBytes(largest.memoryBytes)}`,
+      : taker
+        ? takerNote(snapshot, taker, taker === holder)
+        : largest && `the largest service is ${serviceName(largest.service)}, with ${formatBytes(largest.memoryBytes)}`,
   ];
+  const shortage = memoryExhausted ?? memoryLow;
   const unlimited = (snapshot.tasksByNode.get(node.id) ?? []).filter(
     ({ spec }) => !spec?.resources?.limits?.memoryBytes,
   );
@@ -77,17 +85,46 @@ function memoryProblems({ snapshot, node, host, shares, nowMs }: HostCase): read
       key: `node/${node.id}/memory`,
       severity: "warning",
       subject: nodeSubject(node),
-      affected: victims,
+      affected: taker && !victims.includes(taker) ? [serviceSubject(taker.service), ...killed] : killed,
       explains: killedServices(unlimited, nowMs),
-      summary: "the host has run out of memory",
+      summary: isOut ? "the host has run out of memory" : "the host is running out of memory",
       cause: facts.filter(Boolean).join("; "),
       command: isOutside
         ? onHost(node, "ps -eo rss,pid,comm --sort=rss")
-        : tsctl("top --sort memory --type node", nodeArgument(snapshot, node)),
-      sinceMs: nowMs - Math.max(killing?.ageMs ?? 0, memoryExhausted?.ageMs ?? 0),
-      isPast: !killing && memoryExhausted!.isPast,
+        : ((taker && limitCommand(taker.service, totalMemoryBytes, taker.tasks.length)) ??
+          tsctl("top --sort memory --type node", nodeArgument(snapshot, node))),
+      sinceMs: nowMs - Math.max(killing?.ageMs ?? 0, shortage?.ageMs ?? 0),
+      isPast: !killing && shortage!.isPast,
     },
   ];
+}
+
+function takesFreely({ task, memoryBytes }: MeasuredTask): boolean {
+  const { limits, reservations } = task.spec?.resources ?? {};
+  return !limits?.memoryBytes && memoryBytes > (reservations?.memoryBytes ?? 0);
+}
+
+/** @param isHeld whether the tasks still have the memory */
+function takerNote(snapshot: ClusterSnapshot, { tasks, memoryBytes }: Share, isHeld: boolean): string {
+  const takers = isHeld ? tasks : tasks.filter(({ oomKills }) => oomKills > 0);
+  const names = nameList(takers.map(({ task }) => shownTaskName(snapshot, task)));
+  const limitBytes = resourceLimits(takers[0]!.task.spec).memoryBytes;
+  const limit = limitBytes > 0 ? `a limit of ${formatBytes(limitBytes)}` : "no memory limit";
+  return `${isHeld ? `${formatBytes(memoryBytes)} are` : "most of the memory was"} taken by ${names}, with ${limit}`;
+}
+
+/**
+ * Returns the command that leaves half of a host's memory to others; undefined if the service is a job, which an update
+ * would run again, or has reserved more or been given less.
+ * @param tasks how many tasks the service has on the host
+ */
+export function limitCommand(service: Service, hostBytes: number, tasks: number): string | undefined {
+  const { limits, reservations } = service.spec?.task?.resources ?? {};
+  const mebibytes = Math.floor((SUGGESTED_SHARE * hostBytes) / tasks / MIB);
+  const fits =
+    mebibytes * MIB > (reservations?.memoryBytes ?? 0) && mebibytes * MIB < (limits?.memoryBytes || Infinity);
+  if (!fits || isJob(service.spec)) return undefined;
+  return tsctl("service update --limit-memory", `${mebibytes}M`, serviceName(service));
 }
 
 function neighbourProblems({ snapshot, node, host, shares, nowMs }: HostCase): readonly Problem[] {
