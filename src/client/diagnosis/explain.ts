@@ -43,7 +43,8 @@ export async function explain(
 ): Promise<Explanation> {
   const description = describe(snapshot, target, nowMs);
   const { subject, summary, driftScope, isChanging } = description;
-  const task = snapshot.tasks.get(description.problems.find((problem) => problem.taskId)?.taskId ?? "");
+  const [taskId = ""] = description.problems.flatMap((problem) => problem.taskId ?? problem.pastTaskId ?? []);
+  const task = snapshot.tasks.get(taskId);
   const [drift, history, gap, logs, first] = await Promise.all([
     ask("data plane", connection, limitMs, async (c) => driftScope && surveyDrift(c, snapshot, driftScope, limitMs)),
     ask("history", connection, limitMs, (c) => recentEvents(c, snapshot, description)),

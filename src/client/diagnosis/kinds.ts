@@ -66,6 +66,8 @@ export const KINDS = table({
   "tasks-lost": { group: "tasks" },
   "tasks-unhealthy": { group: "tasks" },
   "update-stalled": { group: "tasks" },
+  // It is an error during each restart, which is worth no further message.
+  "repeated-failures": { state: "warning", followsCallee: true },
   "no-primary": {},
   "two-primaries": {},
   "job-schedule": {},

@@ -15,7 +15,7 @@ export interface Problem {
   readonly kind: ProblemKind;
   /** It stays the same for as long as the problem lasts. Webhooks get it, and code only compares it. */
   readonly key: string;
-  /** The key under which an earlier release may have sent it. */
+  /** The key under which it may have been sent, by an earlier release or when less was known. */
   readonly formerKey?: string;
   /** An error means that something does not serve, or that backups keep failing. */
   readonly severity: "error" | "warning";
@@ -47,6 +47,8 @@ export interface Problem {
   readonly silence?: { readonly id: string; readonly untilMs: number; readonly reason: string } | undefined;
   /** The task whose log may say more. */
   readonly taskId?: string | undefined;
+  /** As `taskId`, for a task that has been replaced. It does not mean that tasks fail now. */
+  readonly pastTaskId?: string | undefined;
 }
 
 export function causeWithOutput({ cause, output }: Pick<Problem, "cause" | "output">): string {

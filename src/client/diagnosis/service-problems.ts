@@ -23,6 +23,7 @@ import { agentCommand } from "./node-problems.js";
 import { constraintCause, matchingNodes, placementCause } from "./placement-causes.js";
 import type { Problem } from "./problem.js";
 import { primaryProblems, takesTraffic, unhealthyCause } from "./readiness-problems.js";
+import { withRepeatedFailures } from "./repeated-failures.js";
 import { rollBackCommand } from "./roll-back.js";
 import { scheduleProblems, scheduleSummary } from "./schedule-problems.js";
 import { isFailure, type Slot, type Symptom, surveySlots } from "./slots.js";
@@ -78,7 +79,7 @@ export function diagnoseService(serviceCase: ServiceCase, only?: Task): ServiceD
     ...counts,
     slots,
     problems: [
-      ...(isFinished ? [] : withUpdate(serviceCase, ofSlots, counts)),
+      ...(isFinished ? [] : withRepeatedFailures(serviceCase, withUpdate(serviceCase, ofSlots, counts), counts)),
       ...ofPrimary,
       ...ofSchedule(serviceCase),
     ],

@@ -158,7 +158,9 @@ function dueRepeats(
 function underPresentIds(alerts: readonly Alert[], conditions: readonly Condition[]): readonly Alert[] {
   const heirs = groupBy(conditions, ({ formerId }) => formerId);
   if (!alerts.some(({ id }) => heirs.has(id))) return alerts;
-  return alerts.flatMap((alert) => heirs.get(alert.id)?.map(({ id }) => ({ ...alert, id, sentAs: alert.id })) ?? alert);
+  return alerts.flatMap(
+    (alert) => heirs.get(alert.id)?.map(({ id, isEvent }) => ({ ...alert, id, isEvent, sentAs: alert.id })) ?? alert,
+  );
 }
 
 /** The times for which a new condition is seen add up, so that one that flickers is sent too. Any other change has to last without a break. */

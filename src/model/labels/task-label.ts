@@ -7,6 +7,8 @@ export const EVICTED_LABEL = "tswarm.evicted";
 export const NOT_RESTARTED_LABEL = "tswarm.not-restarted";
 /** The label of a task that follows failures in its slot. Its value is the time, the task and the node of the first one. */
 export const FIRST_FAILURE_LABEL = "tswarm.first-failure";
+/** The label of a task that follows breakdowns of its slot and version. It lists the times of the last ones. */
+export const BREAKDOWNS_LABEL = "tswarm.breakdowns";
 /** The label of a task that ran well before it ended, and of its replacements of the same version; see ran-well.ts. */
 export const RAN_WELL_LABEL = "tswarm.ran-well";
 /** The label of a task whose pinned volumes hold data already. It lists their names, separated by commas; the node must not create them anew. */

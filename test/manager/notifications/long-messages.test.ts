@@ -100,12 +100,12 @@ function rolledBack(second: number, isRequested = false): ClusterObjects {
 
 const OUT_OF_MEMORY = "task: non-zero exit (137): out of memory";
 const killedEvery =
-  (minutes: number, now = web) =>
+  (minutes: number, now = web, err = OUT_OF_MEMORY) =>
   (second: number): ClusterObjects => {
     const kills = Math.floor(second / 60 / minutes);
     const at = (kill: number) => -60 * minutes * kill;
     const killed = Array.from({ length: kills }, (_, kill) =>
-      task(web, { state: TaskState.FAILED, err: OUT_OF_MEMORY, created: at(kill), changed: at(kill + 1) }),
+      task(web, { state: TaskState.FAILED, err, created: at(kill), changed: at(kill + 1) }),
     );
     const state = kills > 0 && second === -at(kills) ? TaskState.READY : TaskState.RUNNING;
     return { services: [now], tasks: [...killed.slice(-4), task(now, { state, created: at(kills) })] };
@@ -124,6 +124,10 @@ const AGAIN = "Still an error: service web: 0 of 1 replicas run";
 const RESOLVED = "Resolved: service web: 1 of 1 replicas run";
 const ROLLED_BACK = "Warning: service web: its update has failed, and was rolled back";
 const KILLED = "Warning: service web: a task was killed for memory, and replaced";
+const REPEATED = "Warning: service web: its tasks fail again and again";
+const CALM = "Resolved: service web: its tasks no longer fail";
+const CRASH = "task: non-zero exit (1)";
+const UNHEALTHY = "task: unhealthy: the check exited with status 1";
 const NODE_DOWN = "Error: node h1: the node is down";
 
 // biome-ignore format: a table
@@ -131,8 +135,12 @@ const CASES: readonly (readonly [string, readonly Stretch[], readonly string[], 
   ["an automatic rollback is one message", [[120, rolledBack(0)]], [`0 ${ROLLED_BACK}`]],
   ["each automatic rollback is sent, even if the next update follows at once", [[0.5, rolledBack(0)], [0.5, well], [9, rolledBack(60)]], [`0 ${ROLLED_BACK}`, `1 ${ROLLED_BACK}`]],
   ["a rollback that was asked for is none", [[10, rolledBack(0, true)]], []],
-  ["a kill for memory every 11 minutes is one message", [[300, killedEvery(11)], [10, well]], [`12 ${KILLED}`]],
-  ["a kill every three hours is not sent each time", [[DAY, killedEvery(180)]], [`181 ${KILLED}`, "361 Warning: service web: its tasks are killed for memory again and again"]],
+  ["a kill for memory every 11 minutes is one message", [[300, killedEvery(11)], [10, well]], [`12 ${KILLED}`, `301 ${CALM}`]],
+  ["a kill every three hours is not sent each time", [[DAY, killedEvery(180)]], [`181 ${KILLED}`, `360 ${REPEATED}`]],
+  ["a crash every 11 minutes is one message, and a new version ends it", [[300, killedEvery(11, web, CRASH)], [10, well]], [`22 ${REPEATED}`, `301 ${CALM}`]],
+  ["a failed health check every 5 hours is one message", [[DAY, killedEvery(300, web, UNHEALTHY)]], [`600 ${REPEATED}`]],
+  ["crashes end after an hour without one", [[34, killedEvery(11, web, CRASH)], [70, killedEvery(11, web, CRASH)(34 * 60)]], [`22 ${REPEATED}`, `94 ${CALM}`]],
+  ["short restarts are not sent to a target for errors", [[100, killedEvery(11, web, CRASH)]], [], true],
   ["a process of a task that is killed every 11 minutes is one message, and one end", [[60, childKilledEvery11Minutes], [70, well]], ["1 Warning: service web: its processes are killed at the memory limit", "121 Resolved: service web: its tasks stay within their limits"]],
   ["the kills of a former limit do not count", [[60, killedEvery(11, limited(2 ** 27))]], []],
   ["a crash loop for lack of memory is no second problem", [[10, { services: [web], tasks: restarting(web, OUT_OF_MEMORY) }]], [`1 ${ERROR}`]],
