@@ -44,6 +44,17 @@ const FAULTS: readonly Fault[] = [
     command: /^tsctl service update --no-healthcheck sick$/,
     helps: "ends",
   },
+  {
+    name: "a program that starts more slowly than its health check allows",
+    async cause(cluster) {
+      const check = ["--health-cmd", "test -e /dev/shm/up", "--health-interval", "100ms", "--health-retries", "1"];
+      const script = "sleep 4; : >/dev/shm/up; exec sleep 100000";
+      cluster.control(["service", "create", "--detach", "--name", "slow", ...check, "--", "sh", "-c", script]);
+    },
+    problem: /^service slow: .*killed before it was ever healthy: .* start_period/,
+    command: /^tsctl service update --health-start-period 5m slow$/,
+    helps: "ends",
+  },
 ];
 
 testFaults("fw", { hosts: ["host1"], ownMounts: true }, FAULTS);

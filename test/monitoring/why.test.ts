@@ -92,7 +92,7 @@ const TROUBLES: readonly (readonly [string, string, readonly string[], RegExp, R
   ["limited", "--replicas 2 --replicas-max-per-node 1", SLEEP, /allows 1 replica per node/, /-per-node 2 limited$/],
   ["crowded", "--replicas 8 --network tiny", SLEEP, /^no available IP addresses in network tiny/, /inspect tiny$/],
   ["absent", "--restart-delay 1s", ["no-such-program"], /^it cannot start on host1: .*no-such-program/, /inspect/],
-  ["sick", FAST_CHECK, SLEEP, /^its health check fails: the check exited with status 1/, /service inspect/],
+  ["sick", FAST_CHECK, SLEEP, /^its health check fails: the check exited with status 1/, /--health-start-period/],
   ["once", "--restart-condition none", ["false"], /status 1 .*not restarted: its restart condition is none$/, /logs/],
   ["batch", "--mode replicated-job --restart-condition none", ["false"], /^its command exits with status 1/, /logs/],
   ["migrated", "--pre-start false", SLEEP, /^its pre-start step does not succeed: .*status 1/, /logs .*migrated\S+$/],

@@ -38,6 +38,7 @@ const WITHOUT: Partial<Record<ProblemKind, string>> = {
   quorum: "the quorum is no longer at risk",
   "release-unfinished": "it no longer has half a release",
   "repeated-failures": "its tasks no longer fail",
+  "memory-kills": "its tasks no longer fail",
   "task-limit": "its tasks stay within their limits",
   certificate: "its certificate has no fault any more",
   "backup-fault": "its backups have no fault any more",

@@ -29,8 +29,10 @@ import { createdMs, serviceName } from "../objects.js";
 import { restoreAdvice } from "./backup-problems.js";
 import { withCallees } from "./callees.js";
 import { type Cause, changedMs, engineProblem, type ServiceCase, type TaskError, taskError } from "./facts.js";
+import { hostKillCommand } from "./reports/memory-advice.js";
 import { rollBackCommand } from "./roll-back.js";
 import { signOfServer } from "./servers.js";
+import { withStartPeriod } from "./slow-start.js";
 import { hostOf, onHost, readable, shownTaskName, tsctl } from "./wording.js";
 
 /** A task that ends within this time has crashed at its start. */
@@ -42,6 +44,7 @@ const STATUS_MEANINGS: Readonly<Record<string, string>> = {
   127: "a command was not found",
   132: "SIGILL, an illegal instruction",
   134: "SIGABRT",
+  135: "SIGBUS, as when /dev/shm is full, whose size is set by shm_size or a tmpfs mount",
   137: "SIGKILL",
   139: "SIGSEGV, a segmentation fault",
   143: "SIGTERM",
@@ -84,7 +87,7 @@ function healthCause(serviceCase: ServiceCase, task: Task, verb: string, error: 
     const command = tsctl(isOwn ? "service inspect --pretty" : "service ps --no-trunc", name);
     return withCallees(
       serviceCase,
-      { text: `its health check ${verb}: ${text}`, output, command },
+      withStartPeriod(serviceCase, task, ranMs(task), { text: `its health check ${verb}: ${text}`, output, command }),
       rollBackCommand(serviceCase),
     );
   }
@@ -111,7 +114,7 @@ function memoryCause({ snapshot, service }: ServiceCase, task: Task, isGuess: bo
   const killed = `it ${isGuess ? "probably " : ""}runs out of memory and is killed`;
   if (limitBytes === 0) {
     const text = `${killed}: it has no memory limit, and ${hostOf(snapshot, task.nodeId)} has no memory left`;
-    return { text, command: "tsctl task stats" };
+    return { text, command: hostKillCommand(snapshot, service, task) };
   }
   return {
     text: `${killed} at its limit of ${formatBytes(limitBytes)}`,

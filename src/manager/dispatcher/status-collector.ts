@@ -6,6 +6,8 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, type TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { RefusedReport } from "../../api/generated/tswarm/v1/dispatcher.js";
 import { timestampOf } from "../../api/time.js";
+import { NEVER_HEALTHY_LABEL } from "../../model/labels/task-label.js";
+import { taskFailure } from "../../model/status/task-facts.js";
 import { readReport, withoutReadiness, writeReport } from "../../model/status/task-report.js";
 import { hasRunWell, withRanWell } from "../../model/updates/ran-well.js";
 import type { Clock } from "../../store/clock.js";
@@ -70,7 +72,20 @@ function write(tx: Transaction, { nodeId, taskId, status }: NodeReport, appliedB
   const keptAt = isOnlyReadiness(status, task.status) ? task.status?.appliedAt : undefined;
   const endsByItself = status.state === TaskState.COMPLETE || status.state === TaskState.FAILED;
   const noted = endsByItself && hasRunWell(task, nowMs) ? withRanWell(task) : task;
-  tx.update("task", { ...noted, status: { ...status, appliedBy, appliedAt: keptAt ?? timestampOf(nowMs) } });
+  const marked = endsUnhealthyStart(task, status) ? withNeverHealthy(noted) : noted;
+  tx.update("task", { ...marked, status: { ...status, appliedBy, appliedAt: keptAt ?? timestampOf(nowMs) } });
+}
+
+/** A task with a health check runs only once it has passed it. */
+function endsUnhealthyStart(task: Task, status: TaskStatus): boolean {
+  if (stateOf(task) !== TaskState.STARTING || status.state !== TaskState.FAILED) return false;
+  const failure = taskFailure({ status });
+  return failure?.kind === "unhealthy" || failure?.reason === "unhealthy";
+}
+
+function withNeverHealthy({ annotations, ...task }: Task): Task {
+  const labels = { ...annotations?.labels, [NEVER_HEALTHY_LABEL]: "true" };
+  return { ...task, annotations: annotations && { ...annotations, labels } };
 }
 
 /** Returns whether a report changes a task. States only advance, and some cannot be set by a node. */

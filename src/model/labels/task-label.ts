@@ -9,6 +9,8 @@ export const NOT_RESTARTED_LABEL = "tswarm.not-restarted";
 export const FIRST_FAILURE_LABEL = "tswarm.first-failure";
 /** The label of a task that follows breakdowns of its slot and version. It lists the times of the last ones. */
 export const BREAKDOWNS_LABEL = "tswarm.breakdowns";
+/** The label of a task that was ended as unhealthy while it was starting. Its status does not tell. */
+export const NEVER_HEALTHY_LABEL = "tswarm.never-healthy";
 /** The label of a task that ran well before it ended, and of its replacements of the same version; see ran-well.ts. */
 export const RAN_WELL_LABEL = "tswarm.ran-well";
 /** The label of a task whose pinned volumes hold data already. It lists their names, separated by commas; the node must not create them anew. */

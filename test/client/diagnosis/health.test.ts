@@ -1,7 +1,9 @@
 import test from "ava";
+import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
-import { NOW_MS, node, restarting, service } from "./sample-cluster.js";
+import { NEVER_HEALTHY_LABEL } from "../../../src/model/labels/task-label.js";
+import { NOW_MS, node, restarting, service, task } from "./sample-cluster.js";
 
 const NO_CURL =
   /the program "curl" is missing in image web:1; install it.* \| tsctl service update --no-healthcheck web$/;
@@ -26,5 +28,31 @@ for (const [result, expected] of RESULTS) {
     const tasks = restarting(web, `task: unhealthy: the check exited with status ${result}`);
     const [problem] = findProblems(snapshotOf({ nodes: [node("h1")], services: [web], tasks }), NOW_MS);
     t.regex(`${problem?.cause} | ${problem?.command}`, expected);
+  });
+}
+
+const HINT = "; it was killed before it was ever healthy: .* start_period \\(--health-start-period\\)";
+
+for (const [name, result, periodS, ranS, expected] of [
+  ["without a start period", "1", 0, 90, `${HINT} \\| tsctl service update --health-start-period 5m web$`],
+  ["with a short start period", "1", 300, 390, `${HINT} \\| tsctl service update --health-start-period 13m web$`],
+  ["with an ample start period", "1", 780, 870, `${HINT} \\| tsctl service ps --no-trunc web$`],
+  [
+    "whose check's program is missing",
+    "127",
+    0,
+    90,
+    "turn the check off \\| tsctl service update --no-healthcheck web$",
+  ],
+] as const) {
+  test(`a task ${name} that was never healthy`, (t) => {
+    const healthcheck = { startPeriod: { seconds: periodS } };
+    const web = service("web", { runtime: { $case: "container", value: { image: "web:1", healthcheck } } });
+    const err = `task: unhealthy: the check exited with status ${result}`;
+    const annotations = { name: "", indices: [], labels: { [NEVER_HEALTHY_LABEL]: "true" } };
+    const failed = { ...task(web, { state: TaskState.FAILED, err, created: ranS + 7, changed: 2 }), annotations };
+    const tasks = [failed, task(web, { state: TaskState.READY, created: 2 })];
+    const [problem] = findProblems(snapshotOf({ nodes: [node("h1")], services: [web], tasks }), NOW_MS);
+    t.regex(`${problem?.cause} | ${problem?.command}`, new RegExp(expected));
   });
 }

@@ -228,6 +228,16 @@ test("a task that a host without memory kills is no problem of its own", (t) => 
   );
 });
 
+test("a task without a limit whose kill has freed the host is advised one", (t) => {
+  const snapshot = cluster({}, [], restarting(hog, "task: non-zero exit (137): out of memory: killed"));
+  t.like(findProblems(snapshot, NOW_MS), [{ command: "tsctl service update --limit-memory 512M hog" }]);
+});
+
+test("a crash by SIGBUS names the size of /dev/shm", (t) => {
+  const snapshot = cluster({}, [], restarting(hog, "task: non-zero exit (135)"));
+  t.regex(findProblems(snapshot, NOW_MS)[0]!.cause, /SIGBUS, as when \/dev\/shm is full, .* shm_size/);
+});
+
 test("the page of a service shows kills and throttling that are no problem", (t) => {
   const { findings } = describe(
     cluster({}, [[web, { oomKills: 19, throttledPercent: 31 }]]),

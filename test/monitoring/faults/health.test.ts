@@ -51,10 +51,13 @@ const MISSING = (["container", "process"] as const).flatMap((runtime) =>
   ),
 );
 
+/** A check that never passes gets the advice of a start period, so these pass at first. */
+const AT_FIRST = "echo >>/dev/shm/checks; test $(wc -l </dev/shm/checks) -le 3 ||";
+
 const FAILING: readonly Fault[] = [
   {
     name: "a health check that fails without output",
-    cause: checkedBy("process", "CMD-SHELL", "test -e /nowhere/ready"),
+    cause: checkedBy("process", "CMD-SHELL", `${AT_FIRST} test -e /nowhere/ready`),
     problem: /^service web: .*its health check fails: .*status 1$/,
     command: /^tsctl service inspect/,
     helps: /Health check.*test -e \/nowhere\/ready/,
@@ -74,7 +77,10 @@ testFaults(
   [...MISSING, ...FAILING],
   async ({ engines }) => {
     await engines.load(
-      makeImage({ tags: ["shop:1"], config: { Healthcheck: { Test: ["CMD-SHELL", "echo no database; exit 1"] } } }),
+      makeImage({
+        tags: ["shop:1"],
+        config: { Healthcheck: { Test: ["CMD-SHELL", `${AT_FIRST} { echo no database; exit 1; }`] } },
+      }),
     );
   },
 );

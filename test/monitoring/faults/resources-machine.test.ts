@@ -50,8 +50,12 @@ const FAULTS: readonly Fault[] = [
       void (await create(cluster, "--name leak", "dd if=/dev/zero of=/dev/null bs=940M count=1; sleep 100000")),
     problem:
       /^node vm: the host has run out of memory: the kernel has killed processes of leak that had reached no limit/,
-    command: /^tsctl top --sort memory --type node vm$/,
-    helps: /leak\.1: the kernel has killed 1 of its processes for memory; it has no limit/,
+    command: /^tsctl service update --limit-memory \d+M leak$/,
+    async helps(command, cluster, t) {
+      const note = /leak\.1: the kernel has killed 1 of its processes for memory; it has no limit/;
+      t.regex(runSuggested(cluster, "tsctl top --sort memory --type node vm").output, note);
+      t.is(runSuggested(cluster, command).status, 0);
+    },
     isRemembered: true,
   },
 ];

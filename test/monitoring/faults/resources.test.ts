@@ -35,6 +35,18 @@ function faultsOf(runtime: string, runtimeFlags: readonly string[]): readonly Fa
       helps: freesNextTask,
     },
     {
+      name: `the full /dev/shm of a ${runtime}`,
+      cause: create("--user root", "dd if=/dev/zero of=/dev/shm/a bs=1M count=70 && echo it has fitted"),
+      problem: /^service app: it runs out of shared memory: .*64 MiB of 64 MiB were used/,
+      command: /^tsctl service update --mount-add type=tmpfs,dst=\/dev\/shm,tmpfs-size=128M app$/,
+      async helps(command, cluster, t) {
+        t.is(runSuggested(cluster, command).status, 0);
+        await cluster.until("the file fits", () =>
+          /it has fitted/.test(cluster.outcome(["service", "logs", "app"]).stdout),
+        );
+      },
+    },
+    {
       name: `a ${runtime} that serves clients and is throttled`,
       cause: create("--limit-cpu 0.02", "busybox httpd -p 80; while :; do :; done"),
       problem: /^service app: its CPU limit slows it down: .*throttled \d+% of the time at its limit of 0\.02 CPUs/,

@@ -13,6 +13,7 @@ import { serviceName } from "../../objects.js";
 import { type MeasuredTask, measuredTasks, sumOf } from "../../usage/limit-notes.js";
 import type { Problem } from "../problem.js";
 import { nodeArgument, nodeSubject, onHost, serviceSubject, shownTaskName, tsctl } from "../wording.js";
+import { limitCommand } from "./memory-advice.js";
 import { reportsOf } from "./reports.js";
 import { killedServices } from "./task-limits.js";
 
@@ -35,7 +36,6 @@ interface HostCase {
 /** The share of a host's CPUs from which a service takes most of them, and the share that is suggested as its limit. */
 const NOISY_SHARE = 0.6;
 const SUGGESTED_SHARE = 0.5;
-const MIB = 2 ** 20;
 
 export function hostResourceProblems(snapshot: ClusterSnapshot, nowMs: number): readonly Problem[] {
   return reportsOf(snapshot).flatMap(([node, { resources }]) => {
@@ -111,20 +111,6 @@ function takerNote(snapshot: ClusterSnapshot, { tasks, memoryBytes }: Share, isH
   const limitBytes = resourceLimits(takers[0]!.task.spec).memoryBytes;
   const limit = limitBytes > 0 ? `a limit of ${formatBytes(limitBytes)}` : "no memory limit";
   return `${isHeld ? `${formatBytes(memoryBytes)} are` : "most of the memory was"} taken by ${names}, with ${limit}`;
-}
-
-/**
- * Returns the command that leaves half of a host's memory to others; undefined if the service is a job, which an update
- * would run again, or has reserved more or been given less.
- * @param tasks how many tasks the service has on the host
- */
-export function limitCommand(service: Service, hostBytes: number, tasks: number): string | undefined {
-  const { limits, reservations } = service.spec?.task?.resources ?? {};
-  const mebibytes = Math.floor((SUGGESTED_SHARE * hostBytes) / tasks / MIB);
-  const fits =
-    mebibytes * MIB > (reservations?.memoryBytes ?? 0) && mebibytes * MIB < (limits?.memoryBytes || Infinity);
-  if (!fits || isJob(service.spec)) return undefined;
-  return tsctl("service update --limit-memory", `${mebibytes}M`, serviceName(service));
 }
 
 function neighbourProblems({ snapshot, node, host, shares, nowMs }: HostCase): readonly Problem[] {
