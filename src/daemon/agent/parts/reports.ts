@@ -1,5 +1,7 @@
 /** The parts that watch the node's host, and the one that answers with what all parts have found. */
+import { join } from "node:path";
 import { unaryHandler } from "../../../agent/calls/call-handler.js";
+import { isUnitProcess } from "../../../agent/daemon-unit.js";
 import { HostWatch } from "../../../agent/host/host-watch.js";
 import { NetworkReporter } from "../../../agent/probe/network-reporter.js";
 import { UsageSampler } from "../../../agent/usage/usage-sampler.js";
@@ -52,8 +54,9 @@ export function networkReporter({ options: { nodeId, underlay }, dataPlane, part
   );
 }
 
-export function usage({ parts }: PartContext): Part {
-  const sampler = new UsageSampler({ ...assignedTasks(parts), disks: () => parts.host.disks.fileSystems });
+export function usage({ options: { nodeId, runDir }, parts }: PartContext): Part {
+  const scripts = { name: nodeId.slice(0, 8), unitFolder: isUnitProcess() ? join(runDir, "usage") : undefined };
+  const sampler = new UsageSampler({ ...assignedTasks(parts), disks: () => parts.host.disks.fileSystems, scripts });
   return { handlers: [sampler.handler], ...watching(sampler) };
 }
 
