@@ -159,6 +159,7 @@ const MANAGER: readonly Folder[] = [
     "default-encryption",
     "failure-logs",
     "holds",
+    "host-gateway",
     "restarts",
     "ipv6-egress",
     "internal-dns",
@@ -222,7 +223,7 @@ const MANAGER: readonly Folder[] = [
   {
     folder: "features.ts",
     imports:
-      "feature.ts compose-meaning default-encryption deployments failure-logs history holds cluster-images images internal-dns ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 project-files protections publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars one-off standalone successors",
+      "feature.ts compose-meaning default-encryption deployments failure-logs history holds host-gateway cluster-images images internal-dns ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 project-files protections publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars one-off standalone successors",
     reason: "one list names the features",
   },
   {

@@ -26,6 +26,9 @@ export function readReleasedExports(project: string): readonly ReleasedModule[] 
 const AS_ARGUMENT: Readonly<Record<string, number>> = {
   PendingTasks: 0,
   Observer: 1,
+  neededPlugins: 1,
+  requirementsOf: 2,
+  PendingGroup: 2,
   ActionApplier: 2,
   checkClusterSpec: 2,
   NodeRegistry: 2,
@@ -48,6 +51,7 @@ const AS_MEMBER: Readonly<Record<string, number>> = {
   serviceMethods: 0,
   taskMethods: 0,
   Payloads: 0,
+  planPlacement: 0,
   newCluster: 0,
   Registrar: 0,
   MembershipService: 0,

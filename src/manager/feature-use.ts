@@ -3,7 +3,7 @@
  * for writes, promotions and `migrate back` is decided here.
  */
 
-import type { Node, Service } from "../api/generated/docker/swarmkit/v1/objects.js";
+import type { Node, Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec, ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { BackupOverview } from "../api/generated/tswarm/v1/backups.js";
 import type { Deployment } from "../api/generated/tswarm/v1/deployments.js";
@@ -39,6 +39,10 @@ export interface ReturningHost {
 export interface FeatureUse {
   /** What the nodes that know the feature report. */
   readonly capability: Capability;
+  /** Whether a task must not run on an agent that lacks the capability. It is asked often, so it must be cheap. */
+  byTask?(task: Task): boolean;
+  /** Whether such a task must not run on Docker's nodes either. */
+  readonly excludesDocker?: boolean;
   /** Returns the setting by which a service uses the feature, with what Docker would do instead. */
   byService?(service: ServiceState): DockerLimit | false | undefined;
   /** Tells whether that setting is unchanged, if each change of it needs all managers, and not only its first use. */

@@ -21,6 +21,7 @@ import type { ProxyLinks } from "./link/link-service.js";
 import type { Reconciler } from "./loop/control-loop.js";
 import type { TaskHooks } from "./orchestrator/task-hooks.js";
 import { NO_TASK_HOOKS } from "./orchestrator/task-hooks.js";
+import type { NeededPlugin } from "./scheduler/plugins.js";
 import type { RestoreHook } from "./state-restore.js";
 import type { WatchRules } from "./watch/watch-stream.js";
 
@@ -93,7 +94,9 @@ export interface Feature<Leader extends LeaderPart = LeaderPart, Member extends 
   extends ControlFeature<Leader>,
     RestoreHook,
     WatchRules {
-  readonly tasks?: Partial<TaskHooks>;
+  readonly tasks?: Partial<Omit<TaskHooks, "neededBy">>;
+  /** Returns a plugin that the node of a task must list. What only takes a newer agent belongs in `use`. */
+  plugin?(task: Task): NeededPlugin | false;
   readonly rpcs?: readonly Rpc<Leader, Member>[];
   leader?(context: LeaderContext): Leader;
   member?(context: MemberContext): Member;
@@ -120,5 +123,15 @@ export function combineFeatures(all: readonly Feature[]): Features {
   const hooks = all.flatMap(({ tasks = {} }) => Object.entries(tasks));
   const answered = Object.fromEntries(hooks);
   if (Object.keys(answered).length < hooks.length) throw new Error("two features declare the same task hook");
-  return { ...NO_TASK_HOOKS, ...answered, all };
+  const needs = all.flatMap(needsOf);
+  const neededBy = (task: Task) => needs.map((need) => need(task)).filter((plugin) => plugin !== false);
+  return { ...NO_TASK_HOOKS, ...answered, neededBy, all };
+}
+
+function needsOf({ use, plugin }: Feature): readonly ((task: Task) => NeededPlugin | false)[] {
+  const ofPlugin = plugin ? [plugin] : [];
+  if (!use?.byTask) return ofPlugin;
+  const { byTask, capability: name, excludesDocker } = use;
+  const needed: NeededPlugin = { type: "Feature", name, ...(excludesDocker && { excludesDocker }) };
+  return [(task) => byTask(task) && needed, ...ofPlugin];
 }

@@ -11,6 +11,7 @@ import { FAILURE_LOGS } from "./failure-logs/feature.js";
 import { combineFeatures, type Features } from "./feature.js";
 import { HISTORY } from "./history/feature.js";
 import { HOLDS } from "./holds/feature.js";
+import { HOST_GATEWAY } from "./host-gateway/feature.js";
 import { IMAGES } from "./images/feature.js";
 import { ROUTE_CONDITIONS } from "./ingress/conditions-feature.js";
 import { DNS_CHALLENGES } from "./ingress/dns-feature.js";
@@ -85,6 +86,7 @@ export const FEATURES: Features = combineFeatures([
   STACK_DEPLOYMENTS,
   COMPOSE_MEANING,
   SOCKETS,
+  HOST_GATEWAY,
   TMPFS_OWNERS,
   SECRET_VARIABLES,
   PROJECT_FILES,

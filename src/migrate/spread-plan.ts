@@ -7,6 +7,7 @@ import {
   TaskState,
 } from "../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../async/get-or-add.js";
+import { FEATURES } from "../manager/features.js";
 import { ClusterState } from "../manager/scheduler/cluster-state.js";
 import { rulesOf } from "../manager/scheduler/pending-group.js";
 import { plannedTask } from "../manager/scheduler/plan-placement.js";
@@ -55,7 +56,7 @@ export function planSpread(
     const placed = before.filter((task) => isWanted(task) && isOnNode(task));
     const sample = { ...plannedTask(service), networks: placed[0]?.networks ?? [] };
     const rules = rulesOf(sample);
-    const ranking = new Ranking(state, requirementsOf(sample, strategy), rules);
+    const ranking = new Ranking(state, requirementsOf(sample, strategy, FEATURES), rules);
     ranking.advance(WorkBudget.unlimited());
     const all = planRebalance(state, ranking, rules, placed, { moves: placed.length });
     const moves = all.slice(0, all.findLastIndex(({ to }) => to === nodeId) + 1);

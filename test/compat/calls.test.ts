@@ -8,6 +8,7 @@ import { setImmediate } from "node:timers/promises";
 import test from "ava";
 import { Node, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeInfoResponse } from "../../src/api/generated/tswarm/v1/node.js";
+import { ONE_OFF_LABEL } from "../../src/model/labels/task-label.js";
 import { MemoryProposer } from "../../src/store/proposer.js";
 import { Store } from "../../src/store/store.js";
 import { ManualClock } from "../manager/manual-clock.js";
@@ -45,6 +46,14 @@ calls("agent/attachments/container-attachments#ContainerAttachments", [8080], (A
   const records = new Map([["c", { ports: [8080] }]]);
   const task = Task.fromPartial({ spec: { runtime: { $case: "attachment", value: { containerId: "c" } } } });
   return new Attachments({ records, runDir: stateDir }).portsOf(task);
+});
+const ONE_OFF = Task.fromPartial({ annotations: { labels: { [ONE_OFF_LABEL]: "true" } } });
+calls("manager/scheduler/plugins#neededPlugins", ["one-off-tasks"], (needed) =>
+  needed(ONE_OFF).map(({ name }: any) => name),
+);
+calls("manager/scheduler/requirements#requirementsOf", 1, (of) => of(ONE_OFF, "spread").plugins.length);
+calls("manager/orchestrator/updater#failUpdate", "update paused because of this", (fail) => {
+  return fail({ updateStatus: {} }, {}, "because of this", 0).status.message;
 });
 calls("cli/values/bytes#readBytes", "UsageError", (read) =>
   read(join(PROJECT, "LICENSE"), "--x", 9).catch((e: Error) => e.name),

@@ -6,6 +6,7 @@ import { Network, Node, Task } from "../../src/api/generated/docker/swarmkit/v1/
 import { ClusterSpec, NetworkSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { attachedNetworkToJson, networkToJson } from "../../src/engine-api/swarm/convert/network.js";
+import { FEATURES } from "../../src/manager/features.js";
 import { neededPlugins } from "../../src/manager/scheduler/plugins.js";
 import {
   hasClosedDns,
@@ -51,7 +52,7 @@ for (const [title, networks, ports, closedWith] of [
       const cluster = ClusterSpec.fromPartial({ annotations: { labels: { [INTERNAL_DNS_LABEL]: setting } } });
       const task = withInternalDns(given, cluster);
       t.is(hasClosedDns(task), closedWith.includes(setting), setting);
-      const needsNewNode = neededPlugins(task).some(({ name }) => name === "internal-dns");
+      const needsNewNode = neededPlugins(task, FEATURES).some(({ name }) => name === "internal-dns");
       t.is(needsNewNode, setting === "closed" && closedWith !== "", setting);
     }
   });

@@ -5,6 +5,7 @@ import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/contr
 import { Node, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { ClusterSpec, NetworkSpec, ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { FEATURES } from "../../src/manager/features.js";
 import { hasPlugins, neededPlugins } from "../../src/manager/scheduler/plugins.js";
 import { serviceLimits } from "../../src/model/docker/docker-limits.js";
 import {
@@ -119,7 +120,7 @@ test("the settings are refused when they are wrong, and while a manager is older
   await refusedAs(t, cluster.createService(mail(asking("true"))), FAILED_PRECONDITION, /upgrade n1 first/);
   await t.notThrowsAsync(cluster.createService(mail(asking("false"))));
   const fits = (value: string) =>
-    hasPlugins(neededPlugins(Task.fromPartial({ spec: mail(asking(value)).task })), older);
+    hasPlugins(neededPlugins(Task.fromPartial({ spec: mail(asking(value)).task }), FEATURES), older);
   t.deepEqual([fits("true"), fits("false")], [false, true]);
 });
 

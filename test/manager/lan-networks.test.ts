@@ -52,7 +52,7 @@ test("a task needs the driver and the configuration, which only tswarm's nodes r
     ["Docker", { engineVersion: "28.5.2", plugins: [macvlan] }, true],
   ] as const) {
     const node = Node.fromPartial({ description: { engine: { ...engine, plugins: [...engine.plugins] } } });
-    t.is(hasPlugins(neededPlugins(task), node), isFit, what);
+    t.is(hasPlugins(neededPlugins(task, FEATURES), node), isFit, what);
   }
   t.is(whyNotOnDocker(undefined, [networkOf({ ...driver("macvlan"), ...FROM })]), undefined);
   t.truthy(whyNotOnDocker(undefined, [networkOf({ ...driver("macvlan"), ...SUBNET })]));

@@ -80,10 +80,10 @@ test("an older node that joins later gets no task and no promotion, and does not
   t.throws(() => store.view((read) => checkPromotion(read, old, FEATURES)), { message: /tswarm.ports.ipv6/ });
   const task = taskOf(mail("native"));
   t.deepEqual(
-    [old, current("balanced")].map((one) => hasPlugins(neededPlugins(task), one)),
+    [old, current("balanced")].map((one) => hasPlugins(neededPlugins(task, FEATURES), one)),
     [false, true],
   );
-  t.like(requirementsOf(task, "spread"), { needsIpv6: true, notOnDocker: "the label tswarm.ports.ipv6" });
+  t.like(requirementsOf(task, "spread", FEATURES), { needsIpv6: true, notOnDocker: "the label tswarm.ports.ipv6" });
   t.truthy(unknownToOlderLeader(mail("native"), mail("relay")));
 });
 

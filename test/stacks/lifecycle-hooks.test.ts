@@ -1,6 +1,7 @@
 /** Follows `post_start` and `pre_stop` from a Compose file to the nodes that may run them, and to what clients show. */
 import test from "ava";
 import { Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { FEATURES } from "../../src/manager/features.js";
 import { stepTask } from "../../src/manager/pre-start/step-job.js";
 import { neededPlugins } from "../../src/manager/scheduler/plugins.js";
 import { whyNotOnDocker } from "../../src/model/docker/docker-limits.js";
@@ -31,7 +32,7 @@ for (const [name, runtime] of Object.entries(RUNTIMES)) {
       { command: ["a", "{{b}}"], user: "root", working_dir: "/srv", environment: { TOKEN: "hunter2" } },
     ]);
     t.notRegex(hookText(spec.task, "pre_stop")!, /\{\{/, "no template begins");
-    t.true(neededPlugins(task).some((plugin) => plugin.name === "lifecycle-hooks"));
+    t.true(neededPlugins(task, FEATURES).some((plugin) => plugin.name === "lifecycle-hooks"));
     t.truthy(whyNotOnDocker(spec.task, []));
     t.is(drainAllowanceMs(task), 10_000, "managers wait for the hooks");
     t.false(hasHooks(stepTask({ ...Service.fromPartial({}), spec }, { command: ["migrate"] })));
@@ -45,7 +46,7 @@ test("a privileged hook needs what a privileged container needs", (t) => {
   const keys = "post_start: [{ command: a, privileged: true }]";
   t.is(hostAccessOf(taskOf(WHOLE)), undefined);
   t.is(hostAccessOf(taskOf(keys)), "privileged containers");
-  t.true(neededPlugins(taskOf(keys)).some(({ type, name }) => type === "Privilege" && name === "privileged"));
+  t.true(neededPlugins(taskOf(keys), FEATURES).some(({ type, name }) => type === "Privilege" && name === "privileged"));
   t.deepEqual(stackOf(keys).services[0]!.rightsKeys, ["privileged"]);
   t.regex(stackOf(keys, RUNTIMES.process).warnings.join(), /privileged: the key is only for containers/);
 });

@@ -26,7 +26,9 @@ for (const [name, keys] of Object.entries({ container: CONTAINER, process: PROCE
   for (const labels of [KEEP, { [CHECK]: "is-primary" }]) {
     test(`${Object.keys(labels)} of a ${name} needs a node that knows it, and its steps do not`, (t) => {
       const spec = specOf(labels, keys);
-      t.true(neededPlugins({ ...Task.fromPartial({}), spec: spec.task }).some((one) => one.name === "readiness"));
+      t.true(
+        neededPlugins({ ...Task.fromPartial({}), spec: spec.task }, FEATURES).some((one) => one.name === "readiness"),
+      );
       t.false(usesReadiness(stepTask({ ...Service.fromPartial({}), spec }, { command: ["migrate"] })));
       t.true(serviceLimits(specOf(labels)).some(({ what }) => what === `the label ${Object.keys(labels)}`));
     });
@@ -91,7 +93,9 @@ test("a node of the last release is not promoted while a service has a primary c
 
 test("a single primary needs nodes and managers that know more than the primary check", async (t) => {
   const { task } = specOf({ [CHECK]: "a", [`${CHECK}.single`]: "true" }, PROCESS);
-  t.true(neededPlugins({ ...Task.fromPartial({}), spec: task }).some(({ name }) => name === "single-primary"));
+  t.true(
+    neededPlugins({ ...Task.fromPartial({}), spec: task }, FEATURES).some(({ name }) => name === "single-primary"),
+  );
   const cluster = await TestCluster.start(t, 1);
   await cluster.createService(processService("db", 0, { task: { runtime: task!.runtime } }));
   const older = Node.fromPartial({ description: { engine: { labels: { [FEATURES_LABEL]: "readiness" } } } });

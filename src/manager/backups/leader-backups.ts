@@ -23,6 +23,7 @@ import type { StoreReader } from "../../store/tables.js";
 import type { Dependencies } from "../dependencies.js";
 import { ControlLoop } from "../loop/control-loop.js";
 import { checkManagers } from "../manager-support.js";
+import type { NodeNeeds } from "../scheduler/plugins.js";
 import { unaryService } from "../unary-service.js";
 import { OperationDriver } from "../volumes/operation-driver.js";
 import { planPin } from "../volumes/pin-plan.js";
@@ -47,6 +48,7 @@ import type { VolumeCatalog } from "./volume-catalog.js";
 
 export interface LeaderBackupsOptions extends StepDependencies, Dependencies<"causeOf"> {
   readonly catalog?: VolumeCatalog;
+  readonly features: NodeNeeds;
 }
 
 export class LeaderBackups {

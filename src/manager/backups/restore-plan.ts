@@ -15,6 +15,7 @@ import { failedPrecondition, notFound, resourceExhausted } from "../../rpc/statu
 import type { StoreReader } from "../../store/tables.js";
 import { hostnameOf, nodeNameOf, serviceName } from "../names.js";
 import { acceptsTasks, type NodeEntry } from "../scheduler/node-entry.js";
+import type { NodeNeeds } from "../scheduler/plugins.js";
 import { isWanted } from "../task-life.js";
 import { plannedTasks, stayingUser } from "../volumes/move-start.js";
 import { mayBeWriting } from "../volumes/pin-changes.js";
@@ -54,6 +55,7 @@ export interface RestoreOrder {
   /** What the nodes have said about the volume that gets the data. */
   readonly survey: VolumeSurvey;
   readonly nowMs: number;
+  readonly features: NodeNeeds;
 }
 
 export interface RestorePlan {
@@ -183,7 +185,7 @@ interface NodeConstraints {
 
 function chooseNode(order: RestoreOrder, { fromNodeId, slots, neighbours }: NodeConstraints, read: StoreReader): Node {
   const { source, volume, nodeId, loader, survey, nowMs } = order;
-  const { state, placement } = trialPlacement(read, nowMs);
+  const { state, placement } = trialPlacement(read, nowMs, order.features);
   // A new volume has no users yet, but its node has to run the service that loads the dump.
   const loading = source !== volume && loader ? [loaderSlot(read, loader)] : [];
   const needed = [...slots, ...loading];

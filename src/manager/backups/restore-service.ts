@@ -148,6 +148,7 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
       nodeId,
       survey,
       nowMs: store.clock.now(),
+      features: this.#options.features,
     };
   }
 

@@ -1,6 +1,7 @@
 /** Images that the cluster keeps itself, so that no registry is needed. docs/design/cluster-images.md explains the design. */
 import { ClusterImagesService, ImageContentService } from "../../api/generated/tswarm/v1/cluster_images.js";
 import { CLUSTER_IMAGE } from "../../model/docker/docker-limits.js";
+import { clusterImagesOfTask } from "../../model/images/cluster-images.js";
 import type { Feature } from "../feature.js";
 import { refuseMissingImage, withImagePlatform } from "./admission.js";
 import { BlobReplicator } from "./blob-replicator.js";
@@ -11,7 +12,12 @@ import { NAMES } from "./records.js";
 import { contentService, uploadHandler } from "./transfers.js";
 
 export const CLUSTER_IMAGES: Feature<BlobReplicator> = {
-  use: { capability: "cluster-images", byService: ({ spec }) => referencesOf(spec).length > 0 && CLUSTER_IMAGE },
+  use: {
+    capability: "cluster-images",
+    // An older agent would look for a registry.
+    byTask: ({ spec }) => clusterImagesOfTask(spec).length > 0,
+    byService: ({ spec }) => referencesOf(spec).length > 0 && CLUSTER_IMAGE,
+  },
   admission: [
     {
       paths: ["create", "update"],

@@ -12,6 +12,8 @@ export const COMPOSE_MEANING: Feature = {
   admission: [{ paths: CHOSEN, verify: keepMeaning }],
   use: {
     capability: "compose-meaning",
+    // An older agent would kill an unhealthy container.
+    byTask: ({ serviceAnnotations }) => hasComposeMeaning(serviceAnnotations?.labels),
     byService: ({ spec }) => hasComposeMeaning(spec?.annotations?.labels) && MEANING_OF_UP,
   },
 };

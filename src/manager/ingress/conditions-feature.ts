@@ -1,6 +1,7 @@
 /** The keys of routes and policies that came after the release 0.3.0. src/model/ingress/route-conditions.ts lists them. */
 import { harmful } from "../../model/docker/docker-limits.js";
 import { allowNoneWarnings, conditionLabel } from "../../model/ingress/http-routes.js";
+import { routeCapabilityOf } from "../../model/ingress/http-targets.js";
 import { isConditionKey } from "../../model/ingress/route-conditions.js";
 import type { Feature } from "../feature.js";
 import { serviceName } from "../names.js";
@@ -15,6 +16,8 @@ export const ROUTE_CONDITIONS: Feature = {
     ),
   use: {
     capability: "route-conditions",
+    // An older agent would not understand the labels of the routes.
+    byTask: (task) => routeCapabilityOf(task) === "route-conditions",
     byService({ spec }) {
       const label = conditionLabel(spec?.annotations?.labels);
       return label !== undefined && harmful("node", `the label ${label}`, "Docker routes no HTTP requests to tasks");

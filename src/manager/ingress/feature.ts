@@ -4,6 +4,7 @@ import { IngressService } from "../../api/generated/tswarm/v1/ingress.js";
 import { HTTP_ROUTES } from "../../model/docker/docker-limits.js";
 import { HTTP_LABELS } from "../../model/ingress/http-labels.js";
 import { serviceRouting } from "../../model/ingress/http-routes.js";
+import { routeCapabilityOf } from "../../model/ingress/http-targets.js";
 import { CHOSEN, WITH_ROLLBACK } from "../control/hooks.js";
 import type { Feature } from "../feature.js";
 import { hostnameOf } from "../names.js";
@@ -30,6 +31,8 @@ export const INGRESS: Feature<LeaderIngress> = {
   checkSpec: checkHttpLabels,
   use: {
     capability: "http-routes",
+    // An older agent would neither open the port to the proxies, nor tell them of the task.
+    byTask: (task) => routeCapabilityOf(task) === "http-routes",
     byService: ({ spec }) => serviceRouting(spec) && HTTP_ROUTES,
     *byCluster(read) {
       if (!ingressSettings(read).isEnabled) return;

@@ -5,6 +5,7 @@ import { harmful } from "../../model/docker/docker-limits.js";
 import { DEFAULT_POLICY } from "../../model/ingress/http-labels.js";
 import { needsRouteRules, serviceRouting } from "../../model/ingress/http-routes.js";
 import { restrictsAccess, settingOf } from "../../model/ingress/http-settings.js";
+import { routeCapabilityOf } from "../../model/ingress/http-targets.js";
 import { passwordFileProblem } from "../../model/ingress/password-file.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { invalidArgument } from "../../rpc/status-error.js";
@@ -25,6 +26,8 @@ const LATER_LABELS = harmful(
 export const ROUTE_RULES: Feature = {
   use: {
     capability: "route-rules",
+    // An older agent would not understand the labels of the routes.
+    byTask: (task) => routeCapabilityOf(task) === "route-rules",
     byService: ({ spec }) => needsRouteRules(spec?.annotations?.labels) && LATER_LABELS,
     *byCluster(read) {
       if (restrictsAccess(POLICIES.get(read, DEFAULT_POLICY)?.settings ?? {}))

@@ -10,6 +10,8 @@ export const INTERNAL_DNS: Feature = {
   labels: INTERNAL_DNS_LABELS,
   use: {
     capability: "internal-dns",
+    // An older agent would forward the task's queries.
+    byTask: (task) => internalDnsOf(task) === "closed",
     *byCluster(read) {
       if (internalDnsOf(read.all("cluster")[0]?.spec) === "auto") return;
       yield { what: WHAT, underDocker: `the cluster has ${WHAT}: ${EFFECT}` };

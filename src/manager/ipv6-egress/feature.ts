@@ -6,7 +6,12 @@ import { checkManagers } from "../manager-support.js";
 
 export const IPV6_EGRESS: Feature = {
   labels: IPV6_EGRESS_LABELS,
-  use: { capability: "ipv6-egress", byService: ({ spec }) => askedEgress(spec?.task) && LIMIT },
+  use: {
+    capability: "ipv6-egress",
+    // An older agent would give the task no way out by IPv6.
+    byTask: ({ spec }) => Boolean(askedEgress(spec)),
+    byService: ({ spec }) => askedEgress(spec?.task) && LIMIT,
+  },
   checkCluster(read, spec, before, selfId = "") {
     if (egressSettingOf(spec) && !egressSettingOf(before)) checkManagers(read, selfId, "ipv6-egress", "IPv6 egress");
   },

@@ -19,7 +19,12 @@ import { orInvalid } from "../refusals.js";
 
 export const LIFECYCLE_HOOKS: Feature = {
   labels: HOOK_LABELS,
-  use: { capability: "lifecycle-hooks", byService: ({ spec }) => hasHooks(spec?.task) && LIFECYCLE_HOOK },
+  use: {
+    capability: "lifecycle-hooks",
+    // An older agent would run no hook.
+    byTask: ({ spec }) => hasHooks(spec),
+    byService: ({ spec }) => hasHooks(spec?.task) && LIFECYCLE_HOOK,
+  },
   admission: [{ paths: CHOSEN, check: checkHooks }],
 };
 
@@ -38,7 +43,12 @@ export const EARLY_PRE_STOP: Feature = {
       oneOf("continue", "pause"),
     ),
   ],
-  use: { capability: "early-pre-stop", byService: ({ spec }) => pausesOnPreStop(spec?.annotations) && PAUSE },
+  use: {
+    capability: "early-pre-stop",
+    // An older agent would run pre_stop only when the task can no longer be kept.
+    byTask: ({ serviceAnnotations }) => pausesOnPreStop(serviceAnnotations),
+    byService: ({ spec }) => pausesOnPreStop(spec?.annotations) && PAUSE,
+  },
 };
 
 /** @throws StatusError (INVALID_ARGUMENT) */

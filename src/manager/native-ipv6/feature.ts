@@ -2,6 +2,7 @@
 
 import { NATIVE_PORTS } from "../../model/docker/docker-limits.js";
 import { hasNativeIpv6, hasNativeMeshPort, NATIVE_IPV6_LABELS } from "../../model/ports/native-ipv6.js";
+import { publishingOf } from "../../model/ports/publish-label.js";
 import type { SpecChange } from "../control/hooks.js";
 import { CHOSEN } from "../control/hooks.js";
 import type { Feature, LeaderPart } from "../feature.js";
@@ -17,6 +18,8 @@ export const NATIVE_IPV6: Feature<Adviser> = {
   labels: NATIVE_IPV6_LABELS,
   use: {
     capability: "native-ipv6",
+    // An older agent would give the task no IPv6 address, and so keep the ports of its service relayed.
+    byTask: (task) => hasNativeIpv6(publishingOf(task)),
     byService: ({ spec }) => hasNativeIpv6(spec) && NATIVE_PORTS,
     onReturn: ({ worker, servicesElsewhere }) =>
       (worker ? servicesElsewhere.filter(({ spec }) => hasNativeMeshPort(spec)) : []).map((service) => ({

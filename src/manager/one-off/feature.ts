@@ -4,11 +4,15 @@ import {
   type OneOffProgress,
   OneOffTasksService,
 } from "../../api/generated/tswarm/v1/one_off.js";
+import { ONE_OFFS } from "../../model/labels/node-labels.js";
+import { isOneOff } from "../../model/labels/task-label.js";
 import { serverStream } from "../../rpc/server-call.js";
 import type { Feature } from "../feature.js";
 import { HeldTasks } from "./held-tasks.js";
 
 export const ONE_OFF_TASKS: Feature<HeldTasks> = {
+  // An older agent, or Docker, would run the image's own command.
+  use: { capability: ONE_OFFS.name, byTask: isOneOff, excludesDocker: ONE_OFFS.excludesDocker },
   leader: (context) => new HeldTasks(context),
   rpcs: [
     {

@@ -9,6 +9,7 @@ import {
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { SOCKET_MARK_LABEL } from "../../model/docker/docker-socket.js";
+import { ONE_OFFS } from "../../model/labels/node-labels.js";
 import { EXISTING_VOLUMES_LABEL, ONE_OFF_LABEL } from "../../model/labels/task-label.js";
 import { isProcessLabel, withoutLabelEntries } from "../../model/process/process-labels.js";
 import { ALLOW_LABEL } from "../../model/rehearsal.js";
@@ -20,7 +21,7 @@ import { failedPrecondition } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { hostnameOf, serviceName } from "../names.js";
 import { newTask, specOf } from "../orchestrator/new-task.js";
-import { hasPlugin, ONE_OFFS } from "../scheduler/plugins.js";
+import { hasPlugin } from "../scheduler/plugins.js";
 import { oneOffMounts } from "./mounts.js";
 
 export interface OneOffOptions {

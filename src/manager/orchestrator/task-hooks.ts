@@ -1,4 +1,7 @@
-/** What the core asks of features when it creates, places and replaces tasks. At most one feature answers each question. */
+/**
+ * What the core asks of features when it creates, places and replaces tasks. At most one feature answers each question,
+ * apart from what nodes need.
+ */
 
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Version } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -8,6 +11,7 @@ import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import type { RecordWriter } from "../resource-records.js";
 import type { Companions } from "../scheduler/companions.js";
+import type { NodeNeeds } from "../scheduler/plugins.js";
 import type { VolumeBinding } from "../scheduler/volume-binding.js";
 
 /** What a service's volumes and its label tswarm.at-most-one mean for the orchestrator. */
@@ -21,7 +25,7 @@ export interface SlotVolumes {
   readonly holder: string | undefined;
 }
 
-export interface TaskHooks {
+export interface TaskHooks extends NodeNeeds {
   /** Whether a feature runs the tasks of a service, so that the orchestrator leaves them alone. */
   ownsTasks(read: StoreReader, serviceId: string): boolean;
   /** Returns the version that a client's write is based on: the one that it has seen, or a later one that differs in nothing that clients set. */
@@ -50,6 +54,7 @@ export interface TaskHooks {
 }
 
 export const NO_TASK_HOOKS: TaskHooks = {
+  neededBy: () => [],
   ownsTasks: () => false,
   baseVersion: (_read, _service, seen) => seen,
   isHeldBack: () => false,

@@ -25,6 +25,8 @@ export const PUBLISH_ADDRESSES: Feature = {
   labels: PUBLISH_LABELS,
   use: {
     capability: "publish-address",
+    // An older agent would not open a restricted port in host mode, and would let other tasks call one of the mesh.
+    byTask: (task) => restrictsPorts(publishingOf(task)),
     byService: ({ spec }) => restrictsPorts(spec) && RESTRICTED_PORTS,
     isSame: (spec, before) =>
       spec.annotations?.labels[PUBLISH_LABEL] === before?.annotations?.labels[PUBLISH_LABEL] &&

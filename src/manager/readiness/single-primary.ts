@@ -19,7 +19,12 @@ import { unaryService } from "../unary-service.js";
 const LIMIT = harmful("node", `the label ${SINGLE_PRIMARY_LABEL}`, "Docker sends traffic to an old primary too");
 
 export const SINGLE_PRIMARY: Feature = {
-  use: { capability: "single-primary", byService: ({ spec }) => hasSinglePrimary(spec?.task) && LIMIT },
+  use: {
+    capability: "single-primary",
+    // An older agent would give a superseded primary traffic again.
+    byTask: ({ spec }) => hasSinglePrimary(spec),
+    byService: ({ spec }) => hasSinglePrimary(spec?.task) && LIMIT,
+  },
   removeService: (tx, { id }) => CLAIMS.remove(tx, id),
   rpcs: [
     {

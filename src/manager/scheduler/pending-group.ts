@@ -1,5 +1,6 @@
 /** Holds the tasks of one service and one specification that wait for a node, and the reason that was written to their status. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { NodeNeeds } from "./plugins.js";
 import type { RankingRules } from "./ranking.js";
 import { versionKey } from "./recent-failures.js";
 import { type Requirements, requirementsOf } from "./requirements.js";
@@ -30,6 +31,7 @@ export class PendingGroup {
   readonly key: string;
   readonly rules: RankingRules;
   readonly #sample: Task;
+  readonly #features: NodeNeeds;
   #requirements: Requirements | undefined;
   /** The waiting tasks, oldest first; those before the head have been removed. */
   #queue: QueuedTask[] = [];
@@ -41,10 +43,11 @@ export class PendingGroup {
   #reportedAtMs = Number.NEGATIVE_INFINITY;
   #nextReportMs: number | undefined;
 
-  constructor(key: string, sample: Task) {
+  constructor(key: string, sample: Task, features: NodeNeeds) {
     this.key = key;
     this.rules = rulesOf(sample);
     this.#sample = sample;
+    this.#features = features;
   }
 
   get size(): number {
@@ -62,7 +65,7 @@ export class PendingGroup {
   }
 
   requirements(clusterDefault: Strategy): Requirements {
-    this.#requirements ??= requirementsOf(this.#sample, clusterDefault);
+    this.#requirements ??= requirementsOf(this.#sample, clusterDefault, this.#features);
     return this.#requirements;
   }
 

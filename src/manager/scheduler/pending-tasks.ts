@@ -56,7 +56,7 @@ export class PendingTasks {
   addToGroup(task: Task): void {
     // Each successor is placed as if its own predecessor were gone, so the decision on one says nothing about the next.
     const key = predecessorId(task) === undefined ? groupKey(task) : task.id;
-    const group = getOrAdd(this.#groups, key, () => new PendingGroup(key, task));
+    const group = getOrAdd(this.#groups, key, () => new PendingGroup(key, task, this.#features));
     this.#waiting.set(task.id, group.add(task));
     this.#dueGroups.add(group);
   }

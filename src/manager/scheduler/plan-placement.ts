@@ -57,15 +57,15 @@ export const MAX_PLANNED_TASKS = 10_000;
 export function placementView(
   read: StoreReader,
   nowMs: number,
-  { proxies }: Pick<TaskHooks, "proxies">,
+  features: Pick<TaskHooks, "proxies" | "neededBy">,
 ): PlacementView {
   const state = new ClusterState();
-  for (const node of read.all("node")) state.setNode(node, proxies?.runOn(read, node));
+  for (const node of read.all("node")) state.setNode(node, features.proxies?.runOn(read, node));
   for (const task of read.all("task")) {
     state.seePast(task, nowMs);
     state.see(task, nowMs);
   }
-  return { state, strategy: clusterStrategy(read.all("cluster")[0]) };
+  return { state, strategy: clusterStrategy(read.all("cluster")[0]), features };
 }
 
 /**
@@ -143,14 +143,14 @@ interface StartFirst {
 }
 
 function planReplicas(
-  { state, strategy }: PlacementView,
+  { state, strategy, features }: PlacementView,
   sample: Task,
   replicas: number,
   startFirst: StartFirst | undefined,
   placeBound: PlacementOptions["placeBound"],
 ): PlacementPlan {
   const rules = rulesOf(sample);
-  const ranking = new Ranking(state, requirementsOf(sample, strategy), rules);
+  const ranking = new Ranking(state, requirementsOf(sample, strategy, features), rules);
   const begin = () => {
     ranking.advance(WorkBudget.unlimited());
     return new GroupPlacement(state, ranking, rules, true);
@@ -198,8 +198,12 @@ function asSuccessor(task: Task, predecessorId: string | undefined): Task {
  * Plans the tasks of a global service.
  * @param replaced the ids of tasks that keep their resources until their successors run
  */
-function planGlobal({ state, strategy }: PlacementView, sample: Task, replaced: ReadonlySet<string>): PlacementPlan {
-  const wanted = requirementsOf(sample, strategy);
+function planGlobal(
+  { state, strategy, features }: PlacementView,
+  sample: Task,
+  replaced: ReadonlySet<string>,
+): PlacementPlan {
+  const wanted = requirementsOf(sample, strategy, features);
   const filters = new FilterSet(wanted);
   const { serviceId, maxReplicas } = rulesOf(sample);
   const refusals = FILTERS.map(() => 0);

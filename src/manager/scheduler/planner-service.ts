@@ -166,7 +166,7 @@ export class Planner {
   #view(): PlacementView {
     const { store, clock, planning, features } = this.#options;
     const scheduler = planning()?.scheduler;
-    if (scheduler?.isUpToDate) return { state: scheduler.state, strategy: scheduler.strategy };
+    if (scheduler?.isUpToDate) return { state: scheduler.state, strategy: scheduler.strategy, features };
     return store.view((read) => placementView(read, clock.now(), features));
   }
 

@@ -6,30 +6,13 @@ import {
   type NodeDescription,
   type PluginDescription,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { needsTswarmSocket, SOCKET_PLUGIN } from "../../model/docker/docker-socket.js";
-import { pausesOnPreStop } from "../../model/hooks/early-pre-stop.js";
-import { hasHooks } from "../../model/hooks/lifecycle-hooks.js";
-import { clusterImagesOfTask } from "../../model/images/cluster-images.js";
-import { routeCapability } from "../../model/ingress/http-routes.js";
-import { taskTarget } from "../../model/ingress/http-targets.js";
 import { type Feature, hasFeature, IPV6_LABEL, isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
 import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
-import { isOneOff } from "../../model/labels/task-label.js";
-import { namesGateway } from "../../model/network/extra-hosts.js";
-import { internalDnsOf } from "../../model/network/internal-dns.js";
-import { askedEgress } from "../../model/network/ipv6-egress.js";
 import { CONFIG_PLUGIN, isLanNetwork, LAN_DRIVERS } from "../../model/network/lan-networks.js";
 import { predefinedNetwork } from "../../model/network/node-local-networks.js";
 import { hasNativeIpv6 } from "../../model/ports/native-ipv6.js";
-import { publishingOf, restrictsPorts } from "../../model/ports/publish-label.js";
+import { publishingOf } from "../../model/ports/publish-label.js";
 import { readHostPrivileges, wantedPrivileges } from "../../model/privileges/host-privileges.js";
-import { hasSinglePrimary, usesReadiness } from "../../model/readiness/readiness-checks.js";
-import { hasSecretVariables } from "../../model/secrets/secret-variables.js";
-import { ownerName } from "../../model/sidecars.js";
-import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
-import { hasProjectFiles } from "../../model/stacks/project-files.js";
-import { hasOwnedTmpfs } from "../../model/tmpfs-options.js";
-import { PIN_LABEL } from "../../model/volumes/volume-directories.js";
 import { readWorkload, runtimeName } from "../../model/workload.js";
 
 export interface NeededPlugin {
@@ -43,20 +26,25 @@ export interface NeededPlugin {
     | typeof PRIVILEGE_PLUGIN
     | typeof CONFIG_PLUGIN;
   readonly name: string;
+  /** Docker's nodes report no features, and count as having one unless this is set. */
+  readonly excludesDocker?: boolean | undefined;
+}
+
+/** What the features say that a task needs on its node. */
+export interface NodeNeeds {
+  neededBy(task: Task): readonly NeededPlugin[];
 }
 
 /** The volume driver that every node has. Only engines support its options, and they list it among their plugins. */
 const LOCAL_VOLUMES = "local";
 /** Docker's own kind of generic task. Docker's nodes do not list runtimes. */
 const PLUGIN_RUNTIME = "plugin";
-const DIRECTORIES: NeededPlugin = { type: "Feature", name: "pinned-directories" satisfies Feature };
-export const ONE_OFFS: NeededPlugin = { type: "Feature", name: "one-off-tasks" satisfies Feature };
 
 /**
- * Lists what a task needs: volume drivers other than the local one, the drivers of its networks, its log driver, the runtime that runs it, and
- * the privileges that its node must allow.
+ * Lists what a task needs: volume drivers other than the local one, the runtime that runs it, the drivers of its
+ * networks, the privileges that its node must allow, what the features that it uses declare, and its log driver.
  */
-export function neededPlugins(task: Task): readonly NeededPlugin[] {
+export function neededPlugins(task: Task, features: NodeNeeds): readonly NeededPlugin[] {
   const workload = readWorkload(task.spec);
   const { runtime, settings } = workload;
   const needed: NeededPlugin[] = [];
@@ -80,49 +68,8 @@ export function neededPlugins(task: Task): readonly NeededPlugin[] {
     const privileges = readHostPrivileges(workload.spec.labels);
     for (const name of wantedPrivileges(privileges)) needed.push({ type: PRIVILEGE_PLUGIN, name });
     if (privileges.cdiDevices) needed.push({ type: PRIVILEGE_PLUGIN, name: CDI_DEVICES });
-    if (hasProjectFiles(workload.spec)) needed.push({ type: "Feature", name: "project-files" satisfies Feature });
-    if (needsTswarmSocket(workload.spec.labels, settings.mounts)) needed.push(SOCKET_PLUGIN);
   }
-  // An agent of an earlier release would write the word itself into the hosts file.
-  if (settings.hosts.some(namesGateway)) needed.push({ type: "Feature", name: "host-gateway" satisfies Feature });
-  // It would leave the tmpfs to root, or its engine would reject the container.
-  if (hasOwnedTmpfs(settings.mounts)) needed.push({ type: "Feature", name: "tmpfs-owners" satisfies Feature });
-  // It would neither open the port to the proxies, nor tell them of the task.
-  if (taskTarget(task)) {
-    const name: Feature = routeCapability(task.serviceAnnotations?.labels);
-    needed.push({ type: "Feature", name });
-  }
-  // It would not open a restricted port in host mode, and would let other tasks call one of the routing mesh.
-  if (restrictsPorts(publishingOf(task))) needed.push({ type: "Feature", name: "publish-address" satisfies Feature });
-  // It would give the task no IPv6 address, and so keep the ports of its service relayed.
-  if (hasNativeIpv6(publishingOf(task))) needed.push({ type: "Feature", name: "native-ipv6" satisfies Feature });
-  // It would start the task on a directory that has lost its data, and could not back it up.
-  if (task.serviceAnnotations?.labels[PIN_LABEL] !== undefined) needed.push(DIRECTORIES);
-  // It would start the task without its passwords.
-  if (hasSecretVariables(task.spec)) needed.push({ type: "Feature", name: "secret-env" satisfies Feature });
-  // It would give the task no way out by IPv6.
-  if (askedEgress(task.spec)) needed.push({ type: "Feature", name: "ipv6-egress" satisfies Feature });
-  // It would forward the task's queries.
-  if (internalDnsOf(task) === "closed") needed.push({ type: "Feature", name: "internal-dns" satisfies Feature });
-  // It would give the task a network of its own.
-  if (ownerName(task.spec) !== undefined) needed.push({ type: "Feature", name: "sidecars" satisfies Feature });
-  // It would kill an unhealthy container.
-  if (hasComposeMeaning(task.serviceAnnotations?.labels))
-    needed.push({ type: "Feature", name: "compose-meaning" satisfies Feature });
-  // It would run no hook.
-  if (hasHooks(task.spec)) needed.push({ type: "Feature", name: "lifecycle-hooks" satisfies Feature });
-  // It would run pre_stop only when the task can no longer be kept.
-  if (pausesOnPreStop(task.serviceAnnotations))
-    needed.push({ type: "Feature", name: "early-pre-stop" satisfies Feature });
-  // It would kill an unhealthy task, and give a standby traffic.
-  if (usesReadiness(task.spec)) needed.push({ type: "Feature", name: "readiness" satisfies Feature });
-  // It would give a superseded primary traffic again.
-  if (hasSinglePrimary(task.spec)) needed.push({ type: "Feature", name: "single-primary" satisfies Feature });
-  // It would run the image's own command.
-  if (isOneOff(task)) needed.push(ONE_OFFS);
-  // It would look for a registry.
-  if (clusterImagesOfTask(task.spec).length > 0)
-    needed.push({ type: "Feature", name: "cluster-images" satisfies Feature });
+  needed.push(...features.neededBy(task));
   // If the service names no log driver, the cluster's default applies.
   const log = (task.logDriver ?? task.spec?.logDriver)?.name ?? "";
   // The agent keeps the output of a process, whatever its node's engine can do.
@@ -144,7 +91,7 @@ export function lacksEngine({ spec }: Task, node: Node): boolean {
 }
 
 export function hasPlugin(plugin: NeededPlugin, description: NodeDescription | undefined): boolean {
-  if ((plugin === DIRECTORIES || plugin === ONE_OFFS) && isDockerNode(description)) return false;
+  if (plugin.excludesDocker && isDockerNode(description)) return false;
   if (plugin.type === "Feature") return !isTswarmAgent(description) || hasFeature(description, plugin.name as Feature);
   // On Docker's nodes the engine's own socket has the swarm's API.
   if (plugin.type === "Socket" && isDockerNode(description)) return true;

@@ -190,7 +190,7 @@ export class Rebalancer implements Reconciler {
     );
     const sample = { ...plannedTask(service), networks: movable[0]?.networks ?? [] };
     const rules = rulesOf(sample);
-    const ranking = this.#scheduler.rankingOf(requirementsOf(sample, strategy), rules);
+    const ranking = this.#scheduler.rankingOf(requirementsOf(sample, strategy, this.#scheduler.features), rules);
     while (!ranking.advance(new WorkBudget(SLICE_UNITS))) await this.#store.turns.next();
     const moves = planRebalance(state, ranking, rules, movable, { moves: Math.min(limit, MAX_MOVES) });
     const first = movable.find(({ id }) => id === moves[0]?.taskId);

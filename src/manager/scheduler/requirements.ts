@@ -13,7 +13,7 @@ import { confinementObstacle, rehearsalOf, rehearsalRefusal } from "../../model/
 import { type Demand, demandOf } from "./demand.js";
 import { type GenericAmounts, genericAmounts } from "./generic-resources.js";
 import { type SpreadLabel, spreadLabels } from "./label-tree.js";
-import { type NeededPlugin, neededPlugins, needsIpv6 } from "./plugins.js";
+import { type NeededPlugin, type NodeNeeds, neededPlugins, needsIpv6 } from "./plugins.js";
 import { type Strategy, strategyOf } from "./strategy.js";
 
 export interface Requirements {
@@ -48,13 +48,13 @@ const MAX_PLAIN = 1000;
  * Returns what a task requires of its node.
  * @param clusterDefault the strategy of services that name none
  */
-export function requirementsOf(task: Task, clusterDefault: Strategy): Requirements {
+export function requirementsOf(task: Task, clusterDefault: Strategy, features: NodeNeeds): Requirements {
   const { placement, resources } = task.spec ?? {};
   const demand = demandOf(task);
   const generic = genericAmounts(resources?.reservations);
   const constraints = readConstraints(placement?.constraints ?? []);
   const platforms = placement?.platforms ?? [];
-  const plugins = neededPlugins(task);
+  const plugins = neededPlugins(task, features);
   const hostAccess = hostAccessOf(task);
   const notOnDocker = whyNotOnDocker(
     task.spec,

@@ -58,6 +58,7 @@ export interface SchedulerOptions {
 export class Scheduler implements Reconciler {
   readonly name = "scheduler";
   readonly selectors: readonly Selector[];
+  readonly features: TaskHooks;
   readonly #binding: VolumeBinding | undefined;
   readonly #companions: TaskHooks["companions"];
   readonly #store: Store;
@@ -71,6 +72,7 @@ export class Scheduler implements Reconciler {
   constructor(store: Store, clock: Clock, { features, seed = 0, awaitsSurveys = false, backSince }: SchedulerOptions) {
     const kinds = [features.binding, features.proxies].flatMap((one) => one?.kind ?? []);
     this.selectors = [...SELECTORS, ...kinds.map((key): Selector => ({ kind: "resource", index: "kind", key }))];
+    this.features = features;
     this.#binding = features.binding;
     this.#companions = features.companions;
     this.#awaitsSurveys = awaitsSurveys;
@@ -185,7 +187,7 @@ export class Scheduler implements Reconciler {
         if (waits !== "") decisions.push({ taskId: task.id, reason: waits });
         continue;
       }
-      const wanted = requirementsOf(task, this.#strategy);
+      const wanted = requirementsOf(task, this.#strategy, this.features);
       const decision = state.withoutPredecessor(task, () => placeOnItsNode(task, state, wanted, rulesOf(task)));
       if (decision.entry) pending.delete(task.id, task.nodeId);
       decisions.push(decision);

@@ -73,7 +73,7 @@ export class TrialSchedule {
     if (bound && bound.kind !== "anywhere") {
       return bound.kind === "placed" ? bound.decision : { taskId: task.id, reason: bound.reason };
     }
-    const ranking = view.rankingOf(requirementsOf(task, view.strategy), rulesOf(task));
+    const ranking = view.rankingOf(requirementsOf(task, view.strategy, view.features), rulesOf(task));
     ranking.advance(WorkBudget.unlimited());
     const run = new GroupPlacement(view.state, ranking, rulesOf(task), true);
     const decision = run.place(task);

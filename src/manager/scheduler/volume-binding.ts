@@ -5,6 +5,7 @@ import type { StoreReader } from "../../store/tables.js";
 import type { RecordWriter } from "../resource-records.js";
 import type { ClusterState } from "./cluster-state.js";
 import type { Decision } from "./placement.js";
+import type { NodeNeeds } from "./plugins.js";
 import type { Strategy } from "./strategy.js";
 
 /** The state that a plan is based on. It is left as it was. */
@@ -12,6 +13,7 @@ export interface PlacementView {
   readonly state: ClusterState;
   /** The cluster's default strategy. */
   readonly strategy: Strategy;
+  readonly features: NodeNeeds;
 }
 
 export type VolumeDecision =

@@ -19,6 +19,8 @@ export const SECRET_VARIABLES: Feature = {
   labels: SECRET_ENV_LABELS,
   use: {
     capability: "secret-env",
+    // An older agent would start the task without its passwords.
+    byTask: ({ spec }) => hasSecretVariables(spec),
     byService: ({ spec }) => hasSecretVariables(spec?.task) && SECRET_VARIABLE,
   },
   admission: [{ paths: CHOSEN, verify: refuseNewProblems }],

@@ -11,6 +11,8 @@ export const SIDECARS: Feature = {
   labels: SIDECAR_LABELS,
   use: {
     capability: "sidecars",
+    // An older agent would give the task a network of its own.
+    byTask: ({ spec }) => ownerName(spec) !== undefined,
     byService: ({ spec }) => ownerName(spec?.task) !== undefined && SIDECAR,
     guardsRollback: true,
   },

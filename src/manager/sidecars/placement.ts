@@ -70,7 +70,7 @@ function placeOwner(read: StoreReader, view: RankingView, task: Task, demand: Vo
   const narrowed = { ...task, spec: { ...task.spec!, placement: { ...own, constraints: unfit } } };
   const byVolumes = new VolumePlacement(read, view).place(narrowed, demand);
   if (byVolumes.kind !== "anywhere") return byVolumes;
-  const ranking = view.rankingOf(requirementsOf(narrowed, view.strategy), rulesOf(task));
+  const ranking = view.rankingOf(requirementsOf(narrowed, view.strategy, view.features), rulesOf(task));
   ranking.advance(new WorkBudget(Number.POSITIVE_INFINITY));
   const run = new GroupPlacement(view.state, ranking, rulesOf(task), true);
   const decision = run.place(task);

@@ -12,6 +12,9 @@ export const HOST_DIRECTORIES: Feature = {
   labels: [serviceLabel(PIN_LABEL, "the bind mounts that are pinned volumes", "their targets, separated by commas")],
   use: {
     capability: "pinned-directories",
+    // An older agent would start the task on a directory that has lost its data, and could not back it up.
+    byTask: ({ serviceAnnotations }) => serviceAnnotations?.labels[PIN_LABEL] !== undefined,
+    excludesDocker: true,
     byService: ({ spec }) => spec?.annotations?.labels[PIN_LABEL] !== undefined && LIMIT,
   },
   admission: [{ paths: CHOSEN, check: checkPinLabel }],

@@ -98,7 +98,8 @@ class TrialDrain {
     try {
       checkNoDirectory(store, name, "");
       for (const one of volumes) checkSendable(one, survey(one), this.#node);
-      const move = startMove(store, { id: "planned", name, toNodeId: "", survey, nowMs: this.#nowMs, view })!;
+      const request = { id: "planned", name, toNodeId: "", survey, nowMs: this.#nowMs };
+      const move = startMove(store, { ...request, features: this.#features, view })!;
       MOVES.remove(store, move.id);
       for (const one of volumes) PINS.put(store, unlocked(pinnedTo(PINS.get(store, one)!, store, move.toNodeId)));
       const followers = [...this.#left].filter(

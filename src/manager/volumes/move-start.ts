@@ -14,6 +14,7 @@ import { hostnameOf, nodeNameOf } from "../names.js";
 import type { RecordWriter } from "../resource-records.js";
 import { acceptsTasks, type NodeEntry } from "../scheduler/node-entry.js";
 import { plannedNetworks, plannedTask } from "../scheduler/plan-placement.js";
+import type { NodeNeeds } from "../scheduler/plugins.js";
 import type { PlacementView } from "../scheduler/volume-binding.js";
 import { isWanted } from "../task-life.js";
 import { doubtReason } from "./doubt-reason.js";
@@ -85,6 +86,7 @@ export interface MoveRequest {
   /** What the nodes have said about the volumes of the group. */
   readonly survey: Survey;
   readonly nowMs: number;
+  readonly features: NodeNeeds;
   /** The nodes with their loads, if the caller has them already. */
   readonly view?: PlacementView;
 }
@@ -193,7 +195,7 @@ function chooseTarget(request: MoveRequest, from: Node, group: VolumeGroup, read
   const { name, toNodeId, nowMs, view } = request;
   const { state, placement } = view
     ? { state: view.state, placement: new VolumePlacement(read, view) }
-    : trialPlacement(read, nowMs);
+    : trialPlacement(read, nowMs, request.features);
   const tasks = plannedTasks(group.slots, read);
   const refusal = (entry: NodeEntry): string | undefined => {
     const problem = targetProblem(entry.node!, group, request.survey);

@@ -66,7 +66,7 @@ export async function checkService(
   const survey = await surveyor.survey([...new Set(names)], !stored);
   return store.view((read) => [
     ...serviceWarnings(
-      { service, stored, survey, nowMs: store.clock.now() },
+      { service, stored, survey, nowMs: store.clock.now(), features: context.features },
       withoutTasksOf(read, stopped?.serviceIds ?? []),
     ),
     ...emptyVolumeWarnings(read, service, survey, store.clock.now()),

@@ -23,6 +23,7 @@ import type { StoreReader } from "../../store/tables.js";
 import { restorable } from "../backups/restorable.js";
 import { nodeNameOf } from "../names.js";
 import type { RecordWriter } from "../resource-records.js";
+import type { NodeNeeds } from "../scheduler/plugins.js";
 import { isOnNode, isWanted } from "../task-life.js";
 import { missingLabels } from "./definition-check.js";
 import { plannedTasks } from "./move-start.js";
@@ -45,6 +46,7 @@ export interface Proposal {
   readonly stored: Service | undefined;
   readonly survey: Survey;
   readonly nowMs: number;
+  readonly features: NodeNeeds;
 }
 
 export function serviceWarnings(proposal: Proposal, read: StoreReader): readonly string[] {
@@ -162,7 +164,11 @@ function dataWarning(volume: TriedVolume, service: Service, read: StoreReader): 
 }
 
 /** Lists why tasks would wait, once those that the service has now have made room. */
-function waitReasons(slots: readonly SlotUses[], { service, nowMs }: Proposal, trial: RecordWriter): readonly string[] {
+function waitReasons(
+  slots: readonly SlotUses[],
+  { service, nowMs, features }: Proposal,
+  trial: RecordWriter,
+): readonly string[] {
   const tasks = plannedTasks(slots, trial).filter(
     ({ slot }) => slots.length === 1 || slot <= (tasksAtOnce(service.spec) ?? 0),
   );
@@ -172,7 +178,7 @@ function waitReasons(slots: readonly SlotUses[], { service, nowMs }: Proposal, t
   const demands = tasks.map((task) => ({ task, demand: volumeDemand(trial, task, false) }));
   const bound = demands.filter(({ demand }) => demand.waits !== undefined || demand.only || demand.released);
   if (bound.length === 0) return [];
-  const { placement } = trialPlacement(trial, nowMs);
+  const { placement } = trialPlacement(trial, nowMs, features);
   return bound.flatMap(({ task, demand }) => {
     if (demand.rivals?.every((rival) => !isWanted(rival.task))) return [];
     const outcome = placement.place(task, demand);

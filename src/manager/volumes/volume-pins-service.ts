@@ -124,7 +124,7 @@ export class VolumePins {
   }
 
   async startMove({ name, toNodeId }: StartMoveRequest, cause?: Cause): Promise<StartMoveResponse> {
-    const { store, random, surveyor, nodeId } = this.#options;
+    const { store, random, surveyor, nodeId, control } = this.#options;
     checkVolumeName(name);
     store.view((read) => {
       checkManagers(read, nodeId, "volume-pins", "moving a volume");
@@ -136,7 +136,7 @@ export class VolumePins {
       const pin = PINS.get(tx, name);
       // A volume that no service has used yet, or that has one copy left, gets its holder now.
       if (!pin?.nodeId) PINS.put(tx, planPin({ name, pin, askers: [], survey: survey(name), isPatient: false }, tx));
-      return startMove(tx, { id, name, toNodeId, survey, nowMs: store.clock.now() });
+      return startMove(tx, { id, name, toNodeId, survey, nowMs: store.clock.now(), features: control.features });
     }, cause);
     return { move };
   }

@@ -16,6 +16,7 @@ import { rulesOf } from "../scheduler/pending-group.js";
 import { groupKey } from "../scheduler/pending-tasks.js";
 import { GroupPlacement } from "../scheduler/placement.js";
 import { placementView } from "../scheduler/plan-placement.js";
+import type { NodeNeeds } from "../scheduler/plugins.js";
 import { Ranking, type RankingRules } from "../scheduler/ranking.js";
 import { MOVED_FROM } from "../scheduler/rebalance-steps.js";
 import { failureRank } from "../scheduler/recent-failures.js";
@@ -47,13 +48,15 @@ interface GroupFacts {
 export class VolumePlacement {
   readonly #state: ClusterState;
   readonly #strategy: Strategy;
+  readonly #features: NodeNeeds;
   readonly #read: StoreReader;
   readonly #groups = new Map<string, GroupFacts>();
   #expected: ExpectedVolumes | undefined;
 
-  constructor(read: StoreReader, { state, strategy }: PlacementView) {
+  constructor(read: StoreReader, { state, strategy, features }: PlacementView) {
     this.#state = state;
     this.#strategy = strategy;
+    this.#features = features;
     this.#read = read;
   }
 
@@ -246,7 +249,7 @@ export class VolumePlacement {
 
   #factsOf(task: Task): GroupFacts {
     return getOrAdd(this.#groups, groupKey(task), () => {
-      const wanted = requirementsOf(task, this.#strategy);
+      const wanted = requirementsOf(task, this.#strategy, this.#features);
       return { wanted, filters: new FilterSet(wanted), rules: rulesOf(task) };
     });
   }
@@ -258,7 +261,11 @@ function keysOf({ task, nodeId }: Rival): readonly string[] {
 }
 
 /** Prepares to try out placements on the cluster as it is stored. */
-export function trialPlacement(read: StoreReader, nowMs: number): { state: ClusterState; placement: VolumePlacement } {
-  const view = placementView(read, nowMs, { proxies: PROXY_NODES });
+export function trialPlacement(
+  read: StoreReader,
+  nowMs: number,
+  { neededBy }: NodeNeeds,
+): { state: ClusterState; placement: VolumePlacement } {
+  const view = placementView(read, nowMs, { proxies: PROXY_NODES, neededBy });
   return { state: view.state, placement: new VolumePlacement(read, view) };
 }

@@ -8,6 +8,7 @@ import {
 import { durationMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { byName, nodeName, serviceName } from "../../client/objects.js";
+import { FEATURES } from "../../manager/features.js";
 import { demandOf } from "../../manager/scheduler/demand.js";
 import { ACCEPTED, FilterSet } from "../../manager/scheduler/filters.js";
 import { NodeEntry } from "../../manager/scheduler/node-entry.js";
@@ -178,7 +179,7 @@ class Room {
 
   /** Returns how many of a service's tasks find another host. @param live all tasks of the service */
   place(tasks: readonly Task[], live: readonly Task[]): number {
-    const wanted = requirementsOf(tasks[0]!, "spread");
+    const wanted = requirementsOf(tasks[0]!, "spread", FEATURES);
     const filters = new FilterSet(wanted);
     const maxReplicas = tasks[0]!.spec?.placement?.maxReplicas ?? 0;
     const counts = new Map<string, number>();

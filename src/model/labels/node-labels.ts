@@ -102,6 +102,9 @@ export const FEATURES = [
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 
+/** What the node of a one-off task needs, in the form of a plugin. */
+export const ONE_OFFS = { type: "Feature", name: "one-off-tasks", excludesDocker: true } as const;
+
 export function hasFeature(description: NodeDescription | undefined, feature: Feature): boolean {
   return description?.engine?.labels[FEATURES_LABEL]?.split(",").includes(feature) ?? false;
 }

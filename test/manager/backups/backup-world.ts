@@ -16,6 +16,7 @@ import { timestampOf } from "../../../src/api/time.js";
 import type { NodeCaller } from "../../../src/manager/access/own-call.js";
 import { BACKUP_MAKERS } from "../../../src/manager/backups/feature.js";
 import { LeaderBackups } from "../../../src/manager/backups/leader-backups.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { recordRestore, type StateRestore } from "../../../src/manager/state-restore.js";
 import { StatusError } from "../../../src/rpc/status-error.js";
 import type { Transaction } from "../../../src/store/transaction.js";
@@ -165,7 +166,15 @@ export class BackupWorld {
     const { store, clock, logged } = this.volumes;
     const caller = { ask: (method, request) => this.#answer(method.path, request) } as NodeCaller;
     const log = (line: string) => void logged.push(line);
-    this.options = { store, clock, caller, random: seededBytes(this.seed + ++this.#terms), nodeId, log };
+    this.options = {
+      store,
+      clock,
+      caller,
+      random: seededBytes(this.seed + ++this.#terms),
+      nodeId,
+      log,
+      features: FEATURES,
+    };
     this.backups = new LeaderBackups(this.options);
     this.backups.start();
   }

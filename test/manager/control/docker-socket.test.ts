@@ -8,6 +8,7 @@ import { type NodeSockets, withSocket } from "../../../src/agent/runtime/docker/
 import { Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { Mount_Type as MountType, NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { stepJobSpec } from "../../../src/manager/pre-start/step-job.js";
 import { pluginAdvice } from "../../../src/manager/scheduler/advice.js";
 import { hasPlugins, neededPlugins } from "../../../src/manager/scheduler/plugins.js";
@@ -102,7 +103,7 @@ test("a label for tswarm's socket keeps tasks from nodes that would give them th
     [{ [SOCKET]: "tswarm" }, true],
     [{ [READ_ONLY]: "true" }, true],
   ] as const) {
-    const needed = neededPlugins(taskOf(service(labels)));
+    const needed = neededPlugins(taskOf(service(labels)), FEATURES);
     t.is(hasPlugins(needed, node()), !isNeeded);
     t.true(hasPlugins(needed, node(SOCKET_PLUGIN)));
   }

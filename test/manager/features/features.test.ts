@@ -5,15 +5,17 @@ import {
   ControlService,
   UpdateServiceRequest_Rollback as Rollback,
 } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
-import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { HistoryService } from "../../../src/api/generated/tswarm/v1/history.js";
 import { CheckChangesRequest, PlannerService } from "../../../src/api/generated/tswarm/v1/planner.js";
 import { type AdmissionStep, WITH_ROLLBACK, type WritePath } from "../../../src/manager/control/hooks.js";
 import { combineFeatures } from "../../../src/manager/feature.js";
-import { checkPromotion, dockerLimitsOf } from "../../../src/manager/feature-use.js";
+import { checkPromotion, dockerLimitsOf, type FeatureUse } from "../../../src/manager/feature-use.js";
 import { FEATURES } from "../../../src/manager/features.js";
+import { hasPlugins, neededPlugins } from "../../../src/manager/scheduler/plugins.js";
 import { admittedSpec } from "../../../src/manager/serving/docker-leader/checked-writes.js";
+import { FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../../src/model/labels/node-labels.js";
 import { refusedAs } from "../control/refused-as.js";
 import { writeContext } from "../service-write.js";
 import { type PartialServiceSpec, processService, TestCluster } from "../test-cluster.js";
@@ -42,6 +44,21 @@ test("a feature needs its own files and one line in the list", async (t) => {
       "node old runs an older tswarm, which would ignore the label tswarm.greeting of service web: upgrade it first",
   });
   t.like(dockerLimitsOf(service, features).at(-1), { effect: "Docker greets nobody" });
+});
+
+test("a feature declares what the nodes of its tasks must support", (t) => {
+  const isGreeted = ({ serviceAnnotations }: Task): boolean => serviceAnnotations?.labels[GREETING_LABEL] !== undefined;
+  const task = Task.fromPartial({ serviceAnnotations: { labels: { [GREETING_LABEL]: "hi" } } });
+  const agent = (reported: string) => ({ labels: { [LOAD_BALANCER_LABEL]: "ipvs", [FEATURES_LABEL]: reported } });
+  const takers = (use: Partial<FeatureUse>): boolean[] => {
+    const needed = neededPlugins(task, combineFeatures([...FEATURES.all, { use: { capability: "history", ...use } }]));
+    return [agent("history"), agent("backups"), { engineVersion: "28.5.2" }].map((engine) =>
+      hasPlugins(needed, Node.fromPartial({ description: { engine } })),
+    );
+  };
+  t.deepEqual(takers({}), [true, true, true]);
+  t.deepEqual(takers({ byTask: isGreeted }), [true, false, true]);
+  t.deepEqual(takers({ byTask: isGreeted, excludesDocker: true }), [true, false, false]);
 });
 
 test("a manager runs without any feature", async (t) => {

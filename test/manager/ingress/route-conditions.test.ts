@@ -50,7 +50,7 @@ test("the keys are refused while an older manager could lead, and their tasks ne
 
   const denied = routed({ deny: "true" });
   const task = Task.fromPartial({ serviceAnnotations: denied.spec!.annotations, status: { state: TaskState.NEW } });
-  t.true(neededPlugins(task).some(({ name }) => name === "route-conditions"));
+  t.true(neededPlugins(task, FEATURES).some(({ name }) => name === "route-conditions"));
   t.true(dockerLimitsOf(denied, FEATURES).some(({ what }) => what === "the label tswarm.http.deny"));
 });
 

@@ -5,6 +5,7 @@ import { shareAt } from "../../../src/agent/volumes/remote-mounts.js";
 import { type Network, Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { ContainerSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { FEATURES as MANAGER_FEATURES } from "../../../src/manager/features.js";
 import { FILTERS, REHEARSAL } from "../../../src/manager/scheduler/filters.js";
 import type { NodeEntry } from "../../../src/manager/scheduler/node-entry.js";
 import { requirementsOf } from "../../../src/manager/scheduler/requirements.js";
@@ -75,7 +76,7 @@ test("the task that loads a dump is confined as its service is", (t) => {
 test("only nodes that know rehearsals get their tasks, also those that are allowed out", (t) => {
   const accepts = (task: Task, labels: Record<string, string>) => {
     const entry = { node: Node.fromPartial({ description: { engine: { labels } } }) } as NodeEntry;
-    const wanted = requirementsOf(task, "spread");
+    const wanted = requirementsOf(task, "spread", MANAGER_FEATURES);
     return !FILTERS[REHEARSAL]!.concerns(wanted) || FILTERS[REHEARSAL]!.accepts(entry, wanted, 0, 0);
   };
   const nodes: readonly Record<string, string>[] = [

@@ -3,6 +3,7 @@ import test from "ava";
 import fc from "fast-check";
 import type { Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import type { ClusterState } from "../../../src/manager/scheduler/cluster-state.js";
 import { explain, FILTERS } from "../../../src/manager/scheduler/filters.js";
 import type { NodeEntry } from "../../../src/manager/scheduler/node-entry.js";
@@ -85,7 +86,7 @@ const anyRunning = (nodes: readonly Node[]) =>
 /** The reference scheduler, which checks every node for every task. */
 function placeSimply(state: ClusterState, nodes: readonly Node[], group: readonly Task[]): readonly string[] {
   return group.map((one) => {
-    const wanted = requirementsOf(one, "spread");
+    const wanted = requirementsOf(one, "spread", FEATURES);
     const { serviceId, version, maxReplicas } = rulesOf(one);
     const refusals = FILTERS.map(() => 0);
     const fitting: NodeEntry[] = [];
@@ -274,7 +275,7 @@ test("incrementally updated state gives the same result as state built from scra
         const group = Array.from({ length: one.count }, () =>
           task(`t${made++}`, { serviceId: `s${one.service}`, ...fields[one.service] }),
         );
-        const wanted = requirementsOf(group[0]!, "spread");
+        const wanted = requirementsOf(group[0]!, "spread", FEATURES);
         const rules = rulesOf(group[0]!);
         const { ranking, isOwn } = rankings.choose(wanted, rules, group.length);
         // Advance in small slices, as the scheduler does.

@@ -3,6 +3,7 @@ import type { Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/o
 import { NodeSpec_Availability as Availability } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ProcessSpec } from "../../../src/api/generated/tswarm/v1/process.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { rulesOf } from "../../../src/manager/scheduler/pending-group.js";
 import { placeOnItsNode } from "../../../src/manager/scheduler/placement.js";
 import { requirementsOf } from "../../../src/manager/scheduler/requirements.js";
@@ -285,7 +286,7 @@ test("an unschedulable container gets advice from the node that is closest to ru
   const decision = placeOnItsNode(
     global,
     stateOf([ready("a", none)]),
-    requirementsOf(global, "spread"),
+    requirementsOf(global, "spread", FEATURES),
     rulesOf(global),
   );
   t.regex(decision.entry ? "" : decision.reason, /no node runs containers: there is no engine/, "a global service's");
@@ -462,7 +463,7 @@ test("a task with a node of its own: it fits or says why", (t) => {
     const { entry, ...rest } = placeOnItsNode(
       one,
       stateOf(nodes, running),
-      requirementsOf(one, "spread"),
+      requirementsOf(one, "spread", FEATURES),
       rulesOf(one),
     );
     return entry ? entry.id : (rest as { readonly reason: string }).reason;

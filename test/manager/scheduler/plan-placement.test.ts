@@ -16,7 +16,11 @@ const spec = (task: NonNullable<TaskFields>["spec"] = {}, more: Parameters<typeo
     ...more,
   });
 const named = (id: string) => ready(id, { description: { hostname: `host-${id}` } });
-const view = (...args: Parameters<typeof stateOf>): PlacementView => ({ state: stateOf(...args), strategy: "spread" });
+const view = (...args: Parameters<typeof stateOf>): PlacementView => ({
+  state: stateOf(...args),
+  strategy: "spread",
+  features: FEATURES,
+});
 
 test("where tasks would go, the fullest first, and why not all of them", (t) => {
   const looked = view([named("a"), named("b")], [runs("x", "a", { serviceId: "x", spec: reserves(2e9) })]);

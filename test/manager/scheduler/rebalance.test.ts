@@ -1,6 +1,7 @@
 import test from "ava";
 import fc from "fast-check";
 import type { Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import type { ClusterState } from "../../../src/manager/scheduler/cluster-state.js";
 import { rulesOf } from "../../../src/manager/scheduler/pending-group.js";
 import { Ranking } from "../../../src/manager/scheduler/ranking.js";
@@ -23,7 +24,7 @@ const tasksOn = (counts: Readonly<Record<string, number>>, fields: TaskFields = 
 function plan(state: ClusterState, tasks: readonly Task[], fields: TaskFields = {}, limits = MANY): readonly Move[] {
   const sample = task("sample", fields);
   const rules = rulesOf(sample);
-  const ranking = new Ranking(state, requirementsOf(sample, "spread"), rules);
+  const ranking = new Ranking(state, requirementsOf(sample, "spread", FEATURES), rules);
   ranking.advance(WorkBudget.unlimited());
   return planRebalance(state, ranking, rules, tasks, limits);
 }

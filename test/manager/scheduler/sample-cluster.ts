@@ -3,6 +3,7 @@ import type { ExecutionContext } from "ava";
 import { Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { GenericResource } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { ClusterState } from "../../../src/manager/scheduler/cluster-state.js";
 import { rulesOf } from "../../../src/manager/scheduler/pending-group.js";
 import { type Decision, GroupPlacement } from "../../../src/manager/scheduler/placement.js";
@@ -88,7 +89,8 @@ export function placeAll(state: ClusterState, group: readonly Task[], options: P
   const [first] = group;
   if (!first) return [];
   const rules = rulesOf(first);
-  const ranking = options.ranking ?? new Ranking(state, requirementsOf(first, strategy), own ? rules : undefined);
+  const ranking =
+    options.ranking ?? new Ranking(state, requirementsOf(first, strategy, FEATURES), own ? rules : undefined);
   ranking.advance(WorkBudget.unlimited());
   const run = new GroupPlacement(state, ranking, rules, own);
   const decisions = group.map((one) => run.place(one));

@@ -180,7 +180,7 @@ test("an earlier release and Docker get no sidecar, and an automatic rollback op
   const task = (await pair.together())[0]!;
   const labels = { [LOAD_BALANCER_LABEL]: "ipvs", [FEATURES_LABEL]: "restarts" };
   const older = Node.fromPartial({ description: { hostname: "old", engine: { labels } } });
-  t.false(hasPlugins(neededPlugins(task), older));
+  t.false(hasPlugins(neededPlugins(task, FEATURES), older));
   t.throws(() => pair.cluster.manager.store.view((read) => checkPromotion(read, older, FEATURES)), {
     message: /would ignore the network of another service/,
   });

@@ -2,6 +2,7 @@
 import test from "ava";
 import { Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { hasPlugins, neededPlugins } from "../../../src/manager/scheduler/plugins.js";
 import { PINS } from "../../../src/manager/volumes/records.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
@@ -56,7 +57,7 @@ test("the label is refused for a task on an older node, or on another copy than 
 });
 
 test("a task with the label is placed neither on an older agent nor on Docker", (t) => {
-  const needed = neededPlugins(Task.fromPartial({ serviceAnnotations: { labels: PINNED.labels } }));
+  const needed = neededPlugins(Task.fromPartial({ serviceAnnotations: { labels: PINNED.labels } }), FEATURES);
   const agent = { "tswarm.load-balancer": "nftables" };
   const engines = [
     { labels: { ...agent, [FEATURES_LABEL]: "pinned-directories" } },
