@@ -66,6 +66,7 @@ export class Restores {
     this.leader = new LeaderRestores({
       store,
       clock: store.clock,
+      features: FEATURES,
       caller,
       random,
       nodeId: "c",
