@@ -15,6 +15,7 @@ import { NodeVolume, VolumeAccessService } from "../../../src/api/generated/tswa
 import type { NodeCaller } from "../../../src/manager/access/own-call.js";
 import { TARGETS } from "../../../src/manager/backups/records.js";
 import { LeaderRestores } from "../../../src/manager/backups/restore-service.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { addExtension } from "../../../src/manager/resource-records.js";
 import { StatusError } from "../../../src/rpc/status-error.js";
 import { seededBytes } from "../manual-clock.js";
