@@ -78,7 +78,7 @@ function write(tx: Transaction, { nodeId, taskId, status }: NodeReport, appliedB
 
 /** A task with a health check runs only once it has passed it. */
 function endsUnhealthyStart(task: Task, status: TaskStatus): boolean {
-  if (stateOf(task) !== TaskState.STARTING || status.state !== TaskState.FAILED) return false;
+  if (stateOf(task) > TaskState.STARTING || status.state !== TaskState.FAILED) return false;
   const failure = taskFailure({ status });
   return failure?.kind === "unhealthy" || failure?.reason === "unhealthy";
 }
