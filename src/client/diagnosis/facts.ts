@@ -14,6 +14,7 @@ import { withoutTaskName } from "../../model/status/task-failure.js";
 import { readReport } from "../../model/status/task-report.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { createdMs } from "../objects.js";
+import type { Problem } from "./problem.js";
 import { hostOf, readable } from "./wording.js";
 
 /** A service at one moment. */
@@ -28,6 +29,12 @@ export interface Cause extends Quoting {
   readonly command: string;
   /** The node or the network whose own fault this follows from, with what the service lacks: "waits for its volume data". */
   readonly blames?: { readonly kind: "node" | "network"; readonly id: string; readonly effect: string };
+}
+
+/** A problem of a service, with the object that it follows from, if any. */
+export interface ServiceProblem {
+  readonly problem: Problem;
+  readonly blames?: Cause["blames"];
 }
 
 /** When the task entered its state. A manager's time is preferred, because the clocks of agents may be wrong. */

@@ -7,10 +7,9 @@ import { humanDuration } from "../../api/time.js";
 import { breakdownsOf, hasFailedByItself, hasLasted } from "../../model/failure-series.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { serviceName } from "../objects.js";
-import { type Cause, changedMs, type ServiceCase } from "./facts.js";
+import { type Cause, changedMs, type ServiceCase, type ServiceProblem } from "./facts.js";
 import { failureCause } from "./failure-causes.js";
 import type { Problem } from "./problem.js";
-import type { ServiceDiagnosis, ServiceProblem } from "./service-problems.js";
 import { hasRuns, isFailure } from "./slots.js";
 import { serviceSubject, shownTaskName, tsctl } from "./wording.js";
 
@@ -29,7 +28,7 @@ const RESTART_MS = 5 * MINUTE_MS;
 export function withRepeatedFailures(
   serviceCase: ServiceCase,
   ofSlots: readonly ServiceProblem[],
-  { summary, isComplete }: Pick<ServiceDiagnosis, "summary" | "isComplete">,
+  { summary, isComplete }: { readonly summary: string; readonly isComplete: boolean },
 ): readonly ServiceProblem[] {
   const { snapshot, service, nowMs } = serviceCase;
   const tasks = tasksOfVersion(serviceCase);

@@ -17,7 +17,7 @@ import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
 import { serviceName } from "../objects.js";
 import { holdOf } from "../volumes/waiting-task.js";
 import { stoppedForBackup } from "./backup-problems.js";
-import { type Cause, changedMs, type ServiceCase } from "./facts.js";
+import { type Cause, changedMs, type ServiceCase, type ServiceProblem } from "./facts.js";
 import { exitedCause, failureCause, givenUpCause, silentPortCause, stuckCause } from "./failure-causes.js";
 import { agentCommand } from "./node-problems.js";
 import { constraintCause, matchingNodes, placementCause } from "./placement-causes.js";
@@ -29,12 +29,6 @@ import { scheduleProblems, scheduleSummary } from "./schedule-problems.js";
 import { isFailure, type Slot, type Symptom, surveySlots } from "./slots.js";
 import { allocationCause, heldCause } from "./waiting-causes.js";
 import { hostOf, readable, serviceSubject, tsctl } from "./wording.js";
-
-/** A problem of a service, with the object that it follows from, if any. */
-export interface ServiceProblem {
-  readonly problem: Problem;
-  readonly blames?: Cause["blames"];
-}
 
 export interface ServiceDiagnosis {
   readonly slots: readonly Slot[];
