@@ -4,7 +4,7 @@ import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/doc
 import { humanDuration, timestampMs } from "../../api/time.js";
 import { isOutOfMemory, taskFailure } from "../../model/status/task-facts.js";
 import { isSameTask } from "../../model/task-meaning.js";
-import { serviceName } from "../objects.js";
+import { createdMs, serviceName } from "../objects.js";
 import { changedMs, type ServiceCase } from "./facts.js";
 import { failureCause } from "./failure-causes.js";
 import type { Problem } from "./problem.js";
@@ -13,6 +13,7 @@ import { hasRuns, isFailure } from "./slots.js";
 import { serviceSubject, shownTaskName, tsctl } from "./wording.js";
 
 const SHOWN_MS = 3_600_000;
+const MAX_SHOWN_MS = 48 * SHOWN_MS;
 
 /** A rollback that somebody has asked for keeps the specification that it has left as the previous one. An automatic one keeps none. */
 export function rollbackProblems(serviceCase: ServiceCase): readonly Problem[] {
@@ -45,7 +46,7 @@ export function rollbackProblems(serviceCase: ServiceCase): readonly Problem[] {
   ];
 }
 
-/** One kill for memory is worth a message, unlike one crash. It ends with a change of the service. */
+/** Kills that are too far apart to be a crash loop are one problem, which ends with a change of the service. */
 export function memoryKillProblems(serviceCase: ServiceCase, { problems }: ServiceDiagnosis): readonly Problem[] {
   const { service, snapshot, nowMs } = serviceCase;
   if (
@@ -65,7 +66,9 @@ export function memoryKillProblems(serviceCase: ServiceCase, { problems }: Servi
   const first = kills.at(-1);
   if (!last || !first) return [];
   const ageMs = Math.max(0, nowMs - changedMs(last));
-  if (ageMs >= SHOWN_MS) return [];
+  // A leak that takes hours has not ended after one of them.
+  const lifetimeMs = kills.length > 1 ? changedMs(last) - createdMs(last) : 0;
+  if (ageMs >= Math.min(Math.max(SHOWN_MS, 2 * lifetimeMs), MAX_SHOWN_MS)) return [];
   const { text, command } = failureCause(serviceCase, last);
   const often = kills.length > 1 ? `at least ${kills.length} times, last ` : "";
   return [

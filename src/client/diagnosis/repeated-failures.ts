@@ -5,6 +5,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { humanDuration } from "../../api/time.js";
 import { breakdownsOf, hasFailedByItself, hasLasted } from "../../model/failure-series.js";
+import { isOutOfMemory } from "../../model/status/task-facts.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { serviceName } from "../objects.js";
 import { type Cause, changedMs, type ServiceCase, type ServiceProblem } from "./facts.js";
@@ -48,6 +49,8 @@ export function withRepeatedFailures(
   if (others.some(failedTaskOf)) return ofSlots;
   const isDown = !isComplete && ofSlots.some((one) => isRestart(one) && one.problem.severity === "error");
   const failed = tasks.filter(hasFailedByItself).sort((a, b) => changedMs(b) - changedMs(a));
+  // Kills for memory alone have a released kind, which programs look for.
+  if (failed.length > 1 && failed.every(isOutOfMemory)) return ofSlots;
   // The tasks that fail right after it often only stumble over what it has left behind.
   const last = failed.find(hasLasted) ?? failed[0];
   const { text, output, command } = causeOf(serviceCase, last);

@@ -69,6 +69,7 @@ function changes(story: Story, minutes: number): readonly string[] {
 const times = (count: number, ...lives: readonly Life[]) => Array.from({ length: count }, () => lives).flat();
 const every = (minutes: number, end: TaskFacts) => ({ slots: [times(4, [minutes, end])] });
 const BURST = times(5, 0.1);
+const KILL = { ...CRASH, err: "task: non-zero exit (137): out of memory: killed" };
 const R = "repeated-failures";
 
 // biome-ignore format: a table
@@ -84,7 +85,8 @@ const STORIES: readonly (readonly [string, Story, minutes: number, readonly stri
   ["the longest pause decides when it ends", { slots: [[11, 100, 11]] }, 400, [`111 ${R}`, "322 well"]],
   ["replicas that crash in turn add up", { slots: [[15], [30]] }, 100, [`30 ${R}`, "90 well"]],
   ["failed health checks count", every(20, { ...CRASH, err: "task: unhealthy: the check exited with status 1" }), 90, [`40 ${R}`]],
-  ["kills for memory count", every(20, { ...CRASH, err: "task: non-zero exit (137): out of memory: killed" }), 90, ["20 memory-kills", `40 ${R}`]],
+  ["kills for memory count beside crashes", { slots: [[[20, KILL], 20, [20, KILL]]] }, 90, ["20 memory-kills", `40 ${R}`]],
+  ["kills for memory alone keep their kind", every(20, KILL), 90, ["20 memory-kills"]],
 
   ["one crash is none", { slots: [[11]] }, 60, []],
   ["crashes three days apart are none", { slots: [times(2, 72 * HOUR)] }, 150 * HOUR, []],
