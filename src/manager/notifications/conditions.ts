@@ -8,6 +8,9 @@ import { rulesOf } from "../../client/diagnosis/kinds.js";
 import type { Problem, Subject } from "../../client/diagnosis/problem.js";
 import { groupId, problemId } from "../../client/diagnosis/problem-id.js";
 import { backendOf } from "../../client/diagnosis/route-traffic.js";
+import { RuleRunner } from "../../client/diagnosis/run-rules.js";
+import { diagnoseService } from "../../client/diagnosis/service-problems.js";
+import { hasRuns } from "../../client/diagnosis/slots.js";
 import { isBeingDeployed } from "../../client/diagnosis/stacks.js";
 import { leaderGaps } from "../../client/sources/sources.js";
 import { oneLine } from "../../log/one-line.js";
@@ -32,6 +35,7 @@ export function observe(snapshot: ClusterSnapshot, problems: readonly Problem[],
       (alert.subject.kind !== "node" && covered.has(alert.subject.id)) ||
       isUnjudged(alert) ||
       awaitsSuccess(snapshot, alert) ||
+      awaitsReplicas(snapshot, alert, nowMs) ||
       lacksSource(snapshot, alert),
     endingOf: (alert) => endingOf(snapshot, problems, alert, nowMs),
   };
@@ -64,6 +68,14 @@ function conditionsOf(snapshot: ClusterSnapshot, problem: Problem, nowMs: number
 /** Requests also stop failing when the visitors give up. */
 function awaitsSuccess(snapshot: ClusterSnapshot, { kind, subject }: Alert): boolean {
   return kind === "route-traffic" && backendOf(snapshot, subject.id)?.failures !== undefined;
+}
+
+/** New tasks have no problem while they start, however long their start period is. That does not end an outage. */
+function awaitsReplicas(snapshot: ClusterSnapshot, { id, subject }: Alert, nowMs: number): boolean {
+  const service = snapshot.services.get(subject.id);
+  if (!service || service.pendingDelete || hasRuns(service) || id !== groupId(subject, "tasks")) return false;
+  const isComplete = () => diagnoseService({ snapshot, service, nowMs }).isComplete;
+  return new RuleRunner(snapshot, nowMs).attempt("service", isComplete) === false;
 }
 
 /** Whether a source that may have shown an alert has not answered. */

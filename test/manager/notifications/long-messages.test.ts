@@ -71,6 +71,10 @@ const limited = (memoryBytes: number) =>
 const web = limited(2 ** 26);
 const well = { services: [web], tasks: [task(web)] };
 const broken = { services: [web], tasks: [pending(web, "no suitable node")] };
+const starting = (second: number) => ({
+  services: [web],
+  tasks: [task(web, { state: TaskState.STARTING, created: -600, changed: -second })],
+});
 const DRAINED = { spec: { availability: Availability.DRAIN } };
 const down = (...names: string[]) => ({ nodes: names.map((name) => node(name, DOWN)) });
 const drainedDown = { nodes: [node("h1", { ...DOWN, ...DRAINED })] };
@@ -146,6 +150,7 @@ const CASES: readonly (readonly [string, readonly Stretch[], readonly string[], 
   ["a crash loop for lack of memory is no second problem", [[10, { services: [web], tasks: restarting(web, OUT_OF_MEMORY) }]], [`1 ${ERROR}`]],
 
   ["an end says what is true now", [[10, broken], [5, well]], [`0 ${ERROR}`, `11 ${RESOLVED}`]],
+  ["an outage does not end while the new task only starts", [[10, broken], [10, starting], [5, well]], [`0 ${ERROR}`, `21 ${RESOLVED}`]],
   ["a removed service is not resolved", [[10, broken], [5, {}]], [`0 ${ERROR}`, "11 Removed: service web: it no longer exists"]],
   ["a removed node is not resolved", [[10, down("h1")], [5, { nodes: [] }]], [`0 ${NODE_DOWN}`, "11 Removed: node h1: it no longer exists"]],
   ["the reboot of a drained manager is a warning", reboot, ["0 Warning: node h3: the node is down and drained", "6 Resolved: node h3: the node is ready, and still drained"]],
