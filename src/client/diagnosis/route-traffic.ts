@@ -3,8 +3,10 @@ import type { BackendStatus, FailedRequests } from "../../api/generated/tswarm/v
 import { humanDuration, timestampMs } from "../../api/time.js";
 import { isLastingOutage } from "../../model/ingress/request-outcomes.js";
 import { runsWithTraffic } from "../../model/readiness/readiness.js";
+import { ownerName } from "../../model/sidecars.js";
 import { isWanted } from "../../model/task-states.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { nameList } from "../name-list.js";
 import { createdMs, serviceName } from "../objects.js";
 import { withCallees } from "./callees.js";
 import { type Cause, changedMs, type ServiceCase } from "./facts.js";
@@ -52,10 +54,18 @@ export function failingRequests(serviceCase: ServiceCase): (RouteFault & Pick<Pr
     (hasStopped && afterRestart(serviceCase, text)) ||
     withCallees(
       serviceCase,
-      { text, command: tsctl("service logs --tail 50", serviceName(service)) },
+      { text: text + sidecarNote(serviceCase), command: tsctl("service logs --tail 50", serviceName(service)) },
       hasStopped ? undefined : rollBackForErrors(serviceCase, backend),
     );
   return { severity, summary: `${percent}% of its requests fail`, cause, command, isPast, sinceMs };
+}
+
+/** A sidecar shares the ports of its owner, so the fault may be in its log. */
+function sidecarNote({ snapshot, service }: ServiceCase): string {
+  const sidecars = [...snapshot.services.values()].filter(({ spec }) => ownerName(spec?.task) === serviceName(service));
+  return sidecars.length === 0
+    ? ""
+    : `; a sidecar may serve the port, so see also the logs of ${nameList(sidecars.map(serviceName))}`;
 }
 
 /** Says what is true of a service whose requests are no problem any more. */
@@ -120,7 +130,7 @@ function afterRestart({ snapshot, service, nowMs }: ServiceCase, text: string): 
   const upMs = nowMs - running.reduce((first, task) => Math.min(first, changedMs(task)), nowMs);
   if (running.length === 0 || upMs >= COUNTED_MS) return undefined;
   return {
-    text: `${text}; they have stopped: its tasks started ${humanDuration(upMs)} ago, and the HTTPS proxy answers 503 while there is none`,
+    text: `${text}; the failures have stopped: its tasks started ${humanDuration(upMs)} ago, and the HTTPS proxy answers 503 while there is none`,
     command: tsctl("service ps", serviceName(service)),
   };
 }

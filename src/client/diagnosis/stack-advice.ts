@@ -38,7 +38,7 @@ const COMPOSE_KEYS: Readonly<Record<string, string>> = {
   "--limit-cpu": "deploy.resources.limits.cpus",
   "--limit-memory": "deploy.resources.limits.memory",
   "--limit-pids": "deploy.resources.limits.pids",
-  "--mount-add": "shm_size, or the tmpfs at /dev/shm,",
+  "--mount-add": "shm_size, which docker stack deploy ignores, or the tmpfs at /dev/shm,",
   "--network-add": "networks",
   "--no-healthcheck": "healthcheck",
   "--publish-rm": "ports",

@@ -14,7 +14,8 @@ import { routeStatuses } from "../../../src/manager/ingress/route-status.js";
 import { storedStreaks } from "../../../src/manager/ingress/streak-record.js";
 import { observe } from "../../../src/manager/notifications/conditions.js";
 import { type AlertState, planAlerts } from "../../../src/manager/notifications/plan.js";
-import { NOW_MS, task } from "../../client/diagnosis/sample-cluster.js";
+import { NETWORK_OF_LABEL } from "../../../src/model/sidecars.js";
+import { NOW_MS, service, task } from "../../client/diagnosis/sample-cluster.js";
 import { H1, routed } from "../../client/diagnosis/sample-ingress.js";
 import { EDGE, enabled, proxyWorld, putSettings } from "./proxy-world.js";
 
@@ -208,6 +209,14 @@ test("a burst of 40 s is not sent, and is shown until its task is replaced", asy
   t.regex(shown(), /^Server errors \| warning: since its last success, 40 requests got a status of 500 or more, /);
   replaceTask();
   t.is(shown(), "Serving");
+});
+
+test("the failures of a service name its sidecar, which may serve the port", async (t) => {
+  const { play, shown, store } = await start(t);
+  const runtime = { $case: "container", value: { labels: { [NETWORK_OF_LABEL]: "web" } } } as const;
+  await store.update((tx) => tx.create("service", service("side", { runtime })));
+  play(100, 15, [500, "/"]);
+  t.regex(shown(), /a sidecar may serve the port, so see also the logs of side/);
 });
 
 test("one hung task among several is a warning", async (t) => {
