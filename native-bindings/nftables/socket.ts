@@ -294,12 +294,19 @@ function elementIdentity({ key, flags }: SetElement): string {
 }
 
 function closeLater(socket: NetlinkSocket): void {
-  if (closing.size >= MAX_CLOSING) for (const waiting of [...closing]) finishClosing(waiting);
+  if (closing.size >= MAX_CLOSING) finishAll();
+  // The timers of a thread end with it, but its descriptors stay open in the process.
+  if (closing.size === 0) process.on("exit", finishAll);
   closing.add(socket);
   setTimeout(() => finishClosing(socket), GRACE_MS).unref();
 }
 
+function finishAll(): void {
+  for (const socket of [...closing]) finishClosing(socket);
+}
+
 function finishClosing(socket: NetlinkSocket): void {
   closing.delete(socket);
+  if (closing.size === 0) process.off("exit", finishAll);
   socket.close();
 }

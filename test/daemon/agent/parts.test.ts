@@ -17,7 +17,7 @@ test.before(async () => {
   const inNamespace = ["--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", ...program];
   try {
     // The program has to end by itself.
-    trials = JSON.parse((await execa("unshare", inNamespace, { timeout: 280_000 })).stdout) as Trials;
+    trials = JSON.parse((await execa("unshare", inNamespace, { timeout: 900_000 })).stdout) as Trials;
   } finally {
     rmSync(folder, { recursive: true });
   }

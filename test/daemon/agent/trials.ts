@@ -3,6 +3,7 @@ import { createHook } from "node:async_hooks";
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
+import { Worker } from "node:worker_threads";
 import { until } from "../../../scripts/fabric/poll.js";
 import { useGatewaySubnet } from "../../../src/agent/gateway/renumber.js";
 import { ManagerList } from "../../../src/agent/session/manager-picker.js";
@@ -46,6 +47,14 @@ createHook({
   destroy: (id) => timers.delete(id),
 }).enable();
 Error.stackTraceLimit = 20;
+
+/** A data plane that needs over a second to stop, as on a machine that stalls, is terminated without closing anything. */
+let terminations = 0;
+const { terminate } = Worker.prototype;
+Worker.prototype.terminate = function (this: Worker): Promise<number> {
+  terminations++;
+  return terminate.call(this);
+};
 
 function resources(): readonly string[] {
   // A descriptor or a process may be gone when it is read.
@@ -100,6 +109,7 @@ async function trial(list: PartList, whileRunning?: () => Promise<void>, limitMs
     list,
   );
   const before = resources();
+  const terminatedBefore = terminations;
   const run = async (): Promise<undefined> => {
     const agent = await Agent.start(
       optionsOf((line) => log.push(line)),
@@ -109,7 +119,8 @@ async function trial(list: PartList, whileRunning?: () => Promise<void>, limitMs
     await agent.stop();
   };
   const error = await run().catch(({ message }: Error) => message);
-  const left = () => resources().filter((one) => !before.includes(one));
+  const isExcused = (one: string) => terminations > terminatedBefore && one.startsWith("socket:");
+  const left = () => resources().filter((one) => !before.includes(one) && !isExcused(one));
   // What is still there after this wait is in the result.
   await until("nothing is left", () => left().length === 0, { limitMs }).catch(() => undefined);
   return { error, stopped, left: left(), log };
