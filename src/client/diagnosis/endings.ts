@@ -10,6 +10,7 @@ import { trafficEnding } from "./route-traffic.js";
 import { routesOf, routesOfHost } from "./routes.js";
 import { RuleRunner } from "./run-rules.js";
 import { diagnoseService } from "./service-problems.js";
+import { hasRuns } from "./slots.js";
 import { servicesOfStack } from "./stacks.js";
 
 export interface Ending {
@@ -58,6 +59,14 @@ export function endingOf(snapshot: ClusterSnapshot, problems: readonly Problem[]
   const state = (isOfKind && without) || stateOf(snapshot, subject, nowMs) || "the problem has ended";
   const rest = others.length > 0 ? `; it still has ${counted(others.length, "other problem")}` : "";
   return { isRemoved: false, now: oneLine(state, 200) + rest };
+}
+
+/** New tasks have no problem while they start, however long their start period is. That does not end an outage. */
+export function awaitsReplicas(snapshot: ClusterSnapshot, { id, subject }: Ended, nowMs: number): boolean {
+  const service = snapshot.services.get(subject.id);
+  if (!service || service.pendingDelete || hasRuns(service) || id !== groupId(subject, "tasks")) return false;
+  const isComplete = () => diagnoseService({ snapshot, service, nowMs }).isComplete;
+  return new RuleRunner(snapshot, nowMs).attempt("service", isComplete) === false;
 }
 
 function stateOf(snapshot: ClusterSnapshot, { kind, id }: Subject, nowMs: number): string | undefined {

@@ -3,14 +3,11 @@ import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmk
 import type { HealthReport } from "../../api/generated/tswarm/v1/node_reports.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { isUpdating } from "../../client/convergence/assess.js";
-import { endingOf } from "../../client/diagnosis/endings.js";
+import { awaitsReplicas, endingOf } from "../../client/diagnosis/endings.js";
 import { rulesOf } from "../../client/diagnosis/kinds.js";
 import type { Problem, Subject } from "../../client/diagnosis/problem.js";
 import { groupId, problemId } from "../../client/diagnosis/problem-id.js";
 import { backendOf } from "../../client/diagnosis/route-traffic.js";
-import { RuleRunner } from "../../client/diagnosis/run-rules.js";
-import { diagnoseService } from "../../client/diagnosis/service-problems.js";
-import { hasRuns } from "../../client/diagnosis/slots.js";
 import { isBeingDeployed } from "../../client/diagnosis/stacks.js";
 import { leaderGaps } from "../../client/sources/sources.js";
 import { oneLine } from "../../log/one-line.js";
@@ -68,14 +65,6 @@ function conditionsOf(snapshot: ClusterSnapshot, problem: Problem, nowMs: number
 /** Requests also stop failing when the visitors give up. */
 function awaitsSuccess(snapshot: ClusterSnapshot, { kind, subject }: Alert): boolean {
   return kind === "route-traffic" && backendOf(snapshot, subject.id)?.failures !== undefined;
-}
-
-/** New tasks have no problem while they start, however long their start period is. That does not end an outage. */
-function awaitsReplicas(snapshot: ClusterSnapshot, { id, subject }: Alert, nowMs: number): boolean {
-  const service = snapshot.services.get(subject.id);
-  if (!service || service.pendingDelete || hasRuns(service) || id !== groupId(subject, "tasks")) return false;
-  const isComplete = () => diagnoseService({ snapshot, service, nowMs }).isComplete;
-  return new RuleRunner(snapshot, nowMs).attempt("service", isComplete) === false;
 }
 
 /** Whether a source that may have shown an alert has not answered. */
