@@ -52,7 +52,7 @@ test("each release of the changelog is compared with its commit", (t) => {
 
 test("an unknown version gets no feature that it may lack", (t) => {
   t.deepEqual(featuresOf("0.3.9", OWN), featuresOf("0.3.0", OWN));
-  t.deepEqual(featuresOf("0.6.0+20270101000000.bbbbbbbbbbbb", OWN), featuresOf("0.4.0", OWN));
+  t.deepEqual(featuresOf("0.6.0+20270101000000.bbbbbbbbbbbb", OWN), featuresOf("0.5.0", OWN));
   for (const version of ["", "0.0.9", "0.4.0~rc1", "next"]) t.deepEqual(featuresOf(version, OWN), [], version);
   t.deepEqual(featuresOf(OWN, OWN), [...FEATURES]);
 });
@@ -75,7 +75,7 @@ async function start(t: ExecutionContext) {
   };
   const check = async (version: string, hosts = ["host1", "host2"], by = connection) => {
     const steps = (await readNodes(connection)).map((node) => ({
-      node: { ...node, version: "0.4.0+20990101000000.cccccccccccc" },
+      node: { ...node, version: "0.5.0+20990101000000.cccccccccccc" },
       action: hosts.includes(node.name) ? ("install" as const) : ("leave" as const),
     }));
     const { problems, warnings } = await checkDowngrade(by, steps, version);

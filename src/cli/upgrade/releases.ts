@@ -49,6 +49,18 @@ const ADDED: Readonly<Record<string, readonly Feature[]>> = {
     "one-off-tasks",
     "route-conditions",
   ],
+  "0.5.0": [
+    "offline-loads",
+    "project-files",
+    "internal-dns",
+    "early-pre-stop",
+    "single-primary",
+    "deployments",
+    "toolboxes",
+    "compose-meaning",
+    "proxy-protocol",
+    "route-fallbacks",
+  ],
 };
 
 /**
