@@ -9,11 +9,16 @@ export function flagTables(options: readonly Option[]): string {
   const headings = new Set(visible.map(headingOf));
   const tables = [...headings].map((heading) => {
     const members = visible.filter((option) => headingOf(option) === heading);
-    const rows = members.map(({ flags, description }) => `| \`${cell(flags)}\` | ${cell(prose(description))} |`);
     const title = /^(?:Global )?options:$/i.test(heading) ? [] : [`**${heading.replace(/:$/, "")}**`, ""];
-    return [...title, "| Flag | Description |", "|---|---|", ...rows].join("\n");
+    return [...title, flagTable(members)].join("\n");
   });
   return tables.join("\n\n");
+}
+
+/** Formats flags as one table, whatever their help groups are. */
+export function flagTable(options: readonly Option[]): string {
+  const rows = options.map(({ flags, description }) => `| \`${cell(flags)}\` | ${cell(prose(description))} |`);
+  return ["| Flag | Description |", "|---|---|", ...rows].join("\n");
 }
 
 /**

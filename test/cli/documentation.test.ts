@@ -2,9 +2,9 @@
 import test from "ava";
 import { fillBlocks } from "../../scripts/manual/markdown.js";
 import { REFERENCE_PAGES } from "../../scripts/manual/reference.js";
-import { commandsFrom, isRunnable, pathOf, TSCTL } from "../../scripts/manual/tsctl-commands.js";
+import { commandsFrom, isRunnable, ownFlags, pathOf, TSCTL } from "../../scripts/manual/tsctl-commands.js";
 import { sourceText } from "../sources.js";
-import { documentedKeys } from "./documentation.js";
+import { documentedKeys, documentText } from "./documentation.js";
 
 const paths = commandsFrom(TSCTL).filter(isRunnable).map(pathOf);
 
@@ -20,6 +20,25 @@ test("a page must have each generated block once, and no other", (t) => {
   t.is(fillBlocks(`x\n${block}\ny`, blocks), "x\n<!-- generated: a -->\nnew $&\n\n<!-- end -->\ny");
   t.throws(() => fillBlocks("x", blocks), { message: /add the lines "<!-- generated: a -->"/ });
   t.throws(() => fillBlocks(block, new Map()), { message: /"a" is unknown/ });
+});
+
+test("every flag is described in its command's section, or in one that the section names", (t) => {
+  const page = documentText().replaceAll("\\", "");
+  const common = page.split("\n## Common flags\n")[1]!.split("\n## ")[0]!;
+  const describes = (path: string, long: string, row: string): boolean => {
+    const section = page.split(`<!-- generated: ${path} -->`)[1]!.split("<!-- end -->")[0]!;
+    if (section.includes(row)) return true;
+    const isNamed = section.includes(`\`${long}\``);
+    const base = /It has the flags of `([^`]+)`/.exec(section)?.[1];
+    if (!base) return isNamed && common.includes(row);
+    if (isNamed && long.endsWith("-add")) return describes(base, "", `${long.replace(/-add$/, "")} <`);
+    return !isNamed && describes(base, long, row);
+  };
+  for (const command of commandsFrom(TSCTL).filter(isRunnable)) {
+    for (const { flags, long, description } of ownFlags(command).filter(({ hidden }) => !hidden)) {
+      t.true(describes(pathOf(command), long!, `| \`${flags}\` | ${description} |`), `${pathOf(command)} ${long}`);
+    }
+  }
 });
 
 test("every command knows the global flags", (t) => {

@@ -9,9 +9,10 @@ export function documentText(): string {
 export function documentedKeys(): Map<string, string[]> {
   const section = documentText().split("## JSON")[1]!.split(/^## /m)[0]!;
   return new Map(
-    [...section.matchAll(/^\| `([^`]+)` \| (.+) \|$/gm)].map(([, list = "", keys = ""]) => [
-      list,
-      [...keys.matchAll(/`([^`]+)`/g)].map(([, key = ""]) => key),
-    ]),
+    [...section.matchAll(/^\| (`[^|]+`) \| (.+) \|$/gm)].flatMap(([, lists = "", keys = ""]) =>
+      quoted(lists).map((list) => [list, quoted(keys)] as const),
+    ),
   );
 }
+
+const quoted = (text: string): string[] => [...text.matchAll(/`([^`]+)`/g)].map(([, word = ""]) => word);
