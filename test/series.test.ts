@@ -68,8 +68,9 @@ test("without ../shared and the history, the tests that need them are left out, 
   t.deepEqual(select("test", project).leftOut, []);
 });
 
-test("docs/testing.md gives each promise of the README a test, and agrees with the list", (t) => {
-  const promises = chapters("README.md").get("What to expect")!.match(/^- /gm)!;
+test("docs/testing.md gives each promise of docs/limits.md a test, and agrees with the list", (t) => {
+  const items = chapters("docs/limits.md").get("What to expect")!.split(/^- /m).slice(1);
+  const titleOf = (text: string) => /^\*\*(.+?)[.,]?\*\*/.exec(text)?.[1];
   const table = rows(chapters("docs/testing.md").get("Promises")!).map((row) => {
     const [what = "", ...cells] = row.split("|");
     const [ofTest = [], ofPromises = []] = cells.map((cell) =>
@@ -80,7 +81,11 @@ test("docs/testing.md gives each promise of the README a test, and agrees with t
   const tested = table.filter(
     ({ what, ofTest, ofPromises }) => /^\*\*/.test(what) && ofTest.length + ofPromises.length,
   );
-  t.is(tested.length, promises.length, 'one row in bold for each item of "What to expect"');
+  t.deepEqual(
+    tested.map(({ what }) => titleOf(what)),
+    items.map(titleOf),
+    'one row in bold for each item of "What to expect"',
+  );
   t.deepEqual(
     table.flatMap(({ ofTest }) => ofTest).filter((name) => !NAMES.includes(name) || !runsIn("test", name)),
     [],

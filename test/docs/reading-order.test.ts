@@ -1,8 +1,8 @@
-/** Checks that README's index lists every page of the manual, and that the guides link to each other in its order. */
+/** Checks that the manual's index lists every page, and that the guides link to each other in its order. */
 import { join } from "node:path";
 import test from "ava";
 import { projectFiles, sourceText } from "../sources.js";
-import { listed } from "./markdown.js";
+import { indexRows, listed } from "./markdown.js";
 
 /** Returns the page that the last line of a guide links to. */
 function nextOf(guide: string): string | undefined {
@@ -10,7 +10,7 @@ function nextOf(guide: string): string | undefined {
   return target && join("docs", target);
 }
 
-test("each guide links to the next one of README's index, and the last one to the reference", (t) => {
+test("each guide links to the next one of the index, and the last one to the reference", (t) => {
   const guides = listed("Guides");
   const order = [...guides, ...listed("Reference")];
   t.not(guides.length, 0);
@@ -20,8 +20,8 @@ test("each guide links to the next one of README's index, and the last one to th
   );
 });
 
-test("README's index lists every page of the manual once", (t) => {
-  const index = ["Guides", "Reference", "For developers"].flatMap(listed);
+test("the index lists every page of the manual once", (t) => {
+  const index = ["docs/README.md", ...["Guides", "Reference"].flatMap(indexRows).flat()];
   const isPage = (path: string) => /^docs\/(reference\/)?[^/]+\.md$/.test(path);
   t.deepEqual(index.filter(isPage).sort(), projectFiles().filter(isPage).sort());
 });

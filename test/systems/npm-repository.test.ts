@@ -6,6 +6,7 @@ import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { currentBuild } from "../../scripts/package/recipe.js";
 import { compareVersions } from "../../src/packages/version.js";
+import { firstCommand } from "../docs/markdown.js";
 import { AS_MACOS } from "../packaging/as-macos.js";
 import { PROJECT, sourceText } from "../sources.js";
 import { temporaryDirectory } from "../temporary-directory.js";
@@ -14,10 +15,11 @@ const NOBODY = 65_534;
 const TIMEOUT_MS = 900_000;
 /** Leaves room for a slow or busy machine, but not for patterns in "files" of package.json. */
 const MAX_CPU_SECONDS = 120;
-const COMMAND = /^npm install .*?git\+URL/m.exec(sourceText("README.md"))![0];
+const COMMAND = firstCommand();
 
 const work = mkdtempSync(join(tmpdir(), "tswarm-npm-repository-"));
 const REPOSITORY = join(work, "tswarm.git");
+const CLONE = join(work, "my clone");
 test.after.always(() => rmSync(work, { recursive: true, force: true }));
 
 function output(program: string, args: readonly string[], cwd = work, env = process.env): string {
@@ -29,6 +31,7 @@ test.before(() => {
   const git = [`--git-dir=${REPOSITORY}`, "--work-tree=.", "-c", "user.name=test", "-c", "user.email=test@example.com"];
   output("git", [...git, "add", "--all"], PROJECT);
   output("git", [...git, "commit", "--quiet", "--message=The work tree"], PROJECT);
+  output("git", ["clone", "--quiet", REPOSITORY, CLONE]);
 });
 
 /** Downloads a package from npm's registry. @returns its folder */
@@ -84,8 +87,8 @@ for (const major of [10, 11, 12]) {
     for (const what of ["first", "again"]) {
       // As docs/upgrade.md says.
       if (what === "again" && major === 10) output("npm", ["uninstall", "--global", "tswarm"], prefix, env);
-      const command = `TIMEFORMAT='%U %S'; { time ${COMMAND.replace("URL", `file://${REPOSITORY}`)}; } 2>&1`;
-      const said = output("bash", ["-c", `${command} || echo failed`], prefix, env);
+      const command = `TIMEFORMAT='%U %S'; { time ${COMMAND}; } 2>&1`;
+      const said = output("bash", ["-c", `${command} || echo failed`], CLONE, env);
       t.log(said);
       t.regex(said, /^(added|changed) \d+ packages/m, what);
       // The guide explains the warning about scripts. The other one is about this machine's settings.
@@ -133,7 +136,7 @@ test.serial("a user without root installs tsctl from the repository, where npm s
       encoding: "utf8",
       env: { ...env, npm_config_registry: output("npm", ["config", "get", "registry"]) },
     });
-  const [, ...args] = COMMAND.replace("URL", `file://${home}/tswarm.git`).split(" ");
+  const [, ...args] = COMMAND.replace("$PWD", `${home}/tswarm.git`).replaceAll('"', "").split(" ");
   onMacos(output("sh", ["-c", "command -v npm"]), ...args, "--loglevel=error");
   t.is(onMacos(join(home, "bin/tsctl"), "context", "create", "shop", "-s", "ssh://root@a"), "shop\n");
 });
