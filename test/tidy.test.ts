@@ -36,7 +36,7 @@ test("no dead files: every module is imported or started", (t) => {
   }
   for (const module of Object.values(BUNDLES)) imported.add(module);
   const texts = files
-    .filter((path) => /\.(tsx?|[cm]js|sh|json|md)$/.test(path))
+    .filter((path) => /\.(tsx?|[cm]js|sh|json|md|yaml|service)$/.test(path))
     .map((path) => ({ path, text: sourceText(path) }));
   // Files that start a program contain its file name; those in the same folder may contain the name without extension.
   const named = (path: string): boolean => {
