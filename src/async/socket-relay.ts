@@ -1,9 +1,10 @@
 /** Joins a TCP connection to a stream of messages, with back-pressure and half-close in both directions. */
 import type { Socket } from "node:net";
+import { MESSAGE_BYTES } from "./gather.js";
 import { pause } from "./timeout.js";
 
-/** A message costs much more than its bytes on its way through a cluster, so a socket gathers up to this much for one. */
-export const RELAY_SOCKET_OPTIONS = { allowHalfOpen: true, highWaterMark: 256 * 1024 } as const;
+/** A socket gathers up to a whole message. */
+export const RELAY_SOCKET_OPTIONS = { allowHalfOpen: true, highWaterMark: MESSAGE_BYTES } as const;
 /** After a read of this size more is likely to follow: PostgreSQL, for one, writes its results in parts of 8 KiB. */
 const BULK_BYTES = 8192;
 const GATHER_MS = 2;
@@ -27,7 +28,7 @@ export async function relaySocket(
   const read = async () => {
     for await (const value of socket.iterator({ destroyOnReturn: false })) {
       await send({ $case: "data", value });
-      if (value.length >= BULK_BYTES && value.length < RELAY_SOCKET_OPTIONS.highWaterMark) await pause(GATHER_MS);
+      if (value.length >= BULK_BYTES && value.length < MESSAGE_BYTES) await pause(GATHER_MS);
     }
     await send({ $case: "dataEnd", value: {} });
   };

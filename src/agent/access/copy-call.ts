@@ -2,6 +2,7 @@
 import { posix } from "node:path";
 import { Readable } from "node:stream";
 import type { CopyInput, CopyOutput, TaskPath } from "../../api/generated/tswarm/v1/access.js";
+import { Gatherer } from "../../async/gather.js";
 import { abortable } from "../../async/timeout.js";
 import { invalidArgument, unavailable, unimplemented } from "../../rpc/status-error.js";
 import type { CallStream } from "../calls/call-handler.js";
@@ -37,14 +38,15 @@ export async function serveCopy(
     }
     end.abort(invalidArgument("the archive is incomplete"));
   }
-  const sendData = (value: Buffer) => {
+  const output = new Gatherer((value) => send({ part: { $case: "data", value } }));
+  const sendData = (piece: Buffer) => {
     stall.refresh();
-    return send({ part: { $case: "data", value } });
+    return output.add(piece);
   };
   try {
     const work = begin.toTask
       ? archives.unpack(path, Readable.from(received(), { objectMode: false }), signal)
-      : archives.pack(path, sendData, signal);
+      : archives.pack(path, sendData, signal).then(() => output.flush());
     await abortable(work, signal);
   } finally {
     clearTimeout(stall);

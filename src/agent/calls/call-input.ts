@@ -1,6 +1,7 @@
 /** The messages that a caller sends, read one at a time and only as fast as they are consumed. */
 import type { ClientDuplexStream } from "@grpc/grpc-js";
 import type { CallAnswer, CallInput } from "../../api/generated/tswarm/v1/access.js";
+import { noteStreamed } from "../../rpc/heap-headroom.js";
 
 export type AnswerStream = ClientDuplexStream<CallAnswer, CallInput>;
 
@@ -38,6 +39,7 @@ export class CallInputs implements AsyncIterable<Buffer> {
       const message = this.#buffered.shift();
       if (message) {
         if (this.#buffered.length < READ_AHEAD_MESSAGES) this.#stream.resume();
+        noteStreamed(message.length);
         yield message;
       } else if (this.#hasEnded) return;
       else {

@@ -4,6 +4,7 @@ import { type Client, Metadata, status } from "@grpc/grpc-js";
 import { NODE_CALLS } from "../../api/access-services.js";
 import type { NodeCall } from "../../api/generated/tswarm/v1/link.js";
 import type { Log } from "../../log/log.js";
+import { noteStreamed } from "../../rpc/heap-headroom.js";
 import { statusOf } from "../../rpc/server-call.js";
 import { resourceExhausted, unimplemented } from "../../rpc/status-error.js";
 import type { CallHandler } from "./call-handler.js";
@@ -92,6 +93,7 @@ export class CallServer {
 
 /** Sends a message. Resolves when more can be sent, or when the call is over. */
 async function send(stream: AnswerStream, cancellation: AbortSignal, message: Buffer): Promise<void> {
+  noteStreamed(message.length);
   if (cancellation.aborted || stream.write({ part: { $case: "message", value: message } })) return;
   await new Promise<void>((resolve) => {
     const resume = () => {

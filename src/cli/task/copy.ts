@@ -10,6 +10,7 @@ import {
   TaskPath_Kind as Kind,
   TaskPath,
 } from "../../api/generated/tswarm/v1/access.js";
+import { Gatherer } from "../../async/gather.js";
 import { abortable } from "../../async/timeout.js";
 import type { Connection, Exchange } from "../../client/connection.js";
 import { extract } from "../../client/copy/extract.js";
@@ -153,10 +154,12 @@ async function upload(copy: Copy): Promise<readonly string[]> {
   const call = await begin(copy, plan.folder, true);
   let isOver = false;
   const send = async () => {
-    for await (const value of withProgress(invocation, pack(entries), totalBytes)) {
+    const input = new Gatherer((value) => call.send({ nodeId: "", part: { $case: "data", value } }));
+    for await (const piece of withProgress(invocation, pack(entries), totalBytes)) {
       if (isOver) return;
-      await call.send({ nodeId: "", part: { $case: "data", value } });
+      await input.add(piece);
     }
+    await input.flush();
     await call.send({ nodeId: "", part: { $case: "dataEnd", value: {} } });
   };
   try {

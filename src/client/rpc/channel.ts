@@ -8,6 +8,7 @@ import { createConnection } from "node:net";
 import type { Duplex } from "node:stream";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { AUTHOR_KEY } from "../../model/history/author.js";
+import { noteStreamed } from "../../rpc/heap-headroom.js";
 import { formatSocketAddress, type SocketAddress, sshAddress, type TcpAddress } from "../socket-address.js";
 import type { ManagerDialer, SshSettings } from "../ssh/manager-dialer.js";
 import { CallFailure, ConnectError } from "./errors.js";
@@ -136,11 +137,12 @@ export class Channel {
   async exchange(path: string, timeoutMs: number, author?: string): Promise<Exchange> {
     const stream = begin(await this.#connected(timeoutMs), path, undefined, author);
     return {
-      messages: messagesOf(stream),
+      messages: messagesOf(stream, noteStreamed),
       get isBlocked() {
         return stream.writableNeedDrain;
       },
       async send(message) {
+        noteStreamed(message.length);
         if (!stream.writable || stream.write(writeMessage(message))) return;
         await new Promise<void>((resolve) => {
           const go = () => {
@@ -365,7 +367,7 @@ function answerOf(stream: ClientHttp2Stream, timeoutMs: number): Promise<UnaryRe
   });
 }
 
-async function* messagesOf(stream: ClientHttp2Stream): AsyncGenerator<Buffer> {
+async function* messagesOf(stream: ClientHttp2Stream, onBytes?: (count: number) => void): AsyncGenerator<Buffer> {
   let head: IncomingHttpHeaders = {};
   let trailers: IncomingHttpHeaders | undefined;
   stream.on("response", (headers) => {
@@ -377,7 +379,10 @@ async function* messagesOf(stream: ClientHttp2Stream): AsyncGenerator<Buffer> {
   });
   const reader = new MessageReader(MAX_MESSAGE_BYTES);
   try {
-    for await (const part of stream.iterator({ destroyOnReturn: false })) yield* reader.read(part);
+    for await (const part of stream.iterator({ destroyOnReturn: false })) {
+      onBytes?.(part.length);
+      yield* reader.read(part);
+    }
   } catch (error) {
     throw new CallFailure(Status.UNAVAILABLE, `connection dropped: ${(error as Error).message}`);
   } finally {

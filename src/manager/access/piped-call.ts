@@ -1,6 +1,7 @@
 /** Pipes a caller's gRPC call to the stream that a node has opened for it, with backpressure in both directions. */
 import { type ServerDuplexStream, status } from "@grpc/grpc-js";
 import type { CallAnswer, CallInput } from "../../api/generated/tswarm/v1/access.js";
+import { noteStreamed } from "../../rpc/heap-headroom.js";
 import { resourceExhausted, StatusError, unavailable } from "../../rpc/status-error.js";
 import type { IncomingCall } from "./incoming-call.js";
 
@@ -39,7 +40,10 @@ export class PipedCall {
     node.on("data", ({ part }: CallAnswer) => this.#received(part));
     send({ $case: "message", value: first });
     caller.passOn({
-      take: (message) => send({ $case: "message", value: message }),
+      take: (message) => {
+        noteStreamed(message.length);
+        return send({ $case: "message", value: message });
+      },
       end: () => void send({ $case: "end", value: {} }),
     });
     node.resume();
@@ -57,6 +61,7 @@ export class PipedCall {
   #received(part: CallAnswer["part"]): void {
     if (this.#isOver) return;
     if (part?.$case === "message") {
+      noteStreamed(part.value.length);
       if (part.value.length > MAX_MESSAGE_BYTES) {
         this.end(resourceExhausted(`node ${this.#nodeName} sent a message larger than ${MAX_MESSAGE_BYTES} bytes`));
       } else if (!this.#caller.send(part.value)) this.#node.pause();

@@ -7,6 +7,7 @@ import {
   type StatusObject,
   status,
 } from "@grpc/grpc-js";
+import { noteStreamed } from "../heap-headroom.js";
 import { wasReset } from "../server-call.js";
 import { withoutHopByHopKeys } from "./forwarded-metadata.js";
 import type { Method } from "./raw-service.js";
@@ -94,6 +95,7 @@ export class ForwardedCall {
       return;
     }
     call.on("data", (message: Buffer) => {
+      noteStreamed(message.length);
       if (this.#isFinished || upstream.write(message)) return;
       call.pause();
       upstream.once("drain", () => call.resume());
@@ -123,6 +125,7 @@ export class ForwardedCall {
         this.#response = message;
         return;
       }
+      noteStreamed(message.length);
       if (call.write(message)) return;
       upstream.pause();
       call.once("drain", () => upstream.resume());
