@@ -42,6 +42,7 @@ const GROUPS = [
   "database-move",
   "backup",
   "port-forward",
+  "cp",
   "migrate",
   "engine-api",
   "dashboard",

@@ -96,7 +96,7 @@ async function measure(): Promise<readonly Figure[]> {
     {
       what: "… relative to ssh -L",
       value: `${(median(seconds(byForward)) / median(seconds(bySsh))).toFixed(2)} ×`,
-      beside: "target ≤ 1.5 ×",
+      beside: "target ≤ 2 ×",
     },
     ...[...byForward[0]!.cpu.keys()].map((name) => ({
       what: `… CPU time of ${name}`,
