@@ -1,13 +1,17 @@
 /** Joins a TCP connection to a stream of messages, with back-pressure and half-close in both directions. */
 import type { Socket } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { MESSAGE_BYTES } from "./gather.js";
 import { pause } from "./timeout.js";
 
-/** A socket gathers up to a whole message. */
-export const RELAY_SOCKET_OPTIONS = { allowHalfOpen: true, highWaterMark: MESSAGE_BYTES } as const;
 /** After a read of this size more is likely to follow: PostgreSQL, for one, writes its results in parts of 8 KiB. */
 const BULK_BYTES = 8192;
+/** Reading stops at such a part, so that the kernel gathers the next ones without waking this process for each. */
+export const RELAY_SOCKET_OPTIONS = { allowHalfOpen: true, highWaterMark: BULK_BYTES } as const;
 const GATHER_MS = 2;
+/** When this much has passed with nothing in the other direction, it is a transfer, which may be gathered for longer. */
+const TRANSFER_BYTES = 4 << 20;
+const TRANSFER_GATHER_MS = 10;
 
 export type RelayedPart =
   | { readonly $case: "data"; readonly value: Buffer }
@@ -25,10 +29,16 @@ export async function relaySocket(
   received: AsyncIterator<Message>,
   send: (part: RelayedPart) => Promise<void>,
 ): Promise<void> {
+  let writtenBytes = 0;
+  let oneWayBytes = 0;
   const read = async () => {
-    for await (const value of socket.iterator({ destroyOnReturn: false })) {
+    for await (const first of socket.iterator({ destroyOnReturn: false })) {
+      const value = await withWaiting(socket, first);
       await send({ $case: "data", value });
-      if (value.length >= BULK_BYTES && value.length < MESSAGE_BYTES) await pause(GATHER_MS);
+      oneWayBytes = socket.bytesWritten === writtenBytes ? oneWayBytes + value.length : 0;
+      writtenBytes = socket.bytesWritten;
+      if (value.length < BULK_BYTES || value.length >= MESSAGE_BYTES) continue;
+      await pause(oneWayBytes < TRANSFER_BYTES ? GATHER_MS : TRANSFER_GATHER_MS);
     }
     await send({ $case: "dataEnd", value: {} });
   };
@@ -52,6 +62,19 @@ export function resetSocket(socket: Socket): void {
   // libuv refuses to reset a socket that is being shut down.
   if (socket.destroyed || socket.writableEnded) socket.destroy();
   else socket.resetAndDestroy();
+}
+
+/** Adds what waits in the kernel to a large part, up to a whole message. */
+async function withWaiting(socket: Socket, first: Buffer): Promise<Buffer> {
+  const parts = [first];
+  for (let bytes = first.length; parts.at(-1)!.length >= BULK_BYTES && bytes < MESSAGE_BYTES; ) {
+    await nextTurn();
+    const part: Buffer | null = socket.read();
+    if (!part) break;
+    parts.push(part);
+    bytes += part.length;
+  }
+  return parts.length === 1 ? first : Buffer.concat(parts);
 }
 
 async function write(socket: Socket, received: AsyncIterator<Message>): Promise<void> {
