@@ -4,15 +4,13 @@
  *
  * If the kernel lacks ESP, the benchmark runs on Debian's kernel in QEMU, whose clock then counts one nanosecond per instruction.
  */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { join } from "node:path";
 import type { IpsecWanted } from "../ipsec/index.js";
 import { PeerTunnels } from "../ipsec/peer-tunnels.js";
 import { planIpsec } from "../ipsec/plan.js";
 import { espFeature, xfrmInterfaceFeature } from "../native-bindings/features/index.js";
 import { inNamespace } from "../netns/namespace.js";
-import { runDebianKernel } from "../scripts/bed/debian-kernel.js";
 import { ip, keyOf, VNI, VXLAN_PORT, Wire, type WiredHost, wantedOf } from "../test/ipsec/wire.js";
+import { inMachine, isInMachine } from "./counting-machine.js";
 import { type Figure, median, printFigures, spread } from "./table.js";
 import { timed } from "./timing.js";
 import { type Path, Traffic } from "./traffic.js";
@@ -22,11 +20,8 @@ const PEERS = 200;
 const ROUNDS = 5;
 const PLAN_ROUNDS = 50;
 const TAG = 5;
-/** The environment variable that is set when the clock counts instructions. Results are then repeatable, so one round is enough. */
-const COUNTED = "IPSEC_BENCH_COUNTED";
-const TRAFFIC_ROUNDS = process.env[COUNTED] ? 1 : 9;
-const MACHINE_MB = 2048;
-const MACHINE_LIMIT_MS = 60 * 60_000;
+/** When the clock counts instructions, results are repeatable, so one round is enough. */
+const TRAFFIC_ROUNDS = isInMachine ? 1 : 9;
 
 interface Tunnel {
   readonly name: string;
@@ -51,28 +46,12 @@ if (missing.length === 0) {
   printFigures(manyPeers());
   console.log("");
   printFigures(await traffic());
-} else if (process.env[COUNTED]) throw new Error(missing.map(({ reason }) => reason).join("; "));
+} else if (isInMachine) throw new Error(missing.map(({ reason }) => reason).join("; "));
 else {
   printFigures([planAlone()]);
-  await inMachine();
-}
-
-async function inMachine(): Promise<void> {
   console.log("\nThis kernel lacks ESP. In QEMU, with a nanosecond for each instruction:\n");
-  const project = join(import.meta.dirname, "../..");
-  mkdirSync(`${project}/build`, { recursive: true });
-  const share = mkdtempSync(`${project}/build/bed-${process.pid}-`);
-  try {
-    // On a full system, udev would load the module for the processor's AES instructions.
-    const command = `modprobe aesni_intel; ${COUNTED}=1 '${process.execPath}' build/bench/ipsec.js >/run/share/figures`;
-    const signal = AbortSignal.timeout(MACHINE_LIMIT_MS);
-    const options = { command, share, project, memoryMb: MACHINE_MB, signal };
-    const { status, console: said } = await runDebianKernel(options, "instructions");
-    if (status !== 0) throw new Error(`the machine ended with status ${status}: ${said.slice(-2000)}`);
-    console.log(readFileSync(`${share}/figures`, "utf8"));
-  } finally {
-    rmSync(share, { recursive: true, force: true });
-  }
+  // On a full system, udev would load the module for the processor's AES instructions.
+  await inMachine("ipsec", "modprobe aesni_intel");
 }
 
 async function traffic(): Promise<readonly Figure[]> {

@@ -13,6 +13,7 @@ const GROUPS = [
   "virtual-address",
   "marking",
   "published-port",
+  "routing-mesh",
   "routed-client",
   "native-ipv6",
   "https",

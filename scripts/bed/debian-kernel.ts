@@ -15,15 +15,17 @@ const IN_REAL_TIME = ["-accel", "tcg,thread=multi", "-smp", "2"];
 const BY_INSTRUCTIONS = ["-accel", "tcg,thread=single", "-smp", "1", "-icount", "shift=0,sleep=off"];
 /** As {@link BY_INSTRUCTIONS}, but idle time passes as on the host, so that the time limits of programs hold while they wait for a disk. */
 const BY_INSTRUCTIONS_OR_IDLE = ["-accel", "tcg,thread=single", "-smp", "1", "-icount", "shift=0,sleep=on"];
-const CLOCKS = {
-  "real time": IN_REAL_TIME,
-  instructions: BY_INSTRUCTIONS,
-  "instructions and idle time": BY_INSTRUCTIONS_OR_IDLE,
-};
 /** Defences against speculative execution and a fifth level of page tables only slow an emulated processor down. Measurements keep the defaults. */
 export const QUICKER = "mitigations=off no5lvl";
 /** A string instruction counts once for each byte. Without these CPU features the kernel copies and clears memory by words. */
 const NO_STRING_INSTRUCTIONS = "clearcpuid=erms,rep_good,fsrm";
+/** The options of QEMU and of the kernel for each clock. Measurements use those whose kernel is not made {@link QUICKER}. */
+const CLOCKS = {
+  "real time": { qemu: IN_REAL_TIME, tuning: [QUICKER] },
+  instructions: { qemu: BY_INSTRUCTIONS, tuning: [NO_STRING_INSTRUCTIONS] },
+  "instructions, with daemons": { qemu: BY_INSTRUCTIONS_OR_IDLE, tuning: [NO_STRING_INSTRUCTIONS] },
+  "instructions and idle time": { qemu: BY_INSTRUCTIONS_OR_IDLE, tuning: [NO_STRING_INSTRUCTIONS, QUICKER] },
+};
 
 /**
  * Boots the machine, runs the command in it, and waits until the machine has ended.
@@ -36,7 +38,7 @@ export async function runDebianKernel(
   clock: keyof typeof CLOCKS = "real time",
   disks: readonly string[] = [],
 ): Promise<MachineResult> {
-  const tuning = [clock === "real time" ? [] : NO_STRING_INSTRUCTIONS, clock === "instructions" ? [] : QUICKER].flat();
+  const { qemu, tuning } = CLOCKS[clock];
   const { share, project, memoryMb, signal } = options;
   const kernel = `${project}/build/debian-kernel`;
   execFileSync("bash", [`${project}/scripts/bed/debian-kernel.sh`, kernel], { stdio: ["ignore", "ignore", "inherit"] });
@@ -50,7 +52,7 @@ export async function runDebianKernel(
     "bash",
     [
       ...[`${project}/scripts/bed/boot.sh`, "qemu-system-x86_64"],
-      ...["-machine", "q35", "-cpu", "max", "-m", `${memoryMb}`, ...CLOCKS[clock]],
+      ...["-machine", "q35", "-cpu", "max", "-m", `${memoryMb}`, ...qemu],
       ...["-no-reboot", "-display", "none", "-monitor", "none", "-serial", `file:${consolePath}`, "-nic", "none"],
       ...["-kernel", `${kernel}/vmlinuz`, "-initrd", `${kernel}/initrd`],
       "-append",
