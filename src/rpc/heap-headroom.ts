@@ -9,6 +9,8 @@
 const HEADROOM_BYTES = 64 << 20;
 /** The young generation is collected when buffers have grown by this much. */
 const GARBAGE_BYTES = 24 << 20;
+/** Smaller messages, such as heartbeats and keystrokes, are not counted. */
+const LARGE_BYTES = 8192;
 /** The heap is looked at whenever this many bytes have been streamed. */
 const CHECK_BYTES = 1 << 20;
 /** After this time without a check, V8 chooses the limit by itself again. */
@@ -22,6 +24,7 @@ let collect: ((options: { readonly type: "minor" }) => void) | undefined;
 
 /** Notes that bytes of a stream have passed through this process. */
 export function noteStreamed(bytes: number): void {
+  if (bytes < LARGE_BYTES) return;
   streamedBytes += bytes;
   if (streamedBytes < CHECK_BYTES) return;
   streamedBytes = 0;

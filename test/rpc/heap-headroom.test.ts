@@ -17,6 +17,7 @@ test("V8's limit on the heap is changed only while much data is streamed", async
   const result = await run(`import { mock } from "node:test";
     mock.timers.enable({ apis: ["setTimeout"] });
     const usual = v8.cachedDataVersionTag();
+    for (let count = 0; count < 1000; count++) noteStreamed(4096);
     for (const step of [() => noteStreamed(1 << 19), () => noteStreamed(1 << 19), () => mock.timers.tick(2000)]) {
       step();
       console.log(v8.cachedDataVersionTag() === usual ? "usual" : "changed");
