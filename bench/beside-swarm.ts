@@ -40,7 +40,12 @@ const otherCluster = otherBuild
   ? Cluster.prepare({ ...options, tag: `o${process.pid % 10000}`, build: resolve(otherBuild) })
   : undefined;
 const clusters = otherCluster ? [cluster, otherCluster] : [cluster];
-const remove = () => Promise.all(clusters.map((one) => one.remove()));
+/** The processes that {@link withoutTswarm} has stopped. */
+const stopped: number[] = [];
+const remove = () => {
+  continueTswarm();
+  return Promise.all(clusters.map((one) => one.remove()));
+};
 const leave = () => void remove().then(() => process.exit(130));
 process.once("SIGINT", leave);
 process.once("SIGTERM", leave);
@@ -115,16 +120,20 @@ async function measure(): Promise<readonly Figure[]> {
   const alone: number[] = [];
   const cpu = { ours: [] as CpuTimes[], theirs: [] as CpuTimes[] };
   for (let run = 0; run < runs; run++) {
-    alone.push(await startAlone(engines, IMAGE, count));
     ours.push(await tswarm.play(count, (update) => countCpu(cluster, update, cpu.ours)));
     await otherVersion?.play();
-    theirs.push(await docker.play(count, (update) => countCpu(cluster, update, cpu.theirs)));
+    await withoutTswarm(async () => {
+      alone.push(await startAlone(engines, IMAGE, count));
+      theirs.push(await docker.play(count, (update) => countCpu(cluster, update, cpu.theirs)));
+    });
+    // A task runs once its agent has a session again, and has read the engine's events of that turn.
+    await tswarm.play(HOSTS.length);
   }
   const losses = { ours: [] as LossTimes[], theirs: [] as LossTimes[] };
   const byHost = (clients: readonly EngineClient[]) => new Map(HOSTS.map((name, at) => [name, clients[at]!]));
   for (let run = 0; run < runs; run++) {
     losses.ours.push(await loseLeader(cluster, byHost(apis), IMAGE));
-    losses.theirs.push(await loseLeader(cluster, byHost(engines), IMAGE));
+    losses.theirs.push(await withoutTswarm(() => loseLeader(cluster, byHost(engines), IMAGE)));
   }
   await untilHealthy(engines[0]!);
   const { Version } = await engines[0]!.json<{ readonly Version: string }>({ path: "/version" });
@@ -150,26 +159,35 @@ async function measure(): Promise<readonly Figure[]> {
     value: spread(forEachContainer(cpu.ours, program), 0),
     beside: `under Docker Swarm ${spread(forEachContainer(cpu.theirs, program), 0)}`,
   }));
-  const ofEngines = cpu.ours.map(({ agents, engines }) => agents / engines);
+  const ofMachine = cpu.ours.map(({ all }, run) => all / cpu.theirs[run]!.all);
   return [
     { what: `baseline: ${count} containers by three engines ${Version} alone, s`, value: spread(alone, 2) },
-    ...compared({ ours, theirs }, "create", "create until all run", "target ≤ 0.8"),
+    ...compared({ ours, theirs }, "create", "create until all run", "target ≤ 0.85"),
     { what: "of the engines' time", value: ofAlone.toFixed(2) },
-    ...compared({ ours, theirs }, "update", `rolling update, ${PARALLELISM} at a time`, "target ≤ 0.65"),
+    ...compared({ ours, theirs }, "update", `rolling update, ${PARALLELISM} at a time`, "target ≤ 0.6"),
     ...compared({ ours, theirs }, "remove", "remove", "target ≤ 0.5"),
     ...compared(losses, "write", "the leader's host is lost, until the next write"),
     ...compared(losses, "tasks", "until its tasks run elsewhere"),
     ...byProgram,
-    {
-      what: "the agents' CPU time, of dockerd's and containerd's",
-      value: spread(ofEngines, 2),
-      beside: "target ≤ 0.4",
-    },
+    { what: "of the whole machine's under Docker Swarm", value: spread(ofMachine, 2), beside: "target ≤ 0.95" },
     ...(otherVersion?.end(ours, cpu.ours) ?? []),
   ];
 }
 
-/** Adds to a list what the programs have used during `work`. While Docker Swarm works, tswarm's programs are idle. */
+/** Stops all agents and managers during `work`, so that they take none of its CPU time. */
+async function withoutTswarm<Result>(work: () => Promise<Result>): Promise<Result> {
+  for (const one of clusters) stopped.push(...HOSTS.flatMap((host) => [one.pid(host), one.managerPid(host)!]));
+  for (const pid of stopped) process.kill(pid, "SIGSTOP");
+  const result = await work().finally(continueTswarm);
+  for (const one of clusters) await one.untilReady();
+  return result;
+}
+
+function continueTswarm(): void {
+  for (const pid of stopped.splice(0)) process.kill(pid, "SIGCONT");
+}
+
+/** Adds to a list what the programs have used during `work`. */
 async function countCpu(one: Cluster, work: () => Promise<void>, list: CpuTimes[]): Promise<void> {
   const sum = (of: (host: string) => number) => HOSTS.reduce((total, host) => total + of(host), 0);
   const read = () => [

@@ -21,4 +21,11 @@ fi
 bash scripts/setup/fetch-package.sh openssh-server usr/sbin/sshd
 bash scripts/setup/fetch-package.sh libwrap0 usr/lib
 command -v ssh >/dev/null || bash scripts/setup/install-packages.sh openssh-client
-exec node build/bench/main.js "$@"
+
+# Users run the packages' Node.js. A code cache fits only the Node that has made it.
+usual_node="$(command -v node)"
+PATH="$(bash scripts/setup/fetch-node.sh):$PATH"
+write_caches=build/src/daemon/write-code-caches.js
+trap '"$usual_node" "$write_caches"' EXIT
+node "$write_caches"
+node build/bench/main.js "$@"
