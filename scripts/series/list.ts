@@ -178,6 +178,7 @@ export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
     "simulation-deployments/many-seeds",
     "simulation-deployments/real/cluster",
   ],
+  "9a3bfbf0": ["cluster/full-upgrade"],
 };
 
 /** What takes longest begins first: begun last, it would run alone while the other cores have nothing to do. */

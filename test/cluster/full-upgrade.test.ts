@@ -1,4 +1,7 @@
-/** Upgrades a cluster of the release 2b5ef5b7 that uses all its features, host by host and under load, while clients try what they may and what they may not. */
+/**
+ * Upgrades clusters of 0.3.0 and 0.4.0 that use all features of 0.3.0, host by host and under load, while clients try
+ * what they may and what they may not.
+ */
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
@@ -16,7 +19,7 @@ import { certificateProbes, networkProbes, type Probe, portProbes, routeProbes }
 import { releasedBuild } from "./released-build.js";
 import { running, STEADY_LEADER, tasks } from "./with-cluster.js";
 
-const RELEASE = "2b5ef5b7";
+const RELEASES = ["2b5ef5b7", "9a3bfbf0"];
 const SERVICES = ["shop", "login", "site_web", "site_app", "site_db", "site_other"];
 const PROBES_AT_ONCE = 12;
 const LIMIT_MS = 300_000;
@@ -111,9 +114,15 @@ async function checkFeatures(t: ExecutionContext, old: OldCluster, oldBackup: st
   t.deepEqual(lines("log"), ["step", "step"]);
 }
 
-test(`an upgrade from ${RELEASE} with all features restarts no task, and admits nobody new`, async (t) => {
+for (const release of RELEASES) {
+  test.serial(`an upgrade from ${release} with all features restarts no task, and admits nobody new`, (t) =>
+    upgradeFrom(t, release),
+  );
+}
+
+async function upgradeFrom(t: ExecutionContext, release: string): Promise<void> {
   t.timeout(2_400_000);
-  const build = releasedBuild(RELEASE);
+  const build = releasedBuild(release);
   const bed = await HttpsBed.start({
     tag: `fu${process.pid % 10_000}`,
     hosts: HOSTS,
@@ -194,4 +203,4 @@ test(`an upgrade from ${RELEASE} with all features restarts no task, and admits 
     messages.flatMap(({ problems }) => problems).filter(({ severity }) => severity === "error"),
     [],
   );
-});
+}
