@@ -32,8 +32,11 @@ export const BUNDLES = {
 
 export type BundleName = keyof typeof BUNDLES;
 
-/** Node's options for tswarmd, which keep its memory small. */
-export const DAEMON_NODE_OPTIONS: readonly string[] = ["--max-semi-space-size=1", "--optimize-for-size"];
+/**
+ * Node's options for tswarmd. The size of the young generation applies to all threads, whatever their `resourceLimits`
+ * say. A smaller one costs CPU time while tasks change, and a larger one only memory.
+ */
+export const DAEMON_NODE_OPTIONS: readonly string[] = ["--max-semi-space-size=8"];
 
 export function bundlePath(name: BundleName): string {
   return join(BUILD, "bundles", `${name}.cjs`);

@@ -43,8 +43,7 @@ export function runBundle(name: BundleName, writesCache = false): Script {
     cachedData: writesCache ? undefined : readCache(cache, source),
   });
   if (writesCache) {
-    // It comes before the listener of safe-exit.ts, which changes an option that the cache depends on.
-    process.prependListener("exit", () => {
+    process.on("exit", () => {
       const code = script.createCachedData();
       writeFileSync(`${cache}.new`, Buffer.concat([checksum(source, code), code]));
       renameSync(`${cache}.new`, cache);

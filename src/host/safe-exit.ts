@@ -8,8 +8,6 @@ if (!process.versions.node.startsWith("20.") && process.getBuiltinModule("node:w
   const { setFlagsFromString } = process.getBuiltinModule("node:v8");
   // This compiler is busy during the whole of a short run. Code caches do not depend on the option.
   setFlagsFromString("--no-concurrent-sparkplug");
-  // The other compilers then let the heap grow, instead of waiting for a collection.
-  process.on("exit", () => setFlagsFromString("--no-optimize-for-size"));
 }
 
 export {};

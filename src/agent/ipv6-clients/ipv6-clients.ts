@@ -26,8 +26,6 @@ const POLL_INTERVAL_MS = 1000;
 /** How long the thread gets to close its sockets. */
 const STOP_LIMIT_MS = 5000;
 const ADDRESSES = "/proc/net/if_inet6";
-/** The size of the proxy thread's young generation (1 MB for each semi-space). It is small to save memory: forwarding streams leaves little garbage. */
-const YOUNG_HEAP_MB = 3;
 /** The most ports that a warning names. */
 const MAX_NAMED = 8;
 const NONE: ProxiedPorts = { tcp: [], udp: [] };
@@ -96,10 +94,7 @@ export class Ipv6Clients {
   #startWorker(): Worker {
     const { log } = this.#options;
     const isClosed = new Int32Array(new SharedArrayBuffer(4));
-    const worker = new Worker(bundlePath("ipv6-proxy"), {
-      workerData: isClosed,
-      resourceLimits: { maxYoungGenerationSizeMb: YOUNG_HEAP_MB },
-    });
+    const worker = new Worker(bundlePath("ipv6-proxy"), { workerData: isClosed });
     // koffi aborts the process when a thread is terminated while it polls a socket.
     const closeFirst = () => {
       worker.postMessage("stop");

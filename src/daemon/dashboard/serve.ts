@@ -22,7 +22,7 @@ export interface DashboardContext extends Pick<NodeContext, "log"> {
 
 const IDLE_MS = 600_000;
 /** The thread holds a copy of the cluster's objects. The limit has room for more than a hundred thousand tasks. */
-const RESOURCE_LIMITS = { maxOldGenerationSizeMb: 1024, maxYoungGenerationSizeMb: 24 };
+const RESOURCE_LIMITS = { maxOldGenerationSizeMb: 1024 };
 
 /** @throws Error with a message of one line when the certificate cannot be used, or the socket cannot be made */
 export async function serveDashboard(

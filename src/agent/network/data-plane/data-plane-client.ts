@@ -63,9 +63,9 @@ export class DataPlaneClient {
       workerData: { ...options, isDebug: log.debug !== undefined } satisfies DataPlaneOptions,
       // Sockets are opened through libc and closed by Node.js, which must not track them.
       trackUnmanagedFds: false,
-      // V8 takes a third of the young generation for each half of it. Most nodes change little at a time, and a small one saves memory.
-      // It uses short calls to its built-in functions only where the limit is 2 GiB or more, and code that is not optimized runs a fifth faster with them.
-      resourceLimits: { maxOldGenerationSizeMb: 2048, maxYoungGenerationSizeMb: 3 },
+      // V8 uses short calls to its built-in functions only where the limit is 2 GiB or more, and code that is not
+      // optimized runs a fifth faster with them.
+      resourceLimits: { maxOldGenerationSizeMb: 2048 },
     });
     this.#exit = new Promise((resolve) => this.#worker.once("exit", resolve));
     this.#worker.on("message", (message: FromDataPlane) => this.#received(message));
