@@ -22,6 +22,12 @@ bash scripts/setup/fetch-package.sh openssh-server usr/sbin/sshd
 bash scripts/setup/fetch-package.sh libwrap0 usr/lib
 command -v ssh >/dev/null || bash scripts/setup/install-packages.sh openssh-client
 
+# The group "routing-mesh" runs Debian 13's engine on Debian's kernel, and compiles its client.
+[[ $# != 0 && " $* " != *" routing-mesh "* ]] || {
+  bash scripts/setup/install-packages.sh qemu-system-x86 cpio gcc libc6-dev
+  bash scripts/setup/fetch-engine.sh trixie
+}
+
 # Users run the packages' Node.js. A code cache fits only the Node that has made it.
 usual_node="$(command -v node)"
 PATH="$(bash scripts/setup/fetch-node.sh):$PATH"
