@@ -26,7 +26,8 @@ const IMAGE = "bench:1";
 const ALL = ["start", "memory", "logs", "update"] as const;
 const TASKS = 100;
 const STARTS = 15;
-const LOG_LINES = 500_000;
+/** They fit into the 8 MiB that a container keeps. The engine would remove more before they are read. */
+const LOG_LINES = 60_000;
 const replicas = (count: number) => ({ mode: { $case: "replicated", value: { replicas: count } } }) as const;
 
 const asked = process.argv.slice(2);
