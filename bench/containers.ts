@@ -126,7 +126,7 @@ async function logs(_: Cluster, operator: Operator): Promise<readonly Figure[]> 
   await operator.remove(id);
   return [
     { what: "log lines a second to `service logs -f`", value: ours.perSecond.toFixed(0), beside: "target ≥ 50,000" },
-    { what: "lines lost", value: String(LOG_LINES + 1 - ours.lines), beside: "target 0" },
+    { what: "lines read", value: String(ours.lines), beside: `of ${LOG_LINES + 1}; Docker 20.10 may repeat some` },
     { what: "baseline: `docker logs` of the same, lines a second", value: theirs.perSecond.toFixed(0) },
   ];
 }
