@@ -19,7 +19,10 @@ import { certificateProbes, networkProbes, type Probe, portProbes, routeProbes }
 import { releasedBuild } from "./released-build.js";
 import { running, STEADY_LEADER, tasks } from "./with-cluster.js";
 
-const RELEASES = ["2b5ef5b7", "9a3bfbf0"];
+const RELEASES = [
+  { commit: "2b5ef5b7", hasIpv6Egress: false },
+  { commit: "9a3bfbf0", hasIpv6Egress: true },
+] as const;
 const SERVICES = ["shop", "login", "site_web", "site_app", "site_db", "site_other"];
 const PROBES_AT_ONCE = 12;
 const LIMIT_MS = 300_000;
@@ -115,14 +118,14 @@ async function checkFeatures(t: ExecutionContext, old: OldCluster, oldBackup: st
 }
 
 for (const release of RELEASES) {
-  test.serial(`an upgrade from ${release} with all features restarts no task, and admits nobody new`, (t) =>
+  test.serial(`an upgrade from ${release.commit} with all features restarts no task, and admits nobody new`, (t) =>
     upgradeFrom(t, release),
   );
 }
 
-async function upgradeFrom(t: ExecutionContext, release: string): Promise<void> {
+async function upgradeFrom(t: ExecutionContext, release: (typeof RELEASES)[number]): Promise<void> {
   t.timeout(2_400_000);
-  const build = releasedBuild(release);
+  const build = releasedBuild(release.commit);
   const bed = await HttpsBed.start({
     tag: `fu${process.pid % 10_000}`,
     hosts: HOSTS,
@@ -136,7 +139,7 @@ async function upgradeFrom(t: ExecutionContext, release: string): Promise<void> 
     if (!t.passed) t.log(cluster.logs());
     await bed.remove();
   });
-  const old = new OldCluster(bed, build);
+  const old = new OldCluster(bed, build, release.hasIpv6Egress);
   for (const name of [...HOSTS, OFFICE, STRANGER]) {
     cluster.run(name, ["ip", "address", "add", `${address6(cluster.host(name))}/64`, "dev", "eth0", "nodad"]);
   }

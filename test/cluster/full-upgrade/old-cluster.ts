@@ -78,6 +78,8 @@ export class OldCluster {
   constructor(
     readonly bed: HttpsBed,
     readonly build: string,
+    /** Whether the release gives a new cluster outbound IPv6. */
+    readonly hasIpv6Egress: boolean,
   ) {}
 
   /** Returns a path in the cluster's folder. */

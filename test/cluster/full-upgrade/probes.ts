@@ -109,7 +109,7 @@ export function portProbes(old: OldCluster): readonly Probe[] {
   ]);
 }
 
-/** A task reaches the addresses on its own networks. It reaches the outside only over IPv4, and not from an internal network. */
+/** A task reaches the addresses on its own networks. It reaches the outside, but not from an internal network. */
 export function networkProbes(old: OldCluster): readonly Probe[] {
   const { cluster } = old.bed;
   const members = { web: ["front"], app: ["front", "back"], db: ["back"], other: ["other"] } as const;
@@ -131,7 +131,7 @@ export function networkProbes(old: OldCluster): readonly Probe[] {
     return [
       ...others.map(({ network, address }) => probe(address, 80, networks.includes(network))),
       probe(outside4, OUTSIDE_PORT, service !== "db"),
-      probe(outside6, OUTSIDE_PORT, false),
+      probe(outside6, OUTSIDE_PORT, old.hasIpv6Egress && service !== "db"),
       probe(cluster.host("host2").address, 8080, service !== "db"),
       probe(cluster.host("host2").address, 8081, false),
     ];
