@@ -28,6 +28,8 @@ command -v ssh >/dev/null || bash scripts/setup/install-packages.sh openssh-clie
   bash scripts/setup/fetch-engine.sh trixie
 }
 
+[ "${TEST_ENGINE:-bookworm}" = bookworm ] || bash scripts/setup/fetch-engine.sh "$TEST_ENGINE"
+
 # Users run the packages' Node.js. A code cache fits only the Node that has made it.
 usual_node="$(command -v node)"
 PATH="$(bash scripts/setup/fetch-node.sh):$PATH"
