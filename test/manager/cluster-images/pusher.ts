@@ -2,7 +2,8 @@
 import { createHash } from "node:crypto";
 import { Readable, type Writable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import { gunzipSync, gzipSync } from "node:zlib";
+import { promisify } from "node:util";
+import { gunzipSync, gzip } from "node:zlib";
 import type { Client } from "@grpc/grpc-js";
 import {
   type Blob,
@@ -69,9 +70,10 @@ export class Pusher {
   async upload(blob: Blob, content: Buffer, isComplete = true): Promise<void> {
     const { path, requestSerialize, responseDeserialize } = ClusterImagesService.upload;
     const call = this.client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
-    function* parts() {
+    async function* parts() {
       yield BlobPart.create({ blob });
-      const compressed = gzipSync(content, { level: 0 });
+      // The manager disconnects a process that is too busy to answer its pings.
+      const compressed = await promisify(gzip)(content, { level: 0 });
       for (let at = 0; at < compressed.length; at += PART_BYTES) {
         yield BlobPart.create({ data: compressed.subarray(at, at + PART_BYTES) });
       }
