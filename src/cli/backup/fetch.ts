@@ -1,10 +1,11 @@
 /** Implements `tsctl backup fetch`, which copies a file or a folder from a backup to this machine. */
-import { lstat, mkdtemp, rename, rm, stat } from "node:fs/promises";
+import { lstat, rename, stat } from "node:fs/promises";
 import { dirname, join, posix, resolve } from "node:path";
 import { getSystemErrorMap } from "node:util";
 import type { BackupContent, ReadBackupRequest } from "../../api/generated/tswarm/v1/backup_files.js";
 import { timestampMs, utcText } from "../../api/time.js";
 import { unpack } from "../../client/backups/unpack.js";
+import { temporaryFolder } from "../../client/temporary-folder.js";
 import { progressText } from "../backup-target/run-display.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
@@ -58,15 +59,15 @@ async function fetchToPath(invocation: Invocation, request: ReadBackupRequest, d
   const { entry, sizeBytes, specialCount } = content;
   const checkAgain = () => checkFree(destination, flags.force === true, entry!.type === "dir");
   await checkAgain();
-  const scratch = await mkdtemp(join(dirname(destination), ".tsctl-partial-"));
+  const scratch = temporaryFolder(join(dirname(destination), ".tsctl-partial-"));
   const endListening = terminal.onInterrupt(() => interrupt.abort());
   try {
-    const partial = join(scratch, "partial");
+    const partial = join(scratch.path, "partial");
     await unpack(partial, content, dataOf(invocation, backup, content, flags.quiet !== true));
     await checkAgain();
     await rename(partial, destination);
   } finally {
-    await rm(scratch, { recursive: true, force: true });
+    scratch.remove();
     endListening();
   }
   if (specialCount > 0) printWarnings(terminal, [`devices and named pipes were left out: ${specialCount}`]);

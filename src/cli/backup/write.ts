@@ -1,8 +1,9 @@
 /** Implements `tsctl backup FILE`, which saves everything that a manager needs to restore its cluster, while the manager runs. */
-import { lstat, mkdtemp, rename, rm, stat } from "node:fs/promises";
+import { lstat, rename, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { LocalManagerService } from "../../api/generated/tswarm/v1/manager.js";
 import { imagesNotBackedUp } from "../../client/image/kept-images.js";
+import { type TemporaryFolder, temporaryFolder } from "../../client/temporary-folder.js";
 import { capital } from "../../model/text/format.js";
 import { syncFolder } from "../../security/at-rest/durable-folder.js";
 import { formatUnlockKey, makeKek } from "../../security/at-rest/unlock-key.js";
@@ -31,13 +32,17 @@ const writeBackup: Action = async (invocation) => {
   if (keyFile !== undefined) printWarnings(terminal, exposedKeyWarnings(resolve(keyFile), terminal.env));
   await checkReplaceable(target, keyFile);
   const connection = await invocation.connect();
-  const scratch = await folderBeside(target);
+  const scratch = makeFolder(join(dirname(target), `.${basename(target)}-`), target);
+  let check: TemporaryFolder | undefined;
   try {
-    const archive = join(scratch, "backup");
+    check = makeFolder(join(stateDir, "backup-check-"), "the backup");
+    const archive = join(scratch.path, "backup");
     const takeSnapshot = () => connection.call(LocalManagerService.takeSnapshot, {}, settings.longTimeoutMs);
-    await writeStateArchive({ stateDir, archive, key, checkFolder: stateDir, takeSnapshot }).catch((error: unknown) => {
-      throw error instanceof StateArchiveError ? new CommandError(error.message) : error;
-    });
+    await writeStateArchive({ stateDir, archive, key, checkFolder: check.path, takeSnapshot }).catch(
+      (error: unknown) => {
+        throw error instanceof StateArchiveError ? new CommandError(error.message) : error;
+      },
+    );
     const { size } = await lstat(archive);
     await rename(archive, target);
     await syncFolder(dirname(target)).catch((error: NodeJS.ErrnoException) => {
@@ -55,7 +60,8 @@ const writeBackup: Action = async (invocation) => {
     if (lacking && settings.format === "json") printWarnings(terminal, [lacking]);
     else if (lacking) terminal.write(`\n${capital(lacking)}.\n`);
   } finally {
-    await rm(scratch, { recursive: true, force: true });
+    check?.remove();
+    scratch.remove();
   }
 };
 
@@ -106,11 +112,11 @@ async function checkReplaceable(target: string, keyFile: string | undefined): Pr
     throw new CommandError(`${target} is the key file: write the backup to another file`);
 }
 
-/** Makes a temporary folder beside the target. @throws CommandError */
-async function folderBeside(target: string): Promise<string> {
+/** @param what is named in the error @throws CommandError */
+function makeFolder(prefix: string, what: string): TemporaryFolder {
   try {
-    return await mkdtemp(join(dirname(target), `.${basename(target)}-`));
+    return temporaryFolder(prefix);
   } catch (error) {
-    throw new CommandError(`cannot write ${target}: ${(error as Error).message}`);
+    throw new CommandError(`cannot write ${what}: ${(error as Error).message}`);
   }
 }

@@ -1,9 +1,11 @@
 /** Writes the files of a task to this machine. The task has chosen the names, links and modes, so none of them is trusted. */
+import { rmSync } from "node:fs";
 import { link, lstat, lutimes, mkdir, rename, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { TAR_TYPE } from "../../tar/format.js";
 import { readTarStream, type TarEntry } from "../../tar/read.js";
 import { ClientError } from "../failure.js";
+import { atEnd } from "../ssh/at-end.js";
 import type { CopyPlan } from "./plan.js";
 
 /** No setuid, setgid or sticky bit. The umask applies too. */
@@ -31,6 +33,23 @@ export async function extract(
   isFolder: boolean,
   data: AsyncIterable<Uint8Array>,
 ): Promise<readonly string[]> {
+  let partial: Buffer | undefined;
+  const partialBeside = (path: Buffer): Buffer => {
+    const folder = path.subarray(0, path.lastIndexOf("/") + 1);
+    partial = Buffer.concat([folder, Buffer.from(`.tsctl-cp-${crypto.randomUUID()}`)]);
+    return partial;
+  };
+  const withdraw = atEnd(() => partial && rmSync(partial, { force: true }));
+  return writeEntries(plan, isFolder, data, partialBeside).finally(withdraw);
+}
+
+/** @param partialBeside returns the path that a file has until it is complete */
+async function writeEntries(
+  plan: CopyPlan,
+  isFolder: boolean,
+  data: AsyncIterable<Uint8Array>,
+  partialBeside: (path: Buffer) => Buffer,
+): Promise<readonly string[]> {
   const open: OpenFolder[] = [];
   const files = new Map<string, Buffer>();
   const skipped: string[] = [];
@@ -53,7 +72,7 @@ export async function extract(
       await makeFolder(path, entry.mode);
       open.push({ name, path, modifiedSeconds: entry.modifiedSeconds });
     } else if ([FILE, HARD_LINK, SYMBOLIC_LINK].some((type) => type === entry.type)) {
-      await replace(path, entry, files);
+      await replace(path, partialBeside(path), entry, files);
       files.set(name, path);
     } else skipped.push(Buffer.from(name, "latin1").toString());
   }
@@ -70,11 +89,12 @@ async function makeFolder(path: Buffer, mode: number): Promise<void> {
 }
 
 /** @param files the paths of the earlier entries, by their names */
-async function replace(path: Buffer, entry: TarEntry, files: ReadonlyMap<string, Buffer>): Promise<void> {
-  const partial = Buffer.concat([
-    path.subarray(0, path.lastIndexOf("/") + 1),
-    Buffer.from(`.tsctl-cp-${crypto.randomUUID()}`),
-  ]);
+async function replace(
+  path: Buffer,
+  partial: Buffer,
+  entry: TarEntry,
+  files: ReadonlyMap<string, Buffer>,
+): Promise<void> {
   try {
     if (entry.type === FILE) await writeFile(partial, entry.content, { flag: "wx", mode: entry.mode & PERMISSIONS });
     else if (entry.type === SYMBOLIC_LINK) await symlink(Buffer.from(entry.linkTarget, "latin1"), partial);

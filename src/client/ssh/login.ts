@@ -1,10 +1,9 @@
 /** Runs scripts on a host over one login, so that ssh and sudo ask the user at most once. */
-import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { humanDuration } from "../../api/time.js";
-import { atEnd } from "./at-end.js";
+import { temporaryFolder } from "../temporary-folder.js";
 import { lastLine, SshError } from "./failure.js";
 import type { SshHost } from "./host.js";
 import { type RemoteScript, SSH_FAILED, type StartOptions, startScript } from "./start.js";
@@ -45,15 +44,12 @@ const MAX_FOLDER_BYTES = 60;
 export async function logIn(host: SshHost, options: LoginOptions = {}): Promise<SshLogin> {
   // ssh expands some characters in the path.
   const isUsable = /^[\w./-]+$/.test(tmpdir()) && tmpdir().length <= MAX_FOLDER_BYTES;
-  const folder = mkdtempSync(join(isUsable ? tmpdir() : "/tmp", "tsctl-"));
-  const remove = () => rmSync(folder, { recursive: true, force: true });
-  const withdraw = atEnd(remove);
-  const shared = (master: string) => ["-S", join(folder, "ssh"), "-o", `ControlMaster=${master}`];
+  const folder = temporaryFolder(join(isUsable ? tmpdir() : "/tmp", "tsctl-"));
+  const shared = (master: string) => ["-S", join(folder.path, "ssh"), "-o", `ControlMaster=${master}`];
   // This ssh ends with its input, and so also when this process is killed. Should it end early, each script logs in by itself.
   const sshOptions = [...shared("yes"), "-o", "ControlPersist=no"];
   const master = await startScript(host, "read -r _", { ...options, sshOptions }).catch((error: unknown) => {
-    withdraw();
-    remove();
+    folder.remove();
     throw error;
   });
   master.stdout.resume();
@@ -76,8 +72,7 @@ export async function logIn(host: SshHost, options: LoginOptions = {}): Promise<
     async close() {
       master.stop();
       await master.ended;
-      withdraw();
-      remove();
+      folder.remove();
     },
   };
 }
