@@ -3,6 +3,7 @@
 import { type ServiceError, status } from "@grpc/grpc-js";
 import type { Cluster } from "../fabric/cluster.js";
 import { createService } from "../fabric/control-client.js";
+import { showsNoDrift } from "../fabric/drift.js";
 import { sharesOf, shareTable } from "./answers.js";
 import { RequestStream } from "./request-stream.js";
 import { CLIENTS, type Shop, tsctl } from "./shop.js";
@@ -79,9 +80,7 @@ async function comeBack({ cluster, stage }: Shop, name: string, asked: string): 
   await cluster.startDaemon(name);
   await cluster.until(`${name} knows what was created meanwhile`, () => knows(cluster, name, ADDED));
   await cluster.until("all nodes are ready and manage", () => areWell(cluster, asked));
-  await cluster.until("no node has drifted", () =>
-    /no drift/i.test(cluster.control(["net", "inspect", "shop"], asked)),
-  );
+  await cluster.until("no node has drifted", () => showsNoDrift(cluster.control(["net", "inspect", "shop"], asked)));
   const tookMs = Date.now() - started;
   stage.check(`${name} manages again ${(tookMs / 1000).toFixed(1)} s after its start, and knows what it missed`, true);
   cluster.control(["service", "rm", ADDED], name);

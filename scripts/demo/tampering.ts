@@ -1,5 +1,5 @@
 /** The step of the demo in which kernel state is changed by hand, and repaired. */
-import { showsDrift } from "../fabric/drift.js";
+import { showsDrift, showsNoDrift } from "../fabric/drift.js";
 import { runningTasks, type Shop, tsctl } from "./shop.js";
 import { namespacesOfNetwork, sandboxOfTask } from "./task-process.js";
 
@@ -22,7 +22,11 @@ export async function tamper(shop: Shop): Promise<void> {
   ];
   let text = "";
   for (let attempt = 1; attempt <= ATTEMPTS && !showsDrift(text); attempt++) {
-    if (attempt > 1) stage.say("  healed before tsctl had asked: once more");
+    if (attempt > 1) {
+      // A node that has not answered in time may still lack its link.
+      await cluster.until("everything is healed", () => isWhole(shop));
+      stage.say("  healed before tsctl had seen it: once more");
+    }
     for (const command of damage) {
       cluster.run(cart!.node, command);
       stage.command(cart!.node, command, "");
@@ -36,5 +40,5 @@ export async function tamper(shop: Shop): Promise<void> {
 }
 
 function isWhole({ cluster }: Shop): boolean {
-  return /no drift/i.test(cluster.control(["net", "inspect", "shop"]));
+  return showsNoDrift(cluster.control(["net", "inspect", "shop"]));
 }

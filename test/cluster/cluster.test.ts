@@ -9,7 +9,7 @@ import test from "ava";
 import { type RequestResult, readAnswers } from "../../scripts/demo/answers.js";
 import { namespacesOfNetwork, sandboxOfTask, taskProcess } from "../../scripts/demo/task-process.js";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
-import { showsDrift } from "../../scripts/fabric/drift.js";
+import { showsDrift, showsNoDrift } from "../../scripts/fabric/drift.js";
 import { passed } from "../../scripts/fabric/poll.js";
 import { failingConnections } from "./failing-connections.js";
 import { sharedCluster } from "./shared-cluster.js";
@@ -171,11 +171,7 @@ async function tamper(t: ExecutionContext, cluster: Cluster): Promise<void> {
     execFileSync("ip", ["-n", namespacesOfNetwork(network!.id)[0]!, "link", "set", "vxlan0", "down"]);
     return showsDrift(cluster.control(["net", "inspect", "shop"]));
   });
-  await cluster.until(
-    "the kernel is healed",
-    () => /no drift/i.test(cluster.control(["net", "inspect", "shop"])),
-    15_000,
-  );
+  await cluster.until("the kernel is healed", () => showsNoDrift(cluster.control(["net", "inspect", "shop"])), 15_000);
   t.deepEqual(
     request(cluster, "host1", 8080, 10).filter((result) => result.error !== undefined),
     [],
@@ -196,7 +192,7 @@ async function restartAgents(t: ExecutionContext, cluster: Cluster): Promise<voi
         }[];
         return (
           nodes.find((node) => node.hostname === name)?.status.toLowerCase() === "ready" &&
-          /no drift/i.test(cluster.control(["net", "inspect", "web"]))
+          showsNoDrift(cluster.control(["net", "inspect", "web"]))
         );
       });
     }
