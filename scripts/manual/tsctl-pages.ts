@@ -18,7 +18,7 @@ const EXIT_STATUS = {
   1: "Failure: the cluster rejected the request, an object does not exist, or tswarmd is unreachable",
   2: "Usage error; nothing was changed",
   3: "With --exit-code: net inspect found drift or got an incomplete response, or stack diff found a difference",
-  130: "Ctrl-C stopped the waiting; the operation continues in the cluster",
+  130: "Ctrl-C ended the command; its message says whether the operation continues in the cluster",
 };
 
 const FILES = {

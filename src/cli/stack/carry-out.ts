@@ -102,7 +102,9 @@ export async function carryOut(
     const stopped = state === State.SUPERSEDED ? "" : await stoppedNote(connection, plan);
     if (failure || !interrupt.signal.aborted)
       throw new CommandError(`${reason && `${reason}; `}${endText(deployment, display)}${stopped}`);
-    display.conclude(`stopped waiting: changes made so far are kept, see "tsctl stack ps ${stack}"${stopped}`);
+    display.conclude(
+      `the deployment was interrupted; changes made so far are kept, see "tsctl stack ps ${stack}"${stopped}`,
+    );
     return ExitCode.interrupted;
   } finally {
     restore();

@@ -12,11 +12,12 @@ import {
 } from "../../api/generated/tswarm/v1/access.js";
 import { Gatherer } from "../../async/gather.js";
 import { abortable } from "../../async/timeout.js";
-import type { Connection, Exchange } from "../../client/connection.js";
+import { type Connection, type Exchange, hasStatus } from "../../client/connection.js";
 import { extract } from "../../client/copy/extract.js";
 import { isPacked, listEntries, pack } from "../../client/copy/pack.js";
 import { type CopyPlan, planCopy } from "../../client/copy/plan.js";
 import { taskName } from "../../client/objects.js";
+import { Status } from "../../client/rpc/status.js";
 import { progressText } from "../backup-target/run-display.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
@@ -87,6 +88,9 @@ const copyFiles: Action = async (invocation) => {
     if (interrupt.signal.aborted) throw new CommandError("interrupted: the copy is incomplete", ExitCode.interrupted);
     const { errno, path = to.path, syscall } = error as NodeJS.ErrnoException;
     if (syscall && errno) throw new CommandError(`${visible(path)}: ${getSystemErrorMap().get(errno)?.[1]}`);
+    if (hasStatus(error, Status.UNAVAILABLE)) {
+      throw new CommandError(`the copy of ${shown(from)} has not finished: ${error.message}`);
+    }
     throw explainOlder(error, "cp", taskName(task));
   } finally {
     restore();
