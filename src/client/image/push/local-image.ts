@@ -1,6 +1,6 @@
 /** An image in the user's Docker, which is exported when its content is needed. */
 import { randomUUID } from "node:crypto";
-import { unlinkSync } from "node:fs";
+import { constants, unlinkSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -20,6 +20,8 @@ export interface LocalOptions {
 
 /** Before Docker 28, neither the client nor the engine knows `docker save --platform`. */
 const NO_PLATFORM_FLAG = /unknown flag|requires API version/;
+/** Linux's flag for a file that never has a name. Node.js has no constant for it. */
+const O_TMPFILE = 0o20000000 | constants.O_DIRECTORY;
 
 /** Its methods throw ClientError. */
 export class LocalImage {
@@ -141,6 +143,11 @@ function exportFailure(failures: readonly string[], platform: string): string {
 }
 
 async function openUnnamed(folder: string): Promise<FileHandle> {
+  if (process.platform === "linux") {
+    // Not every file system supports it.
+    const file = await open(folder, O_TMPFILE | constants.O_RDWR, 0o600).catch(() => undefined);
+    if (file) return file;
+  }
   const path = join(folder, `tsctl-${randomUUID()}.tar`);
   const file = await open(path, "wx+", 0o600);
   unlinkSync(path);
