@@ -33,7 +33,9 @@ const PLAYS: Readonly<Record<Kind, Play>> = {
     const fromMs = Date.now();
     const outcome = await life.type(deployShop("broken")).then(() => "it has succeeded", String);
     if (!/exit status 1\n.*roll(ed )?back/s.test(outcome)) throw new Error(`no rollback: ${outcome}`);
-    life.faults.push({ what: "a broken version", subjects: ["shop_web"], fromMs, toMs: Date.now(), isLasting: false });
+    // Only the service is rolled back, so the stack keeps a part of the release.
+    const subjects = ["shop_web", "shop"];
+    life.faults.push({ what: "a broken version", subjects, fromMs, toMs: Date.now(), isLasting: false });
   },
 
   async "crashing service"(life) {
