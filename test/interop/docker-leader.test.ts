@@ -39,6 +39,8 @@ interface Scene {
   readonly mixed: MixedManagers;
 }
 
+type OwnObjects = Readonly<Record<string, unknown>> & { readonly pins: readonly VolumePin[] };
+
 test("dockerd joins after a compaction, leads, and hands back everything that only tswarm knows", (t) =>
   withHosts(t, "il", { hosts: ["t1", "t2", "d"] }, async (cluster, swarm) => {
     const mixed = new MixedManagers(cluster, swarm);
@@ -71,7 +73,12 @@ test("dockerd joins after a compaction, leads, and hands back everything that on
     t.deepEqual(await ownObjects(scene, "t2"), before);
     await mixed.until("t2", ["debug", "transfer", "t2"]);
     await mixed.untilStatuses(["t1", "t2", "d"], { d: "Reachable", t1: "Reachable", t2: "Leader" });
-    t.deepEqual(await ownObjects(scene, "t2"), before);
+    // t2 is a manager now, so tswarm's leader records which directories its volumes are.
+    await cluster.until("the volumes are identified", async () =>
+      (await pinsOf(cluster, "t2")).every((pin) => pin.copyId),
+    );
+    const after = await ownObjects(scene, "t2");
+    t.deepEqual({ ...after, pins: after.pins.map((pin) => ({ ...pin, copyId: undefined })) }, before);
 
     await loseDockerLeader(scene);
   }));
@@ -100,7 +107,7 @@ async function createPinned({ cluster, mixed }: Scene, service: string, volume: 
 }
 
 /** Describes what Docker does not understand, and the task that must outlive both changes of the leader. */
-async function ownObjects({ cluster, mixed }: Scene, host: string): Promise<object> {
+async function ownObjects({ cluster, mixed }: Scene, host: string): Promise<OwnObjects> {
   return {
     pins: await pinsOf(cluster, host),
     certificates: await mixed.run(host, "cluster", "client-certificate", "--quiet"),
