@@ -26,7 +26,7 @@ const RELEASES = [
   ["0.2.0", "87e7ad40"],
   ["0.3.0", "2b5ef5b7"],
   ["0.4.0", "9a3bfbf0"],
-  ["0.5.0", "7f4d5032"],
+  ["0.5.0", "088627d5"],
 ] as const;
 
 const git = (...args: readonly string[]) => spawnSync("git", ["-C", PROJECT, ...args], { encoding: "utf8" });
