@@ -7,9 +7,10 @@ import { isDeepStrictEqual } from "node:util";
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Config } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { ConfigSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import type { Connection } from "../../client/connection.js";
+import { type Connection, RpcError } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { listConfigs } from "../../client/objects.js";
+import { retryOnConflict } from "../../client/retry-on-conflict.js";
 import { jsonOf } from "../../model/text/decode.js";
 import { withSubject } from "../deploy/refusal.js";
 
@@ -43,8 +44,9 @@ export interface Memory {
 
 const LABEL = "com.tswarm.project-paths";
 const NOTHING: Memory = { paths: [] };
+const NO_PATHS = JSON.stringify(NOTHING);
 const EXPLANATION =
-  'The label of this config tells "tsctl up" where the data of a project is. Keep it with the data.\n';
+  'The labels of this config tell "tsctl up" where the data of a project is. Keep it with the data.\n';
 
 function configName(stack: string): string {
   return `${stack.length > 50 ? createHash("sha256").update(stack).digest("hex").slice(0, 50) : stack}.project-paths`;
@@ -63,6 +65,48 @@ export function memoryIn(config: Config | undefined): Memory {
   throw new ClientError(`config ${name} does not say where the project's data is: restore its label, or remove it`);
 }
 
+/** Returns the text of a further label, which {@link writeLabel} has stored. */
+export function labelIn(config: Config | undefined, label: string): string | undefined {
+  return config?.spec?.annotations?.labels[label];
+}
+
+/**
+ * Changes one label, and keeps the others. Creates the config if it is missing.
+ * @param change gets the present text, and again after a concurrent write. Undefined means no label
+ * @throws ClientError
+ */
+export async function writeLabel(
+  connection: Connection,
+  stack: string,
+  label: string,
+  change: (text: string | undefined) => string | undefined,
+): Promise<void> {
+  const name = configName(stack);
+  const write = async (config: Config | undefined): Promise<unknown> => {
+    const text = change(labelIn(config, label));
+    if (text === labelIn(config, label)) return;
+    // The tsctl of 0.5.0 refuses a config without paths.
+    const labels: Record<string, string> = { ...(config?.spec?.annotations?.labels ?? { [LABEL]: NO_PATHS }) };
+    if (text === undefined) delete labels[label];
+    else labels[label] = text;
+    const data = config?.spec?.data ?? Buffer.from(EXPLANATION);
+    const spec = ConfigSpec.fromPartial({ annotations: { name, labels }, data });
+    if (config) {
+      const update = { configId: config.id, configVersion: config.meta?.version, spec };
+      return withSubject(`config ${name}`, connection.call(ControlService.updateConfig, update));
+    }
+    return withSubject(`config ${name}`, connection.call(ControlService.createConfig, { spec })).catch(
+      async (error: unknown) => {
+        const other = error instanceof RpcError && (await findMemory(connection, stack));
+        if (!other) throw error;
+        return write(other);
+      },
+    );
+  };
+  const reread = () => findMemory(connection, stack);
+  await retryOnConflict(`config ${name}`, await reread(), { write, reread });
+}
+
 /** Fails if another deployment has decided something since `before` was read. @throws ClientError */
 export async function writeMemory(
   connection: Connection,
@@ -70,13 +114,10 @@ export async function writeMemory(
   before: Config | undefined,
   memory: Memory,
 ): Promise<void> {
-  const text = JSON.stringify(memory);
-  if (isDeepStrictEqual(JSON.parse(text), memoryIn(before))) return;
-  const name = configName(stack);
-  const data = before?.spec?.data ?? Buffer.from(EXPLANATION);
-  const spec = ConfigSpec.fromPartial({ annotations: { name, labels: { [LABEL]: text } }, data });
-  const written: Promise<unknown> = before
-    ? connection.call(ControlService.updateConfig, { configId: before.id, configVersion: before.meta?.version, spec })
-    : connection.call(ControlService.createConfig, { spec });
-  await withSubject(`config ${name}`, written);
+  const wanted = JSON.stringify(memory);
+  if (isDeepStrictEqual(JSON.parse(wanted), memoryIn(before))) return;
+  await writeLabel(connection, stack, LABEL, (text = NO_PATHS) => {
+    if (text === wanted || text === (labelIn(before, LABEL) ?? NO_PATHS)) return wanted;
+    throw new ClientError(`another deployment has changed the paths of ${stack} meanwhile: run the command again`);
+  });
 }
