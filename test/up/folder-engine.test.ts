@@ -1,5 +1,5 @@
 /** Tests a project's folder through `tsctl up`, as its containers see it. */
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import test from "ava";
 import { makeImage } from "../../scripts/fabric/image.js";
@@ -53,5 +53,64 @@ test.serial("a project's files reach its containers, and what they write outlast
 
     write({ "b/app.conf": "e" });
     t.regex(await up(1, "b"), /have\s+changed\s+\.\/app\.conf/);
+    t.regex(await up(0, "b", "--follow", "app.conf"), /former content is in \.tswarm-replaced\/\S+ of volume shop_dir/);
+    t.is(await inside("web", "cat /app.conf"), "e");
+  });
+});
+
+const application = (command: string): string => `
+services:
+  app:
+    image: "127.0.0.1:1/folder:1"
+    command: sh -c "cp /app.conf /tmp/read; ${command}"
+    stop_signal: SIGKILL
+    restart: always
+    volumes: ["./db.json:/db.json", "./app.conf:/app.conf"]
+`;
+
+test.serial("no deployment and no rollback writes to a file in place, unless --follow names it", async (t) => {
+  await withCluster(t, async (cluster) => {
+    await cluster.engines.load(makeImage({ tags: ["127.0.0.1:1/folder:1"] }));
+    const top = temporaryDirectory(t);
+    const write = (name: string, text: string) => writeFileSync(join(top, name), text);
+    const tsctl = async (status: number, ...args: string[]) => {
+      const outcome = await execute(["-s", cluster.socket, ...args]);
+      t.is(outcome.status, status, outcome.stderr);
+      t.log(args.join(" "), "\n", outcome.stdout + outcome.stderr);
+      return outcome.stdout + outcome.stderr;
+    };
+    const up = (status: number, checkout: string, ...flags: string[]) =>
+      tsctl(status, "up", "-p", "users", "-f", join(top, checkout, "compose.yaml"), ...flags);
+    const inside = (script: string) => tsctl(0, "exec", "users_app", "sh", "-c", script);
+    for (const checkout of ["node", "laptop"]) {
+      mkdirSync(join(top, checkout));
+      write(`${checkout}/compose.yaml`, application("exec sleep 1000000"));
+      write(`${checkout}/db.json`, "ann");
+      write(`${checkout}/app.conf`, "one");
+    }
+    await up(0, "node");
+    await inside("printf ,bob >>/db.json");
+    t.regex(await up(0, "laptop", "--strict"), /nothing to change/);
+
+    write("node/compose.yaml", application("exit 1"));
+    await up(1, "node", "--rollback-on-failure");
+    write("node/compose.yaml", application("exec sleep 1000000"));
+    write("node/app.conf", "two");
+    t.regex(await up(0, "node"), /\.\/app\.conf +has changed/);
+    t.is(await inside("cat /db.json /tmp/read"), "ann,bobtwo");
+    await tsctl(0, "stack", "rollback", "--yes", "users");
+    await tsctl(0, "service", "rollback", "users_app");
+    t.is(await inside("cat /db.json /tmp/read"), "ann,bobtwo");
+    t.deepEqual(readdirSync(join(top, "node")), ["app.conf", "compose.yaml", "db.json"]);
+
+    // More than fits into one message.
+    write("laptop/app.conf", "3".repeat(5_000_000));
+    t.regex(await up(1, "laptop", "--strict"), /another\s+version\s+of\s+\.\/db\.json/);
+    await up(0, "laptop", "--keep", "db.json", "--follow", "app.conf", "--dry-run");
+    t.is(readFileSync(join(top, "node/app.conf"), "utf8"), "two");
+    const replaced = await up(0, "laptop", "--strict", "--keep", "db.json", "--follow", "app.conf");
+    t.is(readFileSync(join(/former content is in (\S+)/.exec(replaced)![1]!, "app.conf"), "utf8"), "two");
+    t.is(await inside("printf ,cy >>/db.json; cat /db.json; wc -c </tmp/read"), "ann,bob,cy5000000\n");
+    for (const checkout of ["node", "laptop"]) t.regex(await up(0, checkout, "--strict"), /nothing to change/);
   });
 });

@@ -2,6 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, readFileSync, rmSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import test, { type ExecutionContext } from "ava";
 import { VolumeListResponse } from "../../src/api/generated/tswarm/v1/volumes.js";
 import { mountAt, partsOf, projectFilesProblem, projectMounts } from "../../src/model/stacks/project-files.js";
@@ -13,6 +14,7 @@ import { loadStack } from "../../src/stacks/compose/load.js";
 import { obsoleteObjects } from "../../src/stacks/deploy/clean-up.js";
 import { nameOf } from "../../src/stacks/deploy/live-stack.js";
 import { openCheckout } from "../../src/stacks/project/checkout.js";
+import { withComparisons } from "../../src/stacks/project/conflicts.js";
 import type { Facts, PathState } from "../../src/stacks/project/facts.js";
 import type { Decision } from "../../src/stacks/project/memory.js";
 import { pathOfName } from "../../src/stacks/project/names.js";
@@ -28,6 +30,8 @@ interface Given extends Partial<Facts> {
   /** Further keys of services. */
   readonly keys?: Readonly<Record<string, object>>;
   readonly says?: Readonly<Record<string, Decision>>;
+  readonly keeps?: readonly string[];
+  readonly ownNodeId?: string;
 }
 
 /** @param files git tracks those that begin with "+"; without any, there is no repository */
@@ -45,7 +49,8 @@ function checkoutWith(t: ExecutionContext, ...files: readonly string[]): string 
   return directory;
 }
 
-function plan(directory: string, mounts: Mounts, { says = {}, keys = {}, ...known }: Given = {}): FolderPlan {
+function plan(directory: string, mounts: Mounts, given: Given = {}): FolderPlan {
+  const { says = {}, keys = {}, keeps = [], ownNodeId, ...known } = given;
   const services = Object.fromEntries(
     Object.entries(mounts).map(([name, volumes]) => [name, { image: "a", volumes, ...keys[name] }]),
   );
@@ -61,7 +66,14 @@ function plan(directory: string, mounts: Mounts, { says = {}, keys = {}, ...know
   const decisions = new Map(Object.entries(says).map(([name, one]) => [pathOfName(name, checkout), one]));
   return planFolder(
     { ...stack, obstacles },
-    { checkout, uses, decisions, facts: { ...empty, mounted: new Set(), ...known } },
+    {
+      checkout,
+      uses,
+      decisions,
+      keeps: keeps.map((name) => pathOfName(name, checkout)),
+      ownNodeId,
+      facts: { ...empty, mounted: new Set(), ...known },
+    },
   );
 }
 
@@ -297,6 +309,84 @@ test("data on a node is used in place, also from another checkout after the stac
   t.deepEqual(outcome(plan(checkoutWith(t, "+conf/f", "data/own"), mounts, removed(first))), expected);
   t.regex(outcome(plan(directory, DATA, { origins, ...onNodes(undefined) })).join(), /host1, which does not answer/);
 });
+
+const APPLICATION: Mounts = { a: ["./db.json:/db.json", "./data:/d"], b: [] };
+
+/** Deploys {@link APPLICATION} on its node. */
+function onItsNode(t: ExecutionContext, ...files: readonly string[]): { directory: string; first: FolderPlan } {
+  const directory = checkoutWith(t, ...files);
+  const states = { [join(directory, "db.json")]: "file", [join(directory, "data")]: "data" } as const;
+  const origins = new Map(Object.keys(states).map((source) => [source, { nodeId: "n1", source, isUsed: true }]));
+  return { directory, first: plan(directory, APPLICATION, { origins, ownNodeId: "n1", ...onNodes(states) }) };
+}
+
+function comparedIn({ followed }: FolderPlan): string[] {
+  return followed.flatMap(({ use, files }) =>
+    files.flatMap(({ kind, path }) => (kind === "folder" ? [] : join(use.name, path))),
+  );
+}
+
+test("files in place are compared, and are in no release", (t) => {
+  const { directory, first } = onItsNode(t, "db.json", ...MIXED);
+  t.deepEqual(first.stack.secrets, []);
+  t.deepEqual(outcome(first), [`a:/d ${directory}/data pinned`, `a:/db.json ${directory}/db.json`, "node.id==n1"]);
+  t.deepEqual(comparedIn(first), ["db.json", "data/conf"]);
+  const next = (before: FolderPlan, given: Given = {}) =>
+    plan(directory, APPLICATION, { ...running(before), ...given });
+  const kept = next(first, { keeps: ["db.json", "data/conf"] });
+  t.deepEqual(comparedIn(next(kept)), []);
+  t.deepEqual(comparedIn(next(kept, { says: { "db.json": "follow", "data/db": "follow" } })), ["db.json", "data/db"]);
+  t.deepEqual(comparedIn(next(kept, { says: { ".": "follow" } })), []);
+  t.deepEqual(outcome(next(first, { keeps: ["dta"] })), ["--keep ./dta: it is not used in place on a node"]);
+  truncateSync(join(directory, "db.json"), MAX_PROJECT_BYTES + 1);
+  t.regex(next(first).lines.join(), /db\.json on node host1, not compared: too large/);
+  t.regex(outcome(next(first, { says: { "db.json": "follow" } })).join(), /^--follow \.\/db\.json: it cannot be sent/);
+});
+
+test("a file that 0.5.0 did not follow belongs to the application", (t) => {
+  const { directory, first } = onItsNode(t, "db.json", ...MIXED);
+  const next = plan(directory, APPLICATION, { ...running(first), memory: { paths: first.memory.paths } });
+  t.deepEqual(next.memory.kept, ["./db.json"]);
+  t.deepEqual(next.stack.services, first.stack.services);
+});
+
+type Difference = readonly [title: string, Given, answer: object, expected: RegExp];
+const DIFFERENCES: readonly Difference[] = [
+  ["nothing", {}, {}, /^$/],
+  ["an edit in place", { ownNodeId: "n1" }, { edited: ["conf"] }, /^restarts a$/],
+  ["a write during the comparison", { ownNodeId: "n1" }, { conflicts: ["conf"] }, /^restarts a$/],
+  [
+    "another version",
+    {},
+    { conflicts: ["conf"] },
+    /^refuses .* --keep \.\/data\/conf .* --follow \.\/data\/conf .* a copy$/,
+  ],
+  ["another version, with --follow of its folder", { says: { data: "follow" } }, { conflicts: ["conf"] }, /^refuses/],
+  ["--follow", { says: { "data/conf": "follow" } }, { conflicts: ["conf"] }, /^replaces conf,restarts a$/],
+  ["a removal elsewhere", {}, { removed: ["old"] }, /^warns \.\/data\/old left the project, and stays on node host1/],
+  ["a file that git no longer tracks", {}, { removed: ["db"] }, /^$/],
+  ["a silent node", {}, { problem: "down" }, /^warns \.\/data was not compared .*: down$/],
+  ["--follow to a silent node", { says: { "data/conf": "follow" } }, { problem: "down" }, /^refuses/],
+];
+for (const [title, given, answer, expected] of DIFFERENCES) {
+  test(`a difference in place: ${title}`, (t) => {
+    const { directory, first } = onItsNode(t, "db.json", ...MIXED);
+    const next = plan(directory, APPLICATION, { ...running(first), ...given });
+    const followed = next.followed.find(({ use }) => use.name === "./data")!;
+    const done = withComparisons(next, [{ followed, edited: [], conflicts: [], removed: [], ...answer }]);
+    const changed = done.stack.services.filter((one, at) => !isDeepStrictEqual(one, first.stack.services[at]));
+    const effects = [
+      ...done.stack.obstacles!.map((text) => `refuses ${text}`),
+      ...done.stack.warnings.map((text) => `warns ${text}`),
+      ...done.updates.flatMap(({ replaced }) => replaced.map((path) => `replaces ${path}`)),
+      ...changed.map(({ name }) => `restarts ${name}`),
+    ];
+    t.regex(effects.join(), expected);
+    // The node has recorded the edit, and the deployment has ended before it wrote a service.
+    const again = plan(directory, APPLICATION, { ...running(first), memory: done.memory });
+    t.deepEqual(withComparisons(again, []).stack.services, done.stack.services);
+  });
+}
 
 const ON_SHARE = directoryVolumeName("/mnt/nfs/x");
 const IN_PLACE = ["a:/x /mnt/nfs/x", "node.id==n1"];

@@ -5,6 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import test, { type ExecutionContext } from "ava";
+import { compareFiles, recordFiles } from "../../src/agent/project-files/in-place.js";
+import { replaceFiles } from "../../src/agent/project-files/replace.js";
 import { SafeFolder } from "../../src/agent/project-files/safe-folder.js";
 import { checkFiles, type Delivery, deliverFiles } from "../../src/agent/project-files/volume-files.js";
 import { attempt } from "../../src/async/attempt.js";
@@ -29,7 +31,8 @@ function newVolume(t: ExecutionContext) {
     folder,
     sh,
     deliver: (tree: Tree, more?: Partial<Delivery>) => deliverFiles(folder, deliveryOf(tree, more)),
-    content: (): string => sh("grep -r --exclude=.tswarm-files '' | sort | xargs"),
+    content: (): string => sh("grep -r --exclude=.tswarm-files --exclude-dir=.tswarm-replaced '' | sort | xargs"),
+    copies: (): string => sh("cd .tswarm-replaced; grep -r '' */ | cut -d/ -f2- | sort | xargs"),
   };
 }
 
@@ -119,6 +122,94 @@ test("a restart of an old task keeps newer files, and a rollback or a restore do
     t.is(content(), "b:1 d/a:1");
   }
 });
+
+test("content that the project has taken from the application is never replaced or removed", (t) => {
+  const { sh, deliver, content } = newVolume(t);
+  deliver({ a: "1" });
+  sh("printf x | tee a b");
+  t.deepEqual(deliver({ a: "x", b: "x" }), []);
+  t.deepEqual(deliver({ a: "1" }), ["a"], "a rollback");
+  t.deepEqual(deliver({ a: "2", b: "2" }), ["a", "b"]);
+  t.is(content(), "a:x b:x");
+});
+
+test("a file that was replaced on request is kept, and follows again", (t) => {
+  const { folder, sh, deliver, content, copies } = newVolume(t);
+  deliver({ "d/a": "1" });
+  sh("printf x >d/a; chmod 600 d/a; ln d/a ../outside/mounted");
+  replaceFiles(folder, { subpath: "d", files: filesOf({ a: "2", b: "2" }), isInPlace: false });
+  sh("printf y >>../outside/mounted");
+  t.is(copies(), "d/a:xy", "with what a running task has written since");
+  t.is(sh("stat -c %a d/a .tswarm-replaced | xargs"), "600 700");
+  t.deepEqual(deliver({ "d/a": "3" }), []);
+  t.is(content(), "d/a:3");
+  t.is(copies(), "d/a:xy");
+});
+
+test("no copy leaves its volume through a link, and no file is replaced without one", (t) => {
+  const { folder, sh, content } = newVolume(t);
+  sh("printf x >a; ln -s ../outside .tswarm-replaced");
+  t.throws(() => replaceFiles(folder, { subpath: "", files: filesOf({ a: "2" }), isInPlace: true }));
+  t.is(content(), "a:x");
+  t.is(sh("ls -A ../outside"), "");
+});
+
+const AS_RELEASED = `sed -i -E 's/,"isOwn":(true|false)//g' .tswarm-files`;
+
+test("what a record of 0.5.0 lets the project replace or remove is kept once", (t) => {
+  const { sh, deliver, content, copies } = newVolume(t);
+  deliver({ a: "1", b: "1", c: "1" });
+  sh(AS_RELEASED);
+  for (const a of ["2", "3"]) t.deepEqual(deliver({ a, c: "1" }), []);
+  t.is(content(), "a:3 c:1");
+  t.is(copies(), "a:1 b:1");
+});
+
+test("no task writes to a path in place, whatever its archive has", (t) => {
+  const { sh, deliver } = newVolume(t);
+  deliver({ a: "1", b: "1", c: "1" });
+  sh(`${AS_RELEASED}; rm c`);
+  const state = (): string => sh("find . -printf '%p %i %m %T@\\n'");
+  const before = state();
+  t.deepEqual(deliver({ a: "2", d: "2" }, { isInPlace: true }), []);
+  t.deepEqual(deliver({ "": "2" }, { isInPlace: true, subpath: "c" }), []);
+  t.is(state(), before);
+});
+
+type Compared = readonly [title: string, deployed: Tree | undefined, live: Tree, checkout: Tree, expected: object];
+const COMPARED: readonly Compared[] = [
+  ["only the application has written", { a: "1" }, { a: "x" }, { a: "1" }, {}],
+  ["an edit in place", { a: "1", b: "1" }, { a: "2", c: "2" }, { a: "2", c: "2" }, { edited: ["a", "c", "b"] }],
+  ["an older copy", { a: "x" }, { a: "x" }, { a: "1" }, { conflicts: ["a"] }],
+  ["a new file", {}, {}, { "d/a": "1" }, { conflicts: ["d/a"] }],
+  ["a removal elsewhere", { a: "1" }, { a: "1" }, {}, { removed: ["a"] }],
+  ["nothing was deployed", undefined, { a: "1", b: "x" }, { a: "1", b: "1" }, { conflicts: ["b"] }],
+];
+for (const [title, deployed, live, checkout, expected] of COMPARED) {
+  for (const isReleased of [false, true]) {
+    test(`a path in place${isReleased ? " of 0.5.0" : ""}: ${title}`, (t) => {
+      const { folder, sh, deliver } = newVolume(t);
+      const records = join(folder.path, "../outside");
+      const request = (tree: Tree) => ({
+        stack: "shop",
+        volume: "dir",
+        subpath: "s",
+        files: filesOf(tree).map((file) => ({ path: file.path, digest: fileDigest(file) })),
+      });
+      if (deployed && isReleased) deliver(deployed, { subpath: "s" });
+      else if (deployed) recordFiles(records, request(deployed));
+      sh(
+        `rm -rf s; mkdir s; ${Object.entries(live)
+          .map(([path, text]) => `printf ${text} >s/${path};`)
+          .join("")}`,
+      );
+      const none = { edited: [], conflicts: [], removed: [] };
+      t.deepEqual(compareFiles(folder, records, request(checkout)), { ...none, ...expected });
+      recordFiles(records, request(checkout));
+      t.deepEqual(compareFiles(folder, records, request(checkout)), none);
+    });
+  }
+}
 
 test("a volume without files stays empty, and a copy is made once", (t) => {
   const { folder, sh, deliver, content } = newVolume(t);

@@ -3,12 +3,18 @@ import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, realpathSync, rmdirSync, statSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import * as libc from "../../../native-bindings/libc.js";
-import type { CheckFilesRequest, CheckFilesResponse } from "../../api/generated/tswarm/v1/volumes.js";
+import type {
+  CheckFilesRequest,
+  CheckFilesResponse,
+  CompareFilesResponse,
+} from "../../api/generated/tswarm/v1/volumes.js";
 import { attempt } from "../../async/attempt.js";
 import { unlessMissing } from "../../host/missing-file.js";
 import { checkLimits, type ProjectFile, unpackFiles } from "../../model/stacks/project-files-archive.js";
 import { isWithin } from "../../model/volumes/volume-directories.js";
 import type { RootIds } from "../engine/engine-types.js";
+import { compareFiles, type InPlaceRequest, recordFiles } from "./in-place.js";
+import { type Replacement, replaceFiles } from "./replace.js";
 import { SafeFolder } from "./safe-folder.js";
 import { DELIVERED, PREPARED, stagePath } from "./stage.js";
 import { checkFiles, type Delivery, deliverFiles } from "./volume-files.js";
@@ -32,7 +38,7 @@ export interface DeliveryJob {
   readonly others: readonly { readonly target: string; readonly source?: string; readonly isFile?: boolean }[];
 }
 
-export const JOBS = { prepare, deliver, release, check, makeDirectory };
+export const JOBS = { prepare, deliver, release, check, compare, record: recordFiles, replace, makeDirectory };
 
 /** Makes the stage. @param trees for each mount; one without a tree gets a placeholder */
 function prepare(taskId: string, trees: readonly Parts[], user: RootIds): void {
@@ -99,6 +105,16 @@ function check(path: string, request: CheckFilesRequest): CheckFilesResponse {
   return checkFiles(folder, request);
 }
 
+function compare(path: string, records: string, request: InPlaceRequest): CompareFilesResponse {
+  using folder = new SafeFolder(path);
+  return compareFiles(folder, records, request);
+}
+
+function replace(path: string, place: Omit<Replacement, "files">, parts: readonly Uint8Array[]): string {
+  using folder = new SafeFolder(path);
+  return replaceFiles(folder, { ...place, files: unpackFiles(parts) });
+}
+
 function makeDirectory(path: string): void {
   using root = new SafeFolder("/");
   root.ensure(relative("/", path), "folder");
@@ -115,7 +131,7 @@ function unpacked(job: VolumeJob): Delivery {
 function resolved(folder: SafeFolder, subpath: string): string {
   const real = attempt(() => realpathSync(join(folder.path, subpath)));
   if (real !== undefined && isWithin(real, folder.path)) return relative(folder.path, real);
-  throw new Error(`${subpath} leads out of its volume, or to nothing: remove the link in ${folder.path}`);
+  throw new Error(`${subpath} leads out of its volume, or is missing: repair it in ${folder.path}`);
 }
 
 /** EINVAL means that nothing is mounted there. */

@@ -2,7 +2,7 @@
 import { parentOf } from "../../model/stacks/project-files-archive.js";
 
 /** Digests by the paths in a volume. */
-export type Digests = ReadonlyMap<string, { readonly digest: string }>;
+export type Digests = ReadonlyMap<string, { readonly digest: string; readonly isOwn?: boolean }>;
 
 export interface Observed {
   /** Undefined for a path that is free. */
@@ -21,11 +21,12 @@ export interface FilesPlan {
 
 export function planFiles(wanted: Digests, earlier: Digests, actual: Observed): FilesPlan {
   const removals = new Set<string>();
+  const isOwn = (path: string): boolean => earlier.get(path)?.isOwn !== false;
   for (const path of [...earlier.keys()].sort().reverse()) {
     const [before, next] = [earlier.get(path)!.digest, wanted.get(path)?.digest];
     // A file takes the place of another in one step, which a folder cannot.
     const mustGo = next === undefined || (next === "folder") !== (before === "folder");
-    if (path === "" || !mustGo || actual.digest(path) !== before) continue;
+    if (path === "" || !mustGo || !isOwn(path) || actual.digest(path) !== before) continue;
     if (before !== "folder" || actual.isEmpty(path, (name) => removals.has(`${path}/${name}`))) removals.add(path);
   }
   const isFreed = (path: string): boolean => path !== "" && (removals.has(path) || isFreed(parentOf(path)));
@@ -36,7 +37,7 @@ export function planFiles(wanted: Digests, earlier: Digests, actual: Observed): 
     if (found === next) plan.equal.push(path);
     // Only the application has changed or removed it.
     else if (next === before) continue;
-    else if (found === undefined || (found === before && found !== "folder")) plan.writes.push(path);
+    else if (found === undefined || (found === before && found !== "folder" && isOwn(path))) plan.writes.push(path);
     else plan.conflicts.push(path);
   }
   return { removals: [...removals], ...plan };

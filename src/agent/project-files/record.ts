@@ -9,6 +9,8 @@ import type { SafeFolder } from "./safe-folder.js";
 export interface Written {
   readonly digest: string;
   readonly mode: number;
+  /** False if the file had that content already, so that the application may have written it. 0.5.0 did not record this. */
+  readonly isOwn?: boolean;
 }
 
 interface Applied {

@@ -119,6 +119,13 @@ export class SafeFolder implements Disposable {
     return found ?? this.stats(path);
   }
 
+  /** Gives a file or a link a further name. */
+  link(path: string, to: string): void {
+    this.ensure(parentOf(to), "folder");
+    this.#changed.add(parentOf(to));
+    this.#named(path, (name) => this.#named(to, (other) => fs.linkSync(name, other)));
+  }
+
   /** A folder that is not empty stays. */
   remove(path: string): void {
     this.#changed.add(parentOf(path));

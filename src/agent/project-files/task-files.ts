@@ -124,13 +124,13 @@ export class TaskFiles {
     return {
       path,
       subpath,
+      isInPlace: !isVolume(mount),
       sender: `${service} ${one.target}`,
       version: String(spec?.forceUpdate),
       isOutdated: annotations?.labels[OUTDATED_LABEL] !== undefined,
       follow: this.#parts(one.follow),
       once: this.#parts(one.once),
-      // A directory of the host has the owners with which it has always worked.
-      writer: isVolume(mount) && !mount.readonly ? facts : undefined,
+      writer: mount.readonly ? undefined : facts,
       isStaged: isStaged(one, mount, facts),
     };
   }

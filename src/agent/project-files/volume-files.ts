@@ -2,17 +2,20 @@
 import type { CheckFilesRequest, CheckFilesResponse } from "../../api/generated/tswarm/v1/volumes.js";
 import { PROJECT_RECORD } from "../../model/stacks/project-files.js";
 import { fileDigest, type ProjectFile } from "../../model/stacks/project-files-archive.js";
-import { isWithin } from "../../model/volumes/volume-directories.js";
 import type { RootIds } from "../engine/engine-types.js";
 import { planFiles } from "./plan.js";
 import { type FilesRecord, readRecord, writeRecord } from "./record.js";
+import { keepCopies } from "./replace.js";
 import type { SafeFolder } from "./safe-folder.js";
+import { inVolume, isBelow, relativeTo } from "./subpath.js";
 
 /** The record does not learn that a service was removed. */
 const MAX_SENDERS = 500;
 
 export interface Delivery {
   readonly subpath: string;
+  /** Whether the folder is a directory of the host. No task's start writes a file there. */
+  readonly isInPlace?: boolean;
   /** Names the service and its mount. */
   readonly sender: string;
   /** A sender's version is applied once, so that its restart does not undo what another has brought since. */
@@ -29,8 +32,12 @@ export interface Delivery {
 export function deliverFiles(folder: SafeFolder, delivery: Delivery): readonly string[] {
   const { subpath, writer } = delivery;
   const [once, followed] = [inVolume(subpath, delivery.once), inVolume(subpath, delivery.follow)];
-  const record = readRecord(folder);
   const [top] = [...followed, ...once];
+  if (delivery.isInPlace) {
+    if (top?.kind !== "file") folder.ensure(subpath, "folder");
+    return [];
+  }
+  const record = readRecord(folder);
   if (top?.kind === "folder" && folder.stats(subpath)?.isDirectory() && folder.isEmpty(subpath)) {
     folder.chmod(subpath, top.mode);
   }
@@ -80,12 +87,18 @@ function follow(
   const open = last?.version === version ? new Set(last.conflicts) : undefined;
   const isDue = (path: string): boolean => isBelow(path, subpath) && (open?.has(path) ?? true);
   const due = new Map(files.filter(({ path }) => isDue(path)).map((file) => [file.path, file]));
-  const wanted = new Map([...due].map(([path, file]) => [path, { digest: fileDigest(file), mode: file.mode }]));
+  const wanted = new Map(
+    [...due].map(([path, file]) => [path, { digest: fileDigest(file), mode: file.mode, isOwn: true }]),
+  );
   const earlier = new Map([...record.files].filter(([path]) => isDue(path)));
   const { removals, writes, equal, ...plan } = planFiles(wanted, earlier, folder);
   const conflicts = [...plan.conflicts];
   const isUntouched = (path: string): boolean => [undefined, earlier.get(path)?.digest].includes(folder.digest(path));
   if (removals.length + writes.length > 0) {
+    // COMPAT(0.5.0): its records do not tell what it has written from what it has found.
+    const isDoubtful = (path: string): boolean =>
+      earlier.get(path)?.isOwn === undefined && folder.stats(path)?.isDirectory() === false;
+    keepCopies(folder, [...new Set([...removals, ...writes])].filter(isDoubtful));
     if (!open) record.applied.delete(sender);
     // After a crash, a file that is gone must not count as removed by the application.
     for (const path of removals) record.files.delete(path);
@@ -104,25 +117,16 @@ function follow(
     else conflicts.push(path);
   }
   for (const path of equal) {
-    const next = wanted.get(path)!;
-    if ((earlier.get(path) ?? next).mode !== next.mode) folder.chmod(path, next.mode);
-    record.files.set(path, next);
+    const [before, { digest, mode }] = [earlier.get(path), wanted.get(path)!];
+    if (before && before.mode !== mode) folder.chmod(path, mode);
+    // The project may have got this content from the application.
+    record.files.set(
+      path,
+      before?.digest === digest ? { ...before, mode } : { digest, mode, isOwn: digest === "folder" },
+    );
   }
   for (const path of earlier.keys()) if (!wanted.has(path)) record.files.delete(path);
   record.applied.set(sender, { version, conflicts });
   for (const old of [...record.applied.keys()].slice(0, -MAX_SENDERS)) record.applied.delete(old);
   return conflicts;
-}
-
-function inVolume<File extends { readonly path: string }>(subpath: string, files: readonly File[] = []): File[] {
-  const moved = files.map((file) => ({ ...file, path: [subpath, file.path].filter(Boolean).join("/") }));
-  return moved.filter(({ path }) => !isWithin(path, PROJECT_RECORD));
-}
-
-function isBelow(path: string, subpath: string): boolean {
-  return subpath === "" || isWithin(path, subpath);
-}
-
-function relativeTo(subpath: string, path: string): string {
-  return subpath === "" ? path : path.slice(subpath.length + 1);
 }

@@ -2,7 +2,7 @@
 import { keepsPause, resumedText, resumes } from "../../client/jobs/pause-label.js";
 import { isPausedByStep } from "../../model/hooks/pre-start.js";
 import { hasSchedule, isScheduled } from "../../model/schedules/labels.js";
-import { PROJECT_FILES_LABEL } from "../../model/stacks/project-files.js";
+import { FILE_EDITS_LABEL, PROJECT_FILES_LABEL } from "../../model/stacks/project-files.js";
 import { handoverText } from "../../stacks/deploy/handover-plan.js";
 import { type NewRight, rightsTexts } from "../../stacks/deploy/new-rights.js";
 import type { Plan, ServicePlan } from "../../stacks/deploy/plan.js";
@@ -73,6 +73,7 @@ function changeText({ field, before, after }: FieldChange): string {
   const path = pathOfPart(field);
   if (path !== undefined) return `the files of ${path}`;
   if (field === `container label ${PROJECT_FILES_LABEL}`) return "the mounts of the project's folder";
+  if (field === `container label ${FILE_EDITS_LABEL}`) return "mounted files have changed on their node";
   if (before === undefined) return `${field}: ${after} is new`;
   if (after === undefined) return `${field}: ${before} is removed`;
   return `${field}: ${before} → ${after}`;

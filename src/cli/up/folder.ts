@@ -5,10 +5,11 @@ import type { Connection } from "../../client/connection.js";
 import { unlessFailed } from "../../client/failure.js";
 import { findNode, SELF } from "../../client/objects.js";
 import { type Checkout, openCheckout } from "../../stacks/project/checkout.js";
-import { withConflicts } from "../../stacks/project/conflicts.js";
+import { withComparisons } from "../../stacks/project/conflicts.js";
 import type { PathLine } from "../../stacks/project/edits.js";
 import { DECISIONS, type Decision, writeMemory } from "../../stacks/project/memory.js";
 import { pathOfName } from "../../stacks/project/names.js";
+import { compareWithNode, updateOnNode } from "../../stacks/project/node-files.js";
 import { observeCluster } from "../../stacks/project/observe.js";
 import { type FolderOnNode, planFolder } from "../../stacks/project/plan.js";
 import type { Question } from "../../stacks/project/stores.js";
@@ -33,7 +34,7 @@ export interface ProjectFolder {
   readonly stack: Stack;
   /** Prints what becomes of each path. */
   show(): void;
-  /** Stores the decisions. It has to come before the services are written. */
+  /** Stores the decisions, and replaces the files that --follow names. It has to come before the services are written. */
   remember(): Promise<void>;
 }
 
@@ -47,7 +48,12 @@ const MAX_ALIGNED = 30;
 
 export function addFolderFlags(command: Command): void {
   command
-    .option("--follow <path>", "Send a writable path's untracked files at each deployment (repeatable)", repeated)
+    .option(
+      "--follow <path>",
+      "Send a folder's untracked files too, or replace a file that differs on its node (repeatable)",
+      repeated,
+    )
+    .option("--keep <path>", "Leave a path on a node to the application, and never compare it (repeatable)", repeated)
     .option("--copy-once <path>", "Copy a writable path's untracked files into its new volume (repeatable)", repeated)
     .option("--start-empty <path>", "Leave a writable path's untracked files out (repeatable)", repeated);
 }
@@ -57,44 +63,52 @@ export async function withProjectFolder(loaded: Stack, context: FolderContext): 
   const { invocation, connection, directory, inPlace } = context;
   const { terminal, settings, flags } = invocation;
   const checkout = openCheckout(directory, terminal.env);
-  const decisions = readDecisions(new FlagReader(flags), checkout);
+  const { decisions, keeps } = readDecisions(new FlagReader(flags), checkout);
   const { uses, obstacles } = findUses(loaded, checkout, directory);
   const own =
     uses.length > 0 && isThisNode(settings.socket) ? await unlessFailed(findNode(connection, SELF)) : undefined;
   const { facts, config } = await observeCluster(connection, loaded, uses, { inPlace, ownNodeId: own?.id });
   const given = { ...loaded, obstacles: [...(loaded.obstacles ?? []), ...obstacles] };
-  let plan = planFolder(given, { checkout, facts, uses, decisions });
+  const project = { checkout, facts, uses, decisions, keeps, ownNodeId: own?.id };
+  let plan = planFolder(given, project);
   if (plan.questions.length > 0 && terminal.input.isTerminal && !plan.stack.obstacles?.length) {
     const answers = new Answers(terminal);
     for (const question of plan.questions) decisions.set(question.path, await ask(answers, question));
-    plan = planFolder(given, { checkout, facts, uses, decisions });
+    plan = planFolder(given, project);
   }
-  const stack = await withConflicts(connection, plan.stack, plan.followed);
+  const comparisons = await Promise.all(plan.followed.map((one) => compareWithNode(connection, given.name, one)));
+  const { stack, lines, memory, updates } = withComparisons(plan, comparisons);
   return {
     stack: { ...stack, obstacles: [...(stack.obstacles ?? []), ...plan.questions.map(refusalOf)] },
     show() {
-      if (flags.dryRun === true && settings.format !== "json") terminal.write(pathsText(plan.lines));
-      else if (flags.quiet !== true) terminal.writeError(pathsText(plan.lines));
+      if (flags.dryRun === true && settings.format !== "json") terminal.write(pathsText(lines));
+      else if (flags.quiet !== true) terminal.writeError(pathsText(lines));
     },
     async remember() {
-      await writeMemory(connection, stack.name, config, plan.memory);
+      await writeMemory(connection, stack.name, config, memory);
       for (const pin of plan.pins) await connection.call(VolumePinsService.pin, pin, settings.longTimeoutMs);
+      // The edits are counted first, so that an interruption cannot keep one from the tasks.
+      const report = (text: string): void => terminal.writeError(`${visible(text)}\n`);
+      for (const update of updates) await updateOnNode(connection, stack.name, update, report);
     },
   };
 }
 
 /** Paths count from the project's folder, as those in its files do. @throws UsageError */
-function readDecisions(flags: FlagReader, checkout: Checkout): Map<string, Decision> {
-  const decisions = new Map<string, Decision>();
-  for (const decision of DECISIONS) {
-    for (const name of flags.values(`--${decision}`, nonEmpty)) {
+function readDecisions(flags: FlagReader, checkout: Checkout): { decisions: Map<string, Decision>; keeps: string[] } {
+  const said = new Map<string, Decision | "keep">();
+  for (const flag of [...DECISIONS, "keep"] as const) {
+    for (const name of flags.values(`--${flag}`, nonEmpty)) {
       const path = checkout.real(pathOfName(name, checkout));
-      const other = decisions.get(path) ?? decision;
-      if (other !== decision) throw new UsageError(`--${decision}: ${name} is also given to --${other}: choose one`);
-      decisions.set(path, decision);
+      const other = said.get(path) ?? flag;
+      if (other !== flag) throw new UsageError(`--${flag}: ${name} is also given to --${other}: choose one`);
+      said.set(path, flag);
     }
   }
-  return decisions;
+  return {
+    decisions: new Map([...said].flatMap(([path, flag]) => (flag === "keep" ? [] : [[path, flag]]))),
+    keeps: [...said].flatMap(([path, flag]) => (flag === "keep" ? path : [])),
+  };
 }
 
 /** There is no default, since each answer is wrong for some content. @throws CommandError */

@@ -10,7 +10,11 @@ import { ConnectionCheckService } from "../../api/generated/tswarm/v1/connection
 import { OneOffAccessService } from "../../api/generated/tswarm/v1/one_off.js";
 import { NetworkProbeService, type ProbeRequest } from "../../api/generated/tswarm/v1/probe.js";
 import { type CaptureInput, TaskCaptureService } from "../../api/generated/tswarm/v1/task_capture.js";
-import { VolumeAccessService, type VolumeRemoveRequest } from "../../api/generated/tswarm/v1/volumes.js";
+import {
+  type ReplaceFilesRequest,
+  VolumeAccessService,
+  type VolumeRemoveRequest,
+} from "../../api/generated/tswarm/v1/volumes.js";
 import { ONE_OFF_LABEL, taskLabel, toolboxTargetId } from "../../model/labels/task-label.js";
 import { contains, parseAddress, rangeAround } from "../../model/network/address.js";
 import { directoryOf } from "../../model/volumes/volume-directories.js";
@@ -65,6 +69,13 @@ export const RECORDED_CALLS: Readonly<Record<string, RecordedCall>> = {
     when: "after",
     describe: ({ name, nodeId }: VolumeRemoveRequest, read) =>
       directoryOf(name) === undefined ? volumeDeletion(read, name, nodeId) : undefined,
+  },
+  [VolumeAccessService.replaceFiles.path]: {
+    when: "before",
+    describe({ volume: name, nodeId }: ReplaceFilesRequest, read) {
+      const message = `copy of a project's files opened to volume ${name} on ${hostOf(read, nodeId)}`;
+      return { type: "volume", id: name, action: "copy", attributes: { name }, message, nodeId };
+    },
   },
   [ComposeProjectsService.stop.path]: projectChange("takeover", "stopped for a takeover"),
   [ComposeProjectsService.restore.path]: projectChange("takeover-undo", "restored"),

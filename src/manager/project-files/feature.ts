@@ -2,14 +2,19 @@
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { PROJECT_FILE } from "../../model/docker/docker-limits.js";
 import { internalLabel } from "../../model/labels/label.js";
-import { hasProjectFiles, PROJECT_FILES_LABEL, projectFilesProblem } from "../../model/stacks/project-files.js";
+import {
+  FILE_EDITS_LABEL,
+  hasProjectFiles,
+  PROJECT_FILES_LABEL,
+  projectFilesProblem,
+} from "../../model/stacks/project-files.js";
 import { containerOf } from "../../model/workload.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import { CHOSEN, type ServiceWrite } from "../control/hooks.js";
 import type { Feature } from "../feature.js";
 
 export const PROJECT_FILES: Feature = {
-  labels: [internalLabel(PROJECT_FILES_LABEL, "container")],
+  labels: [internalLabel(PROJECT_FILES_LABEL, "container"), internalLabel(FILE_EDITS_LABEL, "container")],
   use: {
     capability: "project-files",
     // An older agent would start the task without the files.

@@ -22,6 +22,12 @@ export const PROJECT_FILES_LABEL = "com.tswarm.project-files";
 /** The file at the top of a volume or directory in which the node records what it has put there. */
 export const PROJECT_RECORD = ".tswarm-files";
 
+/** The folder at the top of a volume or directory in which the node keeps the files that it has replaced. */
+export const REPLACED_FOLDER = ".tswarm-replaced";
+
+/** A label of the container. It counts the changes of mounted files that are in no archive, so they replace the tasks. */
+export const FILE_EDITS_LABEL = "com.tswarm.file-edits";
+
 /** Secrets with a target in this folder are parts of archives, and are not mounted. */
 const PARTS_FOLDER = "/.tswarm-project/";
 
@@ -30,7 +36,7 @@ export interface ProjectMount {
   readonly target: string;
   /** The archive that is mounted read-only. The container then has no mount at the target; otherwise it has one. */
   readonly readOnly?: string;
-  /** The archive that the mount follows whenever it has changed. */
+  /** The archive that a volume follows whenever it has changed. The bind mounts of 0.5.0 have one, without effect. */
   readonly follow?: string;
   /** The archive that is copied into the mount once. */
   readonly once?: string;

@@ -2,13 +2,14 @@
 import { posix } from "node:path";
 import { SecretSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { SecretReference } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { attempt } from "../../async/attempt.js";
 import { partsOf, partTarget } from "../../model/stacks/project-files.js";
 import { ArchiveError, checkLimits, type ProjectFile, packFiles } from "../../model/stacks/project-files-archive.js";
 import { containerOf } from "../../model/workload.js";
 import { STACK_LABEL } from "../stack.js";
 import type { Entry } from "./checkout.js";
 import { type ArchiveRole, archiveId, partName } from "./names.js";
-import { type Project, trackedIn } from "./stores.js";
+import { measure, type Project, trackedIn } from "./stores.js";
 
 export interface Archive {
   readonly id: string;
@@ -73,6 +74,12 @@ export class Archives {
       this.#obstacles.push(`with ${root.name}, the files to send ${error.message}: ${advice}`);
       return undefined;
     }
+  }
+
+  /** Reads files that are only compared. @returns undefined if they are too many, or cannot be read */
+  read(root: NamedPath, entries: () => Iterable<Entry>): readonly ProjectFile[] | undefined {
+    if (measure(entries()) === "unfit") return undefined;
+    return attempt(() => Array.from(entries(), (entry) => this.#read(entry, root)), ArchiveError);
   }
 
   /** Refuses before any file is read. @throws ArchiveError */

@@ -4,7 +4,7 @@ import { lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync } from
 import { posix } from "node:path";
 import { attempt } from "../../async/attempt.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { PROJECT_RECORD } from "../../model/stacks/project-files.js";
+import { PROJECT_RECORD, REPLACED_FOLDER } from "../../model/stacks/project-files.js";
 import { type ProjectFile, parentOf } from "../../model/stacks/project-files-archive.js";
 import type { Roots } from "./names.js";
 
@@ -33,7 +33,7 @@ export interface Checkout extends Roots {
 type Environment = Readonly<Record<string, string | undefined>>;
 
 /** These differ between checkouts of the same commit. */
-const SKIPPED = new Set([".git", ".DS_Store", PROJECT_RECORD]);
+const SKIPPED = new Set([".git", ".DS_Store", PROJECT_RECORD, REPLACED_FOLDER]);
 const GIT_LIMITS = { timeout: 20_000, maxBuffer: 256 * 1024 * 1024 };
 
 export function openCheckout(directory: string, env: Environment): Checkout {

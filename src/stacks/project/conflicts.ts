@@ -1,39 +1,111 @@
-/** Asks the nodes which followed files the application has changed too. */
+/** Decides what becomes of the files that differ between a checkout and a node. The module is pure. */
 import { posix } from "node:path";
-import type { Connection } from "../../client/connection.js";
-import { ClientError } from "../../client/failure.js";
-import { checkProjectFiles } from "../../client/volumes/project-conflicts.js";
+import type { CompareFilesResponse } from "../../api/generated/tswarm/v1/volumes.js";
+import { FILE_EDITS_LABEL } from "../../model/stacks/project-files.js";
+import { containerOf } from "../../model/workload.js";
 import { shortList } from "../compose/warnings.js";
-import type { Stack } from "../stack.js";
-import type { Followed } from "./plan.js";
+import type { StackService } from "../stack.js";
+import type { PathLine } from "./edits.js";
+import type { FolderPlan, Followed } from "./plan.js";
 
-/** A node that cannot be asked does not stop the deployment: it overwrites nothing in any case. */
-export async function withConflicts(
-  connection: Connection,
-  stack: Stack,
-  followed: readonly Followed[],
-): Promise<Stack> {
-  const obstacles: string[] = [];
-  const warnings: string[] = [];
-  const check = async ({ use, nodeId, place, files, isDeployed }: Followed): Promise<void> => {
-    try {
-      const { conflicts } = await checkProjectFiles(connection, nodeId, place, files);
-      if (conflicts.length === 0) return;
-      const names = conflicts.map((path) => (path ? `${use.name}/${path}` : use.name));
-      const copy = `tsctl cp ${use.service.name}:${posix.join(use.mount.target, conflicts[0]!)} ${names[0]}`;
-      const first = isDeployed ? "" : 'run "tsctl up" without your change, and then ';
-      obstacles.push(
-        `both the project and the application have changed ${shortList(names)}: ${first}take the application's version with "${copy}", or copy yours the other way`,
-      );
-    } catch (error) {
-      if (!(error instanceof ClientError)) throw error;
-      warnings.push(`${use.name} was not checked for conflicts, in which its node keeps what it has: ${error.message}`);
-    }
-  };
-  await Promise.all(followed.map(check));
+/** What a node has answered about the files of one mounted path. */
+export interface Comparison extends CompareFilesResponse {
+  readonly followed: Followed;
+  /** Why the node has not answered. */
+  readonly problem?: string;
+}
+
+/** What is done on a node before the services are written. */
+export interface FileUpdate {
+  readonly followed: Followed;
+  /** The paths of the files that are replaced. */
+  readonly replaced: readonly string[];
+}
+
+interface Outcome extends FileUpdate {
+  /** The paths of the files that the running tasks may not have read. */
+  readonly changed: readonly string[];
+  readonly obstacles: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+export function withComparisons(
+  plan: FolderPlan,
+  comparisons: readonly Comparison[],
+): FolderPlan & { readonly updates: readonly FileUpdate[] } {
+  const { stack, memory, lines, uses } = plan;
+  const outcomes = comparisons.map(outcomeOf);
+  const changes = outcomes.filter(({ changed }) => changed.length > 0);
+  const edits = { ...memory.edits };
+  for (const { followed } of changes) edits[followed.use.name] = (edits[followed.use.name] ?? 0) + 1;
+  const countOf = ({ name }: StackService): number =>
+    uses.reduce((sum, use) => sum + (use.service.name === name ? (edits[use.name] ?? 0) : 0), 0);
   return {
-    ...stack,
-    obstacles: [...(stack.obstacles ?? []), ...obstacles.sort()],
-    warnings: [...stack.warnings, ...warnings.sort()],
+    ...plan,
+    stack: {
+      ...stack,
+      services: stack.services.map((service) => withEditCount(service, countOf(service))),
+      obstacles: [...(stack.obstacles ?? []), ...new Set(outcomes.flatMap(({ obstacles }) => obstacles).sort())],
+      warnings: [...stack.warnings, ...new Set(outcomes.flatMap(({ warnings }) => warnings).sort())],
+    },
+    lines: [...lines, ...new Map(changes.flatMap(changeLines))],
+    memory: { ...memory, ...(changes.length > 0 && { edits }) },
+    updates: outcomes.filter((_, at) => comparisons[at]!.problem === undefined),
   };
+}
+
+export function nameIn({ use }: Followed, path: string): string {
+  return path ? `${use.name}/${path}` : use.name;
+}
+
+function outcomeOf({ followed, problem, edited, conflicts, removed }: Comparison): Outcome {
+  const { use, isInPlace, isLive, named, isLeftOut, nodeName } = followed;
+  const none = { followed, replaced: [], changed: [], obstacles: [], warnings: [] };
+  if (problem !== undefined) {
+    const text = `${use.name} was not compared with the files on node ${nodeName}, which stay as they are: ${problem}`;
+    return { ...none, [named.length > 0 && isInPlace && !isLive ? "obstacles" : "warnings"]: [text] };
+  }
+  const isCompared = (path: string): boolean => !isLeftOut(path);
+  // The application has written between the checkout's reading and the node's.
+  if (isLive) return { ...none, changed: [...edited, ...conflicts, ...removed].filter(isCompared) };
+  const replaced = conflicts.filter((path) => named.includes(path));
+  const open = conflicts.filter((path) => !named.includes(path));
+  const strays = removed.filter(isCompared).map((path) => nameIn(followed, path));
+  const stray = `${shortList(strays)} left the project, and stays on node ${nodeName}: remove it there, or add --keep ${strays[0]}`;
+  return {
+    followed,
+    replaced,
+    changed: [...edited.filter(isCompared), ...replaced],
+    obstacles: open.length > 0 ? [conflictText(followed, open)] : [],
+    warnings: strays.length > 0 ? [stray] : [],
+  };
+}
+
+function conflictText(followed: Followed, paths: readonly string[]): string {
+  const { use, isInPlace, isDeployed, nodeName } = followed;
+  const names = paths.map((path) => nameIn(followed, path));
+  const each = names.length > 1 ? "for each, " : "";
+  const replace = `--follow ${names[0]} to replace it and keep a copy`;
+  if (isInPlace) {
+    return `node ${nodeName} has another version of ${shortList(names)}, which the application may have written: ${each}add --keep ${names[0]} to leave it to the node, or ${replace}`;
+  }
+  const copy = `tsctl cp ${use.service.name}:${posix.join(use.mount.target, paths[0]!)} ${names[0]}`;
+  const first = isDeployed ? "" : 'run "tsctl up" without your change, and then ';
+  return `both the project and the application have changed ${shortList(names)}: ${each}${first}take the application's version with "${copy}", or add ${replace}`;
+}
+
+function changeLines({ followed, changed, replaced }: Outcome): PathLine[] {
+  const edited = changed.filter((path) => !replaced.includes(path)).map((path) => nameIn(followed, path));
+  const lines = replaced.map((path): PathLine => [nameIn(followed, path), `is replaced on node ${followed.nodeName}`]);
+  if (edited.length === 0 || !followed.isDeployed) return lines;
+  const others = edited.length > 1 ? ` with ${edited.length - 1} more` : "";
+  return [...lines, [edited[0]!, `has changed${others}, so its tasks restart; --keep marks it as data`]];
+}
+
+function withEditCount(service: StackService, count: number): StackService {
+  const { spec } = service;
+  const container = containerOf(spec.task);
+  if (count === 0 || !container) return service;
+  const value = { ...container, labels: { ...container.labels, [FILE_EDITS_LABEL]: String(count) } };
+  return { ...service, spec: { ...spec, task: { ...spec.task!, runtime: { $case: "container", value } } } };
 }

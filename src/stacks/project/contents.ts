@@ -5,9 +5,9 @@ import { counted } from "../../model/text/format.js";
 import { isWithin, systemPathReason } from "../../model/volumes/volume-directories.js";
 import { nameOf } from "../deploy/live-stack.js";
 import type { Archive, Archives, NamedPath } from "./archives.js";
-import type { Checkout, Entry } from "./checkout.js";
+import type { Entry } from "./checkout.js";
 import { onNodeText } from "./facts.js";
-import type { ArchiveRole } from "./names.js";
+import { type ArchiveRole, pathOfName } from "./names.js";
 import {
   contentOf,
   decisionFor,
@@ -22,6 +22,8 @@ import { isBelow } from "./uses.js";
 
 export interface Content {
   readonly archives: { readonly [Role in ArchiveRole]?: Archive | undefined };
+  /** The files that are compared with those on the node. */
+  readonly files?: readonly ProjectFile[] | undefined;
   /** What the plan says of it. */
   readonly text: string;
 }
@@ -30,33 +32,75 @@ export interface Layout extends Project {
   readonly stores: readonly Store[];
   readonly archives: Archives;
   readonly findings: Findings;
+  /** The names of the paths in place that belong to the application. */
+  readonly kept: readonly string[];
 }
 
-/** A larger file is not taken for configuration. */
-const MAX_TEXT_BYTES = 1024 * 1024;
 const USUAL_MODE = 0o755;
 
 export function planContent(root: NamedPath, layout: Layout): Content {
   const store = storeAt(root.path, layout.stores);
   if (!store) return travelling(root, layout);
-  const isFollowed = followedIn(store, layout);
-  const follow = takesFiles(store) ? followed(root, store, isFollowed, layout) : undefined;
-  const once = copied(root, store, isFollowed, layout);
   const where = store.inPlace ? `used in place: ${store.inPlace.source}` : `volume ${store.volume}`;
+  const place = store.path === root.path ? where + onNodeText(layout.facts, store.nodeId) : `a part of ${store.name}`;
+  const isFollowed = followedIn(store, layout);
+  if (store.inPlace) {
+    // COMPAT(0.5.0): its archive has no effect any more, but taking it away would replace the tasks.
+    const archives = { follow: layout.archives.deployed("follow", root) };
+    const { files, note } = compared(root, store, isFollowed, layout);
+    return { archives, files, text: note ? `${place}, ${note}` : place };
+  }
+  const follow = followed(root, store, isFollowed, layout);
+  const once = copied(root, store, isFollowed, layout);
   const notes = [
-    store.path === root.path ? where + onNodeText(layout.facts, store.nodeId) : `a part of ${store.name}`,
-    store.inPlace && !follow && "nothing follows",
+    place,
     follow && !follow.files && "followed files stay as deployed",
     fileCount(follow) > 0 && `follows ${counted(fileCount(follow), "file")}`,
     !store.hasData && fileCount(once) > 0 && `${counted(fileCount(once), "file")} copied once`,
     !store.hasData && fileCount(follow) + fileCount(once) === 0 && store.decision !== "copy-once" && "starts empty",
   ];
-  return { archives: { follow, once }, text: notes.filter(Boolean).join(", ") };
+  return { archives: { follow, once }, files: follow?.files, text: notes.filter(Boolean).join(", ") };
 }
 
-/** A node writes only into directories that could be pinned. */
+/** Reads the files of a path in place that would follow the project in a volume, and those that --follow names. */
+function compared(
+  root: NamedPath,
+  store: Store,
+  isFollowed: (path: string) => boolean,
+  layout: Layout,
+): { readonly files?: readonly ProjectFile[]; readonly note?: string } {
+  const { archives, checkout } = layout;
+  const named = namedFiles(root.path, layout);
+  const isNamed = (path: string): boolean => named.some((one) => isWithin(one, path));
+  const isCompared = (path: string): boolean => isNamed(path) || (isFollowed(path) && !isKept(path, layout));
+  if (!checkout.entry(root.path) || !isCompared(root.path)) return {};
+  // What is compared is recorded as deployed, and a checkout without git knows only a part of it.
+  if (isBlind(root, store, layout) && named.length === 0) return {};
+  if (!takesFiles(store)) return { note: "not compared: the node does not look there" };
+  const files = archives.read(root, () => ownEntries(root.path, layout, isCompared));
+  return files ? { files } : { note: "not compared: too large or unreadable" };
+}
+
+/** Lists the files in a path that were given to --follow in this run. */
+export function namedFiles(path: string, { decisions, checkout }: Project): string[] {
+  const isFile = (one: string): boolean => ["file", "link"].includes(checkout.entry(one)?.kind ?? "");
+  return [...decisions].flatMap(([one, says]) => (says === "follow" && isWithin(one, path) && isFile(one) ? one : []));
+}
+
+export function isKept(path: string, { kept, checkout }: Layout): boolean {
+  return kept.some((name) => isWithin(path, pathOfName(name, checkout)));
+}
+
+/** Whether the checkout cannot tell which files of a folder are followed. */
+function isBlind(root: NamedPath, store: Store, { checkout }: Layout): boolean {
+  return (
+    checkout.entry(root.path)?.kind === "folder" && store.decision !== "follow" && !trackedIn(store.path, checkout)
+  );
+}
+
+/** A node looks only into directories that could be pinned. */
 function takesFiles({ inPlace, isFile }: Store): boolean {
-  return !inPlace || (isFile ? systemPathReason(posix.dirname(inPlace.source)) === undefined : inPlace.isPinned);
+  return isFile ? systemPathReason(posix.dirname(inPlace!.source)) === undefined : inPlace!.isPinned;
 }
 
 function travelling(root: NamedPath, layout: Layout): Content {
@@ -80,20 +124,13 @@ function travelling(root: NamedPath, layout: Layout): Content {
 
 /** Returns the test for the files of a store that follow the project, and for their folders. */
 function followedIn(store: Store, { checkout, uses }: Layout): (path: string) => boolean {
-  const { decision, isFile, inPlace } = store;
+  const { decision, isFile } = store;
   if (decision === "follow" || (isFile && decision)) return () => decision === "follow";
   const singles = uses
     .flatMap(({ path }) => (isWithin(path, store.path) && checkout.entry(path)) || [])
-    .filter((entry) => entry.kind === "file" && (!inPlace || isConfiguration(entry, checkout)));
+    .filter(({ kind }) => kind === "file");
   return (path) =>
     singles.some((one) => isWithin(one.path, path)) || (trackedIn(store.path, checkout)?.(path) ?? false);
-}
-
-/** A file that is used in place may be the application's state, of which a rollback must not bring back an old copy. */
-function isConfiguration(entry: Entry, checkout: Checkout): boolean {
-  const isTracked = trackedIn(entry.path, checkout);
-  if (isTracked) return isTracked(entry.path);
-  return entry.size > 0 && entry.size <= MAX_TEXT_BYTES && checkout.read(entry)?.includes(0) === false;
 }
 
 function followed(
@@ -106,13 +143,11 @@ function followed(
   const deployed = archives.deployed("follow", root);
   const kind = checkout.entry(root.path)?.kind;
   // A checkout that cannot tell what is followed must not remove it.
-  const isBlind = kind === "folder" && store.decision !== "follow" && !trackedIn(store.path, checkout);
-  if (deployed && (!kind || isBlind) && decisions.get(store.path) !== "start-empty") return deployed;
-  const isOptional = store.inPlace && !deployed && store.decision !== "follow";
-  if (isOptional && measure(ownEntries(root.path, layout, isFollowed)) === "unfit") return undefined;
-  const blanks = store.inPlace ? [] : mountPoints(root.path, layout);
+  const isUnknown = !kind || isBlind(root, store, layout);
+  if (deployed && isUnknown && decisions.get(store.path) !== "start-empty") return deployed;
+  const blanks = mountPoints(root.path, layout);
   // An empty archive removes the last files that the project had there.
-  const isEmptied = deployed && kind === "folder" && !isBlind;
+  const isEmptied = deployed && kind === "folder" && !isUnknown;
   if (!(kind && isFollowed(root.path)) && blanks.length === 0 && !isEmptied) return undefined;
   return archives.pack("follow", root, ownEntries(root.path, layout, isFollowed), blanks);
 }
@@ -124,13 +159,13 @@ function copied(
   layout: Layout,
 ): Archive | undefined {
   const { archives, checkout, facts, findings } = layout;
-  const { decision, hasData, isFile, inPlace } = store;
+  const { decision, hasData, isFile } = store;
   const deployed = archives.deployed("once", root);
   const isAsBefore = decision === facts.memory.paths.find(({ name }) => name === store.name)?.decision;
   // Taking it away would replace the tasks.
   if (deployed && (hasData || isAsBefore)) return deployed;
   const top = checkout.entry(root.path);
-  if (inPlace || !top || (top.kind === "file" && isFollowed(root.path))) return undefined;
+  if (!top || (top.kind === "file" && isFollowed(root.path))) return undefined;
   function* others(): Generator<Entry> {
     for (const entry of ownEntries(root.path, layout))
       if (entry.kind === "folder" || !isFollowed(entry.path)) yield entry;

@@ -40,6 +40,10 @@ export interface Memory {
   readonly paths: readonly KeptPath[];
   /** For each folder that was sent with files that git does not track, one of them. */
   readonly untracked?: Readonly<Record<string, string>>;
+  /** The paths in place that belong to the application. */
+  readonly kept?: readonly string[];
+  /** For each mounted path, how often `up` has found or made a change on its node. */
+  readonly edits?: Readonly<Record<string, number>>;
 }
 
 const LABEL = "com.tswarm.project-paths";

@@ -3,18 +3,20 @@
 import { posix } from "node:path";
 import { Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { type ProjectPlace, placeOf } from "../../model/stacks/project-files.js";
+import type { NodeFiles } from "../../client/volumes/project-files.js";
+import type { ProjectPlace } from "../../model/stacks/project-files.js";
 import type { ProjectFile } from "../../model/stacks/project-files-archive.js";
-import { isWithin } from "../../model/volumes/volume-directories.js";
+import { directoryVolumeName, isWithin } from "../../model/volumes/volume-directories.js";
 import { type Readable, relianceOn } from "../compose/meaning/fixed-addresses.js";
 import { nameOf } from "../deploy/live-stack.js";
 import { STACK_LABEL, type Stack } from "../stack.js";
 import { planAnonymous } from "./anonymous.js";
 import { Archives } from "./archives.js";
-import { type Content, type Layout, planContent } from "./contents.js";
+import { type Content, isKept, type Layout, namedFiles, planContent } from "./contents.js";
 import { canPin, isPerNode, type MountEdit, type PathLine, withEdits } from "./edits.js";
 import { nodesWith } from "./facts.js";
 import { hostBinds, planHostPaths } from "./host-paths.js";
+import { planKept } from "./kept.js";
 import type { Memory } from "./memory.js";
 import { pathName } from "./names.js";
 import { type Findings, type Project, planStores, type Question, type Store, storeAt } from "./stores.js";
@@ -23,14 +25,19 @@ import { hiddenPaths, isBelow, shows, type Use } from "./uses.js";
 
 export type { FolderOnNode } from "./facts.js";
 
-/** Files that are to go where an application may have written. */
-export interface Followed {
+/** Files of the checkout whose place is where an application may have written. */
+export interface Followed extends NodeFiles {
   readonly use: Use;
-  readonly nodeId: string;
-  readonly place: ProjectPlace;
+  readonly nodeName: string;
+  readonly isInPlace: boolean;
+  /** Whether the checkout has the very files that the tasks mount. */
+  readonly isLive: boolean;
   /** Whether its service exists, so that files can be copied from a task. */
   readonly isDeployed: boolean;
-  readonly files: readonly ProjectFile[];
+  /** The paths of the files that were given to --follow. */
+  readonly named: readonly string[];
+  /** Whether a path is not among the files for another reason than its removal. */
+  isLeftOut(path: string): boolean;
 }
 
 export interface FolderPlan {
@@ -38,6 +45,7 @@ export interface FolderPlan {
   readonly stack: Stack;
   readonly lines: readonly PathLine[];
   readonly questions: readonly Question[];
+  readonly uses: readonly Use[];
   readonly followed: readonly Followed[];
   readonly memory: Memory;
   /** The directories to pin, since other nodes may have a checkout at the same path. */
@@ -49,28 +57,18 @@ export function planFolder(stack: Stack, given: Omit<Project, "stack" | "hidden"
   const project = { ...given, stack: stack.name, hidden: hiddenPaths(uses) };
   const findings: Findings = { obstacles: [], questions: [] };
   const stores = planStores(project, findings);
-  const layout = { ...project, stores, findings, archives: new Archives(project, findings.obstacles) };
+  const shared = { ...project, stores, findings, archives: new Archives(project, findings.obstacles) };
+  const kept = planKept(shared);
+  const layout = { ...shared, kept: kept.kept ?? [] };
   const contents = new Map<string, Content>();
   const followed = new Map<string, Followed>();
-  const ofProject = uses
-    .flatMap((use) => [use, ...innerUses(use, stores)])
-    .map((use) => {
-      const content = getOrAdd(contents, use.name, () => planContent(use, layout));
-      const store = storeAt(use.path, stores);
-      const edit = editOf(use, content, store, stack.name);
-      const files = content.archives.follow?.files;
-      if (files && store?.nodeId) {
-        const place = placeOf({ target: edit.target, ...edit.files }, edit.mount!);
-        followed.set(use.name, {
-          use,
-          nodeId: store.nodeId,
-          place,
-          files,
-          isDeployed: facts.live.has(nameOf(use.service)),
-        });
-      }
-      return edit;
-    });
+  const allUses = uses.flatMap((use) => [use, ...innerUses(use, stores)]);
+  const ofProject = allUses.map((use) => {
+    const content = getOrAdd(contents, use.name, () => planContent(use, layout));
+    const store = storeAt(use.path, stores);
+    if (content.files && store?.nodeId) followed.set(use.name, followedOf(use, content.files, store, layout));
+    return editOf(use, content, store, stack.name);
+  });
   findings.obstacles.push(...relianceOn(stack.fixedAddresses ?? [], sentFiles(contents)));
   const untracked = planUntracked(contents, project, findings.obstacles);
   const ofHosts = planHostPaths(stack, facts);
@@ -96,9 +94,12 @@ export function planFolder(stack: Stack, given: Omit<Project, "stack" | "hidden"
       ),
     ],
     questions: findings.questions,
+    uses: allUses,
     followed: [...followed.values()],
     memory: {
       ...untracked,
+      ...kept,
+      ...(facts.memory.edits && { edits: facts.memory.edits }),
       paths: stores.map(({ name, isFile, decision, inPlace }) => ({ name, isFile, decision, inPlace })),
     },
     pins: stores.flatMap(({ volume: name, nodeId, inPlace }) => {
@@ -108,11 +109,38 @@ export function planFolder(stack: Stack, given: Omit<Project, "stack" | "hidden"
   };
 }
 
+function followedOf(use: Use, files: readonly ProjectFile[], store: Store, layout: Layout): Followed {
+  const { facts, checkout, ownNodeId } = layout;
+  const { nodeId, inPlace } = store;
+  const paths = new Set(files.map(({ path }) => path));
+  const absolute = (path: string): string => posix.join(use.path, path);
+  return {
+    use,
+    files,
+    nodeId,
+    nodeName: facts.nodeNames.get(nodeId) ?? nodeId,
+    place: placeIn(store, use.path),
+    isInPlace: inPlace !== undefined,
+    isLive: nodeId === ownNodeId && inPlace?.source === store.path,
+    isDeployed: facts.live.has(nameOf(use.service)),
+    named: namedFiles(use.path, layout).map((path) => posix.relative(use.path, path)),
+    isLeftOut: (path) =>
+      !paths.has(path) && (isKept(absolute(path), layout) || Boolean(checkout.entry(absolute(path)))),
+  };
+}
+
+/** A single file in place is a part of its folder. */
+function placeIn({ inPlace, isFile, volume, path: top }: Store, path: string): ProjectPlace {
+  if (!isFile) return { volume, subpath: posix.relative(top, path) };
+  const subpath = posix.basename(inPlace?.source ?? path);
+  return { volume: inPlace ? directoryVolumeName(posix.dirname(inPlace.source)) : volume, subpath };
+}
+
 function sentFiles(contents: ReadonlyMap<string, Content>): readonly Readable[] {
-  return [...contents].flatMap(([name, { archives }]) =>
-    Object.values(archives)
-      .flatMap((archive) => archive?.files ?? [])
-      .map(({ path, data }) => ({ where: posix.join(name, path), data })),
+  return [...contents].flatMap(([name, { archives, files = [] }]) =>
+    [...files, ...[archives.readOnly, archives.once].flatMap((archive) => archive?.files ?? [])].map(
+      ({ path, data }) => ({ where: posix.join(name, path), data }),
+    ),
   );
 }
 
@@ -141,7 +169,7 @@ function editOf(
   const edit = { service, target, files, secrets: Object.values(archives).flatMap((one) => one?.references ?? []) };
   if (!store) return edit;
   const { inPlace, isFile, volume, nodeId } = store;
-  const subpath = isFile ? posix.basename(inPlace?.source ?? path) : posix.relative(store.path, path);
+  const { subpath } = placeIn(store, path);
   if (!inPlace) {
     const volumeOptions = { nocopy: true, subpath, labels: { [STACK_LABEL]: stack } };
     return {
@@ -171,7 +199,17 @@ function* pathObstacles(layout: Layout, contents: ReadonlyMap<string, Content>):
       yield `${name} does not exist: create it, or remove "create_host_path: false" from its mount`;
     }
   }
+  const compared = new Set(
+    uses.flatMap(({ path, name }) => contents.get(name)!.files?.map((file) => posix.join(path, file.path)) ?? []),
+  );
   for (const [path, decision] of decisions) {
+    if (decision === "follow" && namedFiles(path, layout).includes(path)) {
+      if (compared.has(path)) continue;
+      if (storeAt(path, stores)?.inPlace) {
+        yield `--follow ${pathName(path, checkout)}: it cannot be sent to its node, so copy it there yourself`;
+        continue;
+      }
+    }
     const travelling = decision === "follow" ? uses.filter((use) => !storeAt(use.path, stores)) : [];
     if ([...stores, ...travelling].some((one) => isWithin(one.path, path))) continue;
     const outer = storeAt(path, stores)?.name;

@@ -17,6 +17,10 @@ export interface Project {
   readonly hidden: readonly string[];
   /** What the user has said in this run, by the paths in the checkout. */
   readonly decisions: ReadonlyMap<string, Decision>;
+  /** The paths that were given to --keep. */
+  readonly keeps?: readonly string[];
+  /** The node that has the checkout, if it is known to be on one. */
+  readonly ownNodeId?: string | undefined;
 }
 
 /** A volume, or a path on a node. It has all below its path that no other store has. */

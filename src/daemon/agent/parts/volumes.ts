@@ -1,5 +1,5 @@
 /** The parts that keep the node's volumes, and look for data that is in none. */
-import { filesCheck } from "../../../agent/project-files/check-call.js";
+import { fileCalls } from "../../../agent/project-files/file-calls.js";
 import { projectAccess } from "../../../agent/takeover/project-calls.js";
 import { AnonymousData } from "../../../agent/volumes/anonymous-data.js";
 import { NodeVolumes } from "../../../agent/volumes/node-volumes.js";
@@ -14,7 +14,7 @@ export function volumes({ options: { nodeId, settings }, parts }: PartContext): 
   return {
     offers,
     handlers: [
-      filesCheck(offers),
+      ...fileCalls(offers, settings.stateDir),
       ...volumeAccess(offers, noHostAccess, () => parts.ports.hostListeners),
       ...projectAccess(offers.projects, noHostAccess),
     ],

@@ -1,0 +1,35 @@
+/** Lists the paths in place that belong to the application, so that no checkout is compared with them. */
+import { isWithin } from "../../model/volumes/volume-directories.js";
+import { nameOf } from "../deploy/live-stack.js";
+import type { Layout } from "./contents.js";
+import type { Memory } from "./memory.js";
+import { pathName, pathOfName } from "./names.js";
+import { storeAt } from "./stores.js";
+
+export function planKept(layout: Omit<Layout, "kept">): Pick<Memory, "kept"> {
+  const { stores, checkout, facts, decisions, keeps = [], findings } = layout;
+  const inPlace = stores.filter((store) => store.inPlace);
+  const given = keeps.map((path) => {
+    const name = pathName(path, checkout, storeAt(path, stores)?.name.startsWith("~"));
+    if (!storeAt(path, stores)?.inPlace && !inPlace.some((store) => isWithin(store.path, path))) {
+      findings.obstacles.push(`--keep ${name}: it is not used in place on a node`);
+    }
+    return name;
+  });
+  if (inPlace.length === 0) return {};
+  const earlier = (facts.memory.kept ?? unfollowed(layout)).filter(
+    (name) => decisions.get(pathOfName(name, checkout)) !== "follow",
+  );
+  return { kept: [...new Set([...earlier, ...given])].sort() };
+}
+
+/** COMPAT(0.5.0): a file that it did not follow has never restarted a task, and still does not. */
+function unfollowed({ uses, stores, checkout, facts, archives }: Omit<Layout, "kept">): string[] {
+  return uses.flatMap((use) => {
+    const store = storeAt(use.path, stores);
+    const isFile = store?.isFile || checkout.entry(use.path)?.kind === "file";
+    const isDeployed =
+      facts.live.has(nameOf(use.service)) && facts.memory.paths.some(({ name }) => name === store?.name);
+    return store?.inPlace && isFile && isDeployed && !archives.deployed("follow", use) ? use.name : [];
+  });
+}

@@ -1,0 +1,46 @@
+/** Compares a checkout's files with those on the nodes, and replaces those that the user has named. */
+import { posix } from "node:path";
+import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
+import type { Connection } from "../../client/connection.js";
+import { ClientError } from "../../client/failure.js";
+import { FILES_TIMEOUT_MS, filesRequest, replaceProjectFiles } from "../../client/volumes/project-files.js";
+import { directoryOf } from "../../model/volumes/volume-directories.js";
+import { shortList } from "../compose/warnings.js";
+import { withSubject } from "../deploy/refusal.js";
+import { type Comparison, type FileUpdate, nameIn } from "./conflicts.js";
+import type { Followed } from "./plan.js";
+
+/** A node that cannot be asked does not stop the deployment: it overwrites nothing in any case. */
+export async function compareWithNode(connection: Connection, stack: string, followed: Followed): Promise<Comparison> {
+  const none = { followed, edited: [], conflicts: [], removed: [] };
+  const request = filesRequest(stack, followed);
+  try {
+    const answer = followed.isInPlace
+      ? await connection.call(VolumeAccessService.compareFiles, request, FILES_TIMEOUT_MS)
+      : await connection.call(VolumeAccessService.checkFiles, request, FILES_TIMEOUT_MS);
+    return { ...none, ...answer };
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    return { ...none, problem: error.message };
+  }
+}
+
+/** @param report is told where the replaced files are kept @throws ClientError */
+export async function updateOnNode(
+  connection: Connection,
+  stack: string,
+  { followed, replaced }: FileUpdate,
+  report: (text: string) => void,
+): Promise<void> {
+  const { use, place, isInPlace, nodeName } = followed;
+  if (replaced.length > 0) {
+    const names = shortList(replaced.map((path) => nameIn(followed, path)));
+    const files = followed.files.filter(({ path }) => replaced.includes(path));
+    const copies = await withSubject(names, replaceProjectFiles(connection, { ...followed, files }));
+    const where = isInPlace ? posix.join(directoryOf(place.volume)!, copies) : `${copies} of volume ${place.volume}`;
+    if (copies) report(`replaced ${names} on node ${nodeName}; the former content is in ${where}`);
+  }
+  if (!isInPlace) return;
+  const request = filesRequest(stack, followed);
+  await withSubject(use.name, connection.call(VolumeAccessService.recordFiles, request, FILES_TIMEOUT_MS));
+}
