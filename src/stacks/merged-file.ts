@@ -2,9 +2,10 @@
 
 import { posix } from "node:path";
 import { stringify } from "yaml";
+import { cleanPath } from "../model/volumes/volume-directories.js";
 import { CONDITION_SYNONYMS } from "./compose/deploy.js";
 import type { Field } from "./compose/field.js";
-import { mountTarget } from "./compose/merge.js";
+import { inMountOrder } from "./compose/merge.js";
 import { StackFileError } from "./compose/node.js";
 import { absolutePath } from "./compose/project.js";
 import { readStackFiles, type StackRequest } from "./compose/request.js";
@@ -115,8 +116,11 @@ class Writer {
     if (COMMANDS.test(path) || EXTENSIONS.test(path)) return values;
     // A later file of variables overrides those before it, so its last place counts.
     if (FILES.test(path)) return values.filter((value, at) => values.lastIndexOf(value) === at);
-    const keyOf = (at: number) => (MOUNTS.test(path) ? mountTarget(items[at]!.node) : JSON.stringify(values[at]));
-    return [...new Map(values.map((value, at) => [keyOf(at), value])).values()];
+    if (!MOUNTS.test(path)) return [...new Map(values.map((value) => [JSON.stringify(value), value])).values()];
+    const mounts = items.map((one, at) => ({ field: one, value: values[at]!, target: targetOf(one) }));
+    const last = new Map(mounts.map(({ target, value }) => [target, value]));
+    const targets = new Set(inMountOrder(field.node, mounts).map(({ target }) => target));
+    return [...targets].map((target) => last.get(target)!);
   }
 
   /** Rewrites a relative path of an included or extended file, which begins in that file's own folder. */
@@ -132,6 +136,13 @@ class Writer {
     // A context in a list follows its name, and one with a colon is not a folder.
     return CONTEXTS.test(path) ? text.replace(/(?<=^|^[^:]*=)[^/~:=][^:=]*$/, moved) : text;
   }
+}
+
+function targetOf(mount: Field): string {
+  const [first = "", second = first] = mount.isMapping
+    ? [mount.textOf("target")]
+    : (orText(() => mount.text().trim().split(":")) ?? []);
+  return cleanPath(second);
 }
 
 /** Returns the number or boolean that a text stands for at its place; undefined where it is text. */

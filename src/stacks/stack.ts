@@ -1,7 +1,7 @@
 /** A stack as its Compose files describe it, in the cluster's own terms. Names of objects have the stack's prefix already. */
 
 import type { ConfigSpec, NetworkSpec, SecretSpec, ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
-import type { Platform } from "../api/generated/docker/swarmkit/v1/types.js";
+import type { Mount, Platform } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { HookKey } from "../model/hooks/lifecycle-hooks.js";
 import { STACK_IMAGE_LABEL } from "../model/labels/stack-labels.js";
 import type { Meaning } from "../model/stacks/compose-meaning.js";
@@ -61,6 +61,8 @@ export interface StackService {
   readonly rightsKeys?: readonly RightsKey[];
   /** The keys that an existing service may have ignored so far; absent when the file has none of them. */
   readonly newKeys?: readonly NewKey[];
+  /** The overrides that 0.5.0 merged wrongly; absent when the files have none of them. */
+  readonly corrections?: readonly Correction[];
   /** Set when the service has `build`: whether it has that without `image`, or with it. */
   readonly buildKey?: "alone" | "named";
   /** Present only when the stack was read in order to be built. */
@@ -80,6 +82,15 @@ export interface Build {
   readonly platforms: readonly Platform[];
   /** The additional contexts that are the images of other services. */
   readonly bases: readonly { readonly name: string; readonly service: string }[];
+}
+
+export interface Correction {
+  /** The target of a mount, or "logging". */
+  readonly key: string;
+  /** The file and line of the override. */
+  readonly position: string;
+  /** The mount that 0.5.0 took instead. */
+  readonly former?: Mount;
 }
 
 export interface NewKey {

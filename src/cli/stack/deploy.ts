@@ -4,10 +4,12 @@ import type { Connection } from "../../client/connection.js";
 import { ClientError, unlessFailed } from "../../client/failure.js";
 import { ambiguityLines } from "../../stacks/deploy/ambiguous-names.js";
 import { remove } from "../../stacks/deploy/clean-up.js";
+import { OVERRIDES_FLAG, readCorrections } from "../../stacks/deploy/corrections.js";
 import { createObjects } from "../../stacks/deploy/deploy.js";
 import { type DeploymentSettings, deploymentOfFiles } from "../../stacks/deploy/deployment-plan.js";
 import { type NewRight, newRights, rightsTexts } from "../../stacks/deploy/new-rights.js";
 import type { Plan } from "../../stacks/deploy/plan.js";
+import { Refusal } from "../../stacks/deploy/refusal.js";
 import { addBudgetFlag } from "../budget-flag.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
@@ -29,7 +31,10 @@ import { renamedStackWarnings } from "./volumes.js";
 const deployStack: Action = async (given) => {
   const run = await beginDeployment(given);
   const stack = await readStack(run.invocation);
-  return deployLoaded(run, await given.connect(), stack, { builds: given.flags.build === true });
+  const connection = await given.connect();
+  const corrections = given.flags.acceptOverrides ? [] : await readCorrections(connection, stack);
+  if (corrections.length > 0) throw new Refusal(corrections);
+  return deployLoaded(run, connection, stack, { builds: given.flags.build === true });
 };
 
 export interface DeploymentRun {
@@ -155,6 +160,7 @@ export function addDeploymentFlags(command: Command): void {
     .option("--keep-images", "Copy the images from their registries into the cluster, so that nodes need no login")
     .option("--strict", "Fail on any warning, and change nothing if it is known beforehand")
     .option("--rollback-on-failure", "Roll back the whole stack if a service fails")
+    .option(OVERRIDES_FLAG, "Let services switch to the mounts of override files that 0.5.0 ignored")
     .option("--allow-privileges", "Allow an existing stack to add privileged, devices, gpus or a looser security_opt");
   addMessageFlag(command);
   addBudgetFlag(command);

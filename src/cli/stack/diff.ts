@@ -1,5 +1,6 @@
 import type { Connection } from "../../client/connection.js";
 import { withoutReleased } from "../../stacks/deploy/clean-up.js";
+import { readCorrections } from "../../stacks/deploy/corrections.js";
 import { newRights } from "../../stacks/deploy/new-rights.js";
 import { changesAnything } from "../../stacks/deploy/plan.js";
 import { isPart } from "../../stacks/project/names.js";
@@ -30,11 +31,13 @@ export async function showDifferences(
   const { terminal, settings } = invocation;
   const flags = new FlagReader(invocation.flags);
   const isPruned = flags.isSet("--prune");
-  const ofUnset: string[] = [];
+  // `up --dry-run` has refused these already.
+  const corrections = stack.meaning ? [] : await readCorrections(connection, stack);
+  const refusals = corrections.map((text) => `a deployment would be refused: ${text}`);
   const planned = await planStack(invocation, connection, stack, undefined, (loaded, objects) => {
     const problem = unsetProblem(loaded, objects);
-    if (problem) ofUnset.push(`a deployment would be refused: ${problem}`);
-    printWarnings(terminal, ofUnset);
+    if (problem) refusals.push(`a deployment would be refused: ${problem}`);
+    printWarnings(terminal, refusals);
   });
   const { live, warnings } = planned;
   const plan = {
@@ -55,7 +58,7 @@ export async function showDifferences(
   if (settings.format === "json") {
     printJson(invocation, {
       ...planJson(plan, isPruned),
-      warnings: [...ofUnset, ...warnings, ...guesses],
+      warnings: [...refusals, ...warnings, ...guesses],
       newRights: rights,
     });
   } else {

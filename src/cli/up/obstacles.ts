@@ -2,6 +2,7 @@
 import type { Connection } from "../../client/connection.js";
 import { listNodes } from "../../client/objects.js";
 import { checkChanges } from "../../stacks/deploy/check-changes.js";
+import { OVERRIDES_FLAG, readCorrections } from "../../stacks/deploy/corrections.js";
 import { withHandovers } from "../../stacks/deploy/handover-plan.js";
 import type { LiveObjects } from "../../stacks/deploy/live-stack.js";
 import { newRights, rightsTexts } from "../../stacks/deploy/new-rights.js";
@@ -30,6 +31,7 @@ export async function refuseObstacles(
   const conflicts = await reasonsOf(() => checkConflicts(stack, live));
   const found = [
     ...(stack.obstacles ?? []),
+    ...(flags.isSet(OVERRIDES_FLAG) ? [] : await readCorrections(connection, stack)),
     ...conflicts,
     ...privilegeObstacles(plan, await listNodes(connection)),
     ...rightsTexts(gains).map((text) => `${text}: add --allow-privileges to grant that`),

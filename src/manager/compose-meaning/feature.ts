@@ -2,13 +2,22 @@
 
 import { MEANING_OF_UP } from "../../model/docker/docker-limits.js";
 import { internalLabel } from "../../model/labels/label.js";
-import { hasComposeMeaning, MEANING_LABEL, VARIABLES_LABEL } from "../../model/stacks/compose-meaning.js";
+import {
+  hasComposeMeaning,
+  MEANING_LABEL,
+  OVERRIDES_LABEL,
+  VARIABLES_LABEL,
+} from "../../model/stacks/compose-meaning.js";
 import { CHOSEN } from "../control/hooks.js";
 import type { Feature } from "../feature.js";
 import { keepMeaning } from "./guard.js";
 
 export const COMPOSE_MEANING: Feature = {
-  labels: [internalLabel(MEANING_LABEL, "service", "container"), internalLabel(VARIABLES_LABEL, "service")],
+  labels: [
+    internalLabel(MEANING_LABEL, "service", "container"),
+    internalLabel(VARIABLES_LABEL, "service"),
+    internalLabel(OVERRIDES_LABEL, "service"),
+  ],
   admission: [{ paths: CHOSEN, verify: keepMeaning }],
   use: {
     capability: "compose-meaning",

@@ -7,6 +7,8 @@ import { stackOf } from "../labels/stack-labels.js";
 export const MEANING_LABEL = "tswarm.stack.meaning";
 /** The names of the variables that had a value when `tsctl up` last changed a service. It is no change by itself. */
 export const VARIABLES_LABEL = "tswarm.stack.variables";
+/** What a service has from overrides that 0.5.0 merged wrongly, as a JSON list. It is no change by itself either. */
+export const OVERRIDES_LABEL = "tswarm.stack.overrides";
 
 export type Meaning = "compose";
 

@@ -10,6 +10,7 @@ import type { ConfigReference, HealthConfig } from "../../api/generated/docker/s
 import { capabilityName } from "../../model/process/process-rules.js";
 import type { Meaning } from "../../model/stacks/compose-meaning.js";
 import { compareBytes } from "../../model/text/format.js";
+import type { Correction } from "../stack.js";
 import { readEnvironment, readVariableFile } from "./environment.js";
 import { readRightsLabels, readSecurityOptions } from "./extra-rights.js";
 import type { Field } from "./field.js";
@@ -40,6 +41,8 @@ export interface StackContext {
   readonly externalVolumes?: Set<string>;
   /** Collects `Stack.projectPaths`; absent with Swarm's meaning. */
   readonly projectPaths?: Map<string, string>;
+  /** Collects `StackService.corrections`. */
+  readonly corrections?: Correction[];
   /** The home folder for `~`; undefined when there is none. */
   readonly home: string | undefined;
 }

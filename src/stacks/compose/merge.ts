@@ -1,8 +1,9 @@
 /** Merges a Compose file over an earlier one, by the rules of the Compose specification. */
 
+import { attempt } from "../../async/attempt.js";
 import { compareBytes } from "../../model/text/format.js";
 import { Field } from "./field.js";
-import type { List, Mapping, Node } from "./node.js";
+import { type List, type Mapping, type Node, StackFileError } from "./node.js";
 import { LiteralVariables } from "./variables.js";
 
 /**
@@ -60,12 +61,17 @@ export function mergeFiles(earlier: Mapping, later: Mapping): Mapping {
   return { ...merged, entries: new Map(merged.entries).set("services", { ...services, entries }) };
 }
 
-/** Sorts the mounts of a merged service by their targets, as Docker does: in another order, its tasks would restart for nothing. */
+/** The items keep the order of the files, which decides among the mounts of one target once its variables are known. */
 function withSortedMounts(service: Node): Node {
   const volumes = service.kind === "mapping" ? service.entries.get("volumes") : undefined;
   if (service.kind !== "mapping" || volumes?.kind !== "list") return service;
-  const items = [...volumes.items].sort((a, b) => compareBytes(mountTarget(a), mountTarget(b)));
-  return { ...service, entries: new Map(service.entries).set("volumes", { ...volumes, items }) };
+  return { ...service, entries: new Map(service.entries).set("volumes", { ...volumes, isSorted: true }) };
+}
+
+/** Sorts the mounts of a merged service by their targets, as Docker does: in another order, its tasks would restart for nothing. */
+export function inMountOrder<T extends { readonly field: Field }>(volumes: Node, mounts: readonly T[]): readonly T[] {
+  if (volumes.kind !== "list" || !volumes.isSorted) return mounts;
+  return mounts.toSorted((a, b) => compareBytes(mountTarget(a.field.node), mountTarget(b.field.node)));
 }
 
 /** Returns the target of a mount as it is written. */
@@ -99,10 +105,7 @@ function mergeNodes(earlier: Node, later: Node, rule: Rule | undefined): Node {
   if (rule === BUILD && earlier.kind !== later.kind) return mergeMappings(asBuild(earlier), asBuild(later), BUILD);
   if (rule === "pairs") return mergeMappings(byKey(earlier, "="), byKey(later, "="), {});
   if (rule === "names") return mergeMappings(byKey(earlier), byKey(later), { [ANY]: {} });
-  if (rule === "driver") {
-    const isOther = driverOf(later) !== undefined && driverOf(later) !== driverOf(earlier);
-    return isOther ? later : mergeNodes(earlier, later, {});
-  }
+  if (rule === "driver") return mergeLogging(earlier, later);
   if (earlier.kind === "mapping" && later.kind === "mapping") {
     return mergeMappings(earlier, later, typeof rule === "object" ? rule : {});
   }
@@ -142,7 +145,15 @@ function byKey(node: Node, separator?: string): Mapping {
   return { kind: "mapping", source, offset, entries };
 }
 
-function driverOf(node: Node): string | undefined {
-  const driver = node.kind === "mapping" ? node.entries.get("driver") : undefined;
-  return driver?.kind === "scalar" ? driver.raw : undefined;
+function mergeLogging(earlier: Node, later: Node): Node {
+  const [before, after] = [earlier, later].map((one) =>
+    one.kind === "mapping" ? one.entries.get("driver") : undefined,
+  );
+  const written = (node: Node | undefined) => (node?.kind === "scalar" ? node.raw : undefined);
+  const filled = (node: Node | undefined) => node && attempt(() => new Field(node, "").text(), StackFileError);
+  const looksOther = written(after) !== undefined && written(after) !== written(before);
+  if (looksOther && filled(after) !== filled(before)) return later;
+  const merged = mergeNodes(earlier, later, {});
+  const isCorrected = looksOther || (earlier.kind === "mapping" && earlier.isCorrected);
+  return isCorrected && merged.kind === "mapping" ? { ...merged, isCorrected } : merged;
 }

@@ -12,10 +12,12 @@ import { IMAGE_VOLUME_DRIVER } from "../../model/labels/spec-labels.js";
 import { readSize } from "../../model/text/amount.js";
 import { isOwnerOption } from "../../model/tmpfs-options.js";
 import { cleanPath, isWithin } from "../../model/volumes/volume-directories.js";
-import { SHM_PATH } from "../stack.js";
+import { type Correction, SHM_PATH } from "../stack.js";
 import type { Field } from "./field.js";
 import { BIND, checkKeys, MOUNT, TMPFS_OPTIONS, VOLUME, VOLUME_OPTIONS } from "./keys.js";
+import { inMountOrder } from "./merge.js";
 import { externalName, type StackNames } from "./names.js";
+import { positionOf } from "./node.js";
 import { absolutePath } from "./project.js";
 import type { ComposeWarnings } from "./warnings.js";
 
@@ -30,6 +32,8 @@ export interface MountContext {
   readonly externalVolumes?: Set<string>;
   /** Collects `Stack.projectPaths`; absent with Swarm's meaning. */
   readonly projectPaths?: Map<string, string>;
+  /** Collects `StackService.corrections`. */
+  readonly corrections?: Correction[];
   /** The home folder for `~`; undefined when there is none. */
   readonly home: string | undefined;
 }
@@ -60,21 +64,33 @@ const DRIVE = /^[a-zA-Z]:[\\/]/;
 
 /** Reads `volumes` and `tmpfs`. A later mount at the same target replaces an earlier one. */
 export function readMounts(volumes: Field | undefined, tmpfs: Field | undefined, context: MountContext): Mount[] {
-  const mounts = new Map<string, Mount>();
-  for (const field of volumes?.list() ?? []) {
-    const mount = field.isMapping ? readLong(field, context) : readShort(field, context);
-    mounts.set(mount.target, mount);
-  }
+  const mounts = volumes ? readVolumes(volumes, context) : new Map<string, Mount>();
   for (const field of tmpfs?.list("orOne") ?? []) {
     const mount = readTmpfs(field);
-    if (mounts.get(mount.target)?.type === Type.VOLUME) {
+    if (mounts.get(cleanPath(mount.target))?.type === Type.VOLUME) {
       context.notes.warn(
         `service ${context.service} mounts a tmpfs at ${mount.target} instead of its volume, so data there is not persisted`,
       );
     }
-    mounts.set(mount.target, mount);
+    mounts.set(cleanPath(mount.target), mount);
   }
   return [...mounts.values()];
+}
+
+/** @returns the last mount for each target */
+function readVolumes(volumes: Field, context: MountContext): Map<string, Mount> {
+  const all = volumes.list().map((field) => {
+    const mount = field.isMapping ? readLong(field, context) : readShort(field, context);
+    return { field, mount, key: cleanPath(mount.target) };
+  });
+  const last = new Map(all.map((one) => [one.key, one]));
+  const sorted = inMountOrder(volumes.node, all);
+  for (const { field, mount } of last.values()) {
+    // 0.5.0 took the last one after sorting.
+    const former = sorted.findLast((one) => one.mount.target === mount.target)!.mount;
+    if (former !== mount) context.corrections?.push({ key: mount.target, position: positionOf(field.node), former });
+  }
+  return new Map(sorted.map(({ key }) => [key, last.get(key)!.mount]));
 }
 
 /** Adds a tmpfs for `shm_size`, for which SwarmKit has no field. Docker's nodes and those of earlier releases mount it too. */

@@ -33,11 +33,15 @@ export interface Scalar extends Positioned {
 export interface List extends Positioned {
   readonly kind: "list";
   readonly items: readonly Node[];
+  /** Set on the mounts of a service that several files have: see `inMountOrder`. */
+  readonly isSorted?: boolean;
 }
 
 export interface Mapping extends Positioned {
   readonly kind: "mapping";
   readonly entries: ReadonlyMap<string, Node>;
+  /** Set on `logging` if 0.5.0 took a driver with a variable for another one, and dropped the earlier options. */
+  readonly isCorrected?: boolean;
 }
 
 export type Node = Scalar | List | Mapping;
@@ -50,9 +54,14 @@ export class StackFileError extends ClientError {
 }
 
 /** Returns an error at a source position. @param path the key such as `services.web.ports[0]`; empty for an error in the file as such */
-export function errorAt({ source, offset }: Positioned, path: string, reason: string): StackFileError {
+export function errorAt(node: Positioned, path: string, reason: string): StackFileError {
   const key = path === "" ? "" : `${path}: `;
-  return new StackFileError(`${source.name}:${lineOf(source, offset)}: ${key}${reason}`);
+  return new StackFileError(`${positionOf(node)}: ${key}${reason}`);
+}
+
+/** Returns "compose.yaml:12". */
+export function positionOf({ source, offset }: Positioned): string {
+  return `${source.name}:${lineOf(source, offset)}`;
 }
 
 /** Returns the number of the line at a position, counted from 1. */

@@ -1,6 +1,8 @@
 /** Reads secrets and configs: the objects themselves, and the files that services have of them. */
+import { posix } from "node:path";
 import { type SecretSpec, SecretSpec as SecretSpecCodec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { FileTarget } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { SECRETS_FOLDER } from "../../model/process/process-rules.js";
 import { compareBytes } from "../../model/text/format.js";
 import type { Field } from "./field.js";
 import { CONFIG, checkKeys, FILE_REFERENCE, SECRET } from "./keys.js";
@@ -92,7 +94,7 @@ export class Payloads {
       };
       const name = this.nameOfUsed(source, one);
       if (this.#section?.get(source)?.get("file")) this.mounted.add(name);
-      references.set(file.name, {
+      references.set(posix.resolve(this.#kind === "secret" ? SECRETS_FOLDER : "/", file.name), {
         name,
         target: { $case: "file", value: { ...file, mode: this.#modeOf(get("mode"), service) } },
       });

@@ -22,7 +22,7 @@ import { mountBackupLabels } from "../../model/backups/labels.js";
 import { DEFAULT_RESTART, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { portRanges, publishedText, targetText } from "../../model/ports/port-ranges.js";
 import { isJob } from "../../model/service-spec.js";
-import { VARIABLES_LABEL } from "../../model/stacks/compose-meaning.js";
+import { OVERRIDES_LABEL, VARIABLES_LABEL } from "../../model/stacks/compose-meaning.js";
 import { meaningOf } from "../../model/task-meaning.js";
 import { readWorkload } from "../../model/workload.js";
 import { freeText, type Json, lines, listText, text } from "./field-text.js";
@@ -66,7 +66,9 @@ type Reader = (spec: ServiceSpec, naming: Naming) => Iterable<readonly [string, 
 
 const READERS: Readonly<Record<Part, Reader>> = {
   labels: ({ annotations }) =>
-    named("label", annotations?.labels ?? {}).filter(([field]) => field !== `label ${VARIABLES_LABEL}`),
+    named("label", annotations?.labels ?? {}).filter(
+      ([field]) => field !== `label ${VARIABLES_LABEL}` && field !== `label ${OVERRIDES_LABEL}`,
+    ),
   runtime: ({ task }, naming) => runtimeFields(task, naming),
   resources: ({ task }) => lines("resources", task?.resources && ResourcesJson.toJSON(task.resources)),
   restart: ({ task }) => {

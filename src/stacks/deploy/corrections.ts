@@ -1,0 +1,90 @@
+/** Keeps the overrides that 0.5.0 merged wrongly from switching a service away from its data unasked. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { type Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { Connection } from "../../client/connection.js";
+import { listServices } from "../../client/objects.js";
+import { listPins } from "../../client/volumes/pins.js";
+import { OVERRIDES_LABEL } from "../../model/stacks/compose-meaning.js";
+import { mountAt, partTarget, projectMounts } from "../../model/stacks/project-files.js";
+import { directoryVolumeName } from "../../model/volumes/volume-directories.js";
+import { containerOf } from "../../model/workload.js";
+import { pathOfPart, volumeName } from "../project/names.js";
+import { mountsOf } from "../project/uses.js";
+import { type Correction, STACK_LABEL, type Stack } from "../stack.js";
+import { nameOf } from "./live-stack.js";
+import { fieldsOf, type Naming } from "./service-fields.js";
+
+export const OVERRIDES_FLAG = "--accept-overrides";
+
+const AS_WRITTEN: Naming = { network: (name) => name, payload: (_, name) => name };
+
+/** Lists what needs {@link OVERRIDES_FLAG}. @throws ClientError */
+export async function readCorrections(connection: Connection, stack: Stack): Promise<readonly string[]> {
+  if (!stack.services.some(({ corrections }) => corrections)) return [];
+  const labels = { [STACK_LABEL]: stack.name };
+  const [live, { pins }] = await Promise.all([listServices(connection, { labels }), listPins(connection)]);
+  return correctionObstacles(stack, live, new Set(pins.flatMap(({ name, hasData }) => (hasData ? name : []))));
+}
+
+/** @param withData the pinned volumes that have been used */
+export function correctionObstacles(
+  stack: Stack,
+  live: readonly Pick<Service, "spec">[],
+  withData: ReadonlySet<string>,
+): readonly string[] {
+  return stack.services.flatMap(({ spec, corrections = [] }) => {
+    const name = nameOf({ spec });
+    const present = live.find((one) => nameOf(one) === name)?.spec;
+    return corrections.flatMap((correction) => {
+      const { key, position, former } = correction;
+      if (present && !isChanged(correction, present, spec)) return [];
+      if (!former) {
+        const text = `service ${name} would gain the logging options before ${position}, which 0.5.0 dropped`;
+        return present
+          ? `${text}: write "logging: !override" there to stay without them, or add ${OVERRIDES_FLAG}`
+          : [];
+      }
+      const had = present ? mountText(present, key) : leftBehind(former, spec, stack, withData);
+      if (had === undefined) return [];
+      return `service ${name} ${present ? "has" : "had"} ${had} at ${key}, and the mount in ${position}, which 0.5.0 ignored, would replace that by ${mountText(spec, key)}: remove that mount to stay on the present data, or add ${OVERRIDES_FLAG}, which copies nothing`;
+    });
+  });
+}
+
+/** Once a service has been deployed with an override, a change there is an ordinary one. */
+function isChanged({ key, former }: Correction, present: ServiceSpec, wanted: ServiceSpec): boolean {
+  if (present.annotations?.labels[OVERRIDES_LABEL]?.includes(JSON.stringify(key))) return false;
+  const stateOf = (spec: ServiceSpec): string =>
+    former
+      ? [fieldsOf("runtime", spec, AS_WRITTEN).get(`mount ${key}`), mountText(spec, key)].join()
+      : [...fieldsOf("logDriver", spec, AS_WRITTEN)].sort().join();
+  return stateOf(present) !== stateOf(wanted);
+}
+
+function mountText(spec: ServiceSpec, target: string): string | undefined {
+  const { readOnly } = projectMounts(containerOf(spec.task)).find((one) => one.target === target) ?? {};
+  if (readOnly) return pathOfPart(partTarget(readOnly, ""));
+  const mount = mountAt(mountsOf(spec), target);
+  if (!mount) return undefined;
+  const kind = mount.type === MountType.BIND ? "" : MountType[mount.type].toLowerCase();
+  return [kind, mount.source, mount.readonly && "(read-only)"].filter(Boolean).join(" ");
+}
+
+/** Names the data that a removed service had, unless the stack still uses it, or has used the new mount too. */
+function leftBehind(
+  former: Mount,
+  wanted: ServiceSpec,
+  stack: Stack,
+  withData: ReadonlySet<string>,
+): string | undefined {
+  const pinName = ({ type, source }: Mount): string => (type === MountType.BIND ? directoryVolumeName(source) : source);
+  const next = mountAt(mountsOf(wanted), former.target);
+  if (next && withData.has(pinName(next))) return undefined;
+  const path = stack.projectPaths?.get(former.source);
+  const mounted = stack.services.flatMap(({ spec }) => mountsOf(spec).map(pinName));
+  const name = [pinName(former), ...(path ? [volumeName(stack.name, path)] : [])].find(
+    (one) => withData.has(one) && !mounted.includes(one),
+  );
+  return name && `volume ${name}`;
+}
