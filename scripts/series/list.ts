@@ -101,6 +101,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "simulation-deployments/real/cluster",
     "stacks/traefik/differential",
     "up/folder-engine",
+    "up/prune-engine",
     "up/differential",
     "up/node-cluster",
     "up/node-unit",

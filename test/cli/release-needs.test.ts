@@ -1,42 +1,16 @@
 /** Tests that clean-ups spare what releases need, and what a rollback does after a removal by name. */
 import test, { type ExecutionContext } from "ava";
-import { unaryHandler } from "../../src/agent/calls/call-handler.js";
-import { CallServer } from "../../src/agent/calls/call-server.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { AgentLinkService, type ManagerMessage } from "../../src/api/generated/tswarm/v1/link.js";
 import { ReleasesService } from "../../src/api/generated/tswarm/v1/releases.js";
-import { NodeVolume, VolumeAccessService } from "../../src/api/generated/tswarm/v1/volumes.js";
 import { isOnNode } from "../../src/manager/task-life.js";
 import { PINS } from "../../src/manager/volumes/records.js";
 import { EXISTING_VOLUMES_LABEL } from "../../src/model/labels/task-label.js";
 import { volumeUses } from "../../src/model/volumes/volume-use.js";
 import { startApi } from "../engine-api/swarm/api-user.js";
-import { nodeId, type TestCluster } from "../manager/test-cluster.js";
 import { pair, startReleasedShop } from "./released-shop.js";
+import { serveVolumes } from "./serve-volumes.js";
 
 const REFUSAL = /would start on an empty volume, because no node has volume shop_data of .* --allow-empty-volumes\n$/;
-
-/** Lets the first node list and remove the volumes of a set. */
-function serveVolumes(t: ExecutionContext, { client }: TestCluster, disk: Set<string>): void {
-  const list = unaryHandler(VolumeAccessService.list, async () => ({
-    volumes: [...disk].map((name) => NodeVolume.fromPartial({ name })),
-    problem: "",
-  }));
-  const remove = unaryHandler(VolumeAccessService.remove, async ({ name }) => {
-    disk.delete(name);
-    return {};
-  });
-  const calls = new CallServer([list, remove], (line) => t.log(line));
-  const { path, requestSerialize, responseDeserialize } = AgentLinkService.link;
-  const link = client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
-  link.on("error", () => link.cancel());
-  link.on("data", ({ message }: ManagerMessage) => {
-    if (message?.$case === "call") calls.take(message.value, () => ({ client, release: () => {} }));
-  });
-  const hello = { nodeId: nodeId(1), hostname: "host1", tunnelAddress: "192.0.2.1", takesCalls: true };
-  link.write({ message: { $case: "hello", value: hello } });
-  t.teardown(() => calls.stop().then(() => link.cancel()));
-}
 
 /** Deploys a release with a volume, and then one without. */
 async function withDroppedVolume(t: ExecutionContext, next: object = pair(2)) {

@@ -1,8 +1,21 @@
-/** Tests what outlasts `tsctl down`, against a real manager. */
-import test from "ava";
+/** Tests what keeps `tsctl up` from leaving data or variables behind, also after `down`, against a real manager. */
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are variables of Compose files
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test, { type ExecutionContext } from "ava";
 import { openConnection } from "../../src/client/connection.js";
+import { isOnNode } from "../../src/manager/task-life.js";
+import { PINS } from "../../src/manager/volumes/records.js";
+import { EXISTING_VOLUMES_LABEL } from "../../src/model/labels/task-label.js";
+import { OVERRIDES_LABEL } from "../../src/model/stacks/compose-meaning.js";
 import { findMemory, labelIn, memoryIn, writeLabel, writeMemory } from "../../src/stacks/project/memory.js";
+import { mountsOf } from "../../src/stacks/project/uses.js";
+import { systemClock } from "../../src/store/clock.js";
+import { execute } from "../cli/run.js";
+import { serveVolumes } from "../cli/serve-volumes.js";
+import { WITHOUT_HEARTBEATS } from "../manager/manager-group.js";
 import { TestCluster } from "../manager/test-cluster.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 test("writers of the config keep each other's labels, and only other paths are a conflict", async (t) => {
   const { socket } = await TestCluster.start(t, 0);
@@ -22,4 +35,161 @@ test("writers of the config keep each other's labels, and only other paths are a
   await writeLabel(connection, "shop", "b", () => undefined);
   const config = await read();
   t.deepEqual([labelIn(config, "a"), labelIn(config, "b"), memoryIn(config)], ["xx", undefined, pathsOf("./data")]);
+});
+
+async function start(t: ExecutionContext, db: object, stack = "shop") {
+  const cluster = await TestCluster.start(t, 1, { clock: systemClock, ...WITHOUT_HEARTBEATS });
+  const { store } = cluster.manager;
+  const disk = new Set<string>();
+  serveVolumes(t, cluster, disk);
+  const folder = temporaryDirectory(t);
+  const [file, override] = [join(folder, "compose.yaml"), join(folder, "override.yaml")];
+  const write = (path: string, keys: object) =>
+    writeFileSync(path, JSON.stringify({ name: stack, services: { db: keys }, volumes: { data: {}, other: {} } }));
+  write(file, { image: "a", ...db });
+  /** Checks the exit status. @returns both outputs */
+  const run = async (words: string, expected = 0, env: Record<string, string> = {}) => {
+    const { status, stdout, stderr } = await execute(["-s", cluster.socket, ...words.trim().split(" ")], env);
+    t.is(status, expected, `${words}: ${stderr}`);
+    return stdout + stderr;
+  };
+  const after =
+    (first: string): typeof run =>
+    (words, ...rest) =>
+      run(`${first} ${words}`, ...rest);
+  const service = () => store.view((read) => read.all("service"))[0]!;
+  return {
+    cluster,
+    disk,
+    folder,
+    run,
+    service,
+    override: (keys: object) => {
+      write(override, keys);
+      return override;
+    },
+    up: after(`up -f ${file} --resolve-image never --no-wait`),
+    deploy: after(`stack deploy -c ${file} --resolve-image never --detach`),
+    down: () => run(`down -f ${file}`),
+    configs: () => store.view((read) => read.all("config")),
+    tasks: () => store.view((read) => read.all("task")).filter(isOnNode),
+    /** Waits until a task has run on a volume. */
+    async use(volume: string) {
+      await cluster.until("the volume is used", () => store.view((read) => !!PINS.get(read, volume)?.hasData));
+      disk.add(volume);
+    },
+  };
+}
+
+const DATA = "shop_dir--data";
+const GONE = /\.\/data was kept in volume shop_dir--data, which no reachable node has: .* --allow-empty-volumes/;
+
+for (const stack of ["shop", "s".repeat(55)]) {
+  test(`after down, the folder of a project with ${stack.length} letters is not dangling`, async (t) => {
+    const { up, down, run, use, disk } = await start(t, { volumes: ["./data:/data", "data:/named"] }, stack);
+    await up("");
+    await use(`${stack}_dir--data`);
+    await use(`${stack}_data`);
+    await down();
+    disk.add("other_dir--data");
+    t.is(await run("volume ls -q -f dangling=true"), `other_dir--data\n${stack}_data\n`);
+    t.regex(await up("--strict"), /volume \w+_dir--data on node host1\n/);
+  });
+}
+
+for (const how of ["by name", "at the engine's own socket"]) {
+  test(`a folder that was deleted ${how} starts anew only when asked to`, async (t) => {
+    const { cluster, up, down, run, use, disk, folder, tasks } = await start(t, { volumes: ["./data:/data"] });
+    mkdirSync(join(folder, "data"));
+    writeFileSync(join(folder, "data/seed"), "1");
+    await up("--copy-once data");
+    await use(DATA);
+    await down();
+    if (how === "by name") await run(`volume rm ${DATA}`);
+    else disk.clear();
+    // A script may always pass the answer about untracked files.
+    for (const flags of ["", "--dry-run", "--copy-once data", "--start-empty data"]) t.regex(await up(flags, 1), GONE);
+    t.regex(await up("--allow-empty-volumes --copy-once data"), /1 file copied once/);
+    await cluster.until("a task has the volume", () => tasks().length > 0);
+    t.is(tasks()[0]!.annotations?.labels[EXISTING_VOLUMES_LABEL], undefined, "its node may create the volume");
+  });
+}
+
+test("a folder on which no task has run is not missed, unlike one of 0.5.0 or of a removed node", async (t) => {
+  const { cluster, up, down } = await start(t, { volumes: ["./data:/data"], deploy: { replicas: 0 } });
+  await up("");
+  await down();
+  await up("--strict");
+  await down();
+  const connection = openConnection({ kind: "unix", path: cluster.socket }, { timeoutMs: 30_000 });
+  t.teardown(() => connection.close());
+  const paths = [{ name: "./data", isFile: false }];
+  await writeMemory(connection, "shop", await findMemory(connection, "shop"), { paths });
+  t.regex(await up("", 1), GONE);
+  const inPlace = { nodeId: "removed", source: "/srv/shop/data", isPinned: false };
+  await writeMemory(connection, "shop", await findMemory(connection, "shop"), { paths: [{ ...paths[0]!, inPlace }] });
+  t.regex(await up("", 1), /kept in \/srv\/shop\/data, on a node that was removed/);
+  await up("--allow-empty-volumes");
+});
+
+for (const maker of ["this release", "0.5.0"]) {
+  test(`the names of the variables of a stack of ${maker} outlast down, and no value does`, async (t) => {
+    const db = { ports: ["${BIND:-0.0.0.0}:5432:5432"], environment: ["PASSWORD=${PW:-default}", "L=${LEVEL:-1}"] };
+    const { up, down, run, configs } = await start(t, db);
+    const env = { PW: "hunter2", BIND: "127.0.0.1" };
+    await up("", 0, env);
+    if (maker === "0.5.0") await run("config rm shop.project-paths");
+    await down();
+    t.notRegex(JSON.stringify(configs()), /hunter2|127\.0/);
+    const refusal = await up("--strict", 1);
+    t.regex(refusal, /variable PW is no longer set, which would change env PASSWORD of service shop_db: /);
+    t.regex(refusal, /variable BIND is no longer set/);
+    t.notRegex(refusal, /LEVEL/);
+    await up("--strict", 0, env);
+    await up("--accept-defaults", 0, { PW: env.PW });
+    await down();
+    t.notRegex(await up("", 1), /BIND/);
+    await up("--strict", 0, { PW: env.PW });
+  });
+}
+
+test("up switches a running service to the mount of an override only with a flag, and only once", async (t) => {
+  const { up, down, use, override, service } = await start(t, { volumes: ["./data:/data"] });
+  await up("");
+  await use(DATA);
+  const files = `-f ${override({ volumes: ["${DIR:-other}:/data"] })}`;
+  t.regex(
+    await up(files, 1),
+    /shop_db has volume shop_dir--data at \/data, and the mount in \S+override.yaml:1, .* by volume shop_other: remove that mount to stay on the present data, or add --accept-overrides/,
+  );
+  t.regex(await up(`${files} --strict`, 0, { DIR: "./data" }), /nothing to change/);
+  await down();
+  t.regex(await up(files, 1, { DIR: "other" }), /shop_db had volume shop_dir--data at \/data/);
+  await up(`${files} --accept-overrides`, 0, { DIR: "other" });
+  t.is(mountsOf(service().spec)[0]!.source, "shop_other");
+  await up(files, 0, { DIR: "data" });
+  t.is(mountsOf(service().spec)[0]!.source, "shop_data");
+});
+
+test("stack deploy applies the :ro and the logging that 0.5.0 lost only with a flag", async (t) => {
+  const logging = { driver: "local", options: { "max-size": "1m" } };
+  const { cluster, deploy, run, folder, override, service } = await start(t, { volumes: ["data:/data"], logging });
+  await deploy("");
+  const files = `-c ${override({ volumes: ["${DIR:-data}:/data:ro"], logging: { driver: "${LOG:-local}" } })}`;
+  const refusal = /has volume shop_data at \/data, .* by volume shop_data \(read-only\): /;
+  t.regex(await deploy(files, 1), refusal);
+  t.regex(await run(`stack diff --resolve-image never -c ${folder}/compose.yaml ${files}`), refusal);
+  await cluster.updateService(service().id, (spec) => ({
+    ...spec,
+    task: { ...spec.task!, logDriver: { name: "local", options: {} } },
+  }));
+  t.regex(await deploy(files, 1), /would gain the logging options before \S+override.yaml:1/);
+  await deploy(`${files} --accept-overrides`);
+  const { spec } = service();
+  t.deepEqual(
+    [mountsOf(spec)[0]!.readonly, spec!.task!.logDriver],
+    [true, { name: "local", options: logging.options }],
+  );
+  t.is(spec!.annotations!.labels[OVERRIDES_LABEL], '["logging","/data"]');
+  t.regex(await deploy(files), /up to date/);
 });

@@ -2,6 +2,7 @@ import { listServices } from "../../client/objects.js";
 import { removalWarnings } from "../../client/route-warnings.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { removeStack } from "../../stacks/deploy/remove-stack.js";
+import { beforeRemoval } from "../../stacks/project/removal.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
@@ -25,6 +26,7 @@ const removeStacks: Action = async (invocation) => {
       const staying = await stayingVolumes(connection, stack);
       const services = await listServices(connection, { labels: { [STACK_LABEL]: stack } });
       for (const line of await removalWarnings(connection, services)) display.warn(line);
+      await beforeRemoval(connection, stack, services);
       const left = await removeStack(connection, stack, {
         now: terminal.now,
         signal: interrupt.signal,

@@ -4,9 +4,11 @@ import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js"
 import type { Connection } from "../../client/connection.js";
 import { unlessFailed } from "../../client/failure.js";
 import { findNode, SELF } from "../../client/objects.js";
+import { EMPTY_VOLUMES_FLAG } from "../../model/stacks/releases.js";
 import { type Checkout, openCheckout } from "../../stacks/project/checkout.js";
 import { withComparisons } from "../../stacks/project/conflicts.js";
 import type { PathLine } from "../../stacks/project/edits.js";
+import { goneVolumes, withoutGone } from "../../stacks/project/facts.js";
 import { DECISIONS, type Decision, writeMemory } from "../../stacks/project/memory.js";
 import { pathOfName } from "../../stacks/project/names.js";
 import { compareWithNode, updateOnNode } from "../../stacks/project/node-files.js";
@@ -55,7 +57,8 @@ export function addFolderFlags(command: Command): void {
     )
     .option("--keep <path>", "Leave a path on a node to the application, and never compare it (repeatable)", repeated)
     .option("--copy-once <path>", "Copy a writable path's untracked files into its new volume (repeatable)", repeated)
-    .option("--start-empty <path>", "Leave a writable path's untracked files out (repeatable)", repeated);
+    .option("--start-empty <path>", "Leave a writable path's untracked files out (repeatable)", repeated)
+    .option(EMPTY_VOLUMES_FLAG, "Start a path anew although its data is gone");
 }
 
 /** Changes nothing in the cluster. @throws CommandError */
@@ -67,7 +70,8 @@ export async function withProjectFolder(loaded: Stack, context: FolderContext): 
   const { uses, obstacles } = findUses(loaded, checkout, directory);
   const own =
     uses.length > 0 && isThisNode(settings.socket) ? await unlessFailed(findNode(connection, SELF)) : undefined;
-  const { facts, config } = await observeCluster(connection, loaded, uses, { inPlace, ownNodeId: own?.id });
+  const { facts: found, config } = await observeCluster(connection, loaded, uses, { inPlace, ownNodeId: own?.id });
+  const facts = flags.allowEmptyVolumes ? withoutGone(found) : found;
   const given = { ...loaded, obstacles: [...(loaded.obstacles ?? []), ...obstacles] };
   const project = { checkout, facts, uses, decisions, keeps, ownNodeId: own?.id };
   let plan = planFolder(given, project);
@@ -85,6 +89,10 @@ export async function withProjectFolder(loaded: Stack, context: FolderContext): 
       else if (flags.quiet !== true) terminal.writeError(pathsText(lines));
     },
     async remember() {
+      for (const name of flags.allowEmptyVolumes ? goneVolumes(found) : []) {
+        const nodeId = found.pins.get(name)?.nodeId;
+        if (nodeId) await connection.call(VolumePinsService.forgetCopy, { name, nodeId }, settings.longTimeoutMs);
+      }
       await writeMemory(connection, stack.name, config, memory);
       for (const pin of plan.pins) await connection.call(VolumePinsService.pin, pin, settings.longTimeoutMs);
       // The edits are counted first, so that an interruption cannot keep one from the tasks.

@@ -36,7 +36,10 @@ const up: Action = async (given) => {
   const run = await beginDeployment(asDeployment(given), project.projectDirectory);
   const { invocation } = run;
   printWarnings(invocation.terminal, project.warnings);
-  const { loaded, lostVariables } = loadProject({ ...project, readsBuilds: !flags.has("--no-build") });
+  const { loaded, lostVariables, rememberVariables } = loadProject({
+    ...project,
+    readsBuilds: !flags.has("--no-build"),
+  });
   const connection = await invocation.connect();
   checkMeaning(loaded, await listServices(connection, { labels: { [STACK_LABEL]: loaded.name } }));
 
@@ -52,7 +55,7 @@ const up: Action = async (given) => {
 
   const chosen = selected(whole, given.args, flags);
   const live = await readLiveObjects(connection, chosen);
-  const lost = flags.isSet("--accept-defaults") ? [] : lostVariables(chosen, live);
+  const lost = flags.isSet("--accept-defaults") ? [] : await lostVariables(connection, chosen, live);
   const unread = [live];
   const stack: LoadedStack = {
     ...chosen,
@@ -70,6 +73,7 @@ const up: Action = async (given) => {
     async beforeChanges(planned) {
       if (!flags.isSet("--drop-image-volumes")) await refuseLostVolumes(connection, planned);
       await folder.remember();
+      await rememberVariables(connection, live, flags.isSet("--accept-defaults") && given.args.length === 0);
     },
     aroundRollout: aroundTakeover(invocation, connection, takeover, stack),
   });

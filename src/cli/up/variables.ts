@@ -1,16 +1,20 @@
 /** Remembers which variables had a value, so that a checkout without `.env` cannot reset a password to its default. */
+import type { Connection } from "../../client/connection.js";
 import { VARIABLES_LABEL } from "../../model/stacks/compose-meaning.js";
 import { loadStack, type StackRequest } from "../../stacks/compose/load.js";
 import { type LiveObjects, nameOf, stackOf } from "../../stacks/deploy/live-stack.js";
-import { changeTexts, unsetChanges } from "../../stacks/deploy/unset-variables.js";
+import { changeTexts, type LoadWith, unsetChanges, unsetUses } from "../../stacks/deploy/unset-variables.js";
 import { loadWith, VariableUses } from "../../stacks/deploy/variable-uses.js";
+import { readVariableNames, rememberVariableNames, variablesOf } from "../../stacks/project/variable-names.js";
 import type { Stack } from "../../stacks/stack.js";
 import { readOrRefuse } from "../stack/files.js";
 
 export interface LoadedProject {
   readonly loaded: Stack;
   /** Lists the obstacles of variables that are missing now. @param stack as it will be deployed */
-  lostVariables(stack: Stack, live: LiveObjects): readonly string[];
+  lostVariables(connection: Connection, stack: Stack, live: LiveObjects): Promise<readonly string[]>;
+  /** Stores the names of the variables that are set. @param forgets whether the missing ones are given up */
+  rememberVariables(connection: Connection, live: LiveObjects, forgets: boolean): Promise<void>;
 }
 
 /** @throws UsageError */
@@ -22,19 +26,24 @@ export function loadProject(request: StackRequest): LoadedProject {
     ...service,
     spec: { ...spec, annotations: { ...spec.annotations!, labels: { ...spec.annotations!.labels, ...label } } },
   }));
+  const membersOf = (live: LiveObjects) => live.services.filter((one) => stackOf(one) === read.name);
+  const missing = (names: readonly string[]) => [...uses.missing].filter((name) => names.includes(name));
+  const load: LoadWith = (name, value) => loadWith(request, [name], value);
   return {
     loaded: { ...read, services },
-    lostVariables(stack, live) {
-      const members = live.services.filter((one) => stackOf(one) === stack.name);
-      const had = new Map(
-        members.map((one) => [nameOf(one), one.spec?.annotations?.labels[VARIABLES_LABEL]?.split(",")]),
-      );
-      const lost = [...uses.missing].filter((name) => [...had.values()].some((names) => names?.includes(name)));
-      const changes = unsetChanges(stack, live, lost, (name, value) => loadWith(request, [name], value), read);
+    async lostVariables(connection, stack, live) {
+      if (uses.missing.size === 0) return [];
+      const had = new Map(membersOf(live).map((one) => [nameOf(one), variablesOf(one)]));
+      const changes = unsetChanges(stack, live, missing([...had.values()].flat()), load, read);
       const own = changes.filter(({ service, variable }) => had.get(service)?.includes(variable));
-      return changeTexts(own, "is no longer set, which would change").map(
+      const added = stack.services.map(nameOf).filter((name) => !had.has(name));
+      const remembered = added.length > 0 ? await readVariableNames(connection, stack.name, membersOf(live)) : [];
+      const all = [...own, ...unsetUses(read, added, missing(remembered), load)];
+      return changeTexts(all, "is no longer set, which would change").map(
         (text) => `${text}: set it in .env or in the environment, or add --accept-defaults`,
       );
     },
+    rememberVariables: (connection, live, forgets) =>
+      rememberVariableNames(connection, read.name, membersOf(live), [...uses.set], forgets ? [...uses.missing] : []),
   };
 }

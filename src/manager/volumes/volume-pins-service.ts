@@ -29,6 +29,7 @@ import { failed, isUnderWay } from "./move-steps.js";
 import { writeMove } from "./move-writes.js";
 import { forgetCopy, type PinChange, pinTo, release } from "./pin-changes.js";
 import { planPin } from "./pin-plan.js";
+import { projectVolumes } from "./project-volumes.js";
 import { MOVES, PINS } from "./records.js";
 import { keptVolumes } from "./rollback-volumes.js";
 import { checkService } from "./service-checks.js";
@@ -95,7 +96,7 @@ export class VolumePins {
         })),
       ),
       moves: MOVES.all(read),
-      kept: { names: [...keptVolumes(read)] },
+      kept: { names: [...new Set([...keptVolumes(read), ...projectVolumes(read)])] },
       startFirstServices: overlappingServices(read),
       outdatedManagers: outdatedManagers(read, nodeId, "volume-pins"),
     }));

@@ -41,11 +41,12 @@ export function volumeNeeds({
     (isKeptByRestore(name) ? "it has the data from before a restore" : undefined);
 }
 
-/** As {@link volumeNeeds}, for prunes and lists of dangling volumes, which also spare what a rollback needs. */
+/** As {@link volumeNeeds}, for prunes and lists of dangling volumes, which also spare what a rollback or a project needs. */
 export function pruneNeeds(pins: ListPinsResponse): ReturnType<typeof volumeNeeds> {
   const whyNeeded = volumeNeeds(pins);
   const kept = new Set(pins.kept?.names);
-  return (name, nodeId) => whyNeeded(name, nodeId) ?? (kept.has(name) ? "a rollback may need it" : undefined);
+  return (name, nodeId) =>
+    whyNeeded(name, nodeId) ?? (kept.has(name) ? "a rollback or a project may need it" : undefined);
 }
 
 /** Returns a function that tells whether a volume is being restored, or is being filled for that. */

@@ -48,6 +48,26 @@ export function unsetChanges(
   });
 }
 
+/** As {@link unsetChanges}, for services that do not exist: there is nothing to compare with, so each use counts. */
+export function unsetUses(
+  asRead: Stack,
+  services: readonly string[],
+  unset: readonly string[],
+  loadWith: LoadWith,
+): readonly UnsetChange[] {
+  if (unset.length === 0 || services.length === 0) return [];
+  const written = fieldsOfStack(asRead);
+  return unset.flatMap((variable) => {
+    const found = dependentFields(written, (value) => loadWith(variable, value));
+    return services.flatMap((service) => {
+      const all = found ? (found.get(service) ?? []) : ["the settings"];
+      // The name of a field, such as a port, may have the value that was tried.
+      const own = all.filter((field) => written.get(service)?.has(field));
+      return (own.length > 0 ? own : all).map((field) => ({ variable, service, field }));
+    });
+  });
+}
+
 /** Finds the changes that use a default. Files have hundreds of those, so halves of them are ruled out together. */
 export function defaultChanges(
   stack: Stack,
@@ -112,21 +132,29 @@ function dependence(
   written: ReadonlyMap<string, Fields>,
   load: (value: string) => Stack,
 ): (one: ServiceField) => boolean {
+  const found = dependentFields(written, load);
+  return ({ service, field }) => (found ? (found.get(service)?.includes(field) ?? false) : field !== "image");
+}
+
+/** Returns the fields of each service that depend on a variable; undefined if no value is valid for it. */
+function dependentFields(
+  written: ReadonlyMap<string, Fields>,
+  load: (value: string) => Stack,
+): ReadonlyMap<string, readonly string[]> | undefined {
   const values = new Set(TRIAL_VALUES);
   let hasLoaded = false;
   for (const value of values) {
     try {
       const tried = fieldsOfStack(load(value));
       const found = new Map([...written].map(([name, own]) => [name, differing(own, tried.get(name) ?? own)]));
-      if ([...found.values()].some(({ length }) => length > 0))
-        return ({ service, field }) => found.get(service)!.includes(field);
+      if ([...found.values()].some(({ length }) => length > 0)) return found;
       hasLoaded = true;
     } catch (error) {
       if (!(error instanceof StackFileError)) throw error;
       for (const choice of error.choices ?? []) values.add(choice);
     }
   }
-  return ({ field }) => !hasLoaded && field !== "image";
+  return hasLoaded ? new Map() : undefined;
 }
 
 /** Describes the services as the files have them, with the contents of their secrets and configs. */

@@ -34,6 +34,8 @@ export interface Facts {
   readonly pins: ReadonlyMap<string, Pick<VolumePin, "nodeId" | "hasData">>;
   /** The volumes that services name. */
   readonly mounted: ReadonlySet<string>;
+  /** The volumes of remembered paths that no service names. A "gone" one has had data, and no node reports it. */
+  readonly idle?: ReadonlyMap<string, "present" | "gone">;
   readonly nodeNames: ReadonlyMap<string, string>;
   /** The answers of the nodes that were asked, by their ids; undefined for a node that gave none. */
   readonly onNodes: ReadonlyMap<string, ReadonlyMap<string, PathState> | undefined>;
@@ -47,8 +49,20 @@ export function silentNodes({ onNodes }: Facts): string[] {
   return [...onNodes].flatMap(([id, paths]) => (paths ? [] : id));
 }
 
-export function hasVolume({ pins, mounted }: Facts, name: string): boolean {
-  return pins.has(name) || mounted.has(name);
+export function hasVolume({ pins, mounted, idle }: Facts, name: string): boolean {
+  return pins.has(name) || mounted.has(name) || Boolean(idle?.has(name));
+}
+
+export function goneVolumes({ idle }: Facts): string[] {
+  return [...(idle ?? [])].flatMap(([name, state]) => (state === "gone" ? name : []));
+}
+
+/** Returns the facts for a user who has given up the volumes that are gone: their paths are new again. */
+export function withoutGone(facts: Facts): Facts {
+  const gone = goneVolumes(facts);
+  const without = <T>(map: ReadonlyMap<string, T> = new Map()) =>
+    new Map([...map].filter(([name]) => !gone.includes(name)));
+  return { ...facts, pins: without(facts.pins), idle: without(facts.idle) };
 }
 
 /** Returns " on node host1", or nothing while there is no node. */

@@ -2,7 +2,6 @@
  * Keeps what was decided about a project's paths. It has to last as long as the data, so it is in the labels of a
  * config that does not belong to the stack.
  */
-import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Config } from "../../api/generated/docker/swarmkit/v1/objects.js";
@@ -11,6 +10,7 @@ import { type Connection, RpcError } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { listConfigs } from "../../client/objects.js";
 import { retryOnConflict } from "../../client/retry-on-conflict.js";
+import { PATHS_LABEL, pathsConfigName } from "../../model/stacks/project-volumes.js";
 import { jsonOf } from "../../model/text/decode.js";
 import { withSubject } from "../deploy/refusal.js";
 
@@ -34,6 +34,8 @@ export interface KeptPath {
   readonly decision?: Decision | undefined;
   /** Without it, the files are in a volume. */
   readonly inPlace?: InPlace | undefined;
+  /** Set until a task is known to have run on its volume. Without it, a volume that is missing has been deleted. */
+  readonly isUnused?: true | undefined;
 }
 
 export interface Memory {
@@ -46,25 +48,20 @@ export interface Memory {
   readonly edits?: Readonly<Record<string, number>>;
 }
 
-const LABEL = "com.tswarm.project-paths";
 const NOTHING: Memory = { paths: [] };
 const NO_PATHS = JSON.stringify(NOTHING);
 const EXPLANATION =
   'The labels of this config tell "tsctl up" where the data of a project is. Keep it with the data.\n';
 
-function configName(stack: string): string {
-  return `${stack.length > 50 ? createHash("sha256").update(stack).digest("hex").slice(0, 50) : stack}.project-paths`;
-}
-
 export async function findMemory(connection: Connection, stack: string): Promise<Config | undefined> {
-  return (await listConfigs(connection, { names: [configName(stack)] }))[0];
+  return (await listConfigs(connection, { names: [pathsConfigName(stack)] }))[0];
 }
 
 /** @throws ClientError */
 export function memoryIn(config: Config | undefined): Memory {
   if (!config) return NOTHING;
   const { name, labels } = config.spec!.annotations!;
-  const found = jsonOf(labels[LABEL] ?? "") as Memory | undefined;
+  const found = jsonOf(labels[PATHS_LABEL] ?? "") as Memory | undefined;
   if (Array.isArray(found?.paths)) return found;
   throw new ClientError(`config ${name} does not say where the project's data is: restore its label, or remove it`);
 }
@@ -85,12 +82,12 @@ export async function writeLabel(
   label: string,
   change: (text: string | undefined) => string | undefined,
 ): Promise<void> {
-  const name = configName(stack);
+  const name = pathsConfigName(stack);
   const write = async (config: Config | undefined): Promise<unknown> => {
     const text = change(labelIn(config, label));
     if (text === labelIn(config, label)) return;
     // The tsctl of 0.5.0 refuses a config without paths.
-    const labels: Record<string, string> = { ...(config?.spec?.annotations?.labels ?? { [LABEL]: NO_PATHS }) };
+    const labels: Record<string, string> = { ...(config?.spec?.annotations?.labels ?? { [PATHS_LABEL]: NO_PATHS }) };
     if (text === undefined) delete labels[label];
     else labels[label] = text;
     const data = config?.spec?.data ?? Buffer.from(EXPLANATION);
@@ -120,8 +117,8 @@ export async function writeMemory(
 ): Promise<void> {
   const wanted = JSON.stringify(memory);
   if (isDeepStrictEqual(JSON.parse(wanted), memoryIn(before))) return;
-  await writeLabel(connection, stack, LABEL, (text = NO_PATHS) => {
-    if (text === wanted || text === (labelIn(before, LABEL) ?? NO_PATHS)) return wanted;
+  await writeLabel(connection, stack, PATHS_LABEL, (text = NO_PATHS) => {
+    if (text === wanted || text === (labelIn(before, PATHS_LABEL) ?? NO_PATHS)) return wanted;
     throw new ClientError(`another deployment has changed the paths of ${stack} meanwhile: run the command again`);
   });
 }

@@ -1,7 +1,8 @@
 /** Names what a project's paths become. No name depends on where the checkout is, or on any content. */
 import { createHash } from "node:crypto";
 import { posix } from "node:path";
-import { directoryVolumeName } from "../../model/volumes/volume-directories.js";
+
+export { spelled, volumeName } from "../../model/stacks/project-volumes.js";
 
 /** The folders in which relative paths and `~` begin, without links. */
 export interface Roots {
@@ -20,18 +21,6 @@ export function pathName(path: string, { directory, home }: Roots, isOfHome = fa
 
 export function pathOfName(name: string, { directory, home }: Roots): string {
   return /^~(?:\/|$)/.test(name) ? posix.resolve(home, `.${name.slice(1)}`) : posix.resolve(directory, name);
-}
-
-/** Spells an absolute path with the characters of a volume's name: "--srv--db". */
-export function spelled(path: string): string {
-  return directoryVolumeName(path).replace(/^\w+/, "");
-}
-
-/** Returns "shop_dir--data" for ./data. */
-export function volumeName(stack: string, name: string): string {
-  if (name.startsWith("~")) return `${stack}_home${spelled(`/${name.slice(1)}`)}`;
-  const levels = name.split("/").filter((part) => part === "..").length;
-  return `${stack}_dir${"--..".repeat(levels)}${spelled(`/${name}`)}`;
 }
 
 export function archiveId(role: ArchiveRole, name: string): string {

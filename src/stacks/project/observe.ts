@@ -1,6 +1,7 @@
 /** Reads what the cluster and its nodes have of the paths that a project mounts. */
 import { posix } from "node:path";
 import type { Config, Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import {
   type FindDirectoriesResponse,
   VolumeAccessService,
@@ -9,6 +10,7 @@ import {
 import { askEachNode } from "../../client/ask-each-node.js";
 import type { Connection } from "../../client/connection.js";
 import { listNodes, listServices, nodeName } from "../../client/objects.js";
+import { findVolumes } from "../../client/volumes/find-volumes.js";
 import { listPins } from "../../client/volumes/pins.js";
 import { deniesHostAccess } from "../../model/privileges/host-access.js";
 import { cleanPath, directoryVolumeName } from "../../model/volumes/volume-directories.js";
@@ -17,6 +19,7 @@ import { STACK_LABEL, type Stack } from "../stack.js";
 import type { Facts, FolderOnNode, Origin, PathState } from "./facts.js";
 import { dataBinds } from "./host-paths.js";
 import { findMemory, memoryIn } from "./memory.js";
+import { volumeName } from "./names.js";
 import type { Use } from "./uses.js";
 
 const ASK_TIMEOUT_MS = 5000;
@@ -52,7 +55,7 @@ export async function observeCluster(
   ];
   const asked = nodes.filter((node) => !deniesHostAccess(node.description) && pathsOn(node).length > 0);
   const replies = await askEachNode(asked, (node) => lookAt(connection, node.id, [...new Set(pathsOn(node))]));
-  const facts: Facts = {
+  const known: Facts = {
     memory: memoryIn(config),
     live: new Map(services.map((one) => [nameOf(one), one.spec!])),
     origins,
@@ -61,7 +64,35 @@ export async function observeCluster(
     nodeNames: new Map(nodes.map((node) => [node.id, nodeName(node)])),
     onNodes: new Map(replies.map((reply) => [reply.location.nodeId, "answer" in reply ? reply.answer : undefined])),
   };
-  return { facts, config };
+  return { facts: { ...known, idle: await findIdle(connection, stack.name, nodes, known, pins) }, config };
+}
+
+/** A pin outlasts a prune at the engine's own socket, so only the nodes can tell. */
+async function findIdle(
+  connection: Connection,
+  stack: string,
+  nodes: readonly Node[],
+  { memory, mounted, nodeNames }: Facts,
+  pins: readonly VolumePin[],
+): Promise<Map<string, "present" | "gone">> {
+  const idle = new Map<string, "present" | "gone">();
+  for (const { inPlace } of memory.paths) {
+    // What is not pinned has nothing else that waits for its node.
+    if (inPlace?.isPinned === false && !nodeNames.has(inPlace.nodeId))
+      idle.set(directoryVolumeName(inPlace.source), "gone");
+  }
+  const paths = memory.paths.filter(({ name, inPlace }) => !inPlace && !mounted.has(volumeName(stack, name)));
+  if (paths.length === 0) return idle;
+  const { volumes, silentNodeIds } = await findVolumes(connection, nodes);
+  for (const { name, isUnused } of paths) {
+    const volume = volumeName(stack, name);
+    const pin = pins.find((one) => one.name === volume);
+    // Tasks wait for a holder that does not answer.
+    const isAwaited = pin && (silentNodeIds.has(pin.nodeId) || !nodeNames.has(pin.nodeId));
+    if (volumes.some((one) => one.name === volume)) idle.set(volume, "present");
+    else if (pin ? pin.hasData && !isAwaited : !isUnused) idle.set(volume, "gone");
+  }
+  return idle;
 }
 
 function originOf({ service, mount, name, path }: Use, { inPlace, ownNodeId }: Whereabouts): Origin | undefined {

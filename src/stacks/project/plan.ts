@@ -74,7 +74,10 @@ export function planFolder(stack: Stack, given: Omit<Project, "stack" | "hidden"
   const ofHosts = planHostPaths(stack, facts);
   const anonymous = planAnonymous(stack);
   const edits = [...ofProject, ...ofHosts.edits, ...anonymous];
-  const unmounted = stores.filter((store) => store.hasData && !uses.some((use) => reaches(use, store, stores)));
+  const unmounted = stores.filter(
+    (store) =>
+      store.hasData && facts.idle?.get(store.volume) !== "gone" && !uses.some((use) => reaches(use, store, stores)),
+  );
   return {
     stack: {
       ...stack,
@@ -100,7 +103,13 @@ export function planFolder(stack: Stack, given: Omit<Project, "stack" | "hidden"
       ...untracked,
       ...kept,
       ...(facts.memory.edits && { edits: facts.memory.edits }),
-      paths: stores.map(({ name, isFile, decision, inPlace }) => ({ name, isFile, decision, inPlace })),
+      paths: stores.map(({ name, isFile, decision, inPlace, isUnused }) => ({
+        name,
+        isFile,
+        decision,
+        inPlace,
+        isUnused,
+      })),
     },
     pins: stores.flatMap(({ volume: name, nodeId, inPlace }) => {
       const isThere = inPlace?.isPinned && nodesWith(facts, inPlace.source, "data").includes(nodeId);

@@ -1,6 +1,7 @@
 /** Decides which paths of a project are kept on one node, where, and what becomes of their content. */
 import { posix } from "node:path";
 import { MAX_PROJECT_BYTES, MAX_PROJECT_FILES } from "../../model/stacks/project-files-archive.js";
+import { EMPTY_VOLUMES_FLAG } from "../../model/stacks/releases.js";
 import { directoryVolumeName, isWithin } from "../../model/volumes/volume-directories.js";
 import type { Checkout, Entry } from "./checkout.js";
 import { type Facts, hasVolume, onNodeText, type PathState, silentNodes } from "./facts.js";
@@ -57,7 +58,9 @@ export function planStores(project: Project, findings: Findings): Store[] {
   const stores = facts.memory.paths
     .map((kept) => storeOf(kept, project))
     .filter(({ inPlace, volume }) =>
-      inPlace?.isPinned === false ? facts.nodeNames.has(inPlace.nodeId) : hasVolume(facts, volume),
+      inPlace?.isPinned === false
+        ? facts.nodeNames.has(inPlace.nodeId) || facts.idle?.has(volume)
+        : hasVolume(facts, volume),
     )
     // Compose's containers have the present data, whatever an earlier stack of this name has left.
     .filter(({ path, inPlace }) => {
@@ -71,7 +74,7 @@ export function planStores(project: Project, findings: Findings): Store[] {
     const apart = [...stores.map(({ path }) => path), ...(isWritten ? [] : written)];
     const place = findInPlace(use, isWritten, apart, project, findings);
     const isFile = project.checkout.entry(use.path)?.kind === "file";
-    if (isWritten || place) stores.push(storeOf({ name: use.name, isFile, ...place }, project));
+    if (isWritten || place) stores.push(storeOf({ name: use.name, isFile, isUnused: true, ...place }, project));
   }
   const paths = stores.map(({ path }) => path);
   return stores.sort(outerFirst).map((store) => ({ ...store, decision: decide(store, paths, project, findings) }));
@@ -91,7 +94,9 @@ function storeOf(kept: KeptPath, { stack, checkout, facts }: Project): Store {
   const volume = inPlace ? directoryVolumeName(inPlace.source) : volumeName(stack, name);
   const pin = facts.pins.get(volume);
   const nodeId = pin?.nodeId || inPlace?.nodeId || "";
-  return { ...kept, path: pathOfName(name, checkout), volume, nodeId, hasData: Boolean(inPlace ?? pin?.hasData) };
+  const hasData = Boolean(inPlace ?? pin?.hasData) || facts.idle?.get(volume) === "gone";
+  const isUnused = hasData ? undefined : kept.isUnused;
+  return { ...kept, path: pathOfName(name, checkout), volume, nodeId, hasData, isUnused };
 }
 
 /** Lists what a path has. @param apart the paths of stores, which are left out where they are below it */
@@ -171,6 +176,13 @@ function decide(store: Store, apart: readonly string[], project: Project, findin
   const { path, name, hasData, inPlace, isFile, volume } = store;
   const { checkout, uses } = project;
   if (!uses.some((use) => isWithin(use.path, path) || isBelow(path, use.path))) return store.decision;
+  if (project.facts.idle?.get(volume) === "gone") {
+    const where = inPlace
+      ? `${inPlace.source}, on a node that was removed: copy it into the project, and`
+      : `volume ${volume}, which no reachable node has: restore a backup with "tsctl backup restore ${volume}", or`;
+    findings.obstacles.push(`${name} was kept in ${where} add ${EMPTY_VOLUMES_FLAG} to start it anew`);
+    return store.decision;
+  }
   const kind = checkout.entry(path)?.kind;
   if (kind === (isFile ? "folder" : "file")) {
     const advice = inPlace

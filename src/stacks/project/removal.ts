@@ -1,0 +1,25 @@
+/** Saves what the next `tsctl up` has to know of a stack, before its services are removed. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { attempt } from "../../async/attempt.js";
+import type { Connection } from "../../client/connection.js";
+import { ClientError } from "../../client/failure.js";
+import { listPins } from "../../client/volumes/pins.js";
+import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
+import { findMemory, memoryIn, writeMemory } from "./memory.js";
+import { volumeName } from "./names.js";
+import { rememberVariableNames } from "./variable-names.js";
+
+/** @throws ClientError */
+export async function beforeRemoval(connection: Connection, stack: string, members: readonly Service[]): Promise<void> {
+  if (!members.some(({ spec }) => hasComposeMeaning(spec?.annotations?.labels))) return;
+  await rememberVariableNames(connection, stack, members);
+  const [config, { pins }] = await Promise.all([findMemory(connection, stack), listPins(connection)]);
+  // A damaged config is for the next `up` to report.
+  const memory = attempt(() => memoryIn(config), ClientError);
+  if (!memory) return;
+  const used = pins.flatMap(({ name, hasData }) => (hasData ? name : []));
+  const paths = memory.paths.map((path) =>
+    used.includes(volumeName(stack, path.name)) ? { ...path, isUnused: undefined } : path,
+  );
+  await writeMemory(connection, stack, config, { ...memory, paths });
+}

@@ -1,0 +1,41 @@
+/** Remembers the names of a project's variables that have had a value, also after `tsctl down`. It keeps no value. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Connection } from "../../client/connection.js";
+import { VARIABLES_LABEL } from "../../model/stacks/compose-meaning.js";
+import { findMemory, labelIn, writeLabel } from "./memory.js";
+
+const LABEL = "com.tswarm.project-variables";
+
+/** Returns the names that were set when `up` last changed a service. */
+export function variablesOf({ spec }: Pick<Service, "spec">): readonly string[] {
+  return spec?.annotations?.labels[VARIABLES_LABEL]?.split(",") ?? [];
+}
+
+/** In a stack of 0.5.0, only the services have them. */
+function namesIn(text: string | undefined, members: readonly Service[]): readonly string[] {
+  return text?.split(",").filter(Boolean) ?? members.flatMap(variablesOf);
+}
+
+/** @param members the stack's services @throws ClientError */
+export async function readVariableNames(
+  connection: Connection,
+  stack: string,
+  members: readonly Service[],
+): Promise<readonly string[]> {
+  return namesIn(labelIn(await findMemory(connection, stack), LABEL), members);
+}
+
+/** @param members the stack's services @throws ClientError */
+export function rememberVariableNames(
+  connection: Connection,
+  stack: string,
+  members: readonly Service[],
+  added: readonly string[] = [],
+  dropped: readonly string[] = [],
+): Promise<void> {
+  return writeLabel(connection, stack, LABEL, (text) => {
+    const before = namesIn(text, members);
+    if (before.length + added.length === 0) return text;
+    return [...new Set([...before.filter((name) => !dropped.includes(name)), ...added])].sort().join();
+  });
+}

@@ -1,0 +1,47 @@
+/** Tests a project's folder after `tsctl down`, with the prunes of the real docker. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test from "ava";
+import { makeImage } from "../../scripts/fabric/image.js";
+import { localSockets } from "../../src/model/nodes/local-sockets.js";
+import { execute } from "../cli/run.js";
+import { sharedCluster } from "../cluster/shared-cluster.js";
+import { DockerCliUser } from "../engine-api/docker-cli-user.js";
+import { temporaryDirectory } from "../temporary-directory.js";
+
+const withCluster = sharedCluster("upr", { hosts: ["host1"], engines: {}, timeoutMs: 300_000 });
+
+const FILE = `
+name: shop
+services:
+  db: { image: "127.0.0.1:1/folder:1", command: sleep 1000000, stop_signal: SIGKILL, volumes: ["./data:/data"] }
+`;
+
+test.serial("only a prune at the engine's own socket deletes a folder, and up notices it", async (t) => {
+  await withCluster(t, async (cluster) => {
+    await cluster.engines.load(makeImage({ tags: ["127.0.0.1:1/folder:1"] }));
+    const file = join(temporaryDirectory(t), "compose.yaml");
+    writeFileSync(file, FILE);
+    const tsctl = async (words: string, status = 0) => {
+      const outcome = await execute(["-s", cluster.socket, ...words.split(" ")], { COMPOSE_FILE: file });
+      t.is(outcome.status, status, outcome.stderr);
+      return outcome.stdout + outcome.stderr;
+    };
+    // This version of the API prunes named volumes too, in every engine.
+    const user = new DockerCliUser(t, cluster.engines.clientEnvironment("host1")).inVersion("1.41");
+    const prune = (socket: string) => user.docker(`--host unix://${socket} volume prune --force`);
+    await tsctl("up");
+    await tsctl("exec shop_db touch /data/row");
+    await tsctl("down");
+    await tsctl("volume create --node host1 unused");
+    t.regex(await prune(localSockets(cluster.socket).docker), /Deleted Volumes:\nunused\n\n/);
+    await tsctl("up");
+    t.is(await tsctl("exec shop_db ls /data/row"), "/data/row\n");
+
+    await tsctl("down");
+    t.regex(await prune(cluster.engines.of("host1").socket), /shop_dir--data/);
+    t.regex(await tsctl("up", 1), /no reachable node has: .* --allow-empty-volumes/);
+    await tsctl("up --allow-empty-volumes");
+    t.notRegex(await tsctl("exec shop_db ls /data"), /row/);
+  });
+});
