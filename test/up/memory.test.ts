@@ -115,7 +115,7 @@ for (const how of ["by name", "at the engine's own socket"]) {
   });
 }
 
-test("a folder on which no task has run is not missed, unlike one of 0.5.0 or of a removed node", async (t) => {
+test("a folder on which no task has run is not missed, unlike one of 0.5.0, of a removed node or without its pin", async (t) => {
   const { cluster, up, down } = await start(t, { volumes: ["./data:/data"], deploy: { replicas: 0 } });
   await up("");
   await down();
@@ -129,6 +129,12 @@ test("a folder on which no task has run is not missed, unlike one of 0.5.0 or of
   const inPlace = { nodeId: "removed", source: "/srv/shop/data", isPinned: false };
   await writeMemory(connection, "shop", await findMemory(connection, "shop"), { paths: [{ ...paths[0]!, inPlace }] });
   t.regex(await up("", 1), /kept in \/srv\/shop\/data, on a node that was removed/);
+  const nodeId = cluster.manager.store
+    .view((read) => read.all("node"))
+    .find((one) => one.description?.hostname === "host1")!.id;
+  const unpinned = { ...paths[0]!, inPlace: { ...inPlace, nodeId, isPinned: true } };
+  await writeMemory(connection, "shop", await findMemory(connection, "shop"), { paths: [unpinned] });
+  t.regex(await up("", 1), /\/srv\/shop\/data, which is no longer pinned: run "tsctl volume pin \S+ --node host1"/);
   await up("--allow-empty-volumes");
 });
 

@@ -16,7 +16,7 @@ import { deniesHostAccess } from "../../model/privileges/host-access.js";
 import { cleanPath, directoryVolumeName } from "../../model/volumes/volume-directories.js";
 import { nameOf } from "../deploy/live-stack.js";
 import { STACK_LABEL, type Stack } from "../stack.js";
-import type { Facts, FolderOnNode, Origin, PathState } from "./facts.js";
+import { type Facts, type FolderOnNode, hasVolume, type Origin, type PathState } from "./facts.js";
 import { dataBinds } from "./host-paths.js";
 import { findMemory, memoryIn } from "./memory.js";
 import { volumeName } from "./names.js";
@@ -72,14 +72,19 @@ async function findIdle(
   connection: Connection,
   stack: string,
   nodes: readonly Node[],
-  { memory, mounted, nodeNames }: Facts,
+  known: Facts,
   pins: readonly VolumePin[],
 ): Promise<Map<string, "present" | "gone">> {
+  const { memory, mounted, nodeNames, origins } = known;
   const idle = new Map<string, "present" | "gone">();
   for (const { inPlace } of memory.paths) {
+    if (!inPlace) continue;
+    const { nodeId, source, isPinned } = inPlace;
+    const volume = directoryVolumeName(source);
+    const isFoundAgain = [...origins.values()].some((one) => one.nodeId === nodeId && one.source === source);
     // What is not pinned has nothing else that waits for its node.
-    if (inPlace?.isPinned === false && !nodeNames.has(inPlace.nodeId))
-      idle.set(directoryVolumeName(inPlace.source), "gone");
+    const isKnown = isPinned ? hasVolume(known, volume) || isFoundAgain : nodeNames.has(nodeId);
+    if (!isKnown) idle.set(volume, "gone");
   }
   const paths = memory.paths.filter(({ name, inPlace }) => !inPlace && !mounted.has(volumeName(stack, name)));
   if (paths.length === 0) return idle;

@@ -172,15 +172,23 @@ function findInPlace(
   return { inPlace: { nodeId: pinned || nodeId, source, isPinned }, isFile: state === "file" };
 }
 
+/** Says where the data of a store was, and how to get it back. */
+function formerPlace({ inPlace, volume }: Store, { nodeNames }: Facts): string {
+  if (!inPlace)
+    return `volume ${volume}, which no reachable node has: restore a backup with "tsctl backup restore ${volume}", or`;
+  const node = nodeNames.get(inPlace.nodeId);
+  if (node === undefined) return `${inPlace.source}, on a node that was removed: copy it into the project, and`;
+  return `${inPlace.source}, which is no longer pinned: run "tsctl volume pin ${volume} --node ${node}", or`;
+}
+
 function decide(store: Store, apart: readonly string[], project: Project, findings: Findings): Decision | undefined {
   const { path, name, hasData, inPlace, isFile, volume } = store;
   const { checkout, uses } = project;
   if (!uses.some((use) => isWithin(use.path, path) || isBelow(path, use.path))) return store.decision;
   if (project.facts.idle?.get(volume) === "gone") {
-    const where = inPlace
-      ? `${inPlace.source}, on a node that was removed: copy it into the project, and`
-      : `volume ${volume}, which no reachable node has: restore a backup with "tsctl backup restore ${volume}", or`;
-    findings.obstacles.push(`${name} was kept in ${where} add ${EMPTY_VOLUMES_FLAG} to start it anew`);
+    findings.obstacles.push(
+      `${name} was kept in ${formerPlace(store, project.facts)} add ${EMPTY_VOLUMES_FLAG} to start it anew`,
+    );
     return store.decision;
   }
   const kind = checkout.entry(path)?.kind;
