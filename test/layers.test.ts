@@ -86,6 +86,9 @@ const LAYERS: readonly Layer[] = [
       "src/manager/deployments": [
         "src/client/connection.ts",
         "src/client/failure.ts",
+        // It also tries the rollback that the diagnosis would advise.
+        "src/stacks/deploy/refusal.ts",
+        "src/stacks/deploy/release-rollback.ts",
         ...["changed-services", "reports", "rollout", "run", "undo-plan"].map(
           (name) => `src/stacks/rollout/${name}.ts`,
         ),

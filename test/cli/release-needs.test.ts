@@ -64,7 +64,9 @@ for (const command of [
   test(`after a prune at the engine's own socket, "${command}" starts empty only when asked to`, async (t) => {
     const { cluster, succeed, tsctl, images, disk, users } = await withDroppedVolume(t);
     disk.clear();
-    t.regex((await tsctl(command)).stderr, REFUSAL);
+    const { stderr } = await tsctl(command);
+    t.regex(stderr, REFUSAL);
+    t.notRegex(stderr, /warning/, "nothing is said of a rollback that does not take place");
     t.deepEqual(images(), ["web:2", "worker:2"]);
     await cluster.pass(10_000);
     await succeed(`${command} --allow-empty-volumes`);

@@ -36,15 +36,32 @@ export async function rollBackToRevision(
     return;
   }
   const { spec } = revision;
-  if (spec) await warnOfVolumes(invocation, connection, { current: service, spec, isRollback: true });
-  if (spec) await warnOfUpdate(invocation, connection, service, spec, "rollback");
-  await rollBackTo(connection, service, number, allowsEmptyVolumes(invocation));
-  if (spec && resumes(service.spec, spec)) printWarnings(terminal, [resumedText(serviceName(service))]);
+  await withRollbackWarnings(invocation, connection, service, spec, () =>
+    rollBackTo(connection, service, number, allowsEmptyVolumes(invocation)),
+  );
   // Those who go back to an earlier image rarely think of the scale that the service had then.
   const before = replicasOf(service.spec);
   const after = replicasOf(spec);
   if (before !== after)
     printWarnings(terminal, [`revision ${number} also changes the replicas from ${before} to ${after}`]);
+}
+
+/** Finds the warnings about a rollback beforehand, and prints them once the leader has accepted it. */
+export async function withRollbackWarnings(
+  invocation: Invocation,
+  connection: Connection,
+  service: Service,
+  spec: ServiceSpec | undefined,
+  rollBack: () => Promise<unknown>,
+): Promise<void> {
+  const { terminal } = invocation;
+  const held: string[] = [];
+  const holding = { ...invocation, terminal: { ...terminal, writeError: (text: string) => void held.push(text) } };
+  if (spec) await warnOfVolumes(holding, connection, { current: service, spec, isRollback: true });
+  if (spec) await warnOfUpdate(holding, connection, service, spec, "rollback");
+  await rollBack();
+  for (const text of held) terminal.writeError(text);
+  if (spec && resumes(service.spec, spec)) printWarnings(terminal, [resumedText(serviceName(service))]);
 }
 
 /** Warns when the newest release of a service's stack has changed it together with others. */

@@ -2,7 +2,6 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { changeService, rollBackService } from "../../client/change-service.js";
 import type { Connection } from "../../client/connection.js";
-import { resumedText, resumes } from "../../client/jobs/pause-label.js";
 import { findService, serviceName } from "../../client/objects.js";
 import { addBudgetFlag, applyBudgetFlag } from "../budget-flag.js";
 import { checkAlgorithmSupport } from "../cluster/load-balancer.js";
@@ -13,13 +12,12 @@ import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { warnOfUpdate } from "../member-warnings.js";
 import { printChanged } from "../render/list.js";
-import { printWarnings } from "../render/warnings.js";
 import { findForUpdate } from "./find-references.js";
 import { resolveFor, warnOfImages } from "./image-warnings.js";
 import { refuseImageAsArgument } from "./misplaced-image.js";
 import { warnOfPorts } from "./port-warnings.js";
 import { addWaitFlags, readWaitFlags, waitForService } from "./progress/wait.js";
-import { parseRevision, rollBackToRevision, warnOfHalfRelease } from "./roll-back-to.js";
+import { parseRevision, rollBackToRevision, warnOfHalfRelease, withRollbackWarnings } from "./roll-back-to.js";
 import { addChangeFlags, addForceFlag, asksForChange, readServiceUpdate } from "./spec/update.js";
 import { warnOfVolumes } from "./volume-warnings.js";
 
@@ -98,12 +96,10 @@ export const rollBackServiceCommand: Action = async (invocation) => {
   return waitForService(invocation, connection, { ...changed, rollbackWanted: true }, waiting);
 };
 
-async function rollBack(invocation: Invocation, connection: Connection, service: Service): Promise<void> {
-  const spec = service.previousSpec;
-  if (spec) await warnOfVolumes(invocation, connection, { current: service, spec, isRollback: true });
-  if (spec) await warnOfUpdate(invocation, connection, service, spec, "rollback");
-  await rollBackService(connection, service, allowsEmptyVolumes(invocation));
-  if (spec && resumes(service.spec, spec)) printWarnings(invocation.terminal, [resumedText(serviceName(service))]);
+function rollBack(invocation: Invocation, connection: Connection, service: Service): Promise<void> {
+  return withRollbackWarnings(invocation, connection, service, service.previousSpec, () =>
+    rollBackService(connection, service, allowsEmptyVolumes(invocation)),
+  );
 }
 
 /** Defines `tsctl service rollback` and its flags. */

@@ -10,8 +10,6 @@ import { findByNames } from "../../client/image/short-names.js";
 import { APPLY_FLAG } from "../../model/stacks/ignored-by-docker.js";
 import { loadImages } from "../../stacks/compose/images-only.js";
 import { loadStack, type StackRequest } from "../../stacks/compose/load.js";
-import { checkChanges } from "../../stacks/deploy/check-changes.js";
-import { checkVolumes } from "../../stacks/deploy/check-volumes.js";
 import { withHandovers } from "../../stacks/deploy/handover-plan.js";
 import { checkNewKeys } from "../../stacks/deploy/ignored-keys.js";
 import { registryImages, withCopies } from "../../stacks/deploy/image-copies.js";
@@ -20,6 +18,7 @@ import { type LiveObjects, readLiveObjects } from "../../stacks/deploy/live-stac
 import { withNewImages } from "../../stacks/deploy/new-images.js";
 import { chooseOwnImages, imageNames, type OwnImages } from "../../stacks/deploy/own-images.js";
 import { type Plan, planDeployment } from "../../stacks/deploy/plan.js";
+import { runPlanChecks } from "../../stacks/deploy/plan-checks.js";
 import { checkConflicts, checkMeaning } from "../../stacks/deploy/preconditions.js";
 import { readIgnoredKeys } from "../../stacks/deploy/read-ignored-keys.js";
 import { unsetChanges, unsetText } from "../../stacks/deploy/unset-variables.js";
@@ -201,15 +200,13 @@ export async function planStack(
   });
   const changes = withRebuilds(planDeployment(stack, live, images.specs), images);
   const { plan, warnings: ofClashes } = withHandovers(changes, live, flags.isSet("--prune"));
-  const ofRoutes = await checkChanges(connection, plan, live, flags.isFalse("--wait-order"), flags.isSet("--prune"));
-  const warnings = (
-    await Promise.all([
-      checkVolumes(connection, plan, live, checkOptions(invocation)),
-      missingExternalVolumes(connection, stack, plan),
-      ofRoutes,
-      ofClashes,
-    ])
-  ).flat();
+  const checked = await runPlanChecks(connection, plan, live, {
+    ...checkOptions(invocation),
+    ignoreOrder: flags.isFalse("--wait-order"),
+    isPruned: flags.isSet("--prune"),
+  });
+  const ofExternal = await missingExternalVolumes(connection, stack, plan);
+  const warnings = [...checked.map(({ text }) => text), ...ofExternal, ...ofClashes];
   checkPlan?.(plan, live);
   printWarnings(terminal, warnings);
   return { plan, live, warnings: [...ofKeys, ...warnings] };

@@ -1,13 +1,15 @@
 import { ServiceRollback_Action as Step } from "../../api/generated/tswarm/v1/releases.js";
 import { changesServices } from "../../model/stacks/deployments.js";
+import { Refusal } from "../../stacks/deploy/refusal.js";
 import {
   checkRollback,
   deploymentOfRollback,
   memberWarnings,
+  PENDING_FLAG,
   type RollbackPlan,
   readRollbackPlan,
 } from "../../stacks/deploy/release-rollback.js";
-import { rollbackJson, rollbackLines } from "../../stacks/deploy/rollback-text.js";
+import { cautions, rollbackJson, rollbackLines } from "../../stacks/deploy/rollback-text.js";
 import { addBudgetFlag } from "../budget-flag.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { addEmptyVolumesFlag, allowsEmptyVolumes } from "../empty-volumes-flag.js";
@@ -19,6 +21,7 @@ import { printJson } from "../render/list.js";
 import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
 import { addWaitFlags } from "../service/progress/wait.js";
+import { checkOptions } from "../service/volume-warnings.js";
 import { parseWhole } from "../values/amount.js";
 import { carryOut, readSettings, withCurrentPlan } from "./carry-out.js";
 import { StackDisplay } from "./display.js";
@@ -33,15 +36,23 @@ const rollBack: Action = async (invocation) => {
   let wanted = flags.value("--to", (text, flag) => parseWhole(text, flag, 1)) ?? 0;
   const connection = await invocation.connect();
   const display = new StackDisplay(invocation, flags.isSet("--quiet"));
+  // A repair must not wait for a registry.
+  const checks = {
+    ...checkOptions({ ...invocation, flags: { resolveImage: "never" } }),
+    allowsPending: flags.isSet(PENDING_FLAG),
+  };
   return withCurrentPlan(stack, display, async () => {
     const plan = await readRollbackPlan(connection, stack, wanted, allowsEmptyVolumes(invocation));
     // A second plan has the target that the first has shown.
     wanted = plan.release.number;
     const deployment = deploymentOfRollback(plan, message, settings);
     const hasChanges = changesServices(deployment);
-    const warnings = await checkRollback(connection, plan);
+    const warnings = await checkRollback(connection, plan, checks);
+    if (warnings.length > 0 && flags.isSet("--strict")) throw new Refusal([...warnings, "--strict fails on warnings"]);
     showPlan(invocation, plan, hasChanges);
-    printWarnings(invocation.terminal, [...warnings, ...(await memberWarnings(connection, plan))]);
+    const shown = cautions(plan.steps);
+    const further = warnings.filter((text) => !shown.includes(text));
+    printWarnings(invocation.terminal, [...further, ...(await memberWarnings(connection, plan))]);
     if (flags.isSet("--dry-run")) return ExitCode.success;
     if (hasChanges) await confirm(invocation);
     const outcome = await carryOut(invocation, connection, deployment, display);
@@ -58,6 +69,8 @@ export const STACK_ROLLBACK_COMMAND: CommandDefinition = {
     command
       .option("--to <release>", "Release to return to (default: the last one that converged before what runs now)")
       .option("--dry-run", "Show the plan, and change nothing")
+      .option("--strict", "Change nothing if a check has a warning")
+      .option(PENDING_FLAG, "Roll back although a new task cannot start yet")
       .option("-y, --yes", "Do not ask for confirmation");
     addMessageFlag(command);
     addEmptyVolumesFlag(command);
@@ -66,7 +79,7 @@ export const STACK_ROLLBACK_COMMAND: CommandDefinition = {
   },
   helpText: `
 All services return to the images, settings, secrets and configs of the release.
-Volumes stay as they are, so migrations are not undone.
+What applications have written stays, so migrations are not undone.
 
 Examples:
   tsctl stack rollback shop

@@ -5,14 +5,14 @@ import { stackOf } from "../../model/labels/stack-labels.js";
 import { isStopped } from "../../model/stacks/stopped-service.js";
 import type { ServiceCase } from "./facts.js";
 import type { Problem } from "./problem.js";
-import { isBeingDeployed, migrationNotes, wayBackOf } from "./stacks.js";
+import { isBeingDeployed, wayBackNotes, wayBackOf } from "./stacks.js";
 import { serviceSubject, tsctl } from "./wording.js";
 
 export function handoverProblems({ snapshot, service }: ServiceCase): readonly Problem[] {
   const stack = stackOf(service) ?? "";
   if (!isStopped(service.spec) || isBeingDeployed(snapshot, stack)) return [];
   const wayBack = wayBackOf(snapshot, stack);
-  const advice = "if that deployment has failed or was interrupted, deploy again with --prune, or roll the stack back";
+  const advice = `if that deployment has failed or was interrupted, deploy again with --prune${wayBack?.refusal ? "" : ", or roll the stack back"}`;
   return [
     {
       kind: "handover-unfinished",
@@ -20,7 +20,7 @@ export function handoverProblems({ snapshot, service }: ServiceCase): readonly P
       severity: "warning",
       subject: serviceSubject(service),
       summary: "a deployment has stopped it for its successor, and has not finished",
-      cause: [advice, ...migrationNotes(wayBack)].join("; "),
+      cause: [advice, ...wayBackNotes(wayBack)].join("; "),
       command: tsctl(wayBack?.services.length ? "stack rollback" : "stack history", stack),
       sinceMs: timestampMs(service.meta?.updatedAt),
     },

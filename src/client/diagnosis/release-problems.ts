@@ -12,7 +12,7 @@ import { isUpdating } from "../convergence/assess.js";
 import { nameList } from "../name-list.js";
 import { createdMs, serviceName } from "../objects.js";
 import type { Problem } from "./problem.js";
-import { deployCommand, deploymentsOf, migrationNotes, servicesOfStack } from "./stacks.js";
+import { deployCommand, deploymentsOf, servicesOfStack, wayBackNotes } from "./stacks.js";
 import { serviceSubject, tsctl } from "./wording.js";
 
 /** For this long, a client that carries out a deployment itself is taken to be at work. */
@@ -35,7 +35,7 @@ export function releaseProblems(snapshot: ClusterSnapshot, nowMs: number): reado
       `its deployment${author ? ` by ${authorText(author)}` : ""} ${ENDS[state] ?? "has not been finished by its client"}`,
       `it has reached ${nameList(ahead)}, but not ${nameList(behind)}`,
       `deploy a Compose file that works${canGoBack ? `, or return to release ${wayBack.release}` : ""}`,
-      ...migrationNotes(wayBack),
+      ...wayBackNotes(wayBack),
     ];
     return [
       {

@@ -11,7 +11,7 @@ import { splitWords } from "../../model/text/split-words.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { serviceName } from "../objects.js";
 import type { Problem } from "./problem.js";
-import { deployCommand, migrationNotes, wayBackOf } from "./stacks.js";
+import { deployCommand, wayBackNotes, wayBackOf } from "./stacks.js";
 import { tsctl } from "./wording.js";
 
 interface Advice {
@@ -67,10 +67,11 @@ export function withStackAdvice(snapshot: ClusterSnapshot, problems: readonly Pr
   });
 }
 
-/** The service's own rollback stays where that of the stack would be refused, or would not change the service. */
+/** The service's own rollback stays where the stack has no release to restore, or that would not change the service. */
 function rollbackAdvice(snapshot: ClusterSnapshot, stack: string, name: string): Advice {
   const wayBack = wayBackOf(snapshot, stack);
-  const notes = [`correct the Compose file of ${stack} before its next deployment`, ...migrationNotes(wayBack)];
+  const notes = [`correct the Compose file of ${stack} before its next deployment`, ...wayBackNotes(wayBack)];
+  if (wayBack?.refusal) return { notes, command: deployCommand(snapshot, stack) };
   return wayBack?.services.includes(name) ? { notes, command: tsctl("stack rollback", stack) } : { notes };
 }
 

@@ -38,6 +38,12 @@ export function migrationNotes(wayBack: WayBack | undefined): readonly string[] 
   ];
 }
 
+/** Says what speaks against a rollback. */
+export function wayBackNotes(wayBack: WayBack | undefined): readonly string[] {
+  if (!wayBack?.refusal) return migrationNotes(wayBack);
+  return [`a rollback to release ${wayBack.release} would be refused: ${wayBack.refusal}`];
+}
+
 export function deployCommand(snapshot: ClusterSnapshot, stack: string): string {
   const isProject = servicesOfStack(snapshot, stack).some(({ spec }) => hasComposeMeaning(spec?.annotations?.labels));
   return tsctl(isProject ? "up -p" : "stack deploy -c FILE", stack);

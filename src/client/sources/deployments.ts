@@ -17,7 +17,12 @@ declare module "../cluster-snapshot.js" {
 export const DEPLOYMENTS: Source<ListDeploymentsResponse> = {
   ask: ({ connection, timeoutMs = LEADER_TIMEOUT_MS }) =>
     unlessFailed(connection.call(DeploymentsService.list, { stack: "" }, timeoutMs)),
-  forViewer: ({ entries, stacks }) => ({ entries: entries.map(viewerEntry), stacks }),
+  forViewer: ({ entries, stacks }) => ({
+    entries: entries.map(viewerEntry),
+    stacks: stacks.map((one) =>
+      one.wayBack?.refusal ? { ...one, wayBack: { ...one.wayBack, refusal: HIDDEN } } : one,
+    ),
+  }),
   gap: ({ deployments }, target) =>
     target?.kind === "stack" &&
     !deployments && {

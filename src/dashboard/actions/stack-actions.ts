@@ -18,7 +18,7 @@ import {
   type RollbackPlan,
   readRollbackPlan,
 } from "../../stacks/deploy/release-rollback.js";
-import { cautions, DATA, rollbackEffects } from "../../stacks/deploy/rollback-text.js";
+import { cautions, dataLines, rollbackEffects } from "../../stacks/deploy/rollback-text.js";
 import { submitDeployment } from "../../stacks/rollout/submit.js";
 import type { Action, ActionPlan } from "../protocol.js";
 import { type ActionContext, basisOf, OutdatedPlanError, type PreparedAction } from "./prepared-action.js";
@@ -37,7 +37,7 @@ export async function prepareStackAction(
   const plan = await readRollbackPlan(connection, stack, action.release ?? 0);
   const { number } = plan.release;
   const deployment = deploymentOfRollback(plan, "", { verifyMs: VERIFY_MS });
-  const warnings = [...cautions(plan.steps), ...(await checkRollback(connection, plan))];
+  const warnings = [...new Set([...cautions(plan.steps), ...(await checkRollback(connection, plan))])];
   const command = tsctl(`stack rollback --to ${number}`, stack);
   return {
     basis: basisOf(
@@ -50,7 +50,10 @@ export async function prepareStackAction(
       title: `Roll back ${stack} to release ${number}`,
       command,
       changes: changesOf(plan),
-      effects: [...rollbackEffects(plan, () => []), changesServices(deployment) ? DATA : "no service changes"],
+      effects: [
+        ...rollbackEffects(plan, () => []),
+        ...(changesServices(deployment) ? dataLines(plan) : ["no service changes"]),
+      ],
       warnings: [...warnings, ...(await memberWarnings(connection, plan)), ...(await stackWarnings(connection, plan))],
     }),
     apply: () => begin(connection, deployment, command),

@@ -26,6 +26,7 @@ import { isTermOver } from "../write-error.js";
 import { certificateOf } from "./author-connection.js";
 import { checkPlan } from "./plan-check.js";
 import { DEPLOYMENTS, deploymentsOf, expiredRecords, openDeployments, PLAN_PARTS, partsOf } from "./records.js";
+import { RollbackTrials } from "./rollback-trials.js";
 import { DeploymentSession } from "./session.js";
 import { StackRunner } from "./stack-runner.js";
 import { stackStatuses } from "./stack-status.js";
@@ -41,10 +42,12 @@ export class LeaderDeployments implements LeaderPart {
   readonly #sessions = new Map<string, DeploymentSession>();
   /** The deployments whose plans are being stored. */
   readonly #arriving = new Set<string>();
+  readonly #trials: RollbackTrials;
   #unwatch: (() => void) | undefined;
 
   constructor(context: LeaderContext) {
     this.#context = context;
+    this.#trials = new RollbackTrials(context);
     // Each client that follows a deployment listens.
     setMaxListeners(0, this.#term.signal);
   }
@@ -133,7 +136,7 @@ export class LeaderDeployments implements LeaderPart {
     return { deployment, reports: session.reportsAfter(seen), cursor: prefix + session.news.count };
   }
 
-  list(stack: string): ListDeploymentsResponse {
+  async list(stack: string): Promise<ListDeploymentsResponse> {
     const { store } = this.#context;
     const entries = store
       .view((read) => deploymentsOf(read, stack))
@@ -141,7 +144,8 @@ export class LeaderDeployments implements LeaderPart {
         deployment,
         services: (deployment.state === State.RUNNING && this.#sessions.get(deployment.id)?.services) || [],
       }));
-    return { entries, stacks: store.view((read) => stackStatuses(read, stack, store.clock.now())) };
+    const statuses = store.view((read) => stackStatuses(read, stack, store.clock.now()));
+    return { entries, stacks: await Promise.all(statuses.map((one) => this.#trials.checked(one))) };
   }
 
   /**

@@ -90,10 +90,13 @@ export function serviceUpdate(
     (isRequested || !isScheduled(service));
   if (changes.length === 0 && !isNewState && !isNewRun) return undefined;
   const note = rollbackNote(before, service);
+  // The undo of a deployment may still pause.
+  const isUndo = note !== "" && readUpdate(service.updateStatus).request?.kind === "deployment";
   const isProgress = !isRequested && isNewState;
   let text = ` updated${changesText(changes) || " without changes"}`;
   if (isProgress) text = `: ${statusText(before, service, read)}`;
-  else if (note !== "") text = ` ${note.replace("rollback", "rolled back")}${changesText(changes)}`;
+  else if (note !== "")
+    text = ` ${note.replace("rollback", `${isUndo ? "is being " : ""}rolled back`)}${changesText(changes)}`;
   else if (isNewRun && changes.length === 0) text = " runs again";
   const { attributes, ...plain } = event(service, "update", text);
   const facts = changedFacts(serviceFacts(shown(before)), serviceFacts(shown(service)));

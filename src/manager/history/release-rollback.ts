@@ -18,7 +18,7 @@ import {
   lastWorking,
   previousRelease,
 } from "../../model/stacks/releases.js";
-import { mayFinish, wouldRunAgain } from "../../model/stacks/runs-once.js";
+import { rerunsMigration } from "../../model/updates/way-back.js";
 import { failedPrecondition, notFound } from "../../rpc/status-error.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { serviceChanges } from "../events/service-events.js";
@@ -28,7 +28,7 @@ import { withoutCredentials } from "../registry-credentials.js";
 import { missingObjects } from "../task-references.js";
 import { judgedReleases } from "./release-convergence.js";
 import { releasesOf, servicesOf, stackOf } from "./release-records.js";
-import { isMixOf, runsOnce, withPresentState } from "./release-versions.js";
+import { isAwaited, isMixOf, withPresentState } from "./release-versions.js";
 import { findRevision } from "./revision-records.js";
 
 /** Returns the release that a rollback without a target returns to. */
@@ -141,10 +141,10 @@ export function planService(read: StoreReader, release: Release, { name, id, rev
   const old = kept.revision.spec!;
   const spec = present ? withPresentState(old, present.spec!, isScaledSince) : old;
   const changes = present ? serviceChanges({ spec: withoutCredentials(present.spec!) }, { spec }, read) : [];
-  // An old migration must not run against the present data. What was found has no file that tells which services are.
-  const isSkipped =
-    runsOnce(spec, release.state === State.FOUND ? [release, ...later] : [release]) ||
-    (mayFinish(spec) && wouldRunAgain({ spec, specVersion: kept.specVersion }, read.find("task", "service", id)));
+  // What was found has no file that tells which services are awaited.
+  const awaited = isAwaited(spec, release.state === State.FOUND ? [release, ...later] : [release]);
+  const tasks = read.find("task", "service", id);
+  const isSkipped = rerunsMigration({ spec, specVersion: kept.specVersion }, present, tasks, awaited);
   const write = present ? Action.UPDATE : Action.CREATE;
   const action = present && changes.length === 0 ? Action.KEEP : isSkipped ? Action.SKIP : write;
   return { action, spec, changes, present, specVersion: present?.id === id ? kept.specVersion : undefined };

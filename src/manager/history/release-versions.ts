@@ -62,9 +62,14 @@ export function withPresentState(old: ServiceSpec, present: ServiceSpec, isScale
 
 /** Whether the service is a migration, by itself or in one of the releases. */
 export function runsOnce(spec: ServiceSpec, releases: readonly Release[], tasks?: readonly Task[]): boolean {
-  const isAwaited = ({ origin }: Release) =>
-    origin?.dependencies.some(({ needs, condition }) => needs === spec.annotations?.name && condition === "completed");
-  return isMigration(spec, releases.some(isAwaited), tasks);
+  return isMigration(spec, isAwaited(spec, releases), tasks);
+}
+
+/** Whether one of the releases has the service as one that has to complete. */
+export function isAwaited({ annotations }: ServiceSpec, releases: readonly Release[]): boolean {
+  return releases.some(({ origin }) =>
+    origin?.dependencies.some(({ needs, condition }) => needs === annotations?.name && condition === "completed"),
+  );
 }
 
 /**

@@ -7,7 +7,7 @@ import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { hostnamesText } from "../../model/network/load-balancing.js";
 import { foreseenRefusal } from "../../model/status/refusal.js";
-import { missingAdvice } from "../../model/volumes/lost-data.js";
+import { missingWarning } from "../../model/volumes/lost-data.js";
 import { directoryOf, PIN_LABEL } from "../../model/volumes/volume-directories.js";
 import {
   PER_NODE,
@@ -149,8 +149,7 @@ function dataWarning(volume: TriedVolume, service: Service, read: StoreReader): 
   const { before, pin, holder, survey } = volume;
   const { name, nodeId } = pin;
   if (pin.hasData && !survey.found.has(nodeId) && !survey.silent.has(nodeId) && read.get("node", nodeId)) {
-    const advice = missingAdvice(name, restorable(read, name)?.command);
-    return `volume ${name} is missing on node ${holder}, so no task can start: ${advice}`;
+    return missingWarning(name, holder, restorable(read, name)?.command);
   }
   if (pin.copies.length > 0) return undefined;
   const start = holder ? `the copy on node ${holder} is used` : "it starts empty";

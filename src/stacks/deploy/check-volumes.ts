@@ -6,7 +6,8 @@ import { listNodes } from "../../client/objects.js";
 import { type CheckOptions, volumeWarnings } from "../../client/volumes/check-service.js";
 import { listPins } from "../../client/volumes/pins.js";
 import { openingWarnings } from "../../model/ports/publish-opening.js";
-import { readForeseenRefusal } from "../../model/status/refusal.js";
+import { isPassing, readForeseenRefusal } from "../../model/status/refusal.js";
+import { isMissingWarning } from "../../model/volumes/lost-data.js";
 import { slotUser, volumeUses } from "../../model/volumes/volume-use.js";
 import { processRuntime, readWorkload } from "../../model/workload.js";
 import { type LiveObjects, stackOf } from "./live-stack.js";
@@ -19,6 +20,13 @@ import { findSplits, type Split } from "./split-volumes.js";
 /** How many services are checked at once; each check may ask all nodes. */
 const AT_ONCE = 8;
 
+export interface PlanWarning {
+  readonly text: string;
+  /** The services whose new tasks would not start until somebody helps. */
+  readonly stalls: readonly string[];
+  readonly isAboutMissingVolume?: boolean;
+}
+
 /**
  * Returns the warnings about the services that a deployment creates or changes, each with its service's name.
  * @throws ClientError that names every service that would be refused
@@ -28,7 +36,7 @@ export async function checkVolumes(
   plan: Plan,
   live: LiveObjects,
   options: CheckOptions,
-): Promise<readonly string[]> {
+): Promise<readonly PlanWarning[]> {
   const stopped = { serviceIds: (plan.handovers ?? []).map(({ predecessor }) => predecessor.id) };
   const changed = plan.services.filter(({ action }) => action !== "keep");
   const splits = await splitsOf(connection, changed, plan, live);
@@ -38,11 +46,16 @@ export async function checkVolumes(
     const isNews = (text: string) =>
       readForeseenRefusal(text)?.hold?.kind !== "split" ||
       !splits.some(({ services }) => services.includes(service.name));
+    const warning = (text: string): PlanWarning => ({
+      text: named(text),
+      stalls: isMissingWarning(text) || foreseesLastingWait(text, changed) ? [service.name] : [],
+      isAboutMissingVolume: isMissingWarning(text),
+    });
     try {
       const change = { current: service.live, spec: specToCheck(service, plan, live), stopped };
       const ofPorts = openingWarnings(service.live?.spec, service.wanted.spec);
       return {
-        warnings: [...(await volumeWarnings(connection, change, options)), ...ofPorts].filter(isNews).map(named),
+        warnings: [...(await volumeWarnings(connection, change, options)), ...ofPorts].filter(isNews).map(warning),
         refusals: [],
       };
     } catch (error) {
@@ -56,7 +69,17 @@ export async function checkVolumes(
   }
   const refusals = results.flatMap((result) => result.refusals);
   if (refusals.length > 0) throw new Refusal(refusals);
-  return [...results.flatMap(({ warnings }) => warnings), ...splits.map(({ warning }) => warning)];
+  const ofSplits = splits.map(({ warning, services }) => ({ text: warning, stalls: services }));
+  return [...results.flatMap(({ warnings }) => warnings), ...ofSplits];
+}
+
+/** A wait ends by itself if it is for an operation, for a task that is stopping, or for a service that changes too. */
+function foreseesLastingWait(warning: string, changed: readonly ServicePlan[]): boolean {
+  const refusal = readForeseenRefusal(warning);
+  const hold = refusal?.hold;
+  if (!hold) return refusal !== undefined;
+  if (hold.kind === "rival") return !changed.some(({ name }) => name === hold.service);
+  return !isPassing(hold) && hold.kind !== "writer" && hold.kind !== "namesake";
 }
 
 async function splitsOf(

@@ -36,7 +36,10 @@ export function nameOf({ spec }: Named): string {
 export { stackOf };
 
 /** Reads the cluster's objects, and finds out which secrets are up to date. */
-export async function readLiveObjects(connection: Connection, stack: Stack): Promise<LiveObjects> {
+export async function readLiveObjects(
+  connection: Connection,
+  stack: Pick<Stack, "name" | "secrets">,
+): Promise<LiveObjects> {
   const [services, networks, secrets, configs] = await Promise.all([
     listServices(connection),
     listNetworks(connection),

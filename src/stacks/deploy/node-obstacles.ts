@@ -31,6 +31,16 @@ export function privilegeObstacles(plan: Plan, nodes: readonly Node[]): readonly
   });
 }
 
+/** Names the services whose new constraints no node meets. */
+export function constraintObstacles(plan: Plan, nodes: readonly Node[]): readonly string[] {
+  return starting(plan).flatMap(({ wanted: { name, spec }, live }) => {
+    const constraints = spec.task?.placement?.constraints ?? [];
+    const isNew = constraints.some((one) => !live?.spec?.task?.placement?.constraints.includes(one));
+    if (!isNew || spec.mode?.$case === "global" || allowedNodes(spec, nodes).length > 0) return [];
+    return `service ${name}: no node meets its constraints (${constraints.join(", ")})`;
+  });
+}
+
 function lackOf({ task }: ServiceSpec, nodes: readonly Node[]): string | undefined {
   const access = hostAccessOf({ ...Task.fromPartial({}), spec: task });
   if (access && nodes.every(({ description }) => deniesHostAccess(description)))
@@ -94,7 +104,7 @@ function bindsOf(spec: ServiceSpec | undefined): readonly Mount[] {
     .filter(({ source }) => !source.endsWith("/docker.sock"));
 }
 
-function starting({ services }: Plan): readonly ServicePlan[] {
+export function starting({ services }: Plan): readonly ServicePlan[] {
   return services.filter(
     ({ action, wanted: { spec } }) =>
       action !== "keep" && !hasSchedule(spec) && !(spec.mode?.$case === "replicated" && spec.mode.value.replicas === 0),

@@ -1,8 +1,7 @@
 /** Plans the return of a stack to one of its releases. The leader plans each service, since only it has the digests. */
 
-import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { DeploymentPlan } from "../../api/generated/tswarm/v1/deployments.js";
-import { CheckChangesRequest } from "../../api/generated/tswarm/v1/planner.js";
 import {
   ServiceRollback_Action as Action,
   type Release,
@@ -10,16 +9,21 @@ import {
   type ServiceRollback,
 } from "../../api/generated/tswarm/v1/releases.js";
 import type { Connection } from "../../client/connection.js";
-import { ClientError } from "../../client/failure.js";
 import { planRollback } from "../../client/history/releases.js";
-import { listServices } from "../../client/objects.js";
-import { tryChanges } from "../../client/route-warnings.js";
+import { listNodes } from "../../client/objects.js";
+import type { CheckOptions } from "../../client/volumes/check-service.js";
+import { isSameTask } from "../../model/task-meaning.js";
 import type { Dependency } from "../stack.js";
 import { type DeploymentSettings, deploymentOf } from "./deployment-plan.js";
-import { planHandovers, stoppedPredecessors } from "./handover-plan.js";
-import { nameOf } from "./live-stack.js";
-import type { Handover, ServicePlan } from "./plan.js";
+import { planHandovers } from "./handover-plan.js";
+import { type LiveObjects, nameOf, readLiveObjects } from "./live-stack.js";
+import { constraintObstacles, missingBinds, privilegeObstacles, starting } from "./node-obstacles.js";
+import type { Handover, Plan, ServicePlan } from "./plan.js";
+import { runPlanChecks } from "./plan-checks.js";
+import { Refusal } from "./refusal.js";
 import { updateWarnings } from "./update-warnings.js";
+
+export const PENDING_FLAG = "--allow-pending";
 
 export interface RollbackStep extends ServiceRollback {
   /** The service in the cluster; undefined when it was removed. */
@@ -29,6 +33,7 @@ export interface RollbackStep extends ServiceRollback {
 export interface RollbackPlan {
   readonly release: Release;
   readonly steps: readonly RollbackStep[];
+  readonly objects: LiveObjects;
   readonly handovers?: readonly Handover[];
   /** What the leader says about the choice of the release. */
   readonly notes?: readonly string[];
@@ -42,9 +47,10 @@ export async function readRollbackPlan(
   number: number,
   allowsEmptyVolumes?: boolean,
 ): Promise<RollbackPlan> {
-  const live = new Map((await listServices(connection)).map((service) => [nameOf(service), service]));
+  const objects = await readLiveObjects(connection, { name: stack, secrets: [] });
+  const live = new Map(objects.services.map((service) => [nameOf(service), service]));
   const { release, services, notes } = await planRollback(connection, stack, number, allowsEmptyVolumes);
-  const plan = { release: release!, steps: services.map((step) => ({ ...step, live: live.get(step.name) })) };
+  const plan = { release: release!, objects, steps: services.map((step) => ({ ...step, live: live.get(step.name) })) };
   const leaving = removalsOf(plan.steps).map(({ name }) => live.get(name)!);
   return { ...plan, notes, allowsEmptyVolumes, handovers: planHandovers(servicePlans(plan), leaving) };
 }
@@ -53,25 +59,38 @@ export function isWritten({ action }: RollbackStep): boolean {
   return action === Action.UPDATE || action === Action.CREATE;
 }
 
-/** Has the leader try all changes. @returns the warnings about routes @throws ClientError that names what would be refused */
+/**
+ * Passes a rollback through the checks of a deployment. A warning does not stop it, since it is often a repair, unless
+ * a new task could not start: the rollback would then stop halfway, and wait for its time limit.
+ * @returns the warnings
+ * @throws ClientError that names what would be refused
+ */
 export async function checkRollback(
   connection: Connection,
-  { steps, handovers }: RollbackPlan,
+  rollback: RollbackPlan,
+  { allowsPending, ...options }: Partial<CheckOptions> & { readonly allowsPending?: boolean } = {},
 ): Promise<readonly string[]> {
-  // No object's id has a space in it.
-  const services = steps
-    .filter(isWritten)
-    .map(({ name, live, spec }) => ({ ...Service.fromPartial({ id: live?.id ?? `new ${name}` }), spec }));
-  const removed = { serviceIds: removalsOf(steps).map(({ id }) => id) };
-  const request = {
-    ...CheckChangesRequest.fromPartial({ removed }),
-    services: [...stoppedPredecessors(handovers), ...services],
-  };
-  const { refusals, routes } = await tryChanges(connection, request, false);
-  if (refusals.length === 0) return routes?.warnings ?? [];
-  throw new ClientError(
-    `nothing was changed: ${refusals.map(({ name, reason }) => `service ${name}: ${reason}`).join("; ")}`,
+  const { release, steps, objects, handovers = [], allowsEmptyVolumes } = rollback;
+  const services = servicePlans(rollback);
+  const orphans = removalsOf(steps);
+  const plan: Plan = { stack: release.stack, networks: [], drift: [], payloads: [], services, orphans, handovers };
+  const checks = { declaredVolumes: async () => [], ...options, isPruned: true };
+  const warnings = (await runPlanChecks(connection, plan, objects, checks)).filter(
+    ({ isAboutMissingVolume }) => !(isAboutMissingVolume && allowsEmptyVolumes),
   );
+  const nodes = await listNodes(connection);
+  const ofNodes = [
+    ...constraintObstacles(plan, nodes),
+    ...privilegeObstacles(plan, nodes),
+    ...(await missingBinds(connection, plan)),
+  ];
+  const replaced = starting(plan)
+    .filter(({ live, wanted }) => !live || !isSameTask(live.spec?.task, wanted.spec.task))
+    .map(({ name }) => name);
+  const stalling = warnings.filter(({ stalls }) => stalls.some((name) => replaced.includes(name)));
+  const reasons = [...stalling.map(({ text }) => text), ...ofNodes];
+  if (reasons.length === 0 || allowsPending) return [...warnings.map(({ text }) => text), ...ofNodes];
+  throw new Refusal([...reasons, `to roll back anyway, use tsctl with ${PENDING_FLAG}`]);
 }
 
 export async function memberWarnings(connection: Connection, { steps }: RollbackPlan): Promise<readonly string[]> {

@@ -13,14 +13,27 @@ import { portKey } from "../../model/ports/publish-label.js";
 import { openingWarnings } from "../../model/ports/publish-opening.js";
 import { formatEnum } from "../../model/text/format.js";
 import { readWorkload } from "../../model/workload.js";
-import { pathOfPart } from "../project/names.js";
+import { isPart, pathOfPart } from "../project/names.js";
 import { handoverText } from "./handover-plan.js";
 import { isWritten, type RollbackPlan, type RollbackStep } from "./release-rollback.js";
 
-export const DATA = "Volumes and their data stay as they are: migrations are not undone.";
-
 export function rollbackLines(plan: RollbackPlan): readonly string[] {
-  return [...rollbackEffects(plan, changeLines), ...cautions(plan.steps), DATA];
+  return [...rollbackEffects(plan, changeLines), ...cautions(plan.steps), ...dataLines(plan)];
+}
+
+/** A node replaces a followed file in a project's volume while it has the content that the node has written. */
+export function dataLines({ steps }: RollbackPlan): readonly string[] {
+  const bringsFiles = steps
+    .filter(isWritten)
+    .some(({ live, spec }) =>
+      secretsOf(spec).some((name) => isPart({ kind: "secret", name }) && !secretsOf(live?.spec).includes(name)),
+    );
+  return bringsFiles
+    ? [
+        "The project's files in volumes go back, unless they were changed there.",
+        "All other data stays as it is: migrations are not undone.",
+      ]
+    : ["Volumes and their data stay as they are: migrations are not undone."];
 }
 
 /** @param linesOf describes a field that changes */
@@ -80,7 +93,9 @@ export function cautions(steps: readonly RollbackStep[]): readonly string[] {
     const gained = (list: (spec: ServiceSpec | undefined) => readonly string[]) =>
       list(spec).filter((one) => !list(live?.spec).includes(one));
     return [
-      ...gained(secretsOf).map((secret) => `goes back to the earlier secret ${secret}`),
+      ...gained(secretsOf)
+        .filter((secret) => !isPart({ kind: "secret", name: secret }))
+        .map((secret) => `goes back to the earlier secret ${secret}`),
       ...openedPorts(live?.spec, spec).map((port) => `opens the port ${port} again`),
       ...gained(routesOf).map((route) => `opens the route ${route} again`),
     ]

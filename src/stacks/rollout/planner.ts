@@ -12,7 +12,7 @@ import { serviceName } from "../../client/objects.js";
 import { forced, isJob } from "../../model/service-spec.js";
 import { isComposeServer } from "../../model/stacks/runs-once.js";
 import { isStopped } from "../../model/stacks/stopped-service.js";
-import { isPaused } from "../../model/updates/last-converged.js";
+import { isPaused, isUnfinished } from "../../model/updates/last-converged.js";
 import { isRolledBack } from "../deploy/concurrent-changes.js";
 import { replacesTasks } from "../deploy/service-change.js";
 import { progressOf, wasStopped } from "../deploy/service-progress.js";
@@ -153,10 +153,17 @@ export class RolloutPlanner {
     if (dueMs > 0) {
       const timeoutText = (time: string): string =>
         isUndo
-          ? `the services of ${stack} were rolled back, but did not start within ${time}`
+          ? `its services have not started within ${time}`
           : `the stack ${stack} has not converged within ${time}: ${pendingText(states)}`;
       return { ...shown, steps, dueMs, timeoutText };
     }
+    const stuck = services.flatMap(({ key, name }) => {
+      const { service } = (isUndo && this.#applied.givenUp.has(key) && named.get(name)) || {};
+      if (!service || !isUnfinished(service)) return [];
+      return `the rollback of service ${name} ${isPaused(service) ? "is paused" : "has not finished"}`;
+    });
+    // Tasks of the failed version may still run, and need what the clean-up would remove.
+    if (stuck.length > 0) return { ...shown, steps: [], failure: `${stuck.join("; ")}: see "tsctl why ${stack}"` };
     this.#phase = "pruning";
     const pruning = this.#prune(view);
     return { ...shown, ...pruning, notes: states.flatMap(({ progress }) => progress?.warning ?? []) };

@@ -78,6 +78,7 @@ export class StackRollout {
     for (const text of round.warnings ?? []) this.#once("warn", text);
     if (round.states) this.#host.progress(round.states);
     for (const text of round.notes ?? []) this.#once("tell", text);
+    if (round.failure) throw new ClientError(round.failure);
     if (steps.length === 0) {
       const leftMs = this.#sinceMs + (timeoutMs ?? Number.POSITIVE_INFINITY) - now();
       if (leftMs <= 0) throw new ClientError(round.timeoutText!(`${timeoutMs! / 1000} s`));

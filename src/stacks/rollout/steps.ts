@@ -48,6 +48,8 @@ export interface Round {
   readonly handover?: string | undefined;
   /** The time after which there is something to do even if nothing changes. */
   readonly dueMs?: number;
+  /** Why the rollout ends here, once its lines are shown. */
+  readonly failure?: string;
   /** Says what has not happened in time. @param time the limit, as "30 s" */
   timeoutText?(time: string): string;
 }

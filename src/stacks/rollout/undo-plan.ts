@@ -8,19 +8,27 @@ import {
   UndoTarget,
 } from "../../api/generated/tswarm/v1/deployments.js";
 import { ClientError } from "../../client/failure.js";
-import { wouldRunAgain } from "../../model/stacks/runs-once.js";
 import { isStopped } from "../../model/stacks/stopped-service.js";
 import { notesText } from "../../model/status/update-report.js";
-import { isSameTask } from "../../model/task-meaning.js";
-import { lastConverged, previousVersion } from "../../model/updates/last-converged.js";
+import { lastConverged } from "../../model/updates/last-converged.js";
 import { safeRollback } from "../../model/updates/safe-rollback.js";
+import { rerunsMigration, versionToRestore } from "../../model/updates/way-back.js";
 import { isRolledBack } from "../deploy/concurrent-changes.js";
 import type { StackView } from "../deploy/stack-view.js";
 import { differences } from "./changed-services.js";
 import type { RolloutPlan, RolloutService } from "./steps.js";
 
-/** Lists what becomes of the services that a deployment, and those that it has superseded, have changed. */
+/** Lists what a deployment leaves to the undo of one that supersedes it, whose plan may not know its migrations. */
 export function undoTargets(plan: DeploymentPlan, changes: readonly StackChange[]): readonly UndoTarget[] {
+  return targetsOf(plan, changes).filter(({ name, spec }) => !spec || !runsOnce(plan, name));
+}
+
+function runsOnce({ services }: DeploymentPlan, name: string): boolean {
+  return services.some((one) => one.name === name && one.runsOnce);
+}
+
+/** Lists what becomes of the services that a deployment, and those that it has superseded, have changed. */
+function targetsOf(plan: DeploymentPlan, changes: readonly StackChange[]): readonly UndoTarget[] {
   const own = changes.flatMap(({ kind, id, name, action }): UndoTarget[] => {
     if (kind !== "service" || action === "removed" || plan.inherited.some((one) => one.id === id)) return [];
     const target = UndoTarget.fromPartial({ id, name });
@@ -31,10 +39,9 @@ export function undoTargets(plan: DeploymentPlan, changes: readonly StackChange[
       if (successors.some((one) => !one.isNew && one.kind === "database")) return [];
       return [{ ...target, ...goodVersion(predecessor!), hasReplicas: true, successors }];
     }
-    const { before, spec, runsOnce } = plan.services.find((one) => one.name === name)!;
+    const { before, spec } = plan.services.find((one) => one.name === name)!;
     const hasReplicas = spec !== undefined && !isDeepStrictEqual(spec.mode, before!.spec!.mode);
-    // An old migration must not run against the present data.
-    return runsOnce ? [] : [{ ...target, ...goodVersion(before!), hasReplicas }];
+    return [{ ...target, ...goodVersion(before!), hasReplicas }];
   });
   return [...plan.inherited, ...own];
 }
@@ -42,19 +49,6 @@ export function undoTargets(plan: DeploymentPlan, changes: readonly StackChange[
 function goodVersion(service: Service): Pick<UndoTarget, "spec" | "specVersion"> {
   const { spec, specVersion } = isStopped(service.spec) ? service : lastConverged(service);
   return { spec: { ...spec!, mode: isStopped(spec) ? spec!.mode : service.spec!.mode }, specVersion };
-}
-
-/**
- * A client may have planned between a write and the start of its update, and taken that version for good. The leader
- * knew better when the deployment replaced it, and has kept an earlier one to return to.
- */
-function confirmed(target: UndoTarget, present: Service | undefined): UndoTarget {
-  if (!present || !target.spec || isStopped(target.spec)) return target;
-  const wanted = target.specVersion?.index ?? 0;
-  const isReplaced = (present.specVersion?.index ?? 0) > wanted;
-  const { spec, specVersion } = isReplaced ? previousVersion(present) : lastConverged(present);
-  const isPassedOver = spec && (specVersion?.index ?? 0) < wanted;
-  return isPassedOver ? { ...target, spec: { ...spec, mode: target.spec.mode }, specVersion } : target;
 }
 
 /**
@@ -68,29 +62,25 @@ export function planUndo(
   view: StackView,
   networks: readonly Network[] = [],
 ): { readonly plan: RolloutPlan; readonly notes: readonly string[] } {
-  const targets = undoTargets(failed, changes).map((one) => confirmed(one, view.services.get(one.id)?.service));
+  const targets = targetsOf(failed, changes);
   const predecessors = targets.filter(({ successors }) => successors.length > 0);
   const pruned = predecessors.find(({ id }) => !view.services.has(id));
   if (pruned) throw new ClientError(`service ${pruned.name} is already removed`);
   const takers = predecessors.flatMap(({ successors }) => successors.map(({ name }) => name));
   const awaited = predecessors.filter(({ successors }) => successors.every(({ isNew }) => isNew));
-  const notes = failed.services
-    .filter(({ runsOnce, before, spec }) => runsOnce && spec && changes.some(({ id }) => id === before?.id))
-    .filter(({ name, before }) => view.services.has(before!.id) && !targets.some((one) => one.name === name))
-    .map(({ name }) => keptMigration(name));
+  const notes: string[] = [];
   const networkOf = (target: string) => networks.find(({ id }) => id === target)?.spec;
-  const services = targets.flatMap((target): RolloutService[] => {
-    const { id, name, hasReplicas, successors } = target;
-    const before = view.services.get(id)?.service;
-    if (!target.spec || !before?.spec) return [];
-    const earlier = hasReplicas || isStopped(before.spec) ? target.spec : { ...target.spec, mode: before.spec.mode };
+  const services = targets.flatMap((seen): RolloutService[] => {
+    const { id, name, hasReplicas, successors } = seen;
+    const { service: before, tasks = [] } = view.services.get(id) ?? {};
+    if (!seen.spec || !before?.spec) return [];
+    const version = isStopped(seen.spec) ? seen : versionToRestore(seen, before);
+    const mode = hasReplicas || isStopped(before.spec) ? seen.spec.mode : before.spec.mode;
+    const earlier = { ...version.spec!, mode };
+    const target = { ...seen, spec: earlier, specVersion: version.specVersion };
     const isHandover = isStopped(before.spec) || isStopped(earlier);
-    if (
-      !isHandover &&
-      !isSameTask(before.spec.task, earlier.task) &&
-      wouldRunAgain(target, view.services.get(id)!.tasks)
-    ) {
-      notes.push(keptMigration(name));
+    if (!isHandover && rerunsMigration(target, before, tasks, runsOnce(failed, name))) {
+      notes.push(`service ${name} stays as it is, since migrations are not undone`);
       return [];
     }
     const { spec, notes: said } = isHandover
@@ -114,8 +104,4 @@ export function planUndo(
     plan: { ...DeploymentPlan.fromPartial({ stack, timeoutMs }), services, removals, obsolete, isUndo: true },
     notes,
   };
-}
-
-function keptMigration(name: string): string {
-  return `service ${name} stays as it is, since migrations are not undone`;
 }

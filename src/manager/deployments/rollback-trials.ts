@@ -1,0 +1,86 @@
+/** Passes the rollbacks that the diagnosis may advise through the checks of `stack rollback`. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { StackStatus } from "../../api/generated/tswarm/v1/deployments.js";
+import { within } from "../../async/timeout.js";
+import { ClientError } from "../../client/failure.js";
+import { serviceRouting } from "../../model/ingress/http-routes.js";
+import { isStopped } from "../../model/stacks/stopped-service.js";
+import { hasRunWell } from "../../model/updates/ran-well.js";
+import { Refusal } from "../../stacks/deploy/refusal.js";
+import { checkRollback, readRollbackPlan } from "../../stacks/deploy/release-rollback.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { LeaderContext } from "../feature.js";
+import { servicesOf } from "../history/release-records.js";
+import { serviceName } from "../names.js";
+import { PINS } from "../volumes/records.js";
+import { authorConnection } from "./author-connection.js";
+import { openDeployments } from "./records.js";
+
+/** The checks ask nodes, and the statuses are polled. So a result is kept this long, unless the store changes. */
+const KEPT_MS = 30_000;
+/** A slower result is shown by a later call. */
+const WAIT_MS = 1500;
+
+interface Trial {
+  readonly basis: string;
+  readonly atMs: number;
+  readonly refusal: Promise<string | undefined>;
+  isOver: boolean;
+}
+
+export class RollbackTrials {
+  readonly #context: LeaderContext;
+  readonly #trials = new Map<string, Trial>();
+
+  constructor(context: LeaderContext) {
+    this.#context = context;
+  }
+
+  /** Returns the status with the refusal of its way back, if there is one. */
+  async checked(status: StackStatus): Promise<StackStatus> {
+    const { store } = this.#context;
+    const { stack, wayBack } = status;
+    const nowMs = store.clock.now();
+    for (const [name, { atMs, isOver }] of this.#trials)
+      if (isOver && nowMs - atMs >= KEPT_MS) this.#trials.delete(name);
+    if (!wayBack?.services.length || !store.view((read) => mayBeAdvised(read, status, nowMs))) return status;
+    const basis = `${wayBack.release} ${store.view((read) => versionsOf(read, stack))}`;
+    let trial = this.#trials.get(stack);
+    if (!trial || (trial.isOver && trial.basis !== basis)) {
+      const ended = this.#try(stack, wayBack.release).finally(() => Object.assign(trial!, { isOver: true }));
+      trial = { basis, atMs: nowMs, refusal: ended, isOver: false };
+      this.#trials.set(stack, trial);
+    }
+    const refusal = await within(WAIT_MS, trial.refusal);
+    return refusal ? { ...status, wayBack: { ...wayBack, services: [], refusal } } : status;
+  }
+
+  async #try(stack: string, release: number): Promise<string | undefined> {
+    const connection = authorConnection(this.#context, undefined, "");
+    try {
+      await checkRollback(connection, await readRollbackPlan(connection, stack, release));
+      return undefined;
+    } catch (error) {
+      // Other errors, such as the end of the term, say nothing about the rollback.
+      if (error instanceof ClientError) return error instanceof Refusal ? error.reasons[0] : error.message;
+      return undefined;
+    }
+  }
+}
+
+/** Only the proxies know whether a service with routes fails its requests. */
+function mayBeAdvised(read: StoreReader, { stack, half, wayBack }: StackStatus, nowMs: number): boolean {
+  const isWell = ({ id, spec, specVersion }: Service): boolean =>
+    !isStopped(spec) &&
+    !serviceRouting(spec) &&
+    read
+      .find("task", "service", id)
+      .some((task) => task.specVersion?.index === specVersion?.index && hasRunWell(task, nowMs));
+  const changed = servicesOf(read, stack).filter((one) => wayBack!.services.includes(serviceName(one)));
+  return openDeployments(read, stack).length === 0 && (half !== undefined || !changed.every(isWell));
+}
+
+function versionsOf(read: StoreReader, stack: string): string {
+  const objects = [...servicesOf(read, stack), ...read.all("node"), ...read.find("resource", "kind", PINS.kind)];
+  return objects.map(({ meta }) => meta?.version?.index).join();
+}

@@ -1,0 +1,88 @@
+/** Tests that a rollback passes the checks of a deployment, and that an undo says how it has ended. */
+import test, { type ExecutionContext } from "ava";
+import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { serveVolumes } from "../../cli/serve-volumes.js";
+import { app, startShop } from "./shop.js";
+
+const VOLUMES = { volumes: { data: {}, other: {} } };
+const ROLLBACK = "stack rollback --yes --verify 0s shop";
+const file = (db: string, web: string, more: object = { volumes: ["data:/data"] }) => ({
+  db: app(`db:${db}`, more),
+  web: app(`web:${web}`, { depends_on: ["db"] }),
+});
+
+async function startWithVolumes(t: ExecutionContext) {
+  const shop = await startShop(t);
+  const disk = new Set(["shop_data", "shop_other"]);
+  serveVolumes(t, shop.cluster, disk);
+  const why = async () => (await shop.run("why --timeout 60s")).stdout.replace(/\s+/g, " ");
+  return { ...shop, disk, why };
+}
+
+test("a rollback whose task would wait for its volume is refused, and is not advised until it can work", async (t) => {
+  const { run, deploy, images, why, cluster } = await startWithVolumes(t);
+  await run(deploy(file("1", "1"), "", VOLUMES));
+  await cluster.pass(1000);
+  await run(deploy(file("bad", "2"), "", VOLUMES), 1);
+  await run("node update --availability pause host1");
+  const wait = /service shop_db: a new task would wait: volume shop_data is on node host1, which is paused/;
+  t.regex((await run(deploy(file("1", "1"), "--strict", VOLUMES), 1)).stderr, wait);
+  for (const flags of ["", "--detach", "--dry-run"]) {
+    const { stdout, stderr } = await run(`${ROLLBACK} ${flags}`, 1);
+    t.regex(stderr, wait);
+    t.regex(stdout + stderr, /^tsctl: nothing was changed: .* --allow-pending\n$/);
+  }
+  t.deepEqual(images(), ["db:bad", "web:1"]);
+  t.regex((await run(`${ROLLBACK} --dry-run --allow-pending`)).stderr, wait);
+  const refused = await why();
+  t.regex(refused, /a rollback to release 1 would be refused: service shop_db: a new task would wait/);
+  t.notRegex(refused, /tsctl (stack|service) rollback/);
+  await run("node update --availability active host1");
+  t.regex(await why(), /tsctl stack rollback shop/);
+  await run(ROLLBACK);
+  t.deepEqual(images(), ["db:1", "web:1"]);
+});
+
+test("a rollback is refused when its volume is missing, or no node meets its constraints", async (t) => {
+  const { run, deploy, images, disk } = await startWithVolumes(t);
+  const placed = { ...app("api:1"), deploy: { placement: { constraints: ["node.labels.ssd==yes"] } } };
+  await run("node update --label-add ssd=yes host1");
+  await run(deploy({ ...file("1", "1"), api: placed }, "", VOLUMES));
+  await run(deploy(file("2", "2"), "--prune", VOLUMES));
+  await run("node update --label-rm ssd host1");
+  disk.clear();
+  const { stderr } = await run(ROLLBACK, 1);
+  t.regex(stderr, /service shop_db: volume shop_data is missing on node host1, so no task can start/);
+  t.regex(stderr, /service shop_api: no node meets its constraints \(node.labels.ssd==yes\)/);
+  t.deepEqual(images(), ["db:2", "web:2"]);
+});
+
+test("other warnings of a deployment stop a rollback only with --strict", async (t) => {
+  const { run, deploy, images } = await startWithVolumes(t);
+  await run(deploy(file("1", "1"), "", VOLUMES));
+  await run(deploy(file("2", "2", { volumes: ["other:/data"] }), "", VOLUMES));
+  const warning = /service shop_db: volume shop_other is no longer mounted/;
+  const strict = await run(`${ROLLBACK} --strict`, 1);
+  t.regex(strict.stderr, warning);
+  t.deepEqual([strict.stdout, images()], ["", ["db:2", "web:2"]]);
+  t.regex((await run(ROLLBACK)).stderr, warning);
+  t.deepEqual(images(), ["db:1", "web:1"]);
+});
+
+test("an undo that has paused is a failure, and nothing says that it was rolled back", async (t) => {
+  const { run, deploy, fates, states } = await startShop(t);
+  const pausing = { update_config: { monitor: "0s" }, rollback_config: { monitor: "1m" } };
+  const web = (tag: string) => ({ web: { image: `web:${tag}`, deploy: pausing } });
+  await run(deploy(web("1")));
+  fates.set("web:1", TaskState.FAILED);
+  const { stderr } = await run(deploy(web("bad"), "--rollback-on-failure"), 1);
+  t.regex(
+    stderr,
+    /the stack could not be rolled back: the rollback of service shop_web is paused: see "tsctl why shop"\n$/,
+  );
+  t.deepEqual(states(), ["SUCCEEDED", "FAILED"]);
+  const why = (await run("why --timeout 60s shop")).stdout.replace(/\s+/g, " ");
+  t.regex(why, /failed, and could not be rolled back/);
+  const others = await Promise.all(["stack history shop", "events --until 0s"].map((line) => run(line)));
+  t.notRegex([stderr, why, ...others.map(({ stdout }) => stdout)].join(), /was rolled back|shop_web rolled back/);
+});
