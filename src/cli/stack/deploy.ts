@@ -25,7 +25,7 @@ import { addStackFileFlags, addStackImageFlags, type LoadedStack, planStack, rea
 import { driftLines, pauseLines, rightsLines, upToDateText } from "./plan-text.js";
 import { addMessageFlag, originOf, readSource, type Source } from "./release.js";
 import { watchWarnings } from "./strict.js";
-import { renamedStackWarnings } from "./volumes.js";
+import { lostMigrationWarnings, renamedStackWarnings } from "./volumes.js";
 
 /** Implements `tsctl stack deploy STACK`. */
 const deployStack: Action = async (given) => {
@@ -124,7 +124,10 @@ export async function deployLoaded(
       deployment,
     );
     if (outcome !== ExitCode.success) return outcome;
-    display.conclude(summary(plan.stack, display, deployment.detach, isImagesOnly));
+    const lost = await lostMigrationWarnings(connection, plan.stack);
+    display.conclude(summary(plan.stack, display, deployment.detach, isImagesOnly, lost.length > 0));
+    // --strict does not count this: the migration may be about other data, or may have been repeated by hand.
+    printWarnings(given.terminal, lost);
     checkStrict("the stack was deployed");
     return outcome;
   });
@@ -175,8 +178,14 @@ function refusePrivileges(rights: readonly NewRight[]): void {
   );
 }
 
-function summary(stack: string, { changes }: StackDisplay, isDetached: boolean, isImagesOnly: boolean): string {
-  if (changes.length === 0) return upToDateText(stack, isImagesOnly);
+function summary(
+  stack: string,
+  { changes }: StackDisplay,
+  isDetached: boolean,
+  isImagesOnly: boolean,
+  lacksMigration: boolean,
+): string {
+  if (changes.length === 0) return upToDateText(stack, isImagesOnly, lacksMigration);
   return isDetached ? `not waiting: "tsctl stack ps ${stack}" shows the progress` : `the stack ${stack} has converged`;
 }
 

@@ -14,7 +14,7 @@ import { printWarnings } from "../render/warnings.js";
 import { habitWarnings } from "./compose-habits.js";
 import { addStackFileFlags, addStackImageFlags, type LoadedStack, planStack, readStack, unsetProblem } from "./load.js";
 import { driftLines, pauseLines, planJson, planText, rightsLines, upToDateText } from "./plan-text.js";
-import { renamedStackWarnings } from "./volumes.js";
+import { lostMigrationWarnings, renamedStackWarnings } from "./volumes.js";
 
 /** Implements `tsctl stack diff STACK`, which changes nothing. */
 const diffStack: Action = async (invocation) => {
@@ -48,7 +48,9 @@ export async function showDifferences(
       planned.plan.orphans.filter((one) => !isPart(one)),
     ),
   };
+  const lost = await lostMigrationWarnings(connection, plan.stack);
   const guesses = [
+    ...lost,
     ...(await habitWarnings(connection, stack, plan, live, false)),
     ...(await renamedStackWarnings(connection, plan, live)),
   ];
@@ -72,7 +74,8 @@ export async function showDifferences(
       const names = plan.orphans.map(({ kind, name }) => `${kind} ${name}`).join(", ");
       terminal.writeError(`not in the files, and removed only by a deployment with --prune: ${visible(names)}\n`);
     }
-    if (!differs) terminal.writeError(`${visible(upToDateText(plan.stack, flags.isSet("--images-only")))}\n`);
+    if (!differs)
+      terminal.writeError(`${visible(upToDateText(plan.stack, flags.isSet("--images-only"), lost.length > 0))}\n`);
   }
   return differs && flags.isSet("--exit-code") ? ExitCode.drift : ExitCode.success;
 }

@@ -10,7 +10,8 @@ import { type FieldChange, replacesTasks } from "../../stacks/deploy/service-cha
 import { isPart, pathOfPart } from "../../stacks/project/names.js";
 import { visible } from "../render/table.js";
 
-export function upToDateText(stack: string, isImagesOnly: boolean): string {
+export function upToDateText(stack: string, isImagesOnly: boolean, lacksMigration = false): string {
+  if (lacksMigration) return `no service of the stack ${stack} changes, so no migration runs`;
   return `nothing to change: ${isImagesOnly ? `the images of the stack ${stack} are` : `the stack ${stack} is`} up to date`;
 }
 

@@ -1,10 +1,12 @@
 /** Tells the user about the volumes of a stack. */
+import { DeploymentsService } from "../../api/generated/tswarm/v1/deployments.js";
 import { findBackups } from "../../client/backups/calls.js";
 import type { Connection } from "../../client/connection.js";
 import { unlessFailed } from "../../client/failure.js";
 import { listNodes, listServices } from "../../client/objects.js";
 import { findVolumes } from "../../client/volumes/find-volumes.js";
 import { listPins } from "../../client/volumes/pins.js";
+import { lostMigrationsText } from "../../model/backups/lost-migrations.js";
 import { isDockerLeaderRefusal } from "../../model/docker/docker-leader.js";
 import { namesVolumes, slotUser, volumeUses } from "../../model/volumes/volume-use.js";
 import type { LiveObjects } from "../../stacks/deploy/live-stack.js";
@@ -30,6 +32,12 @@ export async function missingExternalVolumes(connection: Connection, stack: Stac
   return external
     .filter((name) => !known.has(name))
     .map((name) => `${where} the external volume ${name}, so it is created empty: "tsctl volume ls" shows the names`);
+}
+
+/** Returns a warning if a restore has lost what migrations did. An older leader does not know that. */
+export async function lostMigrationWarnings(connection: Connection, stack: string): Promise<readonly string[]> {
+  const answer = await unlessFailed(connection.call(DeploymentsService.listLostMigrations, { stack }));
+  return answer?.migrations.length ? [lostMigrationsText(answer.migrations)] : [];
 }
 
 /** Returns one warning for a new stack that looks like another one under a new name. It is a guess, so no failure stops the deployment. */

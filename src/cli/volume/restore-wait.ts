@@ -51,10 +51,16 @@ export async function waitForRestore(
   const lines = invocation.flags.quiet === true ? undefined : new StepLines(invocation.terminal);
   let outcome = `the restore of volume ${volume} continues; ${restoreCommands(started)}`;
   const wait = async (connection: Connection, options: PollOptions) => {
-    const decided = await untilRestoreDecided(connection, id, options, ({ phase, loader }, progress, activity) => {
-      if (phase !== Phase.FILLING || !loader) lines?.show(phase, phaseText(phase, progress));
-      else if (activity) lines?.show(activity, loadText(activity, progress));
-    });
+    const decided = await untilRestoreDecided(
+      connection,
+      id,
+      options,
+      ({ phase, loader }, progress, activity, migration) => {
+        if (migration) lines?.show(`migration ${migration}`, `waiting for the migration of service ${migration}`);
+        else if (phase !== Phase.FILLING || !loader) lines?.show(phase, phaseText(phase, progress));
+        else if (activity) lines?.show(activity, loadText(activity, progress));
+      },
+    );
     outcome = hasRestoreFailed(decided)
       ? `volume ${volume} was not restored: ${decided.error}`
       : `volume ${volume} is restored on node ${nodeName}`;

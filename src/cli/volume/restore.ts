@@ -9,8 +9,10 @@ import {
 import { timestampMs, utcText } from "../../api/time.js";
 import { untilRestoreEnded } from "../../client/backups/restores.js";
 import type { Connection } from "../../client/connection.js";
+import { unlessFailed } from "../../client/failure.js";
 import { findNode } from "../../client/objects.js";
 import { requireSupport } from "../../client/volumes/pins.js";
+import { migrateCommand } from "../../model/backups/lost-migrations.js";
 import { volumeNameProblem } from "../../model/volumes/volume-name.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
@@ -62,7 +64,8 @@ const restoreVolume: Action = async (invocation) => {
   if (flags.isSet("--detach")) tell(invocation, restoreCommands(restore));
   else {
     restore = await waitForRestore(invocation, connection, restore);
-    for (const line of [...dumpLines(restore), ...oldCopyLines(restore)]) tell(invocation, line);
+    const ofMigrations = await migrationLines(connection, restore);
+    for (const line of [...dumpLines(restore), ...oldCopyLines(restore), ...ofMigrations]) tell(invocation, line);
   }
   printRestore(invocation, restore);
   return undefined;
@@ -129,6 +132,17 @@ async function cancelRestore(invocation: Invocation, volume: string): Promise<un
   tell(invocation, `the restore of volume ${volume} was cancelled`);
   printRestore(invocation, restore);
   return undefined;
+}
+
+/** The restore has succeeded even if they cannot be read. */
+async function migrationLines(connection: Connection, { id }: VolumeRestore): Promise<readonly string[]> {
+  const lost = (await unlessFailed(connection.call(RestoresService.getRestore, { id })))?.lostMigrations ?? [];
+  const services = lost.map(({ service }) => service);
+  if (services.length === 0) return [];
+  return [
+    `the data is older than the migration of ${services.join(", ")}`,
+    `  to migrate again: ${migrateCommand(services)}`,
+  ];
 }
 
 function dumpLines({ snapshot, loader }: VolumeRestore): readonly string[] {

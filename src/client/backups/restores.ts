@@ -36,13 +36,18 @@ export async function untilRestoreDecided(
   connection: Connection,
   id: string,
   options: PollOptions,
-  onProgress: (restore: VolumeRestore, progress: GetRestoreResponse["progress"], activity?: string) => void,
+  onProgress: (
+    restore: VolumeRestore,
+    progress: GetRestoreResponse["progress"],
+    activity?: string,
+    migration?: string,
+  ) => void,
 ): Promise<VolumeRestore> {
   const decided = await pollOperation(
     options,
     () => connection.call(RestoresService.getRestore, { id }),
     ({ restore }) => restore!.phase >= Phase.SWITCHED,
-    ({ restore, progress, activity }) => onProgress(restore!, progress, activity),
+    ({ restore, progress, activity, awaitedMigration }) => onProgress(restore!, progress, activity, awaitedMigration),
   );
   return decided.restore!;
 }

@@ -6,7 +6,8 @@ import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmk
 import type { Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import { type DumpLoader, VolumeRestore } from "../../api/generated/tswarm/v1/restores.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { timestampOf } from "../../api/time.js";
+import { timestampMs, timestampOf } from "../../api/time.js";
+import { migrateCommand } from "../../model/backups/lost-migrations.js";
 import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
 import { directoryOf } from "../../model/volumes/volume-directories.js";
 import { BEFORE_RESTORE } from "../../model/volumes/volume-needs.js";
@@ -30,6 +31,7 @@ import { loaderSlot } from "./dump-loader.js";
 import { recordOf } from "./records.js";
 import { isDamaged } from "./restore-choice.js";
 import { membersOf, memberWarnings } from "./restore-members.js";
+import { migrationsBetween, runningMigrations } from "./restore-migrations.js";
 import { isRestoring, RESTORES } from "./restore-records.js";
 
 /** Each restore keeps a disk and a link busy, so more at once would finish no sooner. */
@@ -122,6 +124,15 @@ export function planRestore(order: RestoreOrder, read: StoreReader): RestorePlan
   }
   if (snapshot.wasKilled)
     warnings.push(`a task was killed for backup ${snapshot.id}, so its files are as after a crash`);
+  const migrated = new Set([
+    ...migrationsBetween(read, volume, timestampMs(snapshot.time), nowMs),
+    ...runningMigrations(read, volume),
+  ]);
+  if (migrated.size > 0) {
+    warnings.push(
+      `backup ${snapshot.id} is older than the migration of ${[...migrated].join(", ")}: to migrate again, run "${migrateCommand([...migrated])}" afterwards`,
+    );
+  }
   return { restore, risks: current.flatMap((nodeId) => riskOn(nodeId, order, read) ?? []), warnings };
 }
 

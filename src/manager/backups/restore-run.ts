@@ -34,12 +34,14 @@ import { loadOf } from "./dump-loader.js";
 import { noteLoad } from "./faults.js";
 import { repositoryOf, targetFor } from "./repositories.js";
 import { isRestoring, RESTORES } from "./restore-records.js";
-import { isGivenUp, stopUsers, usersOf, writeRestore } from "./restore-writes.js";
+import { awaitedMigration, isGivenUp, stopUsers, usersOf, writeRestore } from "./restore-writes.js";
 
 type Step = NonNullable<RestoreStepRequest["step"]>;
 
 /** How long the record of an ended restore stays, for clients that follow it. The history keeps its outcome. */
 const RECORD_KEPT_MS = 60 * 60_000;
+/** How long a restore waits for migrations, and how often it looks. */
+const MIGRATION = { limitMs: 60 * 60_000, pollMs: 1000 };
 
 /** Asks a node for a step of a restore. @throws StatusError */
 export function askRestoreStep(
@@ -53,6 +55,8 @@ export function askRestoreStep(
 export class RestoreRun {
   progress: ResticProgress | undefined;
   activity: string | undefined;
+  /** The service whose migration the filled volume waits for. */
+  awaited: { readonly service: string; readonly sinceMs: number } | undefined;
   readonly #id: string;
   readonly #deps: MoveDependencies;
   /** The phase that the following field belongs to. */
@@ -106,7 +110,16 @@ export class RestoreRun {
     const { isDone, progress, activity } = await this.#ask(restore, { $case: "fill", value });
     this.activity = activity;
     this.progress = progress;
-    return isDone ? this.#write(restore, { phase: Phase.STOPPING }) : 0;
+    if (!isDone) return 0;
+    const nowMs = this.#deps.store.clock.now();
+    const service = this.#deps.store.view((read) => awaitedMigration(read, restore));
+    this.awaited = service === undefined ? undefined : { service, sinceMs: this.awaited?.sinceMs ?? nowMs };
+    if (!this.awaited) return this.#write(restore, { phase: Phase.STOPPING });
+    if (nowMs - this.awaited.sinceMs < MIGRATION.limitMs) return MIGRATION.pollMs;
+    return this.#fail(
+      restore,
+      `the migration of service ${service} still runs after an hour: restore again when it has ended`,
+    );
   }
 
   async #awaitUsers(restore: VolumeRestore): Promise<number> {

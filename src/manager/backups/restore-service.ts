@@ -31,6 +31,7 @@ import { recordOf } from "./records.js";
 import { targetFor } from "./repositories.js";
 import { choiceText, chooseBackup, isUpTo } from "./restore-choice.js";
 import { activePeers, MAX_NAMED_PEERS, membersRefusal, nearestBackup } from "./restore-members.js";
+import { lostMigrations } from "./restore-migrations.js";
 import { isReady, planRestore, type RestoreOrder } from "./restore-plan.js";
 import { RESTORES } from "./restore-records.js";
 import { askRestoreStep, RestoreRun } from "./restore-run.js";
@@ -87,7 +88,15 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
   getRestore({ id }: GetRestoreRequest): GetRestoreResponse {
     const restore = this.#options.store.view((read) => RESTORES.get(read, id));
     if (!restore) throw notFound(`restore ${id} not found`);
-    return { restore, progress: this.get(id)?.progress, activity: this.get(id)?.activity };
+    const { progress, activity, awaited } = this.get(id) ?? {};
+    const isSwitched = restore.phase === Phase.SWITCHED || restore.phase === Phase.DONE;
+    return {
+      restore,
+      progress,
+      activity,
+      awaitedMigration: restore.phase === Phase.FILLING ? awaited?.service : undefined,
+      lostMigrations: isSwitched ? this.#options.store.view((read) => lostMigrations(read, restore.volume)) : [],
+    };
   }
 
   cancelRestore({ volume }: CancelRestoreRequest, cause?: Cause): Promise<VolumeRestore> {

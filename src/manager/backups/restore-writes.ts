@@ -1,5 +1,6 @@
 /** Records the progress of a restore, in one transaction with what that means for its pin and tasks. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { Consistency } from "../../api/generated/tswarm/v1/restic.js";
 import { VolumeRestore_Phase as Phase, type VolumeRestore } from "../../api/generated/tswarm/v1/restores.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
@@ -10,6 +11,7 @@ import type { Transaction } from "../../store/transaction.js";
 import { nodeNameOf } from "../names.js";
 import { addExtension } from "../resource-records.js";
 import { acceptsTasks } from "../scheduler/node-entry.js";
+import { stateOf } from "../task-life.js";
 import { giveUpUnreachable } from "../volumes/pin-changes.js";
 import { newPin, PINS, pinnedTo } from "../volumes/records.js";
 import { liveUsers, restartElsewhere } from "../volumes/users.js";
@@ -17,6 +19,7 @@ import { locked, unlocked } from "../volumes/volume-lock.js";
 import { noteLoad, noteUnreadable } from "./faults.js";
 import { noteRestored } from "./lineage.js";
 import { activePeers } from "./restore-members.js";
+import { runningMigrations } from "./restore-migrations.js";
 import { isReady, whyNoSwitch } from "./restore-plan.js";
 import { isRestoring, RESTORES } from "./restore-records.js";
 
@@ -45,6 +48,17 @@ export function isGivenUp(read: StoreReader, { lostNodeIds }: VolumeRestore, { n
   return lostNodeIds.includes(nodeId) && !isReady(read.get("node", nodeId));
 }
 
+/**
+ * Returns the service whose migration a restore must not cut short. While no task runs on the volume, a migration
+ * changes nothing in it, and may itself be waiting for the restore.
+ */
+export function awaitedMigration(read: StoreReader, restore: VolumeRestore): string | undefined {
+  const isInUse = usersOf(read, restore).some(
+    (task) => stateOf(task) === TaskState.RUNNING && isReady(read.get("node", task.nodeId)),
+  );
+  return isInUse ? runningMigrations(read, restore.volume)[0] : undefined;
+}
+
 /** Takes a restore to another phase. Nothing is written when it has changed meanwhile, as when it was cancelled. */
 export function writeRestore(
   tx: Transaction,
@@ -53,6 +67,7 @@ export function writeRestore(
   moment: WriteContext,
 ): void {
   if (RESTORES.get(tx, seen.id)?.phase !== seen.phase) return;
+  if (change.phase === Phase.STOPPING && awaitedMigration(tx, seen)) return;
   const error = isRestoring(seen) && change.phase !== Phase.FAILED ? obstacle(tx, seen, change.phase) : undefined;
   const outcome = error === undefined ? change : { phase: Phase.FAILED, error };
   const restore = { ...seen, ...outcome, since: timestampOf(moment.nowMs) };
@@ -85,7 +100,8 @@ function switchPin(tx: Transaction, restore: VolumeRestore, pin: VolumePin, mome
     .filter((id) => id !== nodeId && tx.get("node", id) && !oldCopies.some((copy) => copy.nodeId === id))
     .map((id) => ({ nodeId: id, nodeName: nodeNameOf(tx, id), isRenamed: false }));
   RESTORES.put(tx, { ...restore, oldCopies: [...oldCopies, ...left] });
-  PINS.put(tx, { ...unlocked(pinnedTo(pin, tx, nodeId)), hasData: true, hasStartedEmpty: undefined });
+  const times = { backupTime: snapshot!.time, time: timestampOf(moment.nowMs) };
+  PINS.put(tx, { ...unlocked(pinnedTo(pin, tx, nodeId)), hasData: true, hasStartedEmpty: undefined, restore: times });
   if (source === volume) noteRestored(tx, volume, target, snapshot!);
   // The file of a dump is loaded by hand into the volume that has started empty, which is all that the cluster sees of that.
   const dumped = snapshot!.consistency === Consistency.CONSISTENCY_DUMP && !restore.loader && PINS.get(tx, source);

@@ -1,7 +1,10 @@
 /** The leader carries out the deployments of stacks. See docs/design/deployments.md. */
 import { DeploymentsService, Deployment_State as State } from "../../api/generated/tswarm/v1/deployments.js";
 import { isOver } from "../../model/stacks/deployments.js";
+import { lostMigrations } from "../backups/restore-migrations.js";
 import type { Feature } from "../feature.js";
+import { servicesOf } from "../history/release-records.js";
+import { serviceName } from "../names.js";
 import { unaryService } from "../unary-service.js";
 import { CLIENT_UNDO } from "./client-undo.js";
 import { LeaderDeployments } from "./leader-deployments.js";
@@ -35,12 +38,17 @@ export const STACK_DEPLOYMENTS: Feature<LeaderDeployments> = {
     {
       definition: DeploymentsService,
       callers: "users",
-      reads: ["list"],
+      reads: ["list", "listLostMigrations"],
       onLeader: (deployments, context) =>
         unaryService(DeploymentsService, context, {
           submit: (request, cause) => deployments.submit(request, cause?.author).then(() => ({})),
           follow: (request) => deployments.follow(request),
           list: ({ stack }) => deployments.list(stack),
+          listLostMigrations: ({ stack }) =>
+            context.store.view((read) => {
+              const own = servicesOf(read, stack).map(serviceName);
+              return { migrations: lostMigrations(read).filter(({ service }) => own.includes(service)) };
+            }),
         }),
     },
   ],

@@ -121,6 +121,7 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
   // The leader applies these rules to each call that it makes for the deployment.
   checked(DeploymentsService.submit, ({ plan }, scope) => scope.checkStack(plan?.stack ?? "")),
   checked(DeploymentsService.follow, ({ stack }, scope) => scope.checkStack(stack)),
+  checked(DeploymentsService.listLostMigrations, ({ stack }, scope) => scope.checkStack(stack)),
   checked(Releases.begin, ({ stack }, scope) => scope.checkStack(stack)),
   checked(Releases.finish, ({ stack }, scope) => scope.checkStack(stack)),
   checked(Releases.list, ({ stack }, scope) => scope.checkStack(stack)),

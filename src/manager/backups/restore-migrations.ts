@@ -1,0 +1,101 @@
+/**
+ * Finds the migrations that a restore waits for, and those whose work it loses. Nothing tells which data a migration
+ * changes, so all count that can reach a user of the volume. The functions read the store and nothing else.
+ */
+import { isDeepStrictEqual } from "node:util";
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import {
+  NodeStatus_State as NodeState,
+  TaskState,
+  UpdateStatus_UpdateState as UpdateState,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { LostMigration } from "../../api/generated/tswarm/v1/restores.js";
+import { timestampMs } from "../../api/time.js";
+import { stepsOf } from "../../model/hooks/pre-start.js";
+import { isMigration } from "../../model/stacks/runs-once.js";
+import { meaningOf } from "../../model/task-meaning.js";
+import type { StoreReader } from "../../store/tables.js";
+import { releasesOf, stackOf } from "../history/release-records.js";
+import { runsOnce } from "../history/release-versions.js";
+import { serviceName } from "../names.js";
+import { withoutPull } from "../orchestrator/dirty.js";
+import { specOf } from "../orchestrator/new-task.js";
+import { pendingRun } from "../pre-start/pending-runs.js";
+import { ownerOf, stepJobOf, stepJobSpec } from "../pre-start/step-job.js";
+import { stateOf } from "../task-life.js";
+import { PINS } from "../volumes/records.js";
+import { allSlots } from "../volumes/users.js";
+
+/** Whether a task of the service runs. One that has no node or no image yet does not count, since it may wait for ever. */
+export function isUnderWay(read: StoreReader, service: Service | undefined): boolean {
+  const runs = (task: Task): boolean =>
+    (task.desiredState === TaskState.RUNNING || task.desiredState === TaskState.COMPLETE) &&
+    stateOf(task) >= TaskState.READY &&
+    stateOf(task) <= TaskState.RUNNING &&
+    read.get("node", task.nodeId)?.status?.state !== NodeState.DOWN;
+  return !!service && read.find("task", "service", service.id).some(runs);
+}
+
+/** Lists the services whose migration is under way. Only a dependency tells a one-shot service that runs from a server. */
+export function runningMigrations(read: StoreReader, volume: string): readonly string[] {
+  const isMigrating = (service: Service): boolean => {
+    const isBetweenSteps = pendingRun(read, service)?.passed && service.updateStatus?.state === UpdateState.UPDATING;
+    if (isBetweenSteps || isUnderWay(read, stepJobOf(read, service))) return true;
+    const isAwaited = lastRelease(read, service)[0]?.origin?.dependencies.some(
+      (one) => one.service !== "" && one.needs === serviceName(service) && one.condition === "completed",
+    );
+    return isMigration(service.spec!, !!isAwaited) && isUnderWay(read, service);
+  };
+  return servicesNear(read, volume).filter(isMigrating).map(serviceName);
+}
+
+/** Lists the services whose present migration has last completed between two times, in the order in which they ran. */
+export function migrationsBetween(read: StoreReader, volume: string, fromMs: number, toMs: number): readonly string[] {
+  return servicesNear(read, volume)
+    .map((service) => ({ name: serviceName(service), atMs: completedMs(read, service) }))
+    .filter(({ atMs }) => atMs > fromMs && atMs <= toMs)
+    .sort((a, b) => a.atMs - b.atMs)
+    .map(({ name }) => name);
+}
+
+/** Lists what the last restores of volumes have lost. @param only a volume; undefined for all */
+export function lostMigrations(read: StoreReader, only?: string): readonly LostMigration[] {
+  return PINS.all(read).flatMap(({ name: volume, hasData, restore }) => {
+    if (!restore || !hasData || (only !== undefined && only !== volume)) return [];
+    const lost = migrationsBetween(read, volume, timestampMs(restore.backupTime), timestampMs(restore.time));
+    return lost.map((service) => ({ service, volume }));
+  });
+}
+
+/** Lists the services that mount the volume, and those that share a stack or a network with one of them. */
+function servicesNear(read: StoreReader, volume: string): readonly Service[] {
+  const placesOf = (service: Service): readonly string[] => [
+    `stack ${stackOf(service) ?? service.id}`,
+    ...specOf(service).networks.map(({ target }) => `network ${target}`),
+  ];
+  const users = allSlots(read).filter(({ uses }) => uses.some(({ name }) => name === volume));
+  const places = new Set(users.flatMap(({ service }) => placesOf(service)));
+  return read.all("service").filter((one) => !ownerOf(one) && placesOf(one).some((place) => places.has(place)));
+}
+
+/** Runs of another version do not count, as those before a rollback. @returns 0 without a run */
+function completedMs(read: StoreReader, service: Service): number {
+  const step = stepsOf(service.spec).at(-1);
+  const runner = step ? stepJobOf(read, service) : service;
+  const completed = (runner ? read.find("task", "service", runner.id) : []).filter(
+    (task) => stateOf(task) === TaskState.COMPLETE,
+  );
+  if (completed.length === 0 || !(step || runsOnce(service.spec!, lastRelease(read, service), completed))) return 0;
+  const work = workOf(step ? stepJobSpec(read, service, step).task! : specOf(service));
+  const own = completed.filter(({ spec }) => isDeepStrictEqual(workOf(spec!), work));
+  return Math.max(0, ...own.map(({ status }) => timestampMs(status?.appliedAt ?? status?.timestamp)));
+}
+
+function workOf(task: TaskSpec): TaskSpec {
+  return withoutPull({ ...meaningOf(task), placement: undefined });
+}
+
+function lastRelease(read: StoreReader, service: Service) {
+  return releasesOf(read, stackOf(service) ?? "").slice(-1);
+}
