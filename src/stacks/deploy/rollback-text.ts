@@ -22,7 +22,7 @@ export function rollbackLines(plan: RollbackPlan): readonly string[] {
 }
 
 /** A node replaces a followed file in a project's volume while it has the content that the node has written. */
-export function dataLines({ steps }: RollbackPlan): readonly string[] {
+export function dataLines({ steps }: Pick<RollbackPlan, "steps">): readonly string[] {
   const bringsFiles = steps
     .filter(isWritten)
     .some(({ live, spec }) =>
