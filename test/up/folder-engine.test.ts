@@ -76,7 +76,6 @@ test.serial("no deployment and no rollback writes to a file in place, unless --f
     const tsctl = async (status: number, ...args: string[]) => {
       const outcome = await execute(["-s", cluster.socket, ...args]);
       t.is(outcome.status, status, outcome.stderr);
-      t.log(args.join(" "), "\n", outcome.stdout + outcome.stderr);
       return outcome.stdout + outcome.stderr;
     };
     const up = (status: number, checkout: string, ...flags: string[]) =>
@@ -98,7 +97,7 @@ test.serial("no deployment and no rollback writes to a file in place, unless --f
     write("node/app.conf", "two");
     t.regex(await up(0, "node"), /\.\/app\.conf +has changed/);
     t.is(await inside("cat /db.json /tmp/read"), "ann,bobtwo");
-    await tsctl(0, "stack", "rollback", "--yes", "users");
+    t.regex(await tsctl(0, "stack", "rollback", "--yes", "users"), /edited on its node stay as they are/);
     await tsctl(0, "service", "rollback", "users_app");
     t.is(await inside("cat /db.json /tmp/read"), "ann,bobtwo");
     t.deepEqual(readdirSync(join(top, "node")), ["app.conf", "compose.yaml", "db.json"]);

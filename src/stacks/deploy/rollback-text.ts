@@ -11,6 +11,7 @@ import { STACK_IMAGE_LABEL } from "../../model/labels/stack-labels.js";
 import { portRanges, publishedText } from "../../model/ports/port-ranges.js";
 import { portKey } from "../../model/ports/publish-label.js";
 import { openingWarnings } from "../../model/ports/publish-opening.js";
+import { FILE_EDITS_LABEL } from "../../model/stacks/project-files.js";
 import { formatEnum } from "../../model/text/format.js";
 import { readWorkload } from "../../model/workload.js";
 import { isPart, pathOfPart } from "../project/names.js";
@@ -80,6 +81,8 @@ function stepLines({ name, action, spec, changes }: RollbackStep, linesOf: typeo
 /** Leaves out the label that repeats the image, and shortens images, secrets and configs to what tells them apart. */
 function changeLines(change: FieldChange): readonly string[] {
   if (change.field === `label ${STACK_IMAGE_LABEL}`) return [];
+  if (change.field === `container-label ${FILE_EDITS_LABEL}`)
+    return ["  files that were edited on its node stay as they are"];
   const path = pathOfPart(change.field);
   if (path !== undefined) return [`  the files of ${path}`];
   const text = changeText(change);
