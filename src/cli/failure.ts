@@ -1,7 +1,7 @@
 import { ClientError } from "../client/failure.js";
 
 /** The exit statuses of tsctl. */
-export const ExitCode = { success: 0, failure: 1, usage: 2, drift: 3, interrupted: 130 } as const;
+export const ExitCode = { success: 0, failure: 1, usage: 2, drift: 3, interrupted: 130, terminated: 143 } as const;
 
 /** An expected error that ends the command, with a one-line message and an exit status. */
 export class CommandError extends ClientError {

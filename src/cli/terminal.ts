@@ -35,6 +35,8 @@ export interface Terminal {
   now(): number;
   /** Calls the listener at each Ctrl-C, instead of ending the process. @returns a function that restores the default */
   onInterrupt(listener: () => void): () => void;
+  /** Does the same for SIGTERM, which a pipeline sends to cancel a job. */
+  onTerminate?(listener: () => void): () => void;
   /** Lets the command go on without output when its terminal or its reader disappears, as when an SSH connection is lost. */
   outlastHangUp?(): void;
 }
@@ -70,6 +72,10 @@ export function processTerminal(): Terminal {
     onInterrupt(listener) {
       process.on("SIGINT", listener);
       return () => void process.off("SIGINT", listener);
+    },
+    onTerminate(listener) {
+      process.on("SIGTERM", listener);
+      return () => void process.off("SIGTERM", listener);
     },
     outlastHangUp() {
       process.on("SIGHUP", () => {});

@@ -363,7 +363,7 @@ test("what a silent node last reported is shown with its age", async (t) => {
   peer.tasks = () => tasks;
   t.regex(
     await output(t, "service", "ps", "web"),
-    /STATE +SILENT +ERROR.*\n.* ago\n.*host2 .* ago +3 hours\n.* ago\n$/,
+    /CURRENT STATE +ERROR +PORTS +SILENT\n.* ago\n.*host2 .* ago +3 hours\n.* ago\n$/,
   );
   t.regex(await output(t, "task", "inspect", tasks[1]!.id), /^Node silent: +for at least 3 hours/m);
   t.regex(await output(t, "node", "inspect", "host2"), /^Reports: +silent for at least 3 hours/m);

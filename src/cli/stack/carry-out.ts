@@ -15,7 +15,7 @@ import { hasFailedAtStep, readUpdateFailure } from "../../model/status/update-re
 import type { Change } from "../../stacks/deploy/deploy.js";
 import type { DeploymentSettings } from "../../stacks/deploy/deployment-plan.js";
 import { lastLines, stepFailure } from "../../stacks/deploy/task-failure.js";
-import { driveDeployment } from "../../stacks/rollout/drive.js";
+import { driveDeployment, undoInterrupted } from "../../stacks/rollout/drive.js";
 import { followDeployment, submitDeployment, type Watcher } from "../../stacks/rollout/submit.js";
 import { CommandError, ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
@@ -29,6 +29,8 @@ import type { StackDisplay } from "./display.js";
 const MAX_PLANS = 10;
 /** The number of log lines shown for a failed task: enough for its last error, without burying the message. */
 const LOG_LINES = 10;
+
+export const CANCELLED = "the deployment was cancelled";
 
 export type Outcome = typeof ExitCode.success | typeof ExitCode.interrupted | "outdated";
 
@@ -78,12 +80,21 @@ export async function carryOut(
     display.tell("no service changes, so there is no release for --message");
   const interrupt = new AbortController();
   const restore = terminal.onInterrupt(() => interrupt.abort());
+  const cancel = new AbortController();
+  const restoreTermination = terminal.onTerminate?.(() => {
+    if (cancel.signal.aborted) return;
+    // Whoever has sent the signal may no longer read the output.
+    terminal.outlastHangUp?.();
+    display.tell(`cancelling the deployment, after any running handover${plan.rollsBack ? " or migration" : ""}`);
+    cancel.abort();
+  });
   let reason = "";
   const watcher: Watcher = {
     ...display.reports(),
     did: (change) => display.did(change as Change),
     now: terminal.now,
     signal: interrupt.signal,
+    cancellation: cancel.signal,
     async failed({ failure, state }) {
       reason = (await unlessFailed(explain(invocation, connection, failure!))) ?? failure!.message;
       if (state === State.ROLLING_BACK || state === State.ROLLED_BACK) display.tell(`rolling back the stack ${stack}`);
@@ -92,14 +103,22 @@ export async function carryOut(
   try {
     const id = await submitDeployment(connection, plan, watcher);
     const deployment = await (id
-      ? followDeployment(connection, plan, id, watcher)
+      ? undoInterrupted(connection, plan, await followDeployment(connection, plan, id, watcher), watcher)
       : driveDeployment(connection, plan, watcher));
     const { state, failure, undoChanges } = deployment;
     for (const change of undoChanges) display.undid(change as Change);
     if (state === State.SUCCEEDED) return ExitCode.success;
-    if (state === State.OUTDATED && !interrupt.signal.aborted) return "outdated";
+    const isCancelled = cancel.signal.aborted && !interrupt.signal.aborted && !failure;
+    if (state === State.OUTDATED && !interrupt.signal.aborted && !isCancelled) return "outdated";
     if (display.isTakeover) throw new CommandError(reason || "the deployment was interrupted");
     const stopped = state === State.SUPERSEDED ? "" : await stoppedNote(connection, plan);
+    if (isCancelled) {
+      const end =
+        state === State.INTERRUPTED || state === State.OUTDATED
+          ? leftovers(stack, display)
+          : endText(deployment, display);
+      throw new CommandError(`${CANCELLED}; ${end}${stopped}`, ExitCode.terminated);
+    }
     if (failure || !interrupt.signal.aborted)
       throw new CommandError(`${reason && `${reason}; `}${endText(deployment, display)}${stopped}`);
     display.conclude(
@@ -108,6 +127,7 @@ export async function carryOut(
     return ExitCode.interrupted;
   } finally {
     restore();
+    restoreTermination?.();
   }
 }
 

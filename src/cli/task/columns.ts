@@ -67,9 +67,9 @@ export function taskColumns(
     { title: "DESIRED STATE", value: ({ task }) => capital(taskState(task.desiredState)) },
     { title: "CURRENT STATE", value: ({ task }) => currentState(task, invocation.terminal.now()) },
     ...roleColumn(tasks),
-    ...silenceColumn(invocation, tasks, options),
     { title: "ERROR", value: ({ task }) => taskError(task) },
     { title: "PORTS", value: ({ task }) => taskPorts(task).join(", ") },
+    ...silenceColumn(invocation, tasks, options),
   ];
   return options.withNode ? columns : columns.filter(({ title }) => title !== "NODE");
 }

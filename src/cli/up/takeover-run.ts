@@ -6,7 +6,7 @@ import { readRecord, type StoredRecord, writeRecord } from "../../stacks/takeove
 import { findContainers, prepareNode, stopContainers, undoTakeover } from "../../stacks/takeover/steps.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";
-import type { Outcome } from "../stack/carry-out.js";
+import { CANCELLED, type Outcome } from "../stack/carry-out.js";
 import type { DeploymentRun, DeploymentStages } from "../stack/deploy.js";
 import { StackDisplay } from "../stack/display.js";
 import type { Takeover } from "./takeover.js";
@@ -48,6 +48,7 @@ export function aroundTakeover(
     const interrupt = new AbortController();
     const { signal } = interrupt;
     const restore = terminal.onInterrupt(() => interrupt.abort());
+    const restoreTermination = terminal.onTerminate?.(() => interrupt.abort(CANCELLED));
     let outcome: Outcome = ExitCode.interrupted;
     let reason = "interrupted";
     display.isTakeover = true;
@@ -62,9 +63,11 @@ export function aroundTakeover(
       if (!signal.aborted) reason = (error as Error).message;
     } finally {
       restore();
+      restoreTermination?.();
     }
     if (outcome === ExitCode.interrupted) {
       await undo(invocation, stack.name, stored, display, reason);
+      if (signal.reason === CANCELLED) throw new CommandError(`${CANCELLED}; ${RESTORED}`, ExitCode.terminated);
       if (!signal.aborted) throw new CommandError(`${reason}; ${RESTORED}`);
       display.conclude(RESTORED);
     } else if (outcome === ExitCode.success) {

@@ -31,6 +31,14 @@ const STATES: Partial<Record<State, string>> = {
   [State.OUTDATED]: "was not applied, because the stack had changed since its plan",
 };
 
+const CANCELLED_STATES: Partial<Record<State, string>> = {
+  [State.RUNNING]: "was cancelled, and finishes a handover or a migration",
+  [State.ROLLING_BACK]: "was cancelled, and is being rolled back",
+  [State.FAILED]: "was cancelled, and could not be rolled back",
+  [State.ROLLED_BACK]: "was cancelled, and was rolled back",
+  [State.INTERRUPTED]: "was cancelled",
+};
+
 export interface DeploymentAccount {
   readonly id: string;
   readonly isOver: boolean;
@@ -64,7 +72,9 @@ function accountOf(snapshot: ClusterSnapshot, entry: Entry, nowMs: number): Depl
     ? `the rollback to release ${restores}`
     : `the deployment${release ? ` of release ${release}` : ""}`;
   const age = humanDuration(Math.max(1000, nowMs - timestampMs(time)));
-  const state = undoFailure ? "failed, and could not be rolled back" : (STATES[deployment.state] ?? "has ended");
+  const state =
+    (deployment.isCancelled && !deployment.failure && CANCELLED_STATES[deployment.state]) ||
+    (undoFailure ? "failed, and could not be rolled back" : (STATES[deployment.state] ?? "has ended"));
   const lines = [...(blocker ? blockerAdvice(blocker) : []), ...entry.services.flatMap(waitLines), ...undoNotes];
   const more = lines.length > MAX_DETAILS ? [`and ${counted(lines.length - MAX_DETAILS, "more service")}`] : [];
   return {

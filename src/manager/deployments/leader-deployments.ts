@@ -14,7 +14,7 @@ import {
 } from "../../api/generated/tswarm/v1/deployments.js";
 import type { Author } from "../../api/generated/tswarm/v1/history.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { isOver } from "../../model/stacks/deployments.js";
+import { isOver, isPruning } from "../../model/stacks/deployments.js";
 import { notFound, StatusError, unavailable, unimplemented } from "../../rpc/status-error.js";
 import { undoTargets } from "../../stacks/rollout/undo-plan.js";
 import type { StoreEvent } from "../../store/change.js";
@@ -110,6 +110,7 @@ export class LeaderDeployments implements LeaderPart {
     cursor,
     hasSeenFailure,
     interrupts,
+    cancels = false,
   }: FollowDeploymentRequest): Promise<FollowDeploymentResponse> {
     const { store, raft } = this.#context;
     const find = (): Deployment => {
@@ -123,8 +124,10 @@ export class LeaderDeployments implements LeaderPart {
     const hasEnded = isOver(find());
     const session = this.#sessionOf(id);
     session.keepAlive();
-    if ((interrupts && !session.isInterrupted) || (hasSeenFailure && !session.hasSeenFailure)) {
+    const isNewEnd = (interrupts && !session.isInterrupted) || (cancels && !session.isCancelled);
+    if (isNewEnd || (hasSeenFailure && !session.hasSeenFailure)) {
       session.isInterrupted ||= interrupts;
+      session.isCancelled ||= cancels;
       session.hasSeenFailure ||= hasSeenFailure;
       this.#runners.get(stack)?.runner.wake();
     }
@@ -133,7 +136,8 @@ export class LeaderDeployments implements LeaderPart {
     if (!hasEnded) await session.news.after(seen, this.#term.signal, FOLLOW_MS);
     const deployment = find();
     if (isOver(deployment)) this.#sessions.delete(id);
-    return { deployment, reports: session.reportsAfter(seen), cursor: prefix + session.news.count };
+    const reports = session.reportsAfter(seen);
+    return { deployment, reports, cursor: prefix + session.news.count, isCancelling: session.isCancelled };
   }
 
   async list(stack: string): Promise<ListDeploymentsResponse> {
@@ -155,8 +159,7 @@ export class LeaderDeployments implements LeaderPart {
   #inheritance({ stack, rollsBack }: DeploymentPlan, limitedId: string | undefined): readonly UndoTarget[] {
     const { plan, deployment } = this.#runners.get(stack)?.runner.running ?? {};
     if (!rollsBack || !plan?.rollsBack || (limitedId && limitedId !== plan.certificateId)) return [];
-    // One that has begun to prune has converged.
-    return deployment!.changes.some(({ action }) => action === "removed") ? [] : undoTargets(plan, deployment!.changes);
+    return isPruning(deployment!) ? [] : undoTargets(plan, deployment!.changes);
   }
 
   #noticed(events: readonly StoreEvent[]): void {

@@ -15,6 +15,7 @@ export class DeploymentSession {
   /** When this leader learned of the deployment, by the monotonic clock. */
   readonly sinceMs = performance.now();
   isInterrupted = false;
+  isCancelled = false;
   hasSeenFailure = false;
   /** The errors of the manager that it has met, such as a busy log. */
   errors = 0;

@@ -96,7 +96,10 @@ export class StackRunner {
 
   /** @param open oldest first */
   async #step(open: readonly Deployment[], signal: AbortSignal): Promise<void> {
-    const interrupted = open.find(({ id }) => this.#sessionOf(id).isInterrupted || this.#sessionOf(id).isAbandoned);
+    const interrupted = open.find(({ id, state }) => {
+      const { isInterrupted, isAbandoned, isCancelled } = this.#sessionOf(id);
+      return isInterrupted || isAbandoned || (isCancelled && state === State.WAITING);
+    });
     if (interrupted) return this.#save({ ...interrupted, state: State.INTERRUPTED });
     const [next, newer] = open.filter(({ state }) => state === State.WAITING);
     if (newer) return this.#save({ ...next!, state: State.SUPERSEDED, supersededBy: newer.author });
@@ -126,9 +129,17 @@ export class StackRunner {
       const dueMs = this.#undoAtMs - performance.now();
       if (dueMs > 0) return { dueMs };
     }
-    const advance = await run.advance(signal, isHeld);
+    if (this.#sessionOf(before.id).isCancelled) run.cancel();
+    const advance = await run.advance(signal, isHeld || this.#holdsUndo(run));
     if (run.deployment !== before) await this.#save(run.deployment);
     return advance;
+  }
+
+  /** The undo of a cancelled deployment would end a migration halfway. */
+  #holdsUndo({ deployment, plan }: DeploymentRun): boolean {
+    if (!deployment.isCancelled || deployment.state !== State.RUNNING || !plan.rollsBack) return false;
+    const migration = this.#context.store.view((read) => runningMigration(read, plan));
+    return migration !== undefined;
   }
 
   /** A deployment that cannot begin leaves the running one alone. */

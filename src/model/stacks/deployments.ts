@@ -17,6 +17,27 @@ export function changesServices({ services, removals }: DeploymentPlan): boolean
   return removals.length > 0 || services.some(({ spec }) => spec !== undefined);
 }
 
+/** Whether it has stopped a predecessor, and has not written all of the successors yet. */
+export function isHandingOver({ handovers, services }: DeploymentPlan, { changes }: Deployment): boolean {
+  const isDue = (name: string): boolean =>
+    services.some((one) => one.name === name && one.spec) &&
+    !changes.some((one) => one.kind === "service" && one.name === name);
+  return handovers.some(
+    ({ predecessor, successors }) =>
+      changes.some(({ id }) => id === predecessor!.id) && successors.some(({ name }) => isDue(name)),
+  );
+}
+
+/** One that has begun to prune has converged, and what it has removed cannot be brought back. */
+export function isPruning({ changes }: Deployment): boolean {
+  return changes.some(({ action }) => action === "removed");
+}
+
+/** Whether a failure or a cancellation is followed by an undo. */
+export function wouldUndo({ rollsBack, prepared, inherited }: DeploymentPlan, { changes }: Deployment): boolean {
+  return rollsBack && changes.length + prepared.length + inherited.length > 0;
+}
+
 /** Returns the state of the release when its deployment leaves RUNNING; undefined when the release stays as it is. */
 export function releaseState(plan: DeploymentPlan, { state, failure, release }: Deployment): ReleaseState | undefined {
   if (release === 0) return undefined;

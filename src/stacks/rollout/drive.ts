@@ -10,7 +10,7 @@ import { ClientError } from "../../client/failure.js";
 import { lacksReleases, NO_RELEASES } from "../../client/history/releases.js";
 import { poll } from "../../client/poll.js";
 import { Status } from "../../client/rpc/status.js";
-import { changesServices, isOver, releaseState } from "../../model/stacks/deployments.js";
+import { changesServices, isOver, isPruning, releaseState, wouldUndo } from "../../model/stacks/deployments.js";
 import { DeploymentRun } from "./run.js";
 import type { Watcher } from "./submit.js";
 
@@ -33,11 +33,26 @@ export async function driveDeployment(
   return isOver(outcome) ? outcome : untilNextState(run, watcher);
 }
 
-async function untilNextState(run: DeploymentRun, { now, signal }: Watcher): Promise<Deployment> {
+/** Undoes a cancelled deployment that the leader has only interrupted. @returns the deployment at its end */
+export async function undoInterrupted(
+  connection: Connection,
+  plan: DeploymentPlan,
+  ended: Deployment,
+  watcher: Watcher,
+): Promise<Deployment> {
+  const isLeft = ended.state === State.INTERRUPTED && !ended.isCancelled && !ended.failure && !isPruning(ended);
+  if (!isLeft || !watcher.cancellation?.aborted || watcher.signal.aborted || !wouldUndo(plan, ended)) return ended;
+  watcher.tell(`rolling back the stack ${plan.stack}`);
+  return untilNextState(new DeploymentRun(connection, plan, { ...ended, state: State.ROLLING_BACK }, watcher), watcher);
+}
+
+async function untilNextState(run: DeploymentRun, { now, signal, cancellation }: Watcher): Promise<Deployment> {
   const { state } = run.deployment;
+  const untilCancelled = cancellation ? AbortSignal.any([signal, cancellation]) : signal;
   let dueMs = 0;
   const attempt = async (): Promise<Deployment | undefined> => {
-    ({ dueMs } = await run.advance(signal));
+    if (cancellation?.aborted) run.cancel();
+    ({ dueMs } = await run.advance(cancellation?.aborted ? signal : untilCancelled));
     return run.deployment.state === state ? undefined : run.deployment;
   };
   try {

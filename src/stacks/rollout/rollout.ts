@@ -66,7 +66,7 @@ export class StackRollout {
   /**
    * Runs one round.
    * @param signal ends it between two changes, after which the rollout can go on
-   * @param isHeld whether nothing but a handover may go on, because a newer deployment waits
+   * @param isHeld whether nothing but a handover may go on, because of a newer deployment or a cancellation
    * @throws ClientError when the rollout has failed; the signal's reason
    */
   async advance(signal: AbortSignal, isHeld = false): Promise<Advance> {
@@ -85,7 +85,10 @@ export class StackRollout {
       return { dueMs: Math.min(dueMs, leftMs), handover };
     }
     if (isHeld && !handover && steps[0]!.kind !== "record") return { dueMs };
-    for (const step of steps) {
+    const isOfHandover = (step: Step): boolean =>
+      step.kind !== "write" ||
+      this.#plan.handovers.some(({ successors }) => successors.some(({ name }) => name === step.service.name));
+    for (const step of isHeld ? steps.filter(isOfHandover) : steps) {
       signal.throwIfAborted();
       try {
         await this.#apply(step, signal);

@@ -8,6 +8,7 @@ import {
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { listNetworks } from "../../client/objects.js";
+import { isHandingOver, isPruning, wouldUndo } from "../../model/stacks/deployments.js";
 import { ConcurrentChangeError } from "../deploy/concurrent-changes.js";
 import { readStackView } from "../deploy/stack-view.js";
 import { type Advance, type RolloutHost, StackRollout } from "./rollout.js";
@@ -45,11 +46,18 @@ export class DeploymentRun {
     this.#forward = new StackRollout(connection, plan, { ...host, did }, isResumed ? deployment.changes : undefined);
   }
 
+  /** Makes the rollout end after a running handover. It has no effect on an undo, or once the pruning has begun. */
+  cancel(): void {
+    const { state, isCancelled } = this.deployment;
+    if (state === State.RUNNING && !isCancelled && !isPruning(this.deployment)) this.#update({ isCancelled: true });
+  }
+
   /** Runs one round, as {@link StackRollout.advance} does. A failure becomes the state of the deployment. */
   async advance(signal: AbortSignal, isHeld = false): Promise<Advance> {
     const isUndo = this.deployment.state === State.ROLLING_BACK;
     try {
       if (isUndo) this.#undo ??= await this.#beginUndo();
+      else if (this.deployment.isCancelled) return await this.#windDown(signal, isHeld);
       const advance = await (this.#undo ?? this.#forward).advance(signal, isHeld);
       if (advance.isOver) this.#update({ state: isUndo ? State.ROLLED_BACK : State.SUCCEEDED });
       return advance;
@@ -57,13 +65,24 @@ export class DeploymentRun {
       if (signal.aborted) return { dueMs: 0 };
       if (!(error instanceof ClientError)) throw error;
       const failure = failureOf(error);
-      const { rollsBack, prepared, inherited } = this.plan;
-      const hasChanges = this.deployment.changes.length + prepared.length + inherited.length > 0;
-      const undoes = rollsBack && hasChanges && !failure.isOld && !(error instanceof ConcurrentChangeError);
+      const undoes =
+        wouldUndo(this.plan, this.deployment) && !failure.isOld && !(error instanceof ConcurrentChangeError);
       if (isUndo) this.#update({ state: State.FAILED, undoFailure: failure.message });
       else this.#update({ state: undoes ? State.ROLLING_BACK : State.FAILED, failure });
       return { dueMs: 0 };
     }
+  }
+
+  /** Runs a round of a cancelled rollout, which does not end while it is held. */
+  async #windDown(signal: AbortSignal, isHeld: boolean): Promise<Advance> {
+    const advance = await this.#forward.advance(signal, true);
+    if (isHeld || advance.handover || advance.dueMs === 0) return advance;
+    const undoes = wouldUndo(this.plan, this.deployment);
+    // A further successor waits for other services, and nothing else would replace its predecessor.
+    if (!undoes && isHandingOver(this.plan, this.deployment)) return this.#forward.advance(signal);
+    this.#update({ state: undoes ? State.ROLLING_BACK : State.INTERRUPTED });
+    if (undoes) this.#host.tell(`rolling back the stack ${this.plan.stack}`);
+    return { dueMs: 0 };
   }
 
   async #beginUndo(): Promise<StackRollout> {

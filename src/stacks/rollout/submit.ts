@@ -13,13 +13,15 @@ import { type Connection, hasStatus } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { isTemporary, patientConnection } from "../../client/patient-connection.js";
 import { Status } from "../../client/rpc/status.js";
-import { blockerAdvice, blockerText, isOver } from "../../model/stacks/deployments.js";
+import { blockerAdvice, blockerText, isHandingOver, isOver, isPruning } from "../../model/stacks/deployments.js";
 import { serviceState } from "./reports.js";
 import type { RolloutHost } from "./rollout.js";
 
 export interface Watcher extends RolloutHost {
   /** Interrupts the deployment. */
   readonly signal: AbortSignal;
+  /** Cancels it: it ends after a running handover, and is undone if it would be after a failure. */
+  readonly cancellation?: AbortSignal;
   /** Is called once when the rollout has failed, before an undo removes the failed tasks. */
   failed(deployment: Deployment): Promise<void>;
 }
@@ -66,15 +68,23 @@ export async function followDeployment(
     for (const change of changes) if (isNew(`${change.action} ${change.id}`)) watcher.did(change);
   };
   let request = { id, stack: plan.stack, cursor: "", hasSeenFailure: false, interrupts: false };
+  let hasAskedToCancel = false;
   for (;;) {
-    const answer = await ask(connection, request, plan.timeoutMs, watcher).catch((error: unknown) => {
+    const cancels = watcher.cancellation?.aborted;
+    // Without a cursor the answer comes at once, and shows whether the leader can cancel. Its reports come again.
+    const isProbe = cancels && !hasAskedToCancel;
+    const asked = { ...request, cancels, cursor: isProbe ? "" : request.cursor };
+    const answer = await ask(connection, asked, plan.timeoutMs, watcher).catch((error: unknown) => {
+      if (!cancels && watcher.cancellation?.aborted) return undefined;
       throw outOfSight(plan.stack, error);
     });
+    if (!answer) continue;
+    hasAskedToCancel = cancels === true;
     const deployment = answer.deployment!;
     const { changes, blocker, failure } = deployment;
     if (blocker && isNew(blockerText(blocker)))
       for (const line of [`waiting for ${blockerText(blocker)}`, ...blockerAdvice(blocker)]) watcher.tell(line);
-    for (const { changes: count, note, warning, services } of answer.reports) {
+    for (const { changes: count, note, warning, services } of isProbe ? [] : answer.reports) {
       show(changes.slice(0, count));
       if (note) watcher.tell(note);
       else if (!warning) watcher.progress(services.map(serviceState));
@@ -83,7 +93,14 @@ export async function followDeployment(
     show(changes);
     if (failure && !request.hasSeenFailure) await watcher.failed(deployment);
     if (isOver(deployment)) return deployment;
-    request = { ...request, cursor: answer.cursor, hasSeenFailure: failure !== undefined };
+    // A leader of 0.5.0 can only interrupt.
+    const isIgnored = hasAskedToCancel && !answer.isCancelling && !failure && !isPruning(deployment);
+    request = {
+      ...request,
+      cursor: isProbe ? request.cursor : answer.cursor,
+      hasSeenFailure: failure !== undefined,
+      interrupts: isIgnored && !isHandingOver(plan, deployment),
+    };
   }
 }
 
@@ -91,12 +108,13 @@ async function ask(
   connection: Connection,
   request: FollowDeploymentRequest,
   waitTimeoutMs: number | undefined,
-  { now, signal }: Watcher,
+  { now, signal, cancellation }: Watcher,
 ): Promise<FollowDeploymentResponse> {
   try {
     signal.throwIfAborted();
-    const patient = patientConnection(connection, { now, signal, waitTimeoutMs });
-    return await abortable(patient.call(DeploymentsService.follow, request, ANSWER_MS), signal);
+    const end = cancellation && !request.cancels ? AbortSignal.any([signal, cancellation]) : signal;
+    const patient = patientConnection(connection, { now, signal: end, waitTimeoutMs });
+    return await abortable(patient.call(DeploymentsService.follow, request, ANSWER_MS), end);
   } catch (error) {
     if (!signal.aborted) throw error;
   }

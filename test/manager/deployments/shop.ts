@@ -63,6 +63,7 @@ export async function startShop(t: ExecutionContext, options: Partial<ManagerOpt
       writeFileSync(file, JSON.stringify({ services, ...more }));
       return `stack deploy --resolve-image never --verify 0s -c ${file} shop ${flags}`;
     },
+    outcome: (line: string) => execute(args(line)),
     async run(line: string, status = 0) {
       const outcome = await execute(args(line));
       t.is(outcome.status, status, `${line}: ${outcome.stderr}`);
