@@ -92,6 +92,11 @@ export class ContainerFiles {
     return existsSync(path) ? path : undefined;
   }
 
+  /** Whether more secrets and configs than these were written. */
+  hasMoreThan(payloads: readonly PayloadFile[]): boolean {
+    return existsSync(this.#payload(payloads.length));
+  }
+
   areThere(): boolean {
     return existsSync(this.#folder);
   }

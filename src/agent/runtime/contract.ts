@@ -47,6 +47,8 @@ export interface StartedTask {
   readonly warning?: string;
   /** The files of its project that were not updated, because the application has changed them. */
   readonly conflicts?: readonly string[];
+  /** See {@link TaskController.lacksFiles}. */
+  readonly lacksFiles?: true;
 }
 
 /** An error that says whether a retry can help. */
@@ -181,6 +183,8 @@ export interface TaskController {
   readonly resolvConfPath?: string;
   /** Starts the command in the sandbox, or adopts a task that is already running, as after a restart of the agent. @throws TaskError */
   start(sandbox: TaskSandbox): Promise<StartedTask>;
+  /** Whether an older agent has created the task without the files of its project. */
+  lacksFiles?(): boolean;
   /** Starts watching the running task's health; returns undefined when the task has no health check. */
   health?(options: HealthOptions): HealthMonitor | undefined;
   /** Whether any process of the task is running, no matter which agent process started it. */

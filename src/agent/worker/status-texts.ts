@@ -18,7 +18,7 @@ const PROGRESS_INTERVAL_MS = 5000;
 export function reportedStep(
   next: StepStatus,
   { spec }: Task,
-  started?: Pick<StartedTask, "warning" | "conflicts">,
+  started?: Pick<StartedTask, "warning" | "conflicts" | "lacksFiles">,
   portNote?: string,
 ): StepStatus {
   const { state } = next;
@@ -27,7 +27,8 @@ export function reportedStep(
   const conflicts = report.conflicts ?? conflictsText(started?.conflicts ?? []);
   const engineWarning = report.engineWarning ?? started?.warning;
   const { ports } = portNote === undefined ? report : readReport({ message: portNote });
-  return { state, ...writeReport({ ...report, conflicts, engineWarning, ports }) };
+  const lacksFiles = report.lacksFiles ?? started?.lacksFiles;
+  return { state, ...writeReport({ ...report, lacksFiles, conflicts, engineWarning, ports }) };
 }
 
 /** Returns the error of a task whose end cannot be made sure of. @param reason what the runtime has said */

@@ -1,5 +1,6 @@
 /** Says what a change of a service means for volumes, HTTP routes and restricted ports, before the change is made. */
 
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError, unlessFailed } from "../../client/failure.js";
 import { routeWarnings, tryChange } from "../../client/route-warnings.js";
@@ -12,18 +13,23 @@ import {
 import { clusterDigest, isClusterImage } from "../../model/images/cluster-images.js";
 import { specWarnings } from "../../model/spec-warnings.js";
 import type { Invocation } from "../invocation.js";
+import { featureRefusals } from "../manager-features.js";
 import { printWarnings } from "../render/warnings.js";
 
 /** Prints the warnings about a change. @returns the warnings @throws ClientError when the change would be refused */
 export async function warnOfVolumes(
   invocation: Invocation,
   connection: Connection,
-  change: ServiceChange,
+  change: ServiceChange & { readonly current: Partial<Pick<Service, "previousSpec">> | undefined },
 ): Promise<readonly string[]> {
   const networks = await networksToCheck(connection, change.spec);
   const found = [volumeWarnings(connection, change, checkOptions(invocation)), routeWarnings(connection, change)];
   const own = specWarnings(change.current?.spec, change.spec, networks);
   const warnings = [...(await Promise.all(found)).flat(), ...own];
+  const { current, spec } = change;
+  const write = { spec, before: current?.spec, isRollback: spec === current?.previousSpec };
+  const [unknown] = await featureRefusals(connection, () => [write]);
+  if (unknown) throw new ClientError(unknown.reason);
   // A label that is going to be refused is named once, as the error.
   const [refusal] = own.length > 0 ? (await tryChange(connection, change)).refusals : [];
   if (refusal && own.includes(refusal.reason)) throw new ClientError(refusal.reason);

@@ -31,6 +31,7 @@ import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
 import { checkOptions } from "../service/volume-warnings.js";
 import { oneOf } from "../values/amount.js";
+import { checkStackFeatures } from "./features.js";
 import { checkStackName, filesWithInput, readLimited, readOrRefuse } from "./files.js";
 import { missingExternalVolumes } from "./volumes.js";
 
@@ -184,6 +185,7 @@ export async function planStack(
   const ofKeys = ignored.map(({ warning }) => warning);
   printWarnings(terminal, [...stack.warnings, ...ofKeys]);
   checkConflicts(stack, live);
+  await checkStackFeatures(connection, stack, live);
   const resolve = readResolve(flags);
   const chosen = chooseOwnImages(stack, { live: live.services, kept, built, resolve });
   const own = await withKeptImages(invocation, connection, chosen, live.services);

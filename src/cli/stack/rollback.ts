@@ -25,6 +25,7 @@ import { checkOptions } from "../service/volume-warnings.js";
 import { parseWhole } from "../values/amount.js";
 import { carryOut, readSettings, withCurrentPlan } from "./carry-out.js";
 import { StackDisplay } from "./display.js";
+import { checkRollbackFeatures } from "./features.js";
 import { addMessageFlag, readMessage } from "./release.js";
 
 /** Implements `tsctl stack rollback STACK`. */
@@ -46,6 +47,7 @@ const rollBack: Action = async (invocation) => {
     // A second plan has the target that the first has shown.
     wanted = plan.release.number;
     const deployment = deploymentOfRollback(plan, message, settings);
+    await checkRollbackFeatures(connection, deployment);
     const hasChanges = changesServices(deployment);
     const warnings = await checkRollback(connection, plan, checks);
     if (warnings.length > 0 && flags.isSet("--strict")) throw new Refusal([...warnings, "--strict fails on warnings"]);

@@ -15,11 +15,13 @@ import { printWarnings } from "../render/warnings.js";
 import { addWaitFlags } from "../service/progress/wait.js";
 import { addDeploymentFlags, beginDeployment, type DeploymentRun, deployLoaded } from "../stack/deploy.js";
 import { showDifferences } from "../stack/diff.js";
+import { checkStackFeatures } from "../stack/features.js";
 import { readOrRefuse } from "../stack/files.js";
 import type { LoadedStack } from "../stack/load.js";
 import { readAddresses } from "./addresses.js";
 import { addFolderFlags, withProjectFolder } from "./folder.js";
 import { refuseLostVolumes } from "./image-volumes.js";
+import { withMissingFiles } from "./missing-files.js";
 import { refuseObstacles } from "./obstacles.js";
 import { addProjectFlags, readProject } from "./project-flags.js";
 import { selected, withProfilesOf } from "./selection.js";
@@ -53,8 +55,10 @@ const up: Action = async (given) => {
   });
   const whole: Stack = await withTakeoverObstacles(invocation, connection, takeover, folder.stack);
 
-  const chosen = selected(whole, given.args, flags);
-  const live = await readLiveObjects(connection, chosen);
+  const named = selected(whole, given.args, flags);
+  const live = await readLiveObjects(connection, named);
+  await checkStackFeatures(connection, named, live);
+  const chosen = await withMissingFiles(invocation, connection, named, live);
   const lost = flags.isSet("--accept-defaults") ? [] : await lostVariables(connection, chosen, live);
   const unread = [live];
   const stack: LoadedStack = {

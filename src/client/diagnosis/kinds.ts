@@ -6,6 +6,7 @@ import { budgetProblems } from "./budget-problems.js";
 import { clientProblems } from "./client-problems.js";
 import { emptyVolumeProblems } from "./empty-volume-problems.js";
 import { memoryKillProblems, rollbackProblems } from "./event-problems.js";
+import { missingFileProblems } from "./file-problems.js";
 import { handoverProblems } from "./handover-problems.js";
 import { imageProblems } from "./image-problems.js";
 import { allIngressProblems } from "./ingress-problems.js";
@@ -90,6 +91,7 @@ export const KINDS = table({
   rehearsal: { inCluster: rehearsalProblems },
   "ignored-label": { inCluster: objectLabelProblems, inService: serviceLabelProblems },
   "anonymous-data": { inService: anonymousProblems },
+  "files-missing": { inService: missingFileProblems },
   "handover-unfinished": { inService: handoverProblems },
   "release-unfinished": { inCluster: releaseProblems },
   "two-writers": { inService: writerProblems },

@@ -114,6 +114,11 @@ export function hasFeature(description: NodeDescription | undefined, feature: Fe
   return description?.engine?.labels[FEATURES_LABEL]?.split(",").includes(feature) ?? false;
 }
 
+/** Whether a node is known to lack a feature. One that has not said what it runs is not. */
+export function lacksFeature(description: NodeDescription | undefined, feature: Feature): boolean {
+  return (isTswarmAgent(description) || isDockerNode(description)) && !hasFeature(description, feature);
+}
+
 /** Whether the node's agent is tswarm's. */
 export function isTswarmAgent(description: NodeDescription | undefined): boolean {
   return description?.engine?.labels[LOAD_BALANCER_LABEL] !== undefined;

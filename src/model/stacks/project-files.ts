@@ -4,14 +4,18 @@
  */
 
 import { posix } from "node:path";
-import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ContainerSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
   type Mount,
   Mount_Type as MountType,
   type SecretReference,
+  TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { lacksFeature } from "../labels/node-labels.js";
 import { OUTDATED_LABEL } from "../labels/task-label.js";
+import { readReport } from "../status/task-report.js";
+import { isWanted } from "../task-states.js";
 import { jsonOf } from "../text/decode.js";
 import { cleanPath, directoryVolumeName } from "../volumes/volume-directories.js";
 import { containerOf } from "../workload.js";
@@ -64,6 +68,13 @@ export function projectFilesLabel(mounts: readonly ProjectMount[]): Record<strin
 
 export function hasProjectFiles(container: Labelled | undefined): boolean {
   return container?.labels[PROJECT_FILES_LABEL] !== undefined;
+}
+
+/** Whether a task runs without its files, because an agent that does not know them has started it. */
+export function lacksProjectFiles(task: Task, node: Node | undefined): boolean {
+  if (task.status?.state !== TaskState.RUNNING || !isWanted(task) || !hasProjectFiles(containerOf(task.spec)))
+    return false;
+  return readReport(task.status).lacksFiles === true || lacksFeature(node?.description, "project-files");
 }
 
 /** A label that cannot be read has no mounts: see {@link projectFilesProblem}. */

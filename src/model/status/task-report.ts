@@ -9,6 +9,8 @@ export interface TaskReport {
   readonly step: Step;
   /** It counts only while the task runs, as do the ports and the engine's warning. */
   readonly readiness: Readiness;
+  /** An older agent has started it without the files of its project. */
+  readonly lacksFiles?: true;
   /** The files of a project that the application has changed, as {@link conflictsText} names them. */
   readonly conflicts?: string;
   /** What the engine said when it created the container, mostly that it has discarded a setting. */
@@ -66,6 +68,7 @@ const MAX_PATH_LENGTH = 120;
 const HOOK_OUTCOMES = { running: "is running", succeeded: "has run", failed: "has failed" } as const;
 const NOT_RESTARTED = "not restarted: ";
 const READY_TO_STOP = "ready to stop";
+const LACKS_FILES = "; lacks the project's files";
 const CONFLICTS = "; kept the application's version of ";
 const WARNING = "; Docker warns: ";
 
@@ -87,6 +90,7 @@ export function writeReport(report: Partial<TaskReport>): StatusText {
   const list = (names: readonly string[] = []) => names.slice(0, MAX_PORTS).join(", ");
   const message =
     (readiness === "ready" ? start : start.replace(/(?=;|$)/, `; ${readiness}`)) +
+    (report.lacksFiles ? LACKS_FILES : "") +
     note(CONFLICTS, conflicts) +
     note(WARNING, engineWarning?.slice(0, MAX_WARNING_LENGTH)) +
     note("; nothing listens on ", list(ports?.silent)) +
@@ -139,9 +143,18 @@ function readMessage(message: string): TaskReport {
   const list = (text: string | undefined) => text?.split(", ") ?? [];
   const ports = found ? { silent: list(found[1]), listening: list(found[2]), loopback: list(found[3]) } : undefined;
   const [beforeWarning, engineWarning] = cut(message.slice(0, found?.index), WARNING);
-  const [start, conflicts] = cut(beforeWarning, CONFLICTS);
+  const [beforeConflicts, conflicts] = cut(beforeWarning, CONFLICTS);
+  const lacksFiles = beforeConflicts.endsWith(LACKS_FILES);
+  const start = lacksFiles ? beforeConflicts.slice(0, -LACKS_FILES.length) : beforeConflicts;
   const readiness = (READINESS.exec(start)?.[1] as Readiness | undefined) ?? "ready";
-  return { step: readStep(start.replace(READINESS, "")), readiness, conflicts, engineWarning, ports };
+  return {
+    step: readStep(start.replace(READINESS, "")),
+    readiness,
+    conflicts,
+    engineWarning,
+    ports,
+    ...(lacksFiles && { lacksFiles }),
+  };
 }
 
 function readStep(text: string): Step {

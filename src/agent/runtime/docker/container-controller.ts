@@ -163,6 +163,11 @@ export class ContainerController implements TaskController {
     });
   }
 
+  /** Agents up to 0.4.0 mount the parts of a project's archives as they do other secrets. */
+  lacksFiles(): boolean {
+    return this.#project !== undefined && this.#files.hasMoreThan(this.#task.payloads);
+  }
+
   health(options: HealthOptions): HealthMonitor | undefined {
     if (this.#task.spec.healthcheck?.test[0] === "NONE" || this.#settings?.hasHealthCheck === false) return undefined;
     const source = {

@@ -55,6 +55,13 @@ export class RuntimeSteps {
 
   readonly launch: Step = ({ controller }) => this.#deps.starts.run(() => this.#launch(controller));
 
+  readonly reportMissingFiles: Step = ({ controller }) => {
+    if (!controller.lacksFiles?.()) return undefined;
+    this.#task.facts = { pid: 0, exitCode: 0, ...this.#task.facts, lacksFiles: true };
+    this.#task.amend({});
+    return undefined;
+  };
+
   /** Sends the stop signal, and kills the task after its grace period. */
   readonly shutdown: Step = async ({ controller }): Promise<undefined> => {
     const task = this.#task;

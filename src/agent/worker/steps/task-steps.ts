@@ -32,7 +32,7 @@ export function taskSteps(task: ManagedTask, dependencies: TaskDependencies): Ta
       checks.awaitHealthy(network.serveEarly),
       network.serve,
     ],
-    wait: [network.adopt, hooks.answerRequest, checks.awaitExit],
+    wait: [network.adopt, runtime.reportMissingFiles, hooks.answerRequest, checks.awaitExit],
     shutdown: [
       checks.beginStop,
       sidecars.watchEnd,

@@ -1,0 +1,33 @@
+/** Refuses a deployment or a rollback that needs a feature which the managers lack. */
+import type { DeploymentPlan } from "../../api/generated/tswarm/v1/deployments.js";
+import { groupBy } from "../../async/get-or-add.js";
+import type { Connection } from "../../client/connection.js";
+import type { SpecWrite } from "../../migrate/check/older-managers.js";
+import { shortList } from "../../stacks/compose/warnings.js";
+import { type LiveObjects, nameOf } from "../../stacks/deploy/live-stack.js";
+import { planDeployment } from "../../stacks/deploy/plan.js";
+import { Refusal } from "../../stacks/deploy/refusal.js";
+import type { Stack } from "../../stacks/stack.js";
+import { featureRefusals } from "../manager-features.js";
+
+/** A project of `up` is refused also if it is unchanged: tsctl 0.5.0 has stored such projects without effect. @throws Refusal */
+export function checkStackFeatures(connection: Connection, stack: Stack, live: LiveObjects): Promise<void> {
+  return refuse(connection, () =>
+    planDeployment(stack, live, new Map()).services.flatMap(({ action, wanted: { spec }, live: present }) => {
+      if (stack.meaning === "compose") return { spec, before: undefined };
+      return action === "keep" ? [] : { spec, before: present?.spec };
+    }),
+  );
+}
+
+/** @throws Refusal */
+export function checkRollbackFeatures(connection: Connection, { services }: DeploymentPlan): Promise<void> {
+  return refuse(connection, () => services.flatMap(({ spec, before }) => (spec ? { spec, before: before?.spec } : [])));
+}
+
+async function refuse(connection: Connection, writes: () => readonly SpecWrite[]): Promise<void> {
+  const reasons = [...groupBy(await featureRefusals(connection, writes), ({ reason }) => reason)].map(
+    ([reason, all]) => `${all.length > 1 ? "services" : "service"} ${shortList(all.map(nameOf))}: ${reason}`,
+  );
+  if (reasons.length > 0) throw new Refusal(reasons);
+}

@@ -1,0 +1,33 @@
+/** Makes `up` replace the tasks that an older tswarm has started without the project's files. */
+import type { Connection } from "../../client/connection.js";
+import { listNodes, listTasks } from "../../client/objects.js";
+import { hasProjectFiles, lacksProjectFiles } from "../../model/stacks/project-files.js";
+import { containerOf } from "../../model/workload.js";
+import { shortList } from "../../stacks/compose/warnings.js";
+import { type LiveObjects, nameOf, stackOf } from "../../stacks/deploy/live-stack.js";
+import type { Stack } from "../../stacks/stack.js";
+import type { Invocation } from "../invocation.js";
+import { visible } from "../render/table.js";
+
+/** @throws ClientError */
+export async function withMissingFiles(
+  { terminal }: Invocation,
+  connection: Connection,
+  stack: Stack,
+  live: LiveObjects,
+): Promise<Stack> {
+  const serviceIds = live.services
+    .filter((one) => stackOf(one) === stack.name && hasProjectFiles(containerOf(one.spec?.task)))
+    .map(({ id }) => id);
+  if (serviceIds.length === 0) return stack;
+  const [tasks, nodes] = await Promise.all([listTasks(connection, { serviceIds }), listNodes(connection)]);
+  const byId = new Map(nodes.map((node) => [node.id, node]));
+  const lacking = new Set(
+    tasks.filter((task) => lacksProjectFiles(task, byId.get(task.nodeId))).map((task) => task.serviceAnnotations?.name),
+  );
+  const forced = stack.services.filter((one) => lacking.has(nameOf(one)));
+  if (forced.length === 0) return stack;
+  const names = visible(shortList(forced.map(nameOf)));
+  terminal.writeError(`the tasks of ${names} lack the project's files, and have to be replaced\n`);
+  return { ...stack, services: stack.services.map((one) => (forced.includes(one) ? { ...one, isForced: true } : one)) };
+}

@@ -1,0 +1,27 @@
+/** Finds the tasks that run without the files of their project. This module is pure. */
+import { lacksFeature } from "../../model/labels/node-labels.js";
+import { lacksProjectFiles } from "../../model/stacks/project-files.js";
+import { nameList } from "../name-list.js";
+import type { ServiceCase } from "./facts.js";
+import type { Problem } from "./problem.js";
+import { hostOf, serviceSubject, tsctl } from "./wording.js";
+
+export function missingFileProblems({ snapshot, service }: ServiceCase): readonly Problem[] {
+  const { nodes, tasksByService } = snapshot;
+  const lacking = tasksByService.get(service.id)?.filter((task) => lacksProjectFiles(task, nodes.get(task.nodeId)));
+  if (!lacking?.length) return [];
+  const hosts = [...new Set(lacking.map(({ nodeId }) => hostOf(snapshot, nodeId)))].sort();
+  const isOlder = lacking.some(({ nodeId }) => lacksFeature(nodes.get(nodeId)?.description, "project-files"));
+  return [
+    {
+      kind: "files-missing",
+      key: `service/${service.id}/files-missing`,
+      severity: "error",
+      subject: serviceSubject(service),
+      summary: "it runs without the files of its project",
+      cause: `on ${nameList(hosts)}, an older tswarm has started it without them, so settings and passwords in these files have no effect: ${isOlder ? "upgrade the nodes, and then " : ""}run "tsctl up" in the project's folder`,
+      command: tsctl(isOlder ? "upgrade" : "up"),
+      sinceMs: undefined,
+    },
+  ];
+}
