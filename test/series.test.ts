@@ -59,7 +59,7 @@ test("without ../shared and the history, the tests that need them are left out, 
     Object.keys(NEED_SHARED).map((folder) => `../shared/${folder} is absent`),
   );
   t.deepEqual(select("timed", project).leftOut, [
-    { names: ["cluster/upgrade-under-load"], reason: "this clone lacks the commit 87e7ad40" },
+    { names: ["cluster/upgrade-under-load"], reason: "this clone lacks the commit 088627d5" },
   ]);
   t.deepEqual(
     [...names, ...leftOut.flatMap((one) => one.names)].sort(),

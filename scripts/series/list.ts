@@ -58,6 +58,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/network-faults",
     "cluster/network-recipes",
     "cluster/network-software",
+    "cluster/older-upgrade-under-load",
     "cluster/one-off-old-node",
     "cluster/operations",
     "cluster/orchestration-failures",
@@ -105,6 +106,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "up/differential",
     "up/node-cluster",
     "up/node-unit",
+    "up/older-cluster",
     "up/health-and-exits",
   ],
   /** `npm run replication`: replicated databases under random operations and power losses. */
@@ -163,7 +165,7 @@ export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
     "agent/volumes/transfer-upgrade",
     "cluster/limited-certificate-upgrade",
     "cluster/names-restart",
-    "cluster/upgrade-under-load",
+    "cluster/older-upgrade-under-load",
     "https/access-faults",
     "monitoring/upgrade",
     "packaging/system-updates",
@@ -179,7 +181,8 @@ export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
     "simulation-deployments/many-seeds",
     "simulation-deployments/real/cluster",
   ],
-  "9a3bfbf0": ["cluster/full-upgrade"],
+  "9a3bfbf0": ["cluster/full-upgrade", "up/older-cluster"],
+  "088627d5": ["cluster/upgrade-under-load", "up/older-cluster"],
 };
 
 /** What takes longest begins first: begun last, it would run alone while the other cores have nothing to do. */

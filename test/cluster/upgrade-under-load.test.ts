@@ -1,117 +1,61 @@
-/**
- * Upgrades a cluster of the release 87e7ad40 host by host, while clients call a published port and a route. It needs a quiet machine: the leaders of that
- * release give a daemon only 15 s to restart.
- */
-import { readFileSync } from "node:fs";
+/** Upgrades a cluster of the latest release under load, with a project of `tsctl up` that must stay as it is. */
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import test from "ava";
-import { taskProcess } from "../../scripts/demo/task-process.js";
-import { makeImage } from "../../scripts/fabric/image.js";
-import { isSlow, SteadyLoad, urlsAt } from "../../scripts/fabric/steady-load.js";
-import { release } from "../deployments/registry-bed.js";
-import { BACKEND, CLIENT, HttpsBed } from "../https/bed.js";
-import { KeepAliveLoad } from "../https/keep-alive-load.js";
-import { releasedBuild } from "./released-build.js";
-import { running, STEADY_LEADER, tasks } from "./with-cluster.js";
+import test, { type ExecutionContext } from "ava";
+import type { Cluster } from "../../scripts/fabric/cluster.js";
+import { start } from "../cli/run.js";
+import { upgradeUnderLoad } from "./upgrade-under-load.js";
+import { running, tasks } from "./with-cluster.js";
 
-const RELEASE = "87e7ad40";
-const HOSTS = ["host1", "host2", "host3"];
-const SERVICES = ["web", "shop", "db"];
-const SHOP = "shop.example.test";
-const PORT = 8080;
-/** How many requests of each kind are awaited between two steps. */
-const REQUESTS = 60;
+const RELEASE = "088627d5";
+const UP = ["up", "--resolve-image", "never", "--verify", "0s"];
+
+/** Writes a project with a volume, a file that stays in place, and a folder that travels. @returns its folder */
+function writeProject({ directory }: Cluster): string {
+  const folder = join(directory, "notes");
+  mkdirSync(join(folder, "conf"), { recursive: true });
+  writeFileSync(join(folder, "conf/app.conf"), "conf\n");
+  writeFileSync(join(folder, "db.json"), "ann\n");
+  const app = { image: "web:1", volumes: ["data:/data", "./db.json:/db.json", "./conf:/conf:ro"] };
+  writeFileSync(join(folder, "compose.yaml"), JSON.stringify({ services: { app }, volumes: { data: {} } }));
+  return folder;
+}
+
+/** That leader does not know cancellations, so tsctl interrupts the deployment and undoes it. */
+async function cancelDeployment(t: ExecutionContext, cluster: Cluster): Promise<void> {
+  const file = join(cluster.directory, "stuck.yaml");
+  const app = { image: "web:1", deploy: { placement: { constraints: ["node.hostname==none"] } } };
+  writeFileSync(file, JSON.stringify({ services: { app } }));
+  const flags = ["--resolve-image", "never", "--rollback-on-failure", "-c", file];
+  const client = start(["-s", cluster.socket, "stack", "deploy", ...flags, "stuck"]);
+  t.teardown(() => client.signal("SIGKILL"));
+  await client.untilError("app: 0 of 1");
+  client.signal("SIGTERM");
+  const { status, stderr } = await client.outcome;
+  t.is(status, 143, stderr);
+  t.regex(stderr, /the stack was rolled back\n$/);
+  t.notRegex(cluster.control(["service", "ls"]), /stuck_app/);
+}
 
 test(`an upgrade from ${RELEASE} restarts no task and fails no request`, async (t) => {
-  t.timeout(1_200_000);
-  const build = releasedBuild(RELEASE);
-  const bed = await HttpsBed.start({
-    tag: `ul${process.pid % 10_000}`,
-    hosts: HOSTS,
-    managers: HOSTS,
-    engines: {},
-    build,
-    daemonArguments: STEADY_LEADER,
+  await upgradeUnderLoad(t, RELEASE, {
+    reloads: 0,
+    signal: "SIGUSR2",
+    async prepare({ cluster, releasedTsctl, tsctl }) {
+      const folder = writeProject(cluster);
+      const up = ["-f", join(folder, "compose.yaml"), ...UP];
+      await Promise.all([releasedTsctl(...up), cancelDeployment(t, cluster)]);
+      const inApp = (script: string) =>
+        cluster.control(["exec", running(cluster, "notes_app")[0]!.id, "sh", "-c", script]);
+      inApp("echo row >/data/rows");
+      const taskIds = () => tasks(cluster, "notes_app").map(({ id }) => id);
+      const before = taskIds();
+      return async () => {
+        t.regex(await tsctl(...up), /the stack notes is up to date/);
+        t.deepEqual(taskIds(), before);
+        t.is(inApp("cat /conf/app.conf /data/rows /db.json; echo bob >>/db.json"), "conf\nrow\nann\n");
+        t.is(readFileSync(join(folder, "db.json"), "utf8"), "ann\nbob\n");
+      };
+    },
   });
-  const { cluster } = bed;
-  t.teardown(async () => {
-    if (!t.passed) t.log(cluster.logs());
-    await bed.remove();
-  });
-  const releasedTsctl = async (...args: readonly string[]) => {
-    const tsctl = [process.execPath, join(build, "src/cli/tsctl.cjs"), "-s", cluster.socket];
-    const { status, stderr } = await bed.run("host1", ["env", `DOCKER_CONFIG=${cluster.directory}`, ...tsctl, ...args]);
-    if (status !== 0) throw new Error(`tsctl ${args.join(" ")} of the release ended with status ${status}: ${stderr}`);
-  };
-  const create = (name: string, ...args: readonly string[]) =>
-    releasedTsctl("service", "create", "--name", name, "--update-monitor", "200ms", ...args);
-
-  await releasedTsctl(...bed.enableArguments());
-  await bed.point(SHOP);
-  await cluster.engines.load(makeImage({ tags: ["web:1"], ...release("1") }));
-  const image = ["--no-resolve-image", "--image", "web:1"];
-  await Promise.all([
-    create("web", "--replicas", "3", "--publish", `${PORT}:80`, "--pre-start", "true", ...image),
-    create("db", "--mount", "source=data,target=/data", ...image),
-    create(
-      "shop",
-      ...["--replicas", "2", "--http-host", SHOP, "--http-port", "8000"],
-      "--env",
-      "VERSION=1",
-      "--",
-      ...BACKEND,
-    ),
-  ]);
-  await bed.untilServed(SHOP);
-  const urls = urlsAt(cluster, HOSTS, PORT);
-  for (const url of urls) {
-    await cluster.until(`${url} answers`, async () => (await bed.curl(`${url}?[1-6]`)) === "1\n".repeat(6));
-  }
-
-  const allTasks = () => SERVICES.flatMap((name) => tasks(cluster, name).map(({ id }) => id)).sort();
-  const processes = () => SERVICES.flatMap((name) => running(cluster, name).map(({ id }) => taskProcess(id))).sort();
-  const before = { tasks: allTasks(), processes: processes() };
-  t.is(before.processes.length, 6);
-  const published = new SteadyLoad(cluster, { from: CLIENT, urls, perSecond: 10, timeoutMs: 30_000 });
-  // A real client has its own processor. One that waits behind a starting manager sends requests after a GOAWAY that it has not read yet.
-  const routed = new KeepAliveLoad(bed, SHOP, 30, -20);
-  const untilMoreRequests = async () => {
-    const goal = published.results.length + REQUESTS;
-    await routed.untilMore(REQUESTS);
-    await cluster.until("requests go on", () => published.results.length >= goal);
-  };
-
-  await untilMoreRequests();
-  // The leader goes first, so that its successor is of the release, and leads an upgraded node.
-  const leader = await cluster.untilLeader();
-  for (const host of new Set([leader, ...HOSTS])) {
-    await cluster.install(host);
-    // The managers have not missed the node, so only its log shows that its agent is back.
-    await cluster.until(`the agent of ${host} has a session`, () => {
-      const starts = readFileSync(join(cluster.directory, `${host}.log`), "utf8").split(`(${host}) runs`);
-      return starts.length === 3 && /session \w+ with the dispatcher is established/.test(starts[2]!);
-    });
-    await cluster.untilLeader();
-    await cluster.untilReady();
-    await untilMoreRequests();
-  }
-  // Only upgraded agents can have started these tasks and passed their route on, so all have taken over by then.
-  await bed.createService("blog", { host: SHOP, path: "/blog" }, ["--mode", "global"]);
-  await bed.untilServed(SHOP, { path: "/blog", holds: ({ body }) => body.includes('"service":"blog"') });
-  await untilMoreRequests();
-  t.deepEqual({ tasks: allTasks(), processes: processes() }, before);
-
-  await bed.tsctl("service", "update", "--env-add", "VERSION=2", "shop");
-  await untilMoreRequests();
-  await published.stop();
-  const report = await routed.stop();
-  t.log(`${published.results.length} requests by the published port, and ${report.requests} by the route`);
-  t.log(`${published.results.filter(isSlow).length} needed a second SYN`);
-  t.deepEqual(
-    published.results.filter(({ answer }) => answer !== "1"),
-    [],
-  );
-  // Each proxy is reloaded once for its new configuration. It then answers one more request on each connection, with "Connection: close".
-  t.like(report, { failed: 0, failures: [], versions: ["1", "2"], connections: 2 * routed.connections });
-  t.is(bed.pebble.issued(), 1, "the certificate was kept");
 });

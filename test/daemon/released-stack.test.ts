@@ -175,17 +175,78 @@ test.serial(
   },
 );
 
+/** Checks the objects that 088627d5 has recorded. */
+function hasBlog(t: ExecutionContext, host: ReleasedHost): void {
+  const changing = {
+    network: [],
+    secret: [],
+    config: [],
+    service: ["running", "desired", "completed", "portProblems"],
+    // One volume had its first backup after that of the state.
+    "backup-target": ["clusterBackup", "volumes"],
+  };
+  for (const [kind, keys] of Object.entries(changing))
+    t.like(host.shown(kind, "ls"), host.archive.recorded(`${kind}-ls`, keys), kind);
+  for (const name of ["blog_db", "blog_pair", "blog_sorry", "blog_web"])
+    t.like(host.shown("service", "inspect", name), host.archive.recorded(name), name);
+  t.like(host.shown("ingress", "inspect"), host.archive.recorded("ingress-inspect", ["proxies"]));
+  t.like(host.shown("stack", "history", "broken"), host.archive.recorded("broken-history"));
+}
+
+test.serial(
+  "a state directory of 088627d5 runs its project, which an unchanged up leaves alone, and returns to its first release",
+  async (t) => {
+    const host = await ReleasedHost.start(t, "088627d5");
+    const { cluster, archive } = host;
+    await untilPrints(host, "blog_sorry", "echo runs", /^runs\n$/);
+    hasBlog(t, host);
+    t.like(host.shown("stack", "history", "blog"), archive.recorded("stack-history", ["lostVolumes", "obstacle"]));
+    t.like(JSON.parse(cluster.control(["net", "gateway", "--format", "json"])), archive.recorded("net-gateway"));
+    t.regex(cluster.outcome(["why", "broken"]).stdout, /its last deployment failed/);
+
+    // The archive lacks the engine's data.
+    await Promise.all(
+      ["blog_dir--conf", "blog_dir--data"].map((volume) =>
+        cluster.controlMeanwhile(["backup", "restore", "--force", volume]),
+      ),
+    );
+    await untilPrints(host, "blog_db", "ls /data", /^rows\nseed\n$/);
+    const files = "echo $GREETING; cat /www/link.html /conf/app.conf; ls '/www/my pages'";
+    await untilPrints(host, "blog_web", files, /^hello\s+second\s+two\s+gr.+e\.txt\n$/);
+    const page = () => host.https("https://blog.internal/");
+    await untilSeen("the route answers", page, (text) => text.trim() === "second", cluster.polling);
+
+    const specs = () =>
+      host.shown("service", "inspect", "blog_db", "blog_pair", "blog_sorry", "blog_web").map(({ spec }) => spec);
+    const before = specs();
+    t.is(host.tsctl("-s", cluster.socket, "-f", archive.path("blog/compose.yaml"), "up", "--no-wait"), "");
+    t.deepEqual(specs(), before);
+
+    cluster.control(["stack", "rollback", "--yes", "--detach", "blog"]);
+    await untilPrints(host, "blog_web", files, /^hello\s+first\s+one\s/);
+  },
+);
+
+test.serial("a cluster comes back from the backup that 088627d5 made of its state", async (t) => {
+  const host = await ReleasedHost.start(t, "088627d5", { isRestored: true, hasEngine: false });
+  hasBlog(t, host);
+  hasLayers(t, host);
+});
+
+function hasLayers(t: ExecutionContext, host: ReleasedHost): void {
+  const layers = (stateDir: string) =>
+    readdirSync(join(stateDir, "image-blobs"))
+      .filter((name) => name.endsWith(".gz"))
+      .sort();
+  t.deepEqual(layers(host.cluster.stateDir(HOST)), layers(host.archive.path(`${HOST}/state`)));
+}
+
 // The tests above show that these objects run, so no engine is started.
 for (const commit of ["2b5ef5b7", "9a3bfbf0"]) {
   test.serial(`a cluster comes back from the backup that ${commit} made of its state`, async (t) => {
     const host = await ReleasedHost.start(t, commit, { isRestored: true, hasEngine: false });
     hasObjects(t, host);
     // Backups of 2b5ef5b7 have no images.
-    if (commit === "2b5ef5b7") return;
-    const layers = (stateDir: string) =>
-      readdirSync(join(stateDir, "image-blobs"))
-        .filter((name) => name.endsWith(".gz"))
-        .sort();
-    t.deepEqual(layers(host.cluster.stateDir(HOST)), layers(host.archive.path(`${HOST}/state`)));
+    if (commit !== "2b5ef5b7") hasLayers(t, host);
   });
 }
