@@ -99,6 +99,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "simulation/planted",
     "simulation-cluster/planted",
     "simulation-deployments/many-seeds",
+    "simulation-deployments/projects/many-seeds",
     "simulation-deployments/real/cluster",
     "stacks/traefik/differential",
     "up/folder-engine",
@@ -182,7 +183,7 @@ export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
     "simulation-deployments/real/cluster",
   ],
   "9a3bfbf0": ["cluster/full-upgrade", "up/older-cluster"],
-  "088627d5": ["cluster/upgrade-under-load", "up/older-cluster"],
+  "088627d5": ["cluster/upgrade-under-load", "simulation-deployments/projects/many-seeds", "up/older-cluster"],
 };
 
 /** What takes longest begins first: begun last, it would run alone while the other cores have nothing to do. */

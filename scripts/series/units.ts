@@ -26,6 +26,7 @@ const LONG_FILES: Readonly<Record<string, number>> = {
   "interop/interrupted-move": 20,
   "manager/budgets/simulation": 20,
   "monitoring/notifications": 20,
+  "simulation-deployments/projects/many-seeds": 20,
 };
 /** The parts of `npm run crash`, which together have its default size. */
 const CRASH_PARTS = 10;

@@ -1,14 +1,22 @@
 /** The test of one story. When it fails, it prints the shrunk story and its events. */
 import type { ExecutionContext } from "ava";
-import { shrinkStory, simulate } from "./simulate.js";
+import { type AnyStory, shrinkStory, simulate, type Verdict } from "./simulate.js";
 import type { SiteOptions } from "./simulated-site.js";
 import type { Story } from "./story.js";
 
-export async function breaksNoRule(t: ExecutionContext, story: Story, options?: SiteOptions): Promise<void> {
-  const { violations } = await simulate(story, options);
+export function breaksNoRule(t: ExecutionContext, story: Story, options?: SiteOptions): Promise<void> {
+  return playsWell(t, story, (one) => simulate(one, options));
+}
+
+export async function playsWell<Told extends AnyStory>(
+  t: ExecutionContext,
+  story: Told,
+  play: (story: Told) => Promise<Verdict>,
+): Promise<void> {
+  const { violations } = await play(story);
   if (violations[0]) {
-    const shrunk = await shrinkStory(story, violations[0], options);
-    t.log([JSON.stringify(shrunk), ...(await simulate(shrunk, options)).trace].join("\n"));
+    const shrunk = await shrinkStory(story, violations[0], play);
+    t.log([JSON.stringify(shrunk), ...(await play(shrunk)).trace].join("\n"));
   }
   t.deepEqual(violations, []);
 }

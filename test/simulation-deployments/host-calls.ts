@@ -33,11 +33,14 @@ const ANSWERS: Readonly<Record<string, (host: Host, request: never) => unknown>>
 /** @param pause waits for up to so many milliseconds */
 export function hostCalls(hosts: readonly Host[], pause: (mostMs: number) => Promise<void>): LeaderContext["caller"] {
   return {
-    async ask({ path }, request) {
+    async ask({ path, requestSerialize, responseDeserialize }, request) {
       await pause(path === ResticService.step.path ? 1500 : 10);
+      const host = hosts.find(({ id }) => id === request.nodeId)!;
+      const stored = host?.storage?.answer(path, [requestSerialize(request)]);
+      if (stored) return responseDeserialize(await stored);
       const answer = ANSWERS[path];
       if (!answer) throw unimplemented(`unknown method ${path}`);
-      return answer(hosts.find(({ id }) => id === request.nodeId)!, request as never) as never;
+      return answer(host, request as never) as never;
     },
     async *stream() {
       await pause(1000);

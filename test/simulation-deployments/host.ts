@@ -22,10 +22,21 @@ interface Run {
   call?: { readonly name: string; readonly cancel: () => void } | undefined;
 }
 
+/** The part of an agent that gives tasks their mounts. Its work takes no virtual time. */
+export interface Storage {
+  prepare(task: Task): Promise<void>;
+  start(task: Task): Promise<void>;
+  end(task: Task): void;
+  /** @returns undefined for a method of another part */
+  answer(path: string, requests: readonly Buffer[]): Promise<Buffer> | undefined;
+}
+
 export class Host {
   readonly id: string;
   /** Whether each volume has data. */
   readonly volumes = new Map<string, boolean>();
+  /** Without it, volumes have no files. */
+  storage: Storage | undefined;
   readonly #runs = new Map<string, Run>();
   #link: LeaderLink | undefined;
 
@@ -43,9 +54,14 @@ export class Host {
     return [...this.#runs.values()].filter(({ process }) => process).map(({ task }) => task);
   }
 
+  get tasks(): readonly Task[] {
+    return [...this.#runs.values()].map(({ task, status }) => ({ ...task, status }));
+  }
+
   isMounted(volume: string): boolean {
     return [...this.#runs.values()].some(
-      ({ task, status }) => status.state <= TaskState.RUNNING && volumeOf(task) === volume,
+      ({ task, status }) =>
+        status.state <= TaskState.RUNNING && containerOf(task.spec)!.mounts.some(({ source }) => source === volume),
     );
   }
 
@@ -91,16 +107,25 @@ export class Host {
     };
     const fail = (): void => soon(800, TaskState.FAILED, "task: non-zero exit (1)");
     const version = variableOf(run.task.spec, "VERSION");
+    const after = (work: Promise<void>, next: () => void): void => {
+      run.call = { name: action.call, cancel: () => {} };
+      work.then(next, (error: Error) => soon(100, TaskState.REJECTED, error.message));
+    };
+    const start = (): void => {
+      run.process = this.#start(run.task);
+      this.observer.started(run.process);
+      if (!isMigration(run.task) && version.endsWith("broken")) fail();
+      else soon(1000, TaskState.RUNNING);
+    };
     switch (action.call) {
       case "prepare":
-        if (this.#prepare(run.task)) soon(800, TaskState.READY);
+        if (this.storage) after(this.storage.prepare(run.task), () => soon(800, TaskState.READY));
+        else if (this.#prepare(run.task)) soon(800, TaskState.READY);
         else soon(100, TaskState.REJECTED, `volume ${volumeOf(run.task)} is missing on this node`);
         break;
       case "start":
-        run.process = this.#start(run.task);
-        this.observer.started(run.process);
-        if (!isMigration(run.task) && version.endsWith("broken")) fail();
-        else soon(1000, TaskState.RUNNING);
+        if (this.storage) after(this.storage.start(run.task), start);
+        else start();
         break;
       case "wait":
         if (version.endsWith(isMigration(run.task) ? "unmigratable" : "crashing")) fail();
@@ -142,6 +167,7 @@ export class Host {
     run.status = TaskStatus.fromPartial({ state, err, message, timestamp: timestampOf(clock.now()) });
     if (process && state > TaskState.RUNNING) {
       run.process = undefined;
+      this.storage?.end(task);
       this.observer.ended(process, state === TaskState.SHUTDOWN);
     }
     this.#advance(run);

@@ -9,6 +9,7 @@ import { outcomeRule } from "./rules/outcomes.js";
 import { rollbackRule } from "./rules/rollbacks.js";
 import { servingRule } from "./rules/serving.js";
 import type { Observer, Process, Site } from "./site.js";
+import { Trace } from "./trace.js";
 
 const RULES: readonly (readonly [number, RuleMaker])[] = [
   [1, dataRule],
@@ -19,36 +20,23 @@ const RULES: readonly (readonly [number, RuleMaker])[] = [
   [5, outcomeRule],
 ];
 
-export class Judge implements Observer, Journal {
+export class Judge extends Trace implements Observer, Journal {
   readonly running = new Set<Process>();
   readonly doors: Journal["doors"] = new Map();
   readonly acts: Act[] = [];
-  /** Each reads "rule 1, its kind: details". */
-  readonly violations: string[] = [];
-  readonly trace: string[] = [];
   readonly #site: Site;
   readonly #rules: readonly Rule[];
-  readonly #beganMs: number;
   #restedMs: number;
 
   constructor(site: Site) {
+    super(site);
     this.#site = site;
-    this.#beganMs = site.now();
     this.#restedMs = site.now();
     this.#rules = RULES.map(([number, make]) => make(this, (text) => this.broken(number, text)));
   }
 
   readonly wasDisturbed = (what?: string): boolean =>
     [...this.#site.disturbances].some(([name, endMs]) => (what ?? name) === name && endMs > this.#restedMs);
-
-  note(text: string): void {
-    this.trace.push(`${((this.#site.now() - this.#beganMs) / 1000).toFixed(2)} ${text}`);
-  }
-
-  broken(rule: number, text: string): void {
-    this.violations.push(`rule ${rule}, ${text}`);
-    this.note(`BROKEN: rule ${rule}, ${text}`);
-  }
 
   started(process: Process): void {
     this.note(`  ${nameOf(process)} starts`);

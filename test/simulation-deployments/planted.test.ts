@@ -82,7 +82,9 @@ for (const [fault, violation, features] of FAULTS) {
 
 test.serial("a failure shrinks to its few steps", async (t) => {
   const [violation, features] = ["rule 5, status 0", IGNORES_TASKS];
-  const story = await shrinkStory((await storyWith(violation, features))!, violation, { features });
+  const story = await shrinkStory((await storyWith(violation, features))!, violation, (one) =>
+    simulate(one, { features }),
+  );
   t.true(story.actions.length <= 2, JSON.stringify(story));
   t.regex((await simulate(story, { features })).violations.join(), /rule 5, status 0/);
 });

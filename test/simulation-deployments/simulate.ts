@@ -1,39 +1,60 @@
 /** Plays a story in virtual time, and shrinks one that fails. */
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { shrink } from "../simulation/shrink.js";
 import { TurnTime } from "../simulation-cluster/virtual-timers.js";
-import type { Judge } from "./judge.js";
 import { Player, prepareCluster } from "./player.js";
 import { SimulatedSite, type SiteOptions } from "./simulated-site.js";
-import type { Step, Story } from "./story.js";
+import type { Story } from "./story.js";
+import type { Trace } from "./trace.js";
 import { enterVirtualTime } from "./virtual-process.js";
 
-export type Verdict = Pick<Judge, "violations" | "trace">;
+export type Verdict = Pick<Trace, "violations" | "trace">;
+
+export interface AnyStory {
+  readonly seed: number;
+  readonly first: object;
+  readonly actions: readonly { readonly kind: string }[];
+}
+
+interface Performance {
+  readonly judge: Trace;
+  play(): Promise<void>;
+}
 
 const LIMIT_MS = 3 * 3_600_000;
 const SHRINK_RUNS = 120;
 const STACK_TRACE = /\n[ |]+at .*\.[jt]s:\d+/;
 
-/** Only one simulation can run in a process at a time. */
-export async function simulate(story: Story, options: SiteOptions = {}): Promise<Verdict> {
-  const directory = mkdtempSync(join(tmpdir(), "tsw-story-"));
+export function simulate(story: Story, options: SiteOptions = {}): Promise<Verdict> {
+  return perform(story.seed, options, (site) => {
+    const player = new Player(site, story);
+    return { judge: player.judge, play: () => prepareCluster(site).then(() => player.play()) };
+  });
+}
+
+/** Only one simulation can run in a process at a time. @param cast is called before there is a leader */
+export async function perform(
+  seed: number,
+  options: SiteOptions,
+  cast: (site: SimulatedSite) => Performance,
+): Promise<Verdict> {
+  const directory = realpathSync(mkdtempSync(join(tmpdir(), "tsw-story-")));
   const time = new TurnTime();
-  const leave = enterVirtualTime(time, story.seed);
+  const leave = enterVirtualTime(time, seed);
   try {
     const log = (line: string, level?: string): void => {
       if ((level === "warning" && !line.startsWith("event: task")) || STACK_TRACE.test(line))
         player.judge.note(`  leader: ${line}`);
     };
-    const site = new SimulatedSite(story.seed, directory, log, options);
-    const player: Player = new Player(site, story);
+    const site = new SimulatedSite(seed, directory, log, options);
+    const player: Performance = cast(site);
     const { violations, trace } = player.judge;
     let isOver = false;
     time.after(0, async () => {
       try {
         await site.elect();
-        await prepareCluster(site);
         await player.play();
       } catch (error) {
         violations.push(`an exception: ${(error as Error).stack}`);
@@ -50,10 +71,14 @@ export async function simulate(story: Story, options: SiteOptions = {}): Promise
 }
 
 /** Removes the steps, and the parts of the first file, that a violation of this kind does not need. */
-export async function shrinkStory(story: Story, violation: string, options: SiteOptions = {}): Promise<Story> {
-  const fails = async (shorter: Story): Promise<boolean> =>
-    (await simulate(shorter, options)).violations.some((one) => one.startsWith(violation.split(":")[0]!));
-  let { plan } = await shrink<Step, Story>(story, fails, SHRINK_RUNS);
+export async function shrinkStory<Told extends AnyStory>(
+  story: Told,
+  violation: string,
+  play: (story: Told) => Promise<Verdict>,
+): Promise<Told> {
+  const fails = async (shorter: Told): Promise<boolean> =>
+    (await play(shorter)).violations.some((one) => one.startsWith(violation.split(":")[0]!));
+  let { plan } = await shrink<Told["actions"][number], Told>(story, fails, SHRINK_RUNS);
   for (const key of Object.keys(story.first)) {
     const plainer = {
       ...plan,

@@ -1,6 +1,7 @@
 /** A cluster of a real leader and fake hosts, in virtual time. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { NodeRole, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { LocalManagerService, ManagerStatusResponse } from "../../src/api/generated/tswarm/v1/manager.js";
 import { VolumeNeedsService } from "../../src/api/generated/tswarm/v1/volume_needs.js";
 import { type Connection, openConnection, RpcError } from "../../src/client/connection.js";
 import { BUILD } from "../../src/host/installation.js";
@@ -30,8 +31,16 @@ export interface SiteOptions {
   readonly released?: Tsctl | undefined;
 }
 
+/** Where a command is typed. */
+interface Shell {
+  readonly isRemote?: boolean;
+  readonly program?: Tsctl | undefined;
+}
+
 interface Peer extends Caller {
   readonly isOld?: boolean;
+  /** Whether it is on another machine than the manager. */
+  readonly isRemote?: boolean;
   isKilled?: boolean;
 }
 
@@ -47,9 +56,9 @@ export class SimulatedSite implements Site {
   readonly mountsOf = (): readonly string[] => [];
   readonly disturbances = new Map<string, number>();
   readonly connection: Connection;
-  readonly #state: CommittedState;
+  readonly hosts: readonly Host[];
+  readonly state: CommittedState;
   readonly #random: SeededRandom;
-  readonly #hosts: readonly Host[];
   readonly #nodes: LeaderContext["caller"];
   #leader: Leader | undefined;
   #terms = 0;
@@ -64,30 +73,30 @@ export class SimulatedSite implements Site {
     private readonly options: SiteOptions,
   ) {
     WIRES.clear();
-    this.#state = new CommittedState(log);
+    this.state = new CommittedState(log);
     this.#random = new SeededRandom(seed, "site");
     const observer: Pick<Observer, "started" | "ended"> = {
       started: (process) => {
         this.#tryPort();
-        this.#observer!.started(process);
+        this.#observer?.started(process);
       },
       ended: (process, wasStopped) => {
         this.#tryPort();
-        this.#observer!.ended(process, wasStopped);
+        this.#observer?.ended(process, wasStopped);
       },
     };
-    this.#hosts = HOSTS.map((name) => new Host(name, this.#state, this.#random, observer));
-    this.#nodes = hostCalls(this.#hosts, (mostMs) => this.#pause(mostMs));
-    this.connection = this.#connect({});
-    this.#state.hub.watch([{ kind: "task" }, { kind: "service" }, { kind: "secret" }], 0, (events) =>
+    this.hosts = HOSTS.map((name) => new Host(name, this.state, this.#random, observer));
+    this.#nodes = hostCalls(this.hosts, (mostMs) => this.#pause(mostMs));
+    this.connection = this.connect({});
+    this.state.hub.watch([{ kind: "task" }, { kind: "service" }, { kind: "secret" }], 0, (events) =>
       this.#changed(events),
     );
   }
 
   async elect(): Promise<void> {
-    const nodeId = this.#hosts[0]!.id;
+    const nodeId = this.hosts[0]!.id;
     const leader = new Leader({
-      state: this.#state,
+      state: this.state,
       term: ++this.#terms,
       nodeId,
       features: this.options.features ?? FEATURES,
@@ -98,7 +107,7 @@ export class SimulatedSite implements Site {
     });
     await leader.work.start();
     const link = leader.work.registrar.open(nodeId, () => {});
-    for (const host of this.#hosts) {
+    for (const host of this.hosts) {
       await admit(leader.store, host.id, NodeRole.WORKER);
       await host.connect(link);
     }
@@ -119,12 +128,13 @@ export class SimulatedSite implements Site {
   }
 
   async look(): ReturnType<Site["look"]> {
-    return { services: this.#state.all("service"), tasks: this.#state.all("task") };
+    return { services: this.state.all("service"), tasks: this.state.all("task") };
   }
 
-  run(client: Client, words: readonly string[]): Command {
+  run(client: Client, words: readonly string[], { isRemote = false, program = tsctl }: Shell = {}): Command {
     const released = client === "0.3.0" ? this.options.released : undefined;
-    const caller: Peer = client === "0.3.0" && !released ? { isOld: true, unknownFields: { writer: undefined } } : {};
+    const isOld = client === "0.3.0" && !released;
+    const caller: Peer = isOld ? { isOld, unknownFields: { writer: undefined } } : { isRemote };
     if (caller.isOld) writeFileSync(words.at(-2)!, withoutSidecars(readFileSync(words.at(-2)!)));
     let output = "";
     const print = (text: string): void => {
@@ -138,16 +148,16 @@ export class SimulatedSite implements Site {
       };
       const ended =
         client === "docker"
-          ? runDocker(this.#connect(caller), words, print)
-          : (released ?? tsctl)(this.#listen(caller), words, print);
+          ? runDocker(this.connect(caller), words, print)
+          : (released ?? program)(this.#listen(caller), words, print);
       ended.then(resolve, reject);
     });
     return { status, output: () => output, kill };
   }
 
   async pruneVolumes(): Promise<void> {
-    for (const host of this.#hosts) {
-      const connection = this.#connect({ nodeId: host.id });
+    for (const host of this.hosts) {
+      const connection = this.connect({ nodeId: host.id });
       const all = [...host.volumes.keys()];
       try {
         const { reasons } = await connection.call(VolumeNeedsService.listNeeded, { names: all });
@@ -184,24 +194,32 @@ export class SimulatedSite implements Site {
     return this.sleep(this.#random.between(1, mostMs));
   }
 
-  #connect(caller: Peer): Connection {
+  connect(caller: Peer): Connection {
     return openConnection({ kind: "unix", path: this.#listen(caller) }, { timeoutMs: 30_000 });
   }
 
-  /** @returns the path of a socket that exists only for this process */
+  /** @returns an address that exists only for this process */
   #listen(caller: Peer): string {
-    const socket = `${this.directory}/${WIRES.size}.sock`;
-    WIRES.set(socket, (path, request) => this.#answer(caller, path, request));
+    const socket = caller.isRemote ? `manager.test:${WIRES.size}` : `${this.directory}/${WIRES.size}.sock`;
+    WIRES.set(socket, (path, ...requests) => this.#answer(caller, path, requests));
     return socket;
   }
 
-  async *#answer(caller: Peer, path: string, request: Buffer): AsyncGenerator<Buffer> {
+  async *#answer(caller: Peer, path: string, requests: readonly Buffer[]): AsyncGenerator<Buffer> {
+    const request = requests[0]!;
     if (caller.isKilled) await new Promise(() => {});
     if (caller.isOld && NEW_CALLS.test(path)) throw unimplemented("unknown service");
     await this.#pause(8);
     while (!this.#leader) await this.#pause(500);
     const method = NODE_METHODS.get(path);
-    if (method) yield method.responseSerialize(await this.#nodes.ask(method, method.requestDeserialize(request), 0));
+    const [own] = this.hosts;
+    if (own!.storage && path === LocalManagerService.status.path) {
+      yield LocalManagerService.status.responseSerialize(ManagerStatusResponse.fromPartial({ nodeId: own!.id }));
+    } else if (own!.storage && method?.requestStream) {
+      const { nodeId } = method.requestDeserialize(request);
+      yield await this.hosts.find(({ id }) => id === nodeId)!.storage!.answer(path, requests)!;
+    } else if (method)
+      yield method.responseSerialize(await this.#nodes.ask(method, method.requestDeserialize(request), 0));
     else yield* this.#leader.answer(path, request, caller);
   }
 
@@ -209,7 +227,7 @@ export class SimulatedSite implements Site {
     for (const { kind, action, object } of events) {
       if (kind !== "task" || object.status!.state < TaskState.ASSIGNED) continue;
       const task = action === "remove" ? { ...object, desiredState: TaskState.REMOVE } : object;
-      setTimeout(() => this.#hosts.find(({ id }) => id === task.nodeId)?.assign(task), 5);
+      setTimeout(() => this.hosts.find(({ id }) => id === task.nodeId)?.assign(task), 5);
     }
     if (events.every(({ kind }) => kind === "task")) return;
     this.#tryPath();
@@ -218,7 +236,7 @@ export class SimulatedSite implements Site {
 
   /** Decides as the proxy does, by the longest path in the table that it is sent. */
   #tryPath(): void {
-    const { routes, passwordFiles } = routeTable(this.#state);
+    const { routes, passwordFiles } = routeTable(this.state);
     const share = routes.findLast(({ path }) => "/admin".startsWith(path))?.shares[0];
     const { closedBecause, denies, basicAuth } = share?.rules ?? {};
     const isClosed = Boolean(closedBecause || denies);
@@ -229,7 +247,7 @@ export class SimulatedSite implements Site {
   }
 
   #tryPort(): void {
-    const restrictions = this.#hosts
+    const restrictions = this.hosts
       .flatMap(({ running }) => running)
       .flatMap(
         (task) =>
@@ -239,7 +257,7 @@ export class SimulatedSite implements Site {
       );
     if (restrictions.length > 0)
       this.#observer?.tried("port", restrictions.includes(undefined) ? "admitted" : "refused");
-    else if (!this.#state.all("service").some(({ spec }) => spec?.endpoint?.ports.length))
+    else if (!this.state.all("service").some(({ spec }) => spec?.endpoint?.ports.length))
       this.#observer?.tried("port", "absent");
   }
 }

@@ -1,11 +1,11 @@
 /** Runs the real tsctl of a build in this process. Only the channel below its connection is replaced. */
 import { join } from "node:path";
 import type { Terminal } from "../../src/cli/terminal.js";
-import type { Channel } from "../../src/client/rpc/channel.js";
+import type { Channel, Exchange } from "../../src/client/rpc/channel.js";
 import { StatusError, unavailable } from "../../src/rpc/status-error.js";
 
 /** Yields the responses to a call. @throws StatusError */
-export type Wire = (path: string, request: Buffer) => AsyncGenerator<Buffer>;
+export type Wire = (path: string, ...requests: Buffer[]) => AsyncGenerator<Buffer>;
 export type Tsctl = (socket: string, words: readonly string[], print: (text: string) => void) => Promise<number>;
 
 /** What answers at each socket. */
@@ -19,20 +19,29 @@ export async function loadTsctl(build: string): Promise<Tsctl> {
   for (const name of LAZY_MODULES) await load(name);
   const { runCommandLine } = await load("cli/command-line");
   const { CallFailure } = await load("client/rpc/errors");
-  async function* stream(this: Channel, path: string, request: Buffer): AsyncGenerator<Buffer> {
+  async function* answers(where: string, path: string, requests: readonly Uint8Array[]): AsyncGenerator<Buffer> {
     try {
-      const wire = WIRES.get(this.where);
+      const wire = WIRES.get(where);
       if (!wire) throw unavailable("this machine is no node");
-      yield* wire(path, Buffer.from(request));
+      yield* wire(path, ...requests.map((one) => Buffer.from(one)));
     } catch (error) {
       throw error instanceof StatusError ? new CallFailure(error.code, error.message) : error;
     }
+  }
+  function stream(this: Channel, path: string, request: Buffer): AsyncGenerator<Buffer> {
+    return answers(this.where, path, [request]);
+  }
+  /** The requests leave when the first response is awaited, which is enough for an upload. */
+  async function exchange(this: Channel, path: string): Promise<Exchange> {
+    const requests: Uint8Array[] = [];
+    const send = async (request: Uint8Array): Promise<void> => void requests.push(request);
+    return { messages: answers(this.where, path, requests), send, isBlocked: false, close: () => {} };
   }
   async function call(this: Channel, path: string, request: Buffer): Promise<unknown> {
     for await (const message of stream.call(this, path, request)) return { message, trailers: {} };
     throw new Error(`${path} has no response`);
   }
-  Object.assign((await load("client/rpc/channel")).Channel.prototype, { call, stream });
+  Object.assign((await load("client/rpc/channel")).Channel.prototype, { call, stream, exchange });
   return (socket, words, print) => {
     const terminal: Partial<Terminal> = {
       write: print,

@@ -120,7 +120,7 @@ function makeDirectory(path: string): void {
   root.ensure(relative("/", path), "folder");
 }
 
-function unpacked(job: VolumeJob): Delivery {
+export function unpacked(job: VolumeJob): Delivery {
   const files = (parts: Parts): ProjectFile[] | undefined => parts && unpackFiles(parts);
   const hash = createHash("sha256").update(`${job.version} ${job.subpath}`);
   for (const part of job.follow?.toSorted(Buffer.compare) ?? []) hash.update(part);
