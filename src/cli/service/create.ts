@@ -28,7 +28,8 @@ export const createService: Action = async (invocation) => {
   const name = spec.annotations?.name ?? "";
   printChanged(invocation, [{ id: service.id, name }], "id");
   await warnOfPorts(invocation, connection, spec, undefined, said);
-  return waiting.detach ? undefined : waitForService(invocation, connection, { id: service.id, name }, waiting);
+  const awaited = { id: service.id, name, needsAllReplicas: true };
+  return waiting.detach ? undefined : waitForService(invocation, connection, awaited, waiting);
 };
 
 /** Defines `tsctl service create` and its flags. */

@@ -36,7 +36,8 @@ export const scaleServices: Action = async (invocation) => {
   printWarnings(invocation.terminal, found.flatMap(pauseWarnings));
   if (waiting.detach) return undefined;
   for (const service of changed) {
-    const status = await waitForService(invocation, connection, { ...service, rollbackWanted: true }, waiting);
+    const awaited = { ...service, rollbackWanted: true, needsAllReplicas: true };
+    const status = await waitForService(invocation, connection, awaited, waiting);
     if (status !== ExitCode.success) return status;
   }
   return undefined;

@@ -58,7 +58,8 @@ export const updateService: Action = async (invocation) => {
   printChanged(invocation, [changed], "name");
   await warnOfPorts(invocation, connection, after, service.spec, said);
   if (waiting.detach) return undefined;
-  return waitForService(invocation, connection, { ...changed, rollbackWanted: !isChange }, waiting);
+  const needsAllReplicas = invocation.flags.replicas !== undefined;
+  return waitForService(invocation, connection, { ...changed, rollbackWanted: !isChange, needsAllReplicas }, waiting);
 };
 
 /** Defines `tsctl service update` and its flags. */

@@ -9,6 +9,7 @@ import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
 import { conflictNoteOf, engineWarningOf } from "../../model/status/task-facts.js";
 import { readUpdate, writeUpdateFailure } from "../../model/status/update-report.js";
+import { isSurplus } from "../../model/volumes/surplus-replicas.js";
 import { idleText } from "../jobs/wording.js";
 import { createdMs, serviceName } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
@@ -62,6 +63,12 @@ export function assess(view: ServiceView): Progress {
   const wanted = mode?.$case === "replicated" ? mode.value.replicas : slots.length > 0 ? slots.length : undefined;
   const stopping = stoppingTasks(view);
   const busy = isUpdating(service);
+  const surplus = new Set(counted.filter((task) => upToDate.has(task.id) && isSurplus(task, counted)).map(slotKey))
+    .size;
+  const warnings = [
+    warning && `service ${serviceName(service)} has a task ${warning}`,
+    surplus > 0 && `warning: ${surplusText(serviceName(service), slots.length - surplus, slots.length)}`,
+  ].filter(Boolean);
   return {
     slots: withBudgetWait(slots, service),
     running,
@@ -69,10 +76,15 @@ export function assess(view: ServiceView): Progress {
     wanted,
     stopping,
     ...(awaitedStep(service) ? { step: awaitedStep(service) } : {}),
-    ...(warning && !busy && { warning: `service ${serviceName(service)} has a task ${warning}` }),
-    converged: !busy && running === wanted && slots.length === wanted && stopping === 0,
+    ...(surplus > 0 && { surplus }),
+    ...(warnings.length > 0 && !busy && { warning: warnings.join("; ") }),
+    converged: !busy && running + surplus === wanted && slots.length === wanted && stopping === 0,
     failure: failureOf(service, rollbackWanted) ?? (busy ? updateFailure(view) : convergenceFailure(view)),
   };
+}
+
+export function surplusText(service: string, possible: number, wanted: number): string {
+  return `service ${service} runs only ${possible} of ${wanted} replicas, because its volume takes one server at a time: run "tsctl service scale ${service}=${possible}", or give each its own volume with {{.Task.Slot}} in the name`;
 }
 
 function unhealthyText(task: Task): string {

@@ -10,7 +10,7 @@ import { ClientError } from "../failure.js";
 import { listNodes, listTasks, nodeName, serviceName } from "../objects.js";
 import { withFailover } from "../patient-connection.js";
 import { type PollOptions, poll } from "../poll.js";
-import { assess, isUpdating } from "./assess.js";
+import { assess, isUpdating, surplusText } from "./assess.js";
 import { progressOf } from "./assess-completed.js";
 import { FailedAttempts } from "./failed-attempts.js";
 import { StopWatch } from "./unstopped.js";
@@ -21,6 +21,8 @@ export interface AwaitedService {
   readonly id: string;
   readonly name: string;
   readonly rollbackWanted?: boolean;
+  /** Whether the number of replicas is what was asked for, so that surplus ones are a failure. */
+  readonly needsAllReplicas?: boolean;
 }
 
 /** The options of a wait for convergence. */
@@ -57,7 +59,10 @@ export async function untilConverged(
     if (polling.signal.aborted) return undefined;
     if (progress.schedule !== undefined) return progress;
     onProgress?.(progress);
-    convergedAtMs = progress.converged ? (convergedAtMs ?? polling.now()) : undefined;
+    const { converged, running, surplus } = progress;
+    if (converged && surplus && awaited.needsAllReplicas)
+      throw new ClientError(surplusText(awaited.name, running, running + surplus));
+    convergedAtMs = converged ? (convergedAtMs ?? polling.now()) : undefined;
     return leftMs() <= 0 ? progress : undefined;
   };
   return poll(polling, attempt, leftMs);

@@ -36,6 +36,8 @@ export interface Progress {
   readonly completed?: number;
   /** The number of tasks that shall run; undefined while a global service has none yet. */
   readonly wanted: number | undefined;
+  /** The number of replicas that cannot start, because another one has their volume. Nothing waits for them. */
+  readonly surplus?: number;
   /** The number of tasks that shall stop and have not stopped yet. */
   readonly stopping: number;
   /** The pre-start step that the tasks wait for, in words. */
@@ -44,7 +46,7 @@ export interface Progress {
   readonly warning?: string;
   /** For a scheduled job, which has nothing to wait for: when it runs, in words. */
   readonly schedule?: string;
-  /** Whether everything that was requested runs, and nothing else. */
+  /** Whether everything that was requested runs, apart from surplus replicas, and nothing else. */
   readonly converged: boolean;
   /** The reason why the cluster gave up, so that the service will not converge. */
   readonly failure: string | undefined;

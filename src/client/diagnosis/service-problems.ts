@@ -14,6 +14,7 @@ import { splitOutput } from "../../model/status/program-output.js";
 import { quoteOf, readUpdate, writeUpdate } from "../../model/status/update-report.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
+import { isSurplus } from "../../model/volumes/surplus-replicas.js";
 import { serviceName } from "../objects.js";
 import { holdOf } from "../volumes/waiting-task.js";
 import { stoppedForBackup } from "./backup-problems.js";
@@ -112,6 +113,7 @@ function summaryOf(service: Service, running: number, done: number, wanted: numb
 }
 
 function slotProblems(serviceCase: ServiceCase, slots: readonly Slot[], summary: string): readonly ServiceProblem[] {
+  const all = serviceCase.snapshot.tasksByService.get(serviceCase.service.id) ?? [];
   const groups = new Map<string, Slot[]>();
   for (const slot of slots) if (slot.symptom) getOrAdd(groups, groupKey(slot.symptom), () => []).push(slot);
   return [...groups].slice(0, MAX_PROBLEMS).map(([key, group]) => {
@@ -119,7 +121,10 @@ function slotProblems(serviceCase: ServiceCase, slots: readonly Slot[], summary:
     const { kind, task } = slot.symptom!;
     const { text, output, command, blames, isTotal = true } = causeOf(serviceCase, slot);
     const isCovered = group.every(hasOlderTaskServing);
-    const isServed = kind === "unhealthy" ? slots.some(takesTraffic) : kind === "silent" && !isTotal;
+    const isServed =
+      kind === "unhealthy"
+        ? slots.some(takesTraffic)
+        : (kind === "silent" && !isTotal) || group.every(({ symptom }) => isSurplus(symptom!.task, all));
     const isOutage = !isCovered && !isServed && !group.every(({ symptom }) => symptom!.isInStartPeriod);
     const failing = isCovered
       ? ", but new tasks fail"

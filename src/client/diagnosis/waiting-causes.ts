@@ -3,6 +3,8 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { readRefusal } from "../../model/status/refusal.js";
+import { isWanted } from "../../model/task-states.js";
+import { isSurplus } from "../../model/volumes/surplus-replicas.js";
 import { networkName, nodeName, serviceName } from "../objects.js";
 import { holdOf, whyHeldBack } from "../volumes/waiting-task.js";
 import { restoreAdvice } from "./backup-problems.js";
@@ -18,7 +20,12 @@ export function heldCause({ snapshot, service }: ServiceCase, task: Task): Cause
   const { kind, volume, taskId = "", node: hostname } = holdOf(task)!;
   const said = readable(snapshot, whyHeldBack(task));
   const text = volume ? `it waits for a volume: ${said}` : `it ${said}`;
+  const all = snapshot.tasksByService.get(service.id) ?? [];
   const awaited = snapshot.tasks.get(taskId);
+  if (isSurplus(task, all) && !isDown(snapshot.nodes.get(awaited!.nodeId))) {
+    const placed = new Set(all.flatMap((one) => (isWanted(one) && one.nodeId !== "" ? one.slot : [])));
+    return { text, command: tsctl("service scale", `${serviceName(service)}=${placed.size}`) };
+  }
   const holderId = awaited?.nodeId ?? snapshot.pins?.pins.find(({ name }) => name === volume)?.nodeId;
   const node = snapshot.nodes.get(holderId ?? "") ?? [...snapshot.nodes.values()].find((n) => nodeName(n) === hostname);
   const inspect = volume ? tsctl("volume inspect", volume) : tsctl("service ps --no-trunc", serviceName(service));

@@ -10,6 +10,7 @@ import { serviceRouting } from "../../model/ingress/http-routes.js";
 import { silentRoutedPorts } from "../../model/ingress/silent-routes.js";
 import { taskLabel } from "../../model/labels/task-label.js";
 import { drainTimeoutMs } from "../../model/network/service-traffic.js";
+import { awaitedSibling } from "../../model/volumes/surplus-replicas.js";
 import { atMostOneSetting } from "../../model/volumes/volume-use.js";
 import type { StoreEvent } from "../../store/change.js";
 import { evictionReason } from "../eviction.js";
@@ -378,7 +379,8 @@ export class ServiceReconciler {
     if (hasOthers && state <= TaskState.ASSIGNED && predecessorId(task) !== undefined) return true;
     // Whether an update waits for a slot depends on whether it finds a node.
     const isVerdict = previous.nodeId === "" && (task.nodeId !== "" || !task.status?.err !== !previous.status?.err);
-    if (isVerdict && this.#rules?.update !== undefined) return true;
+    if (this.#rules?.update !== undefined && (isVerdict || awaitedSibling(task) !== awaitedSibling(previous)))
+      return true;
     const isNewNote = state === TaskState.RUNNING && task.status?.message !== previous.status?.message;
     if (state === stateOf(previous) && !isNewNote) return false;
     if (hasEnded(task)) return true;

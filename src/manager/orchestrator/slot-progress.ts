@@ -4,6 +4,7 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { pausesOnPreStop } from "../../model/hooks/early-pre-stop.js";
 import { readinessOf } from "../../model/readiness/readiness.js";
 import { hasFinished } from "../../model/stacks/runs-once.js";
+import { awaitedSibling } from "../../model/volumes/surplus-replicas.js";
 import { hasEnded, isWanted, stateOf } from "../task-life.js";
 import { isAnswering, isAvailable, isUp } from "./node-condition.js";
 import { mayRestart, wasInterrupted } from "./restart.js";
@@ -85,8 +86,13 @@ export function progressOf(slot: Slot, rules: ProgressRules, context: ClusterCon
   return settled({ ...progress, isOnTrial, busyUntilMs: Math.max(busyUntilMs, provenMs) }, context);
 }
 
-/** Whether the slot waits for a node and has never had one, so that the update has taken nothing from it. */
+/**
+ * Whether the update has taken nothing from a slot that waits: it has never had a node, or another replica has the
+ * volume that takes only one.
+ */
 export function isSpare(slot: Slot, { awaited }: SlotProgress, historyLimit: number): boolean {
+  const siblingId = awaited && awaitedSibling(awaited);
+  if (siblingId !== undefined && slot.tasks.every(({ id }) => id !== siblingId)) return true;
   // Without a history, a slot that the update has emptied looks the same.
   const hasHistory = historyLimit < 0 || historyLimit > 1;
   return hasHistory && Boolean(awaited?.status?.err) && !wasPlaced(slot);

@@ -15,7 +15,7 @@ export class UpdateTally {
   readonly #onTrial = new Set<Slot>();
   readonly #failed = new Map<Slot, string>();
   readonly #placed = new Set<Slot>();
-  /** Slots that have never found a node. The update waits for them only if no other slot can show that it works. */
+  /** Slots that find no node; see isSpare. The update waits for them only if no other slot can show that it works. */
   readonly #spare = new Set<Slot>();
   readonly #sets = [this.#idle, this.#running, this.#primaries, this.#tried, this.#onTrial, this.#placed, this.#spare];
   #lastProgressMs = 0;

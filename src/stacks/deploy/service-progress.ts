@@ -19,7 +19,7 @@ export function wasStopped({ service, tasks, upToDate }: ServiceView, progress: 
 
 /** Returns whether a service meets a `depends_on` condition. */
 export function isConditionMet(condition: Dependency["condition"], service: Service, progress: Progress): boolean {
-  const { wanted, running, completed = 0, slots } = progress;
+  const { wanted, running, completed = 0, surplus = 0, slots } = progress;
   if (wanted === undefined) return false;
   if (condition === "completed") return completed >= wanted;
   // A task with a health check runs only once it is healthy. Before that, it starts.
@@ -29,5 +29,5 @@ export function isConditionMet(condition: Dependency["condition"], service: Serv
     (slot) => slot.state === TaskState.STARTING && (isCompose ? slot.hasProcess : hasCheck),
   );
   const begun = condition === "started" ? running + starting.length : running;
-  return begun + completed >= wanted;
+  return begun + completed + surplus >= wanted;
 }

@@ -4,7 +4,7 @@ import type { ServiceState } from "./steps.js";
 
 export function deployedService({ name, progress, waitsFor }: ServiceState): DeployedService {
   if (!progress) return { name, progress, waitsFor };
-  const { slots, failure: _, warning: __, ...counts } = progress;
+  const { slots, failure: _, warning: __, surplus: ___, ...counts } = progress;
   return { name, waitsFor, progress: { ...counts, reason: slots.find(({ reason }) => reason !== "")?.reason ?? "" } };
 }
 

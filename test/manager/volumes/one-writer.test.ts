@@ -7,6 +7,7 @@ import {
   UpdateConfig_UpdateOrder as Order,
   TaskState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { assess } from "../../../src/client/convergence/assess.js";
 import { unpinnedRefusal } from "../../../src/manager/successors/unpinned-directories.js";
 import { on, specOf, VolumeWorld, type Wish } from "./volume-world.js";
 
@@ -187,3 +188,31 @@ test("the successor of a server on a bind mount has to be tied to that node", as
   t.is(refusal({ task: on("b") }), undefined);
   t.is(refusal({ labels: { "tswarm.volume.pin": DATA.target } }), undefined);
 });
+
+for (const [kind, wish] of Object.entries(SINGLE)) {
+  test(`${kind}: a surplus replica holds no update, also if it has had the volume before`, async (t) => {
+    const world = await VolumeWorld.of(t);
+    const doubled = { ...wish, replicas: 2 };
+    const view = () =>
+      world.store.view((read) => {
+        const service = read.get("service", world.idOf("db"))!;
+        const tasks = read.find("task", "service", service.id);
+        const upToDate = new Set(tasks.filter((one) => one.specVersion?.index === service.specVersion?.index));
+        const ids = new Set([...upToDate].map(({ id }) => id));
+        return { service, tasks, upToDate: ids, readyNodes: new Set(["a", "b", "c"]), rollbackWanted: false };
+      });
+    await world.deploy("db", wish);
+    await world.deploy("db", doubled);
+    for (const version of [1, 2]) {
+      const image = `${wish.image}.${version}`;
+      await world.deploy("db", { ...doubled, image });
+      await world.pass(11_000);
+      t.like(world.running("db"), [{ spec: { runtime: { value: { image } } } }, undefined]);
+      t.like(assess(view()), { converged: true, running: 1, surplus: 1, wanted: 2 });
+      const [running] = world.running("db");
+      const earlier = { ...running!, id: `earlier${version}`, slot: 3 - running!.slot, meta: undefined };
+      const ended = { desiredState: TaskState.SHUTDOWN, status: { ...running!.status!, state: TaskState.SHUTDOWN } };
+      await world.store.update((tx) => tx.create("task", { ...earlier, ...ended }));
+    }
+  });
+}
