@@ -57,6 +57,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/native-ports",
     "cluster/network-faults",
     "cluster/network-recipes",
+    "cluster/left-volumes",
     "cluster/network-software",
     "cluster/older-upgrade-under-load",
     "cluster/one-off-old-node",

@@ -7,12 +7,14 @@ import { failedPrecondition, StatusError } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { type Volume, VolumeError, type VolumeProblem } from "./contract.js";
 import { copyIds } from "./copy-ids.js";
+import { lookForFiles } from "./has-files.js";
 import { findDirectories } from "./local-directories.js";
 import type { NodeVolumes } from "./node-volumes.js";
 import { measureVolumes, type VolumeUsage } from "./volume-usage.js";
 
 /** How long a list may wait for the sizes of its volumes. */
 const USAGE_LIMIT_MS = 5000;
+const FILES_LIMIT_MS = 1000;
 
 const CODES: Readonly<Record<VolumeProblem, status>> = {
   missing: status.NOT_FOUND,
@@ -33,7 +35,7 @@ export function volumeAccess(volumes: NodeVolumes, noHostAccess = false, listene
       if (access !== undefined) throw failedPrecondition(hostAccessRefusal(access));
       return { volume: toNodeVolume(await withStatusErrors(volumes.create({ name, driver, options, labels }))) };
     }),
-    unaryHandler(list, async ({ name, withUsage, withCopyIds, directories: question }) => {
+    unaryHandler(list, async ({ name, withUsage, withCopyIds, withFiles, directories: question }) => {
       const { names = [], keeps } = question ?? {};
       const [listed, searched] = await Promise.all([
         withStatusErrors(volumes.list(name || undefined)),
@@ -43,7 +45,12 @@ export function volumeAccess(volumes: NodeVolumes, noHostAccess = false, listene
       const found = [...listed.volumes.filter((one) => !names.includes(one.name)), ...searched.volumes];
       const usage = withUsage ? await measureVolumes(found, USAGE_LIMIT_MS) : undefined;
       const ids = withCopyIds ? await copyIds(found) : undefined;
-      const answer = found.map((one) => ({ ...toNodeVolume(one, usage?.get(one.name)), copyId: ids?.get(one.name) }));
+      const filled = withFiles ? await lookForFiles(found, FILES_LIMIT_MS) : undefined;
+      const answer = found.map((one) => ({
+        ...toNodeVolume(one, usage?.get(one.name)),
+        copyId: ids?.get(one.name),
+        hasFiles: filled?.get(one.name),
+      }));
       return { volumes: answer, problem, ...(question && { directories: { vacant, refusals } }) };
     }),
     unaryHandler(remove, async ({ name }) => {

@@ -27,8 +27,7 @@ export async function measureVolumes(
   volumes: readonly Volume[],
   limitMs: number,
 ): Promise<ReadonlyMap<string, VolumeUsage>> {
-  const mountInfo = readFileSync("/proc/self/mountinfo", "utf8");
-  const names = new Map(volumes.filter((one) => hasDataHere(one, mountInfo)).map((one) => [one.mountpoint, one.name]));
+  const names = new Map(withDataHere(volumes).map((one) => [one.mountpoint, one.name]));
   const usage = new Map<string, VolumeUsage>();
   if (names.size === 0) return usage;
   const output = await runForEach([...names.keys()], limitMs, ["sh", "-c", BYTES_AND_TIME, "sh"]);
@@ -38,6 +37,12 @@ export async function measureVolumes(
     if (name !== undefined) usage.set(name, { sizeBytes: Number(size), changedMs: Number(seconds) * 1000 });
   }
   return usage;
+}
+
+/** Returns the volumes whose files are at their mount points. */
+export function withDataHere(volumes: readonly Volume[]): readonly Volume[] {
+  const mountInfo = readFileSync("/proc/self/mountinfo", "utf8");
+  return volumes.filter((one) => hasDataHere(one, mountInfo));
 }
 
 /** A volume with options shows its data only while the engine has it mounted. */

@@ -1,6 +1,7 @@
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { findService, serviceName } from "../../client/objects.js";
 import { removalWarnings } from "../../client/route-warnings.js";
+import { removalNotes } from "../../client/volumes/left-by-removal.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { removeAction } from "../remove.js";
 import { printWarnings } from "../render/warnings.js";
@@ -9,8 +10,10 @@ import { printWarnings } from "../render/warnings.js";
 export const removeServices = removeAction(async (connection, argument, _, terminal) => {
   const service = await findService(connection, argument);
   const warnings = await removalWarnings(connection, [service]);
+  const notes = await removalNotes(connection, [service]);
   await connection.call(ControlService.removeService, { serviceId: service.id });
   printWarnings(terminal, warnings);
+  for (const note of notes) terminal.writeError(`${note}\n`);
   return { id: service.id, name: serviceName(service) };
 });
 

@@ -7,6 +7,7 @@ import { remove } from "../../stacks/deploy/clean-up.js";
 import { OVERRIDES_FLAG, readCorrections } from "../../stacks/deploy/corrections.js";
 import { createObjects } from "../../stacks/deploy/deploy.js";
 import { type DeploymentSettings, deploymentOfFiles } from "../../stacks/deploy/deployment-plan.js";
+import { leftByUndo } from "../../stacks/deploy/left-data.js";
 import { type NewRight, newRights, rightsTexts } from "../../stacks/deploy/new-rights.js";
 import type { Plan } from "../../stacks/deploy/plan.js";
 import { Refusal } from "../../stacks/deploy/refusal.js";
@@ -122,7 +123,11 @@ export async function deployLoaded(
       () => carryOut(invocation, connection, deployment, display),
       display,
       deployment,
-    );
+    ).catch(async (error: unknown) => {
+      if (settings.rollsBack && error instanceof ClientError)
+        for (const line of await leftByUndo(connection, plan)) display.warn(line);
+      throw error;
+    });
     if (outcome !== ExitCode.success) return outcome;
     const lost = await lostMigrationWarnings(connection, plan.stack);
     display.conclude(summary(plan.stack, display, deployment.detach, isImagesOnly, lost.length > 0));

@@ -14,6 +14,7 @@ import { withHandovers } from "../../stacks/deploy/handover-plan.js";
 import { checkNewKeys } from "../../stacks/deploy/ignored-keys.js";
 import { registryImages, withCopies } from "../../stacks/deploy/image-copies.js";
 import { type Resolve, resolveImages, withRebuilds } from "../../stacks/deploy/images.js";
+import { leftData } from "../../stacks/deploy/left-data.js";
 import { type LiveObjects, readLiveObjects } from "../../stacks/deploy/live-stack.js";
 import { withNewImages } from "../../stacks/deploy/new-images.js";
 import { chooseOwnImages, imageNames, type OwnImages } from "../../stacks/deploy/own-images.js";
@@ -208,9 +209,11 @@ export async function planStack(
     isPruned: flags.isSet("--prune"),
   });
   const ofExternal = await missingExternalVolumes(connection, stack, plan);
-  const warnings = [...checked.map(({ text }) => text), ...ofExternal, ...ofClashes];
+  const left = await leftData(connection, plan, live, flags.isSet("--prune"));
+  const warnings = [...checked.map(({ text }) => text), ...ofExternal, ...ofClashes, ...left.warnings];
   checkPlan?.(plan, live);
   printWarnings(terminal, warnings);
+  for (const note of left.notes) terminal.writeError(`${note}\n`);
   return { plan, live, warnings: [...ofKeys, ...warnings] };
 }
 

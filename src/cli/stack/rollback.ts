@@ -1,4 +1,5 @@
 import { ServiceRollback_Action as Step } from "../../api/generated/tswarm/v1/releases.js";
+import { removalNotes } from "../../client/volumes/left-by-removal.js";
 import { changesServices } from "../../model/stacks/deployments.js";
 import { Refusal } from "../../stacks/deploy/refusal.js";
 import {
@@ -55,6 +56,8 @@ const rollBack: Action = async (invocation) => {
     const shown = cautions(plan.steps);
     const further = warnings.filter((text) => !shown.includes(text));
     printWarnings(invocation.terminal, [...further, ...(await memberWarnings(connection, plan))]);
+    const written = plan.steps.map(({ spec }) => spec);
+    printWarnings(invocation.terminal, await removalNotes(connection, deployment.removals, written));
     if (flags.isSet("--dry-run")) return ExitCode.success;
     if (hasChanges) await confirm(invocation);
     const outcome = await carryOut(invocation, connection, deployment, display);

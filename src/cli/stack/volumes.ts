@@ -8,10 +8,16 @@ import { findVolumes } from "../../client/volumes/find-volumes.js";
 import { listPins } from "../../client/volumes/pins.js";
 import { lostMigrationsText } from "../../model/backups/lost-migrations.js";
 import { isDockerLeaderRefusal } from "../../model/docker/docker-leader.js";
+import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import { namesVolumes, slotUser, volumeUses } from "../../model/volumes/volume-use.js";
 import type { LiveObjects } from "../../stacks/deploy/live-stack.js";
 import type { Plan } from "../../stacks/deploy/plan.js";
-import { type FormerStack, formerStacks, renameWarning } from "../../stacks/deploy/renamed-stack.js";
+import {
+  type FormerStack,
+  formerStacks,
+  renamedProjectWarning,
+  renameWarning,
+} from "../../stacks/deploy/renamed-stack.js";
 import { STACK_LABEL, type Stack } from "../../stacks/stack.js";
 
 /** Returns a warning for each external volume that a new or changed service mounts and that no node has. */
@@ -48,6 +54,7 @@ export async function renamedStackWarnings(connection: Connection, plan: Plan, l
   const pins = await unlessFailed(listPins(connection));
   for (const former of pins ? formerStacks(plan.stack, specs, live.services, pins) : []) {
     if (former.isDeployed || (await hasItsVolumes(connection, former))) {
+      if (hasComposeMeaning(specs[0]!.annotations?.labels)) return [renamedProjectWarning(plan.stack, former)];
       return [renameWarning(plan.stack, former, await targetFlags(connection, former))];
     }
   }

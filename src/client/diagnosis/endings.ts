@@ -43,6 +43,7 @@ const WITHOUT: Partial<Record<ProblemKind, string>> = {
   "memory-kills": "its tasks no longer fail",
   "task-limit": "its tasks stay within their limits",
   certificate: "its certificate has no fault any more",
+  "volume-left-behind": "it is no longer taken for data that was left behind",
   "backup-fault": "its backups have no fault any more",
   "backup-stuck": "no backup keeps its services stopped",
   "client-certificate": "no client certificate that is in use is about to expire",

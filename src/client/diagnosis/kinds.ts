@@ -12,6 +12,7 @@ import { imageProblems } from "./image-problems.js";
 import { allIngressProblems } from "./ingress-problems.js";
 import type { KindRules } from "./kind-rules.js";
 import { objectLabelProblems, serviceLabelProblems } from "./label-problems.js";
+import { leftVolumeProblems } from "./left-volume-problems.js";
 import { moveProblems } from "./move-problems.js";
 import { notificationProblems } from "./notification-problems.js";
 import type { Problem } from "./problem.js";
@@ -106,6 +107,7 @@ export const KINDS = table({
   "notification-failed": { inCluster: notificationProblems },
   "client-certificate": { inCluster: clientProblems },
   "volume-started-empty": { inCluster: emptyVolumeProblems },
+  "volume-left-behind": { inCluster: leftVolumeProblems },
   "move-stuck": { inCluster: moveProblems },
   "move-failed": { isEvent: true },
   "backup-fault": { inCluster: backupProblems, area: "backups" },

@@ -5,6 +5,7 @@ import type { Target, Unanswered } from "../diagnosis/explanation.js";
 import { BACKUPS } from "./backups.js";
 import { DEPLOYMENTS } from "./deployments.js";
 import { EXPIRING_CLIENTS } from "./expiring-clients.js";
+import { FILLED_COPIES } from "./filled-copies.js";
 import { IMAGES } from "./images.js";
 import { INGRESS } from "./ingress.js";
 import { NOTIFICATIONS } from "./notifications.js";
@@ -21,6 +22,7 @@ export type SourceName = keyof Answers;
 const SOURCES: { readonly [Name in SourceName]-?: Source<NonNullable<Answers[Name]>> } = {
   ingress: INGRESS,
   pins: PINS,
+  filledCopies: FILLED_COPIES,
   backups: BACKUPS,
   schedules: SCHEDULES,
   deployments: DEPLOYMENTS,

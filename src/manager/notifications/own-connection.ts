@@ -4,8 +4,11 @@ import { status } from "@grpc/grpc-js";
 import { ControlService as Control } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { type HistoryEventsRequest, HistoryService } from "../../api/generated/tswarm/v1/history.js";
 import { NodeReportsService } from "../../api/generated/tswarm/v1/node_reports.js";
+import { VolumeAccessService, type VolumeListRequest } from "../../api/generated/tswarm/v1/volumes.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { type Connection, RpcError } from "../../client/connection.js";
 import { type CallFailure, callHandler } from "../../rpc/own-handlers.js";
+import { StatusError } from "../../rpc/status-error.js";
 import type { Kind } from "../../store/tables.js";
 import type { LeaderContext } from "../feature.js";
 import { keptEvents } from "../history/kept-events.js";
@@ -18,13 +21,19 @@ const LISTS = new Map<string, Kind>([
   [Control.listNetworks.path, "network"],
 ]);
 
-/** It serves whole lists of objects, the nodes' reports, the kept events, and the unary calls of features. */
-export function ownConnection({ store, caller, handlerOf }: LeaderContext): Connection {
+/** Each list of volumes is work for a node's engine, so not every check asks for it again. */
+const VOLUMES_KEPT_MS = 60_000;
+const volumeLists = new WeakMap<LeaderContext, { readonly atMs: number; byNode: Map<string, Promise<unknown>> }>();
+
+/** It serves whole lists of objects, the nodes' reports and volumes, the kept events, and the unary calls of features. */
+export function ownConnection(context: LeaderContext): Connection {
+  const { store, caller, handlerOf } = context;
   const refuse = (): never => {
     throw new RpcError("the leader cannot make this call to itself", status.UNIMPLEMENTED);
   };
   const call = async ({ path }: { readonly path: string }, request: never, timeoutMs: number): Promise<unknown> => {
     if (path === NodeReportsService.get.path) return caller.ask(NodeReportsService.get, request, timeoutMs);
+    if (path === VolumeAccessService.list.path) return listVolumes(context, request, timeoutMs);
     const kind = LISTS.get(path);
     if (kind) return { [`${kind}s`]: store.view((read) => read.all(kind)) };
     const handler = handlerOf(path) ?? refuse();
@@ -44,4 +53,16 @@ export function ownConnection({ store, caller, handlerOf }: LeaderContext): Conn
     close() {},
   };
   return { address: "this manager", staleMs: 0, stateVersion: undefined, ...calls };
+}
+
+function listVolumes(context: LeaderContext, request: VolumeListRequest, timeoutMs: number): Promise<unknown> {
+  const atMs = context.store.clock.now();
+  const last = volumeLists.get(context);
+  const lists = last && Math.abs(atMs - last.atMs) < VOLUMES_KEPT_MS ? last : { atMs, byNode: new Map() };
+  volumeLists.set(context, lists);
+  return getOrAdd(lists.byNode, request.nodeId, () =>
+    context.caller.ask(VolumeAccessService.list, request, timeoutMs).catch((error: unknown) => {
+      throw error instanceof StatusError ? new RpcError(error.message, error.code) : error;
+    }),
+  );
 }

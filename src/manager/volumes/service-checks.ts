@@ -18,6 +18,7 @@ import { checkUnderDocker } from "../feature-use.js";
 import { withoutTasksOf } from "../without-tasks.js";
 import { changedDefinitions, definitionProblem } from "./definition-check.js";
 import { directoriesOf, directoryProblem, directoryWarnings } from "./directory-checks.js";
+import { earlierVolumes } from "./left-warnings.js";
 import { serviceWarnings } from "./service-warnings.js";
 import type { Surveyor } from "./survey.js";
 import { slotsOf } from "./users.js";
@@ -63,7 +64,8 @@ export async function checkService(
   await checkDefinitions(write, surveyor);
   const service = proposed(stored, spec);
   const names = store.view((read) => slotsOf(service, read)).flatMap(({ uses }) => uses.map(({ name }) => name));
-  const survey = await surveyor.survey([...new Set(names)], !stored);
+  const earlier = store.view((read) => earlierVolumes({ service, stored }, read));
+  const survey = await surveyor.survey([...new Set([...names, ...earlier])], !stored, "look", true);
   return store.view((read) => [
     ...serviceWarnings(
       { service, stored, survey, nowMs: store.clock.now(), features: context.features },

@@ -1,6 +1,5 @@
 /** Says beforehand what a specification means for volumes. It tries the specification out on an overlay of the store, which it leaves as it is. */
 
-import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type as MountType, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
@@ -8,7 +7,6 @@ import { isDockerNode } from "../../model/labels/node-labels.js";
 import { hostnamesText } from "../../model/network/load-balancing.js";
 import { foreseenRefusal } from "../../model/status/refusal.js";
 import { missingWarning } from "../../model/volumes/lost-data.js";
-import { directoryOf, PIN_LABEL } from "../../model/volumes/volume-directories.js";
 import {
   PER_NODE,
   slotUser,
@@ -27,6 +25,7 @@ import type { RecordWriter } from "../resource-records.js";
 import type { NodeNeeds } from "../scheduler/plugins.js";
 import { isOnNode, isWanted } from "../task-life.js";
 import { missingLabels } from "./definition-check.js";
+import { leftWarnings } from "./left-warnings.js";
 import { plannedTasks } from "./move-start.js";
 import { planPin } from "./pin-plan.js";
 import { newPin, PINS } from "./records.js";
@@ -63,7 +62,7 @@ export function serviceWarnings(proposal: Proposal, read: StoreReader): readonly
   for (const text of [
     ...(isActive ? waitReasons(slots, proposal, trial) : []),
     ...writerWarnings(service, stored, trial),
-    ...droppedVolumes(slots, proposal, read),
+    ...leftWarnings(proposal, read),
     ...anonymousTargets(service).flatMap((target) =>
       anonymousTargets(stored).includes(target)
         ? []
@@ -183,35 +182,6 @@ function waitReasons(
     const outcome = placement.place(task, demand);
     return outcome.kind === "waits" && outcome.reason !== "" ? [foreseenRefusal(outcome.reason)] : [];
   });
-}
-
-function droppedVolumes(
-  slots: readonly SlotUses[],
-  { service, stored }: Proposal,
-  read: StoreReader,
-): readonly string[] {
-  const kept = new Set(slots.flatMap(({ uses }) => uses.map(({ name }) => name)));
-  return (stored ? slotsOf(stored, read) : []).flatMap(({ uses }) =>
-    uses.flatMap(({ name, target }) => {
-      const pin = PINS.get(read, name);
-      if (kept.has(name) || !pin?.hasData) return [];
-      const isRelabelled =
-        service.spec?.annotations?.labels[PIN_LABEL] !== stored?.spec?.annotations?.labels[PIN_LABEL];
-      if (isRelabelled && isDeepStrictEqual(mountAt(service, target), mountAt(stored, target))) {
-        const path = directoryOf(name);
-        return path
-          ? [`without the label ${PIN_LABEL}, ${path} is not pinned: on another node, tasks find other data`]
-          : [];
-      }
-      return [
-        `volume ${name} is no longer mounted: its data stays on node ${nodeNameOf(read, pin.nodeId, pin.nodeName)}`,
-      ];
-    }),
-  );
-}
-
-function mountAt(service: Service | undefined, target: string) {
-  return readWorkload(service?.spec?.task).settings.mounts.find((mount) => mount.target === target);
 }
 
 function anonymousTargets(service: Service | undefined): readonly string[] {

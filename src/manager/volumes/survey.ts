@@ -54,8 +54,14 @@ export class Surveyor {
   /**
    * Asks each node once, however many volumes there are.
    * @param measures whether to ask again for the sizes of volumes that have several copies, or backups and no holder
+   * @param withFiles whether the nodes say which copies hold files
    */
-  async survey(names: readonly string[], measures = false, search: DirectorySearch = "look"): Promise<Survey> {
+  async survey(
+    names: readonly string[],
+    measures = false,
+    search: DirectorySearch = "look",
+    withFiles?: true,
+  ): Promise<Survey> {
     const found = new Map(names.map((name) => [name, new Map<string, NodeVolume>()]));
     const silent = new Set<string>();
     const directories = names.filter((name) => search !== "listed" && directoryOf(name) !== undefined);
@@ -66,7 +72,7 @@ export class Surveyor {
     const unsure = new Set<string>();
     const ask = (withUsage: boolean) => async (node: Node) => {
       const name = names.length === 1 ? names[0]! : "";
-      const request = { nodeId: node.id, name, withUsage, directories: question };
+      const request = { nodeId: node.id, name, withUsage, withFiles, directories: question };
       const { volumes, isWhole, directories: answer } = await this.#list(node, request);
       for (const one of answer?.vacant ?? []) searched.get(one)?.vacant.add(node.id);
       for (const [one, why] of Object.entries(answer?.refusals ?? {})) searched.get(one)?.refusals.set(node.id, why);

@@ -60,6 +60,11 @@ export function isKeptByRestore(name: string): boolean {
   return name.replace(/\d{14}$/, "").endsWith(BEFORE_RESTORE);
 }
 
+/** Tells whether a move or a restore has made this volume, as an old copy or for the data that is on its way. */
+export function isPutAside(name: string): boolean {
+  return isKeptByRestore(name) || /\.(?:moved-\d{14}|incoming-[0-9a-f]+)$/.test(name);
+}
+
 /** Returns the move that is copying a volume into this one. */
 export function receivingMove(name: string, nodeId: string, moves: readonly VolumeMove[]): VolumeMove | undefined {
   return moves.find(

@@ -3,6 +3,7 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { getOrAdd, groupBy } from "../../async/get-or-add.js";
 import { tsctl } from "../../client/diagnosis/wording.js";
+import { nameList } from "../../client/name-list.js";
 import type { Pins } from "../../client/volumes/pins.js";
 import { applicationOf } from "../../model/stacks/stack-application.js";
 import { slotUser, tasksAtOnce, type VolumeUse, volumeBinding, volumeUses } from "../../model/volumes/volume-use.js";
@@ -78,6 +79,12 @@ export function renameWarning(stack: string, former: FormerStack, targetFlags: r
   }
   const keys = named.map(({ from, isPerSlot }) => `"name: ${isPerSlot ? perSlotName(from) : from}"`);
   return `${start}deploy with the former names under "volumes:" in the file: ${[...new Set(keys)].join(", ")}${more}`;
+}
+
+/** A project of `up` is named after its folder, and some of its volumes stand for paths, which have no key `name`. */
+export function renamedProjectWarning(stack: string, { name, volumes }: FormerStack): string {
+  const left = nameList(volumes.map(({ from }) => from));
+  return `stack ${stack} starts with empty volumes; if it is project ${name} renamed, its data stays in ${left}: to use that, run "${tsctl("down -p", stack)}", and keep the former name with "name: ${name}" at the top of the file`;
 }
 
 function perSlotName(name: string): string {

@@ -13,9 +13,11 @@ import { NotificationTarget } from "../../../src/api/generated/tswarm/v1/notific
 import { PullObstacles } from "../../../src/api/generated/tswarm/v1/pull_checks.js";
 import { JobRun_State as RunState, ScheduleStatus } from "../../../src/api/generated/tswarm/v1/schedules.js";
 import { Silence } from "../../../src/api/generated/tswarm/v1/silences.js";
+import { VolumePin } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
 import { type ClusterObjects, type ClusterSnapshot, snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
 import { ALL_SOURCES } from "../../../src/client/sources/sources.js";
+import { NO_COPIES } from "../../../src/client/volumes/filled-copies.js";
 import { NO_PINS } from "../../../src/client/volumes/pins.js";
 import { viewerSnapshot } from "../../../src/dashboard/server/hidden-values.js";
 import { overview, run, status } from "../../client/diagnosis/sample-backups.js";
@@ -81,7 +83,8 @@ const CLUSTERS: fc.Arbitrary<ClusterObjects> = fc
         ...site.ingress,
         settings: { ...site.ingress.settings!, acmeDirectory: `https://ca.test/${PRIVATE}` },
       },
-      pins: NO_PINS,
+      pins: { ...NO_PINS, pins: [VolumePin.fromPartial({ name: "rows", serviceIds: [APP.id] })] },
+      filledCopies: { ...NO_COPIES, copies: [{ name: "rows", nodeId: idOf("h1"), node: "h1", stack: undefined }] },
       backups: overview(backup),
       schedules: [ScheduleStatus.fromPartial({ serviceId: APP.id, last })],
       images: [ClusterImage.fromPartial({ problem: imageProblem, services: ["app"] })],

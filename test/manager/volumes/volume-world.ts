@@ -322,12 +322,13 @@ export class VolumeWorld {
     const { nodeId } = request;
     if (this.silent.has(nodeId)) throw new StatusError(status.UNAVAILABLE, `node ${nodeId} does not answer`);
     if (path === VolumeTransferService.step.path) return this.#step(request as TransferStepRequest);
-    const { name: wanted, withUsage, directories } = request as VolumeListRequest;
+    const { name: wanted, withUsage, withFiles, directories } = request as VolumeListRequest;
     const disk = this.disks.get(nodeId)!;
     if (path === VolumeAccessService.remove.path) return disk.delete(wanted);
     const volumes = [...disk].flatMap(([name, { rows, ...copy }]) => {
       const usage = withUsage ? { sizeBytes: rows.length * 1024, changedAt: { seconds: rows.length } } : undefined;
-      return wanted === "" || name === wanted ? [NodeVolume.fromPartial({ ...copy, name, usage })] : [];
+      const hasFiles = withFiles && rows.length > 0;
+      return wanted === "" || name === wanted ? [NodeVolume.fromPartial({ ...copy, name, usage, hasFiles })] : [];
     });
     return { volumes, problem: "", directories: directories && { vacant: [], refusals: {} } };
   }

@@ -1,0 +1,23 @@
+import { unlessFailed } from "../failure.js";
+import { type FilledCopies, findFilledCopies, NO_COPIES } from "../volumes/filled-copies.js";
+import { askForPins } from "./pins.js";
+import { LEADER_TIMEOUT_MS, type Source, UNUSED_MS, whole } from "./source.js";
+
+declare module "../cluster-snapshot.js" {
+  interface Answers {
+    readonly filledCopies?: FilledCopies | undefined;
+  }
+}
+
+/** The copies of volumes that hold files. The nodes are asked only once a service has had a volume. */
+export const FILLED_COPIES: Source<FilledCopies> = {
+  async ask({ connection, nodes, timeoutMs = LEADER_TIMEOUT_MS }) {
+    const pins = await askForPins(connection, timeoutMs);
+    if (!pins?.pins.length) return pins && NO_COPIES;
+    return unlessFailed(findFilledCopies(connection, await nodes, timeoutMs));
+  },
+  forViewer: whole,
+  outdatedBy: () => [],
+  intervalMs: () => UNUSED_MS,
+  keepsLast: true,
+};
