@@ -252,6 +252,7 @@ if [ "$mode" = soak ]; then
   bash scripts/setup/fetch-package.sh rclone usr/bin/rclone 9>&-
   bash scripts/setup/fetch-debian-image.sh test/cluster/replication/redis 9>&-
   bash scripts/setup/fetch-debian-image.sh examples/galera 9>&-
+  bash scripts/setup/fetch-debian-image.sh test/up/rabbitmq 9>&-
   bash scripts/setup/fetch-miniflux.sh forky 9>&-
   bash scripts/setup/fetch-needrestart.sh 9>&-
   bash scripts/setup/fetch-coreutils.sh forky 9>&-

@@ -184,6 +184,7 @@ const MANAGER: readonly Folder[] = [
   { folder: "local-view", imports: `${CORE} ca`, reason: "it tells whether managers can sign their own certificates" },
   { folder: "rehearsal", imports: `${CORE} ca`, reason: "a rehearsal gets a root of its own" },
   { folder: "compose-meaning", imports: CORE, reason: "this feature needs no other" },
+  { folder: "hostnames", imports: CORE, reason: "this feature needs no other" },
   { folder: "tmpfs-owners", imports: CORE, reason: "this feature needs no other" },
   { folder: "ingress", imports: `${CORE} metrics`, reason: "this feature needs no other" },
   { folder: "history", imports: `${CORE} ingress`, reason: "a release needs the secrets of its routes" },
@@ -229,7 +230,7 @@ const MANAGER: readonly Folder[] = [
   {
     folder: "features.ts",
     imports:
-      "feature.ts compose-meaning default-encryption deployments downgrades failure-logs history holds host-gateway cluster-images images internal-dns ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 project-files protections publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars one-off standalone successors",
+      "feature.ts compose-meaning default-encryption deployments downgrades failure-logs history holds host-gateway hostnames cluster-images images internal-dns ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 project-files protections publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars one-off standalone successors",
     reason: "one list names the features",
   },
   {

@@ -13,6 +13,7 @@ import { combineFeatures, type Features } from "./feature.js";
 import { HISTORY } from "./history/feature.js";
 import { HOLDS } from "./holds/feature.js";
 import { HOST_GATEWAY } from "./host-gateway/feature.js";
+import { KEPT_HOSTNAMES } from "./hostnames/feature.js";
 import { IMAGES } from "./images/feature.js";
 import { ROUTE_CONDITIONS } from "./ingress/conditions-feature.js";
 import { DNS_CHALLENGES } from "./ingress/dns-feature.js";
@@ -91,6 +92,7 @@ export const FEATURES: Features = combineFeatures([
   SUCCESSORS,
   STACK_DEPLOYMENTS,
   COMPOSE_MEANING,
+  KEPT_HOSTNAMES,
   SOCKETS,
   HOST_GATEWAY,
   TMPFS_OWNERS,

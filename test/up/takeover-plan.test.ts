@@ -1,11 +1,19 @@
 import test from "ava";
-import { Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { Node, Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ProjectContainer } from "../../src/api/generated/tswarm/v1/compose_projects.js";
 import { VolumePin } from "../../src/api/generated/tswarm/v1/volume_pins.js";
+import { FEATURES_LABEL } from "../../src/model/labels/node-labels.js";
 import { containerOf } from "../../src/model/workload.js";
 import { loadStack } from "../../src/stacks/compose/load.js";
 import type { Stack } from "../../src/stacks/stack.js";
-import { type FoundProject, planTakeover, strandedData, type TakeoverFacts } from "../../src/stacks/takeover/plan.js";
+import {
+  type FoundProject,
+  lostHostnames,
+  planTakeover,
+  strandedData,
+  type TakeoverFacts,
+} from "../../src/stacks/takeover/plan.js";
 import { afterTakeover } from "../../src/stacks/takeover/services.js";
 
 type Container = Partial<ProjectContainer>;
@@ -148,5 +156,30 @@ for (const [title, file, imageNames, constraints] of [
     const { stack, record } = planOf(stackOf(file), [on("a", { imageNames })])!;
     const next = afterTakeover(stackOf(file), record, [Service.fromPartial({ spec: stack.services[0]!.spec })]);
     t.deepEqual(next.services[0]!.spec.task?.placement?.constraints ?? [], constraints);
+  });
+}
+
+test("a takeover records host names, also of a node that tells none", (t) => {
+  const stack = stackOf(PLAIN, "side: { image: a, network_mode: 'service:db' }, web: { image: a }");
+  const containers = [{ id: "0123456789abcdef" }, { service: "side" }, { service: "web", hostname: "own" }];
+  t.deepEqual(planOf(stack, [on("a", ...containers)])!.record.hostnames, [
+    { service: "shop_db", hostname: "0123456789ab" },
+    { service: "shop_side", hostname: "0123456789ab" },
+    { service: "shop_web", hostname: "own" },
+  ]);
+});
+
+for (const [title, db, features, count] of [
+  ["an older manager", "volumes: [data:/data]", "compose-meaning", 1],
+  ["a present manager", "volumes: [data:/data]", "kept-hostnames", 0],
+  ["an older manager and a name in the file", "volumes: [data:/data], hostname: db", "", 0],
+  ["an older manager and nothing to write", "volumes: [data:/data:ro, /run/a.sock:/a.sock]", "", 0],
+] as const) {
+  test(`the host names that a takeover would lose, with ${title}`, (t) => {
+    const plan = planOf(stackOf(`${PLAIN}, ${db}`), [on("a", { hostname: "old" })])!;
+    const description = { hostname: "m", engine: { labels: { [FEATURES_LABEL]: features } } };
+    const lost = lostHostnames(plan, plan.stack, [Node.fromPartial({ role: NodeRole.MANAGER, description })]);
+    t.is(lost.length, count);
+    for (const text of lost) t.regex(text, /manager m is too old.*"hostname: old"/);
   });
 }

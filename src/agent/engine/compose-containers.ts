@@ -19,7 +19,12 @@ export interface MemberDetails {
   /** The id of the image. */
   readonly Image: string;
   readonly State: { readonly Health?: { readonly Status: string } };
-  readonly Config: { readonly Image: string; readonly Env: readonly string[] | null; readonly StopTimeout?: number };
+  readonly Config: {
+    readonly Hostname: string;
+    readonly Image: string;
+    readonly Env: readonly string[] | null;
+    readonly StopTimeout?: number;
+  };
   readonly HostConfig: { readonly RestartPolicy: { readonly Name: string; readonly MaximumRetryCount: number } };
   readonly Mounts:
     | readonly {

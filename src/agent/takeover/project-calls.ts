@@ -72,5 +72,6 @@ async function describe(client: EngineClient, member: Member): Promise<ProjectCo
       .filter(({ Type }) => Type === "volume" || Type === "bind")
       .map(({ Name, Source, Destination, RW }) => ({ source: Name || Source, target: Destination, isWritable: RW })),
     env: Config.Env ?? [],
+    hostname: Config.Hostname,
   };
 }

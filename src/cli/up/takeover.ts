@@ -1,7 +1,7 @@
 /** Looks for the project's containers of `docker compose`, and offers to take them over. It changes nothing. */
 import type { Connection } from "../../client/connection.js";
 import { chooseByName, findByNames } from "../../client/image/short-names.js";
-import { listServices } from "../../client/objects.js";
+import { listNodes, listServices } from "../../client/objects.js";
 import { listPins } from "../../client/volumes/pins.js";
 import { shortReference } from "../../model/images/image-reference.js";
 import { ANONYMOUS_NAME } from "../../model/volumes/unpinned-data.js";
@@ -9,7 +9,7 @@ import { cleanPath } from "../../model/volumes/volume-directories.js";
 import { containerOf } from "../../model/workload.js";
 import type { FolderOnNode } from "../../stacks/project/plan.js";
 import { STACK_LABEL, type Stack } from "../../stacks/stack.js";
-import { planTakeover, strandedData, type TakeoverPlan } from "../../stacks/takeover/plan.js";
+import { lostHostnames, planTakeover, strandedData, type TakeoverPlan } from "../../stacks/takeover/plan.js";
 import { readRecord, type StoredRecord } from "../../stacks/takeover/record.js";
 import { afterTakeover } from "../../stacks/takeover/services.js";
 import { findContainers } from "../../stacks/takeover/steps.js";
@@ -78,6 +78,7 @@ export async function withTakeoverObstacles(
 ): Promise<Stack> {
   if (!plan) return stack;
   const obstacles = [...(stack.obstacles ?? []), ...strandedData(plan, stack, (await listPins(connection)).pins)];
+  obstacles.push(...lostHostnames(plan, stack, await listNodes(connection)));
   if (args.length > 0) obstacles.push("a takeover replaces all containers: name no service");
   if (flags.detach) obstacles.push("a takeover must see whether the stack comes up: leave out --no-wait");
   if (flags.resolveImage === "always")

@@ -13,6 +13,7 @@ import type { NetworkAttachment, Task } from "../../api/generated/docker/swarmki
 import { type Annotations, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { withoutRestrictedHostPorts } from "../../model/ports/publish-rows.js";
+import { withKeptHostname } from "../../model/stacks/kept-hostname.js";
 import type { StoreReader } from "../../store/tables.js";
 import { stateOf } from "../task-life.js";
 import type { TaskDependency } from "../task-references.js";
@@ -184,7 +185,7 @@ export class AssignmentFeed {
 }
 
 function taskUpdate(task: Task): FeedChange {
-  return { action: Action.UPDATE, item: { kind: "task", object: withoutRestrictedHostPorts(task) } };
+  return { action: Action.UPDATE, item: { kind: "task", object: withoutRestrictedHostPorts(withKeptHostname(task)) } };
 }
 
 /**

@@ -15,6 +15,7 @@ import { PRE_START_OF_LABEL } from "../../model/hooks/pre-start.js";
 import { drainAllowanceMs } from "../../model/network/service-traffic.js";
 import { DEFAULT_RESTART } from "../../model/policy-defaults.js";
 import { ownerTaskId } from "../../model/sidecars.js";
+import { shareHostname } from "../../model/stacks/kept-hostname.js";
 import { writeHold } from "../../model/status/refusal.js";
 import { endedFromOutside } from "../../model/status/task-facts.js";
 import { stopGraceMs } from "../../model/task-limits.js";
@@ -157,7 +158,7 @@ export function startWhenDue(slot: Slot, task: Task, context: ClusterContext): O
 
 /** Whether a task waits for another one of its slot without a time limit. */
 function mustEndFirst(slot: Slot, other: Task, task: Task, context: ClusterContext): boolean {
-  if (isExclusive(slot, context)) return true;
+  if (isExclusive(slot, context) || shareHostname(task, other)) return true;
   if (!context.volumes?.hasServer) return false;
   return other.nodeId === task.nodeId || nodeCondition(other, context) === "suitable" || isAwaited(other, context);
 }

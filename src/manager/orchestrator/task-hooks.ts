@@ -47,6 +47,8 @@ export interface TaskHooks extends NodeNeeds {
   slotVolumes(service: Service, view: Store["view"]): SlotVolumes | undefined;
   /** Gives the slot of a task that a client removes another one, whatever the restart policy says. */
   replaceTask(tx: Transaction, taskId: string, reason: string, random: RandomBytes, nowMs: number): void;
+  /** Runs in the transaction that gives a task its node. @returns the labels that tell the task's host name */
+  claimHostname?(tx: RecordWriter, task: Task, hooks: TaskHooks): Readonly<Record<string, string>> | undefined;
   readonly binding?: VolumeBinding;
   readonly companions?: Companions;
   /** The nodes whose ports 80 and 443 are taken, and the kind of the records that decide it. */

@@ -310,9 +310,10 @@ export class Scheduler implements Reconciler {
     if (task.nodeId !== "" && task.nodeId !== entry.id) return;
     const annotations = this.#claim(tx, task, entry.id);
     if (annotations === "refused") return;
+    const named = this.features.claimHostname?.(tx, task, this.features);
     tx.update("task", {
       ...task,
-      annotations,
+      annotations: annotations && named ? { ...annotations, labels: { ...annotations.labels, ...named } } : annotations,
       nodeId: entry.id,
       assignedGenericResources: generic,
       status: statusAt(task.status, { state: TaskState.ASSIGNED, message: messageFor(task) }, this.#clock.now()),

@@ -101,6 +101,7 @@ export const FEATURES = [
   "one-off-tasks",
   "toolboxes",
   "compose-meaning",
+  "kept-hostnames",
   "route-conditions",
   "proxy-protocol",
   "route-fallbacks",

@@ -21,6 +21,8 @@ export const EXCLUSIVE_LABEL = "tswarm.exclusive";
 export const OWN_COPY_LABEL = "tswarm.own-copy";
 /** The label of a task that takes over the anonymous volumes of an earlier task on its node; its value is that task's id. */
 export const VOLUMES_FROM_LABEL = "tswarm.volumes-from";
+/** The host name that a task has from its slot. It is empty for one that stands in while another may have that name. */
+export const HOSTNAME_LABEL = "tswarm.hostname";
 /** The label of a task that may be stopped beyond its budget. Its value names the one operation that may. */
 export const OVERRIDE_LABEL = "tswarm.ignores-budget";
 /** The label of a task that is to run its `pre_stop` now. Its value is the id of the task that waits to replace it. */

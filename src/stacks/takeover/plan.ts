@@ -1,4 +1,6 @@
 /** Plans how a stack takes the place of a project's containers. The module is pure. */
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type {
   FindProjectResponse,
   ProjectContainer,
@@ -7,11 +9,16 @@ import type {
 } from "../../api/generated/tswarm/v1/compose_projects.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import type { NodeLocation } from "../../client/ask-each-node.js";
+import { hasFeature } from "../../model/labels/node-labels.js";
+import { nodeName } from "../../model/nodes/node-name.js";
+import { ownerName } from "../../model/sidecars.js";
+import { keepsHostname } from "../../model/stacks/kept-hostname.js";
 import { mountAt, projectMounts } from "../../model/stacks/project-files.js";
 import { ANONYMOUS_NAME } from "../../model/volumes/unpinned-data.js";
 import { cleanPath } from "../../model/volumes/volume-directories.js";
 import { slotUser, tasksAtOnce, volumeBinding, volumeUses } from "../../model/volumes/volume-use.js";
 import { containerOf } from "../../model/workload.js";
+import { nameOf } from "../deploy/live-stack.js";
 import { inStartOrder } from "../deploy/plan.js";
 import type { Stack, StackService } from "../stack.js";
 import { onNode, withAnonymousVolumes, withImageOf } from "./services.js";
@@ -50,12 +57,21 @@ export function planTakeover(stack: Stack, facts: TakeoverFacts): TakeoverPlan |
     .filter((one) => !one.isOneOff)
     .sort((a, b) => Number(b.isRunning) - Number(a.isRunning) || a.name.localeCompare(b.name));
   const of = ({ name }: StackService) => containers.filter(({ service }) => service === name);
+  const hostnames = stack.services.flatMap((service) => {
+    const owner = stack.services.find((one) => nameOf(one) === ownerName(service.spec.task));
+    // COMPAT(0.5.0): its nodes tell no host name. That begins the id of the container whose network is used.
+    return of(service).map(({ id, hostname }) => ({
+      service: nameOf(service),
+      hostname: hostname || ((owner && of(owner)[0]?.id) ?? id).slice(0, 12),
+    }));
+  });
   const record: TakeoverRecord = {
     nodeId,
     isDone: false,
     // The containers of a takeover that has begun no longer show how they were.
     containers: taken(containers, stack).map((one) => begun?.containers.find(({ id }) => id === one.id) ?? one),
     anonymousVolumes: containers.flatMap((one) => anonymous(one).map((mount) => ({ service: one.service, mount }))),
+    hostnames,
   };
   const obstacles = [
     ...others.map(
@@ -157,6 +173,19 @@ export function pinnedVolumes({ services }: Stack): readonly string[] {
     volumeUses(slotUser("", spec, 1)).filter((use) => volumeBinding(use, spec) !== "free"),
   );
   return [...new Set(uses.map(({ name }) => name))];
+}
+
+/** Names the containers' host names that an older leader would not pass on. @param stack with its final mounts */
+export function lostHostnames({ record }: TakeoverPlan, stack: Stack, nodes: readonly Node[]): readonly string[] {
+  const older = nodes.find(
+    ({ role, description }) => role === NodeRole.MANAGER && description && !hasFeature(description, "kept-hostnames"),
+  );
+  if (!older) return [];
+  return stack.services.flatMap((service) => {
+    const taken = record.hostnames.find((one) => one.service === nameOf(service));
+    if (!taken || !keepsHostname(service.spec.task, service.spec.annotations)) return [];
+    return `service ${service.name}: manager ${nodeName(older)} is too old to keep its host name, under which it may have data: run "tsctl upgrade", or set "hostname: ${taken.hostname}"`;
+  });
 }
 
 /** Names the data of the containers that the tasks would not find. @param stack with its final mounts */

@@ -1,18 +1,13 @@
-/**
- * Keeps the record of a takeover in a config, which is not the stack's, so that it outlives `tsctl down`. The record is
- * a label, since only those can be changed in one step.
- */
+/** Reads and writes the record of a takeover. */
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Config } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { ConfigSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { TakeoverRecord } from "../../api/generated/tswarm/v1/compose_projects.js";
-import { attempt } from "../../async/attempt.js";
+import type { TakeoverRecord } from "../../api/generated/tswarm/v1/compose_projects.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { listConfigs } from "../../client/objects.js";
-import { stackOf } from "../../model/labels/stack-labels.js";
+import { TAKEOVER_LABEL, takeoverConfigName, takeoverIn } from "../../model/stacks/takeover-record.js";
 
-const LABEL = "com.tswarm.takeover";
 const DATA = 'The label of this config tells "tsctl up" what it has taken over from docker compose.\n';
 
 export interface StoredRecord {
@@ -20,17 +15,14 @@ export interface StoredRecord {
   readonly config: Config;
 }
 
-const configName = (stack: string): string => `${stack}.takeover`;
-
 /** @throws ClientError */
 export async function readRecord(connection: Connection, stack: string): Promise<StoredRecord | undefined> {
-  const [config] = await listConfigs(connection, { names: [configName(stack)] });
-  const text = config?.spec?.annotations?.labels[LABEL];
-  // A limited certificate can write the configs of its stack, and must not choose another's volumes.
-  if (!config || text === undefined || stackOf(config) !== undefined) return undefined;
-  const record = attempt(() => TakeoverRecord.fromPartial(JSON.parse(text) as TakeoverRecord));
-  if (record?.nodeId && record.anonymousVolumes.every(({ mount }) => mount)) return { record, config };
-  throw new ClientError(`the label ${LABEL} of config ${configName(stack)} is damaged: repair or remove the config`);
+  const [config] = await listConfigs(connection, { names: [takeoverConfigName(stack)] });
+  const record = takeoverIn(config);
+  if (record !== "damaged") return record && { record, config: config! };
+  throw new ClientError(
+    `the label ${TAKEOVER_LABEL} of config ${takeoverConfigName(stack)} is damaged: repair or remove the config`,
+  );
 }
 
 /** @throws ClientError, also when another client has written the record since `before` */
@@ -40,7 +32,7 @@ export async function writeRecord(
   record: TakeoverRecord,
   before: StoredRecord | undefined,
 ): Promise<StoredRecord> {
-  const annotations = { name: configName(stack), labels: { [LABEL]: JSON.stringify(record) } };
+  const annotations = { name: takeoverConfigName(stack), labels: { [TAKEOVER_LABEL]: JSON.stringify(record) } };
   const spec = ConfigSpec.fromPartial({ annotations, data: before?.config.spec?.data ?? Buffer.from(DATA) });
   const { id: configId, meta } = before?.config ?? {};
   const { config } = await (configId

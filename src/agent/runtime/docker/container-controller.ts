@@ -149,7 +149,7 @@ export class ContainerController implements TaskController {
       if (!this.#files.areThere()) await this.#creation.makeFiles();
       await this.#project?.deliver(found?.Image);
       const id = this.#id!;
-      if (this.#task.network === "sandbox") await this.#files.join(id, { ...sandbox, hostname });
+      if (this.#task.network === "sandbox") await this.#files.join(id, withHostname(sandbox, hostname));
       this.#files.offerVariables(id);
       this.#files.setStarted(true);
       await this.#startOnNetworks(id).catch((error: unknown) => {
@@ -470,4 +470,12 @@ export class ContainerController implements TaskController {
   #fail(reason: string): never {
     throw new TaskError(`${this.#task.label}: ${reason}`, true);
   }
+}
+
+/** A sidecar has a host name of its own, which stands for the addresses of its owner's. */
+function withHostname(sandbox: TaskSandbox, hostname: string): TaskSandbox {
+  if (hostname === sandbox.hostname) return sandbox;
+  const lines = sandbox.hosts.split("\n");
+  const hosts = lines.map((line) => (line.endsWith(`\t${sandbox.hostname}`) ? `${line} ${hostname}` : line)).join("\n");
+  return { ...sandbox, hostname, hosts };
 }
