@@ -4,6 +4,7 @@
  */
 import { status } from "@grpc/grpc-js";
 import type { Author } from "../../api/generated/tswarm/v1/history.js";
+import { type FindDirectoriesRequest, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { type Connection, RpcError } from "../../client/connection.js";
 import { type ClientCertificate, clientCertificates } from "../../model/labels/client-labels.js";
 import { type CallFailure, callHandler, streamOfHandler } from "../../rpc/own-handlers.js";
@@ -18,6 +19,9 @@ interface Method {
   requestSerialize(request: unknown): Buffer;
   requestDeserialize(bytes: Buffer): unknown;
 }
+
+const FIND_DIRECTORIES = VolumeAccessService.findDirectories;
+const NODE_TIMEOUT_MS = 5000;
 
 /** These say that the log is busy or the term is over, which is no failure of a deployment. */
 const TEMPORARY: readonly status[] = [
@@ -46,7 +50,7 @@ export function authorConnection(
   author: Author | undefined,
   certificateId: string,
 ): Connection {
-  const { store, features, handlerOf } = context;
+  const { store, features, handlerOf, caller } = context;
   const ifLimited = (path: string, apply: (rule: CallRule, scope: Scope) => unknown): unknown =>
     store.view((read) => {
       const limit = certificateOf(read, author, certificateId)?.limit;
@@ -61,9 +65,15 @@ export function authorConnection(
       method.path,
       ({ checked }, scope) => checked && method.requestDeserialize(checked(method.requestSerialize(request), scope)),
     ) ?? request;
-  async function call(method: Method, request: unknown): Promise<unknown> {
+  /** A call to a node has no handler here. A node that does not answer is no trouble of the leader's. */
+  const findDirectories = (request: unknown, timeoutMs: number): Promise<unknown> =>
+    caller.ask(FIND_DIRECTORIES, request as FindDirectoriesRequest, timeoutMs).catch((error: unknown) => {
+      throw error instanceof StatusError ? new RpcError(error.message, error.code) : error;
+    });
+  async function call(method: Method, request: unknown, timeoutMs = NODE_TIMEOUT_MS): Promise<unknown> {
     const { path } = method;
     try {
+      if (path === FIND_DIRECTORIES.path) return await findDirectories(allowed(method, request), timeoutMs);
       const response = await callHandler(handlerOf(path)!, { path, author }, allowed(method, request));
       return ifLimited(path, ({ shown }, scope) => shown?.(response, scope)) ?? response;
     } catch (error) {

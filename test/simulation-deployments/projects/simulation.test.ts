@@ -1,4 +1,4 @@
-/** The shortest stories in which tswarm has lost what an application wrote, and the first generated ones. */
+/** The shortest stories in which tswarm has lost data or failed, and the first generated ones. */
 import test from "ava";
 import { playsWell } from "../breaks-no-rule.js";
 import { simulateProject } from "./player.js";
@@ -60,6 +60,10 @@ const FOUND: Readonly<Record<string, ProjectStory>> = {
     { kind: "fetch", machine: "laptop", file: "db.json" },
     up("laptop"),
     { kind: "stack rollback" },
+  ),
+  "the leader asks a node for the file that a rollback would mount again": story(
+    { mounts: ["acme.json", "app.sqlite"] },
+    { kind: "mount", path: "acme.json", mode: "none" },
   ),
   "a prune after down leaves the project's folder alone": story(
     { machine: "laptop", mounts: ["data"] },
