@@ -78,6 +78,7 @@ const SAMPLES: Readonly<Record<Feature, ServiceSpec | null>> = {
   "one-off-tasks": null,
   toolboxes: null,
   "compose-meaning": labelled({ "tswarm.stack.meaning": "compose" }),
+  "kept-hostnames": null,
   "route-conditions": labelled({ ...ROUTE, "tswarm.http.deny": "true" }),
   "proxy-protocol": null,
   "route-fallbacks": labelled({ ...ROUTE, "tswarm.http.fallback": "sorry" }),
