@@ -71,7 +71,7 @@ class ProjectPlayer {
   readonly #pending: Promise<void>[] = [];
   /** The paths that a flag may have left to the application. */
   readonly #unfollowed = new Set<string>();
-  /** The steps since the stack was last at rest. An `up` of 0.5.0 counts twice, since it need not send every edit. */
+  /** The steps since the stack was last at rest. */
   #steps = 0;
   /** The latest `up`, if it has waited and succeeded. */
   #deployed: Up | undefined;
@@ -190,12 +190,8 @@ class ProjectPlayer {
     const flags = [...(step.flags ?? [])];
     const waiting = flags.includes("--no-wait") ? [] : ["--verify", "3s"];
     const program = this.#releasedUps-- > 0 ? this.released : undefined;
-    if (program) {
-      this.#steps++;
-      // A file that 0.5.0 took for data stays the application's.
-      for (const path of this.#project.mounts)
-        if (path !== "data" && !this.checkouts.tracked.has(path)) this.#unfollowed.add(`./${path}`);
-    }
+    // 0.5.0 takes some files for data, and tells a newer node nothing with which the next `up` could find an edit.
+    if (program) this.#unfollowed.add(".");
     for (let left = ATTEMPTS; left > 0; left--) {
       const after = (...names: string[]): string[] => flags.filter((_, at) => names.includes(flags[at - 1]!));
       for (const path of after("--keep", "--copy-once", "--start-empty")) this.#unfollowed.add(path);
