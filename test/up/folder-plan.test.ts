@@ -15,7 +15,8 @@ import { obsoleteObjects } from "../../src/stacks/deploy/clean-up.js";
 import { nameOf } from "../../src/stacks/deploy/live-stack.js";
 import { openCheckout } from "../../src/stacks/project/checkout.js";
 import { withComparisons } from "../../src/stacks/project/conflicts.js";
-import type { Facts, PathState } from "../../src/stacks/project/facts.js";
+import { type Facts, type PathState, withoutGone } from "../../src/stacks/project/facts.js";
+import { placeProblem } from "../../src/stacks/project/idle-places.js";
 import type { Decision } from "../../src/stacks/project/memory.js";
 import { pathOfName } from "../../src/stacks/project/names.js";
 import { pathState } from "../../src/stacks/project/observe.js";
@@ -385,6 +386,31 @@ for (const [title, given, answer, expected] of DIFFERENCES) {
     // The node has recorded the edit, and the deployment has ended before it wrote a service.
     const again = plan(directory, APPLICATION, { ...running(first), memory: done.memory });
     t.deepEqual(withComparisons(again, []).stack.services, done.stack.services);
+  });
+}
+
+for (const [title, former, own, expected] of [
+  ["is used again from a checkout without data", "data", "missing", undefined],
+  ["was deleted or moved", "missing", "data", /which node host1 no longer has: put it back, or add --allow-empty/],
+  ["may be another project's", "data", "data", /but this folder has its own: .* --project-name, or add --allow-empty/],
+] as const) {
+  test(`after down, a folder in place ${title}`, (t) => {
+    const { directory: before, first } = onItsNode(t, "db.json", ...MIXED);
+    const directory = checkoutWith(t, ...(own === "data" ? MIXED : []));
+    const [source, path] = [join(before, "data"), join(directory, "data")];
+    const origin = { nodeId: "n1", source: path, isUsed: false };
+    const facts = {
+      live: new Map(),
+      mounted: new Set(),
+      nodeNames: new Map([["n1", "host1"]]),
+      origins: new Map([[path, origin]]),
+      ...removed(first),
+      ...onNodes({ [source]: former, [path]: own }),
+    } as Facts;
+    const isGone = placeProblem({ nodeId: "n1", source, isPinned: true }, origin, facts) !== undefined;
+    const found: Facts = { ...facts, idle: new Map(isGone ? [[directoryVolumeName(source), "gone"]] : []) };
+    if (expected) t.regex(outcome(plan(directory, DATA, found)).join(), expected);
+    t.deepEqual(outcome(plan(directory, DATA, withoutGone(found))), [`a:/d ${expected ? path : source} pinned`]);
   });
 }
 

@@ -6,11 +6,13 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import test, { type ExecutionContext } from "ava";
 import { compareFiles, recordFiles } from "../../src/agent/project-files/in-place.js";
+import { JOBS } from "../../src/agent/project-files/jobs.js";
 import { replaceFiles } from "../../src/agent/project-files/replace.js";
 import { SafeFolder } from "../../src/agent/project-files/safe-folder.js";
 import { checkFiles, type Delivery, deliverFiles } from "../../src/agent/project-files/volume-files.js";
 import { attempt } from "../../src/async/attempt.js";
 import { fileDigest, packFiles, unpackFiles } from "../../src/model/stacks/project-files-archive.js";
+import { directoryVolumeName } from "../../src/model/volumes/volume-directories.js";
 import { filesOf, type Tree } from "./node-files.js";
 
 function deliveryOf(tree: Tree, more: Partial<Delivery> = {}): Delivery {
@@ -197,7 +199,7 @@ for (const [title, deployed, live, checkout, expected] of COMPARED) {
         files: filesOf(tree).map((file) => ({ path: file.path, digest: fileDigest(file) })),
       });
       if (deployed && isReleased) deliver(deployed, { subpath: "s" });
-      else if (deployed) recordFiles(records, request(deployed));
+      else if (deployed) recordFiles(folder, records, request(deployed));
       sh(
         `rm -rf s; mkdir s; ${Object.entries(live)
           .map(([path, text]) => `printf ${text} >s/${path};`)
@@ -205,11 +207,28 @@ for (const [title, deployed, live, checkout, expected] of COMPARED) {
       );
       const none = { edited: [], conflicts: [], removed: [] };
       t.deepEqual(compareFiles(folder, records, request(checkout)), { ...none, ...expected });
-      recordFiles(records, request(checkout));
+      recordFiles(folder, records, request(checkout));
       t.deepEqual(compareFiles(folder, records, request(checkout)), none);
     });
   }
 }
+
+test("a file in place has changed when an equal one takes its place, and is deployed once it is replaced", (t) => {
+  const { folder, sh } = newVolume(t);
+  const records = join(folder.path, "../outside");
+  const place = { stack: "shop", volume: directoryVolumeName(folder.path), subpath: "a" };
+  const request = (text: string) => ({
+    ...place,
+    files: [{ path: "", digest: fileDigest(filesOf({ "": text })[0]!) }],
+  });
+  sh("printf 1 >a");
+  recordFiles(folder, records, request("1"));
+  sh("cp a b; mv b a");
+  t.like(compareFiles(folder, records, request("1")), { edited: [""] });
+  const parts = packFiles(filesOf({ "": "2" })).map(({ data }) => data);
+  JOBS.replace(folder.path, records, place, parts);
+  t.like(compareFiles(folder, records, request("1")), { conflicts: [""] });
+});
 
 test("a volume without files stays empty, and a copy is made once", (t) => {
   const { folder, sh, deliver, content } = newVolume(t);

@@ -33,13 +33,14 @@ export function fileCalls(volumes: NodeVolumes, stateDir: string): CallHandler[]
     const parts: Uint8Array[] = [];
     let bytes = 0;
     for await (const request of requests) {
-      const { volume, subpath, part, isLast } = request;
+      const { part, isLast, ...place } = request;
       bytes += part.length;
       if (part.length === 0 || bytes > MAX_ARCHIVE_BYTES) throw invalidArgument("the archive is empty or too large");
       parts.push(new Uint8Array(part));
       if (!isLast) continue;
-      const place = { subpath, isInPlace: directoryOf(volume) !== undefined };
-      return send({ copies: await withStatusErrors(runJob("replace", await folderOf(request), place, parts)) });
+      return send({
+        copies: await withStatusErrors(runJob("replace", await folderOf(request), records, place, parts)),
+      });
     }
   });
   return [
@@ -51,8 +52,7 @@ export function fileCalls(volumes: NodeVolumes, stateDir: string): CallHandler[]
       withStatusErrors(runJob("compare", await folderOf(request), records, request)),
     ),
     unaryHandler(VolumeAccessService.recordFiles, async (request) => {
-      await folderOf(request);
-      await withStatusErrors(runJob("record", records, request));
+      await withStatusErrors(runJob("record", await folderOf(request), records, request));
       return {};
     }),
     { ...replace, isBulk: true },

@@ -15,43 +15,65 @@ import { isBelow, pathInVolume, relativeTo } from "./subpath.js";
 
 export type InPlaceRequest = Omit<CheckFilesRequest, "nodeId">;
 
+interface Deployed {
+  readonly files: readonly (readonly [path: string, digest: string])[];
+  /** Of a file with a mount of its own. A container keeps the one that it has started with. */
+  readonly inode?: number | undefined;
+}
+
+export type Place = Omit<InPlaceRequest, "files">;
+
 /** @param records the folder of the node's records */
 export function compareFiles(folder: SafeFolder, records: string, request: InPlaceRequest): CompareFilesResponse {
   const { subpath, files } = request;
-  const deployed = lastDeployed(folder, records, request);
-  const wanted = digestsOf(files);
+  const last = lastDeployed(folder, records, request);
+  const [wanted, deployed] = [digestsOf(files), new Map(last?.files)];
   const live = (path: string): string | undefined => folder.digest(pathInVolume(subpath, path));
   const result: Record<keyof CompareFilesResponse, string[]> = { edited: [], conflicts: [], removed: [] };
-  for (const path of new Set([...wanted.keys(), ...(deployed?.keys() ?? [])])) {
+  for (const path of new Set([...wanted.keys(), ...deployed.keys()])) {
     const next = wanted.get(path);
-    if (next === deployed?.get(path)) continue;
-    if (live(path) !== next) result[next === undefined ? "removed" : "conflicts"].push(path);
-    else if (deployed) result.edited.push(path);
+    if (next === deployed.get(path)) {
+      if (path === "" && last?.inode !== undefined && last.inode !== (inodeOf(folder, subpath) ?? last.inode))
+        result.edited.push(path);
+    } else if (live(path) !== next) result[next === undefined ? "removed" : "conflicts"].push(path);
+    else if (last) result.edited.push(path);
   }
   return result;
 }
 
-export function recordFiles(records: string, request: InPlaceRequest): void {
-  const text = JSON.stringify([...digestsOf(request.files)]);
+export function recordFiles(folder: SafeFolder, records: string, request: InPlaceRequest): void {
+  const deployed: Deployed = { files: [...digestsOf(request.files)], inode: inodeOf(folder, request.subpath) };
+  const text = JSON.stringify(deployed);
   if (text === readIfExists(recordPath(records, request))) return;
   mkdirSync(records, { recursive: true, mode: 0o700 });
   replaceFileSync(recordPath(records, request), text);
 }
 
-function lastDeployed(folder: SafeFolder, records: string, request: InPlaceRequest): Map<string, string> | undefined {
-  const own = jsonOf(readIfExists(recordPath(records, request)) ?? "");
-  if (Array.isArray(own)) return new Map(own);
+/** Records some files at once, because the command that has replaced them may not get any further. */
+export function recordReplaced(folder: SafeFolder, records: string, request: InPlaceRequest): void {
+  const earlier = lastDeployed(folder, records, request)?.files.map(([path, digest]) => ({ path, digest })) ?? [];
+  recordFiles(folder, records, { ...request, files: [...earlier, ...request.files] });
+}
+
+function lastDeployed(folder: SafeFolder, records: string, place: Place): Deployed | undefined {
+  const own = jsonOf(readIfExists(recordPath(records, place)) ?? "") as Deployed | undefined;
+  if (Array.isArray(own?.files)) return own;
   // COMPAT(0.5.0): it recorded the files in the directory itself.
   const earlier = [...readRecord(folder).files].flatMap(([path, { digest }]) =>
-    isBelow(path, request.subpath) ? { path: relativeTo(request.subpath, path), digest } : [],
+    isBelow(path, place.subpath) ? { path: relativeTo(place.subpath, path), digest } : [],
   );
-  return earlier.length > 0 ? digestsOf(earlier) : undefined;
+  return earlier.length > 0 ? { files: [...digestsOf(earlier)] } : undefined;
+}
+
+function inodeOf(folder: SafeFolder, subpath: string): number | undefined {
+  const stats = folder.stats(subpath);
+  return stats?.isFile() ? stats.ino : undefined;
 }
 
 function digestsOf(files: InPlaceRequest["files"]): Map<string, string> {
   return new Map(files.flatMap(({ path, digest }) => (digest === "folder" ? [] : [[path, digest]])));
 }
 
-function recordPath(records: string, { stack, volume, subpath }: InPlaceRequest): string {
+function recordPath(records: string, { stack, volume, subpath }: Place): string {
   return join(records, createHash("sha256").update(`${stack} ${volume} ${subpath}`).digest("hex"));
 }

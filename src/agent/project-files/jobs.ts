@@ -10,11 +10,11 @@ import type {
 } from "../../api/generated/tswarm/v1/volumes.js";
 import { attempt } from "../../async/attempt.js";
 import { unlessMissing } from "../../host/missing-file.js";
-import { checkLimits, type ProjectFile, unpackFiles } from "../../model/stacks/project-files-archive.js";
-import { isWithin } from "../../model/volumes/volume-directories.js";
+import { checkLimits, fileDigest, type ProjectFile, unpackFiles } from "../../model/stacks/project-files-archive.js";
+import { directoryOf, isWithin } from "../../model/volumes/volume-directories.js";
 import type { RootIds } from "../engine/engine-types.js";
-import { compareFiles, type InPlaceRequest, recordFiles } from "./in-place.js";
-import { type Replacement, replaceFiles } from "./replace.js";
+import { compareFiles, type InPlaceRequest, type Place, recordFiles, recordReplaced } from "./in-place.js";
+import { replaceFiles } from "./replace.js";
 import { SafeFolder } from "./safe-folder.js";
 import { DELIVERED, PREPARED, stagePath } from "./stage.js";
 import { checkFiles, type Delivery, deliverFiles } from "./volume-files.js";
@@ -38,7 +38,7 @@ export interface DeliveryJob {
   readonly others: readonly { readonly target: string; readonly source?: string; readonly isFile?: boolean }[];
 }
 
-export const JOBS = { prepare, deliver, release, check, compare, record: recordFiles, replace, makeDirectory };
+export const JOBS = { prepare, deliver, release, check, compare, record, replace, makeDirectory };
 
 /** Makes the stage. @param trees for each mount; one without a tree gets a placeholder */
 function prepare(taskId: string, trees: readonly Parts[], user: RootIds): void {
@@ -110,9 +110,18 @@ function compare(path: string, records: string, request: InPlaceRequest): Compar
   return compareFiles(folder, records, request);
 }
 
-function replace(path: string, place: Omit<Replacement, "files">, parts: readonly Uint8Array[]): string {
+function record(path: string, records: string, request: InPlaceRequest): void {
   using folder = new SafeFolder(path);
-  return replaceFiles(folder, { ...place, files: unpackFiles(parts) });
+  recordFiles(folder, records, request);
+}
+
+function replace(path: string, records: string, place: Place, parts: readonly Uint8Array[]): string {
+  using folder = new SafeFolder(path);
+  const [files, isInPlace] = [unpackFiles(parts), directoryOf(place.volume) !== undefined];
+  const copies = replaceFiles(folder, { subpath: place.subpath, files, isInPlace });
+  const digests = files.map((file) => ({ path: file.path, digest: fileDigest(file) }));
+  if (isInPlace) recordReplaced(folder, records, { ...place, files: digests });
+  return copies;
 }
 
 function makeDirectory(path: string): void {

@@ -58,7 +58,7 @@ export function addFolderFlags(command: Command): void {
     .option("--keep <path>", "Leave a path on a node to the application, and never compare it (repeatable)", repeated)
     .option("--copy-once <path>", "Copy a writable path's untracked files into its new volume (repeatable)", repeated)
     .option("--start-empty <path>", "Leave a writable path's untracked files out (repeatable)", repeated)
-    .option(EMPTY_VOLUMES_FLAG, "Start a path anew although its data is gone");
+    .option(EMPTY_VOLUMES_FLAG, "Start a path anew whose data is gone, or in another folder");
 }
 
 /** Changes nothing in the cluster. @throws CommandError */

@@ -22,6 +22,7 @@ export function filesRequest(stack: string, { nodeId, place, files }: NodeFiles)
 /** @returns the folder in the volume that has the former files; empty if there were none @throws ClientError */
 export async function replaceProjectFiles(
   connection: Connection,
+  stack: string,
   { nodeId, place, files }: NodeFiles,
 ): Promise<string> {
   const call = await connection.exchange(VolumeAccessService.replaceFiles);
@@ -29,7 +30,7 @@ export async function replaceProjectFiles(
   try {
     const parts = packFiles(files);
     for (const part of parts) {
-      await call.send({ nodeId, ...place, part: Buffer.from(part.data), isLast: part === parts.at(-1) });
+      await call.send({ nodeId, ...place, stack, part: Buffer.from(part.data), isLast: part === parts.at(-1) });
     }
     for await (const { copies } of call.responses) return copies;
     throw new ClientError("the node has not answered");

@@ -1,6 +1,7 @@
 /** What the plan of a project's paths knows of the cluster. */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { directoryVolumeName } from "../../model/volumes/volume-directories.js";
 import type { Memory } from "./memory.js";
 
 /** Where Compose runs a project. */
@@ -34,7 +35,7 @@ export interface Facts {
   readonly pins: ReadonlyMap<string, Pick<VolumePin, "nodeId" | "hasData">>;
   /** The volumes that services name. */
   readonly mounted: ReadonlySet<string>;
-  /** The volumes of remembered paths that no service names. A "gone" one has had data, and no node reports it. */
+  /** The volumes of remembered paths that no service names. A "gone" one has had data, and cannot be used as before. */
   readonly idle?: ReadonlyMap<string, "present" | "gone">;
   readonly nodeNames: ReadonlyMap<string, string>;
   /** The answers of the nodes that were asked, by their ids; undefined for a node that gave none. */
@@ -62,7 +63,10 @@ export function withoutGone(facts: Facts): Facts {
   const gone = goneVolumes(facts);
   const without = <T>(map: ReadonlyMap<string, T> = new Map()) =>
     new Map([...map].filter(([name]) => !gone.includes(name)));
-  return { ...facts, pins: without(facts.pins), idle: without(facts.idle) };
+  const paths = facts.memory.paths.filter(
+    ({ inPlace }) => !inPlace || !gone.includes(directoryVolumeName(inPlace.source)),
+  );
+  return { ...facts, memory: { ...facts.memory, paths }, pins: without(facts.pins), idle: without(facts.idle) };
 }
 
 /** Returns " on node host1", or nothing while there is no node. */

@@ -36,7 +36,7 @@ export async function updateOnNode(
   if (replaced.length > 0) {
     const names = shortList(replaced.map((path) => nameIn(followed, path)));
     const files = followed.files.filter(({ path }) => replaced.includes(path));
-    const copies = await withSubject(names, replaceProjectFiles(connection, { ...followed, files }));
+    const copies = await withSubject(names, replaceProjectFiles(connection, stack, { ...followed, files }));
     const where = isInPlace ? posix.join(directoryOf(place.volume)!, copies) : `${copies} of volume ${place.volume}`;
     if (copies) report(`replaced ${names} on node ${nodeName}; the former content is in ${where}`);
   }

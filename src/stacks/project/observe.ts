@@ -16,8 +16,9 @@ import { deniesHostAccess } from "../../model/privileges/host-access.js";
 import { cleanPath, directoryVolumeName } from "../../model/volumes/volume-directories.js";
 import { nameOf } from "../deploy/live-stack.js";
 import { STACK_LABEL, type Stack } from "../stack.js";
-import { type Facts, type FolderOnNode, hasVolume, type Origin, type PathState } from "./facts.js";
+import type { Facts, FolderOnNode, Origin, PathState } from "./facts.js";
 import { dataBinds } from "./host-paths.js";
+import { holderOf, placeProblem } from "./idle-places.js";
 import { findMemory, memoryIn } from "./memory.js";
 import { volumeName } from "./names.js";
 import type { Use } from "./uses.js";
@@ -49,42 +50,42 @@ export async function observeCluster(
     if (origin && !origins.has(use.path)) origins.set(use.path, origin);
   }
   const ofHosts = stack.services.flatMap((one) => dataBinds(stack, one)).map(({ source }) => cleanPath(source));
+  const memory = memoryIn(config);
+  const pinsByName = new Map(pins.map((pin) => [pin.name, pin]));
+  const idlePlaces = services.length === 0 ? memory.paths.flatMap(({ inPlace }) => inPlace ?? []) : [];
   const pathsOn = ({ id }: Node): string[] => [
     ...ofHosts,
+    ...idlePlaces.flatMap((place) => (holderOf(place, pinsByName) === id ? place.source : [])),
     ...[...origins.values()].flatMap(({ nodeId, source }) => (nodeId === id ? source : [])),
   ];
   const asked = nodes.filter((node) => !deniesHostAccess(node.description) && pathsOn(node).length > 0);
   const replies = await askEachNode(asked, (node) => lookAt(connection, node.id, [...new Set(pathsOn(node))]));
   const known: Facts = {
-    memory: memoryIn(config),
+    memory,
     live: new Map(services.map((one) => [nameOf(one), one.spec!])),
     origins,
-    pins: new Map(pins.map((pin) => [pin.name, pin])),
+    pins: pinsByName,
     mounted: new Set(mounted.map(({ volume }) => volume)),
     nodeNames: new Map(nodes.map((node) => [node.id, nodeName(node)])),
     onNodes: new Map(replies.map((reply) => [reply.location.nodeId, "answer" in reply ? reply.answer : undefined])),
   };
-  return { facts: { ...known, idle: await findIdle(connection, stack.name, nodes, known, pins) }, config };
+  return { facts: { ...known, idle: await findIdle(connection, stack.name, uses, nodes, known, pins) }, config };
 }
 
 /** A pin outlasts a prune at the engine's own socket, so only the nodes can tell. */
 async function findIdle(
   connection: Connection,
   stack: string,
+  uses: readonly Use[],
   nodes: readonly Node[],
   known: Facts,
   pins: readonly VolumePin[],
 ): Promise<Map<string, "present" | "gone">> {
   const { memory, mounted, nodeNames, origins } = known;
   const idle = new Map<string, "present" | "gone">();
-  for (const { inPlace } of memory.paths) {
-    if (!inPlace) continue;
-    const { nodeId, source, isPinned } = inPlace;
-    const volume = directoryVolumeName(source);
-    const isFoundAgain = [...origins.values()].some((one) => one.nodeId === nodeId && one.source === source);
-    // What is not pinned has nothing else that waits for its node.
-    const isKnown = isPinned ? hasVolume(known, volume) || isFoundAgain : nodeNames.has(nodeId);
-    if (!isKnown) idle.set(volume, "gone");
+  for (const { name, inPlace } of memory.paths) {
+    const origin = origins.get(uses.find((use) => use.name === name)?.path ?? "");
+    if (inPlace && placeProblem(inPlace, origin, known)) idle.set(directoryVolumeName(inPlace.source), "gone");
   }
   const paths = memory.paths.filter(({ name, inPlace }) => !inPlace && !mounted.has(volumeName(stack, name)));
   if (paths.length === 0) return idle;

@@ -5,6 +5,7 @@ import { EMPTY_VOLUMES_FLAG } from "../../model/stacks/releases.js";
 import { directoryVolumeName, isWithin } from "../../model/volumes/volume-directories.js";
 import type { Checkout, Entry } from "./checkout.js";
 import { type Facts, hasVolume, onNodeText, type PathState, silentNodes } from "./facts.js";
+import { holderOf, placeProblem } from "./idle-places.js";
 import { DECISIONS, type Decision, type InPlace, type KeptPath } from "./memory.js";
 import { pathOfName, volumeName } from "./names.js";
 import { isBelow, type Use } from "./uses.js";
@@ -172,13 +173,23 @@ function findInPlace(
   return { inPlace: { nodeId: pinned || nodeId, source, isPinned }, isFile: state === "file" };
 }
 
-/** Says where the data of a store was, and how to get it back. */
-function formerPlace({ inPlace, volume }: Store, { nodeNames }: Facts): string {
-  if (!inPlace)
-    return `volume ${volume}, which no reachable node has: restore a backup with "tsctl backup restore ${volume}", or`;
-  const node = nodeNames.get(inPlace.nodeId);
-  if (node === undefined) return `${inPlace.source}, on a node that was removed: copy it into the project, and`;
-  return `${inPlace.source}, which is no longer pinned: run "tsctl volume pin ${volume} --node ${node}", or`;
+/** Says where the data of a store was, and what can be done. */
+function goneText({ path, inPlace, volume }: Store, facts: Facts): string {
+  const anew = `add ${EMPTY_VOLUMES_FLAG} to start it anew`;
+  const restore = `restore a backup with "tsctl backup restore ${volume}"`;
+  if (!inPlace) return `volume ${volume}, which no reachable node has: ${restore}, or ${anew}`;
+  const node = facts.nodeNames.get(holderOf(inPlace, facts.pins));
+  const own = `add ${EMPTY_VOLUMES_FLAG} to go on with what this folder has`;
+  switch (placeProblem(inPlace, facts.origins.get(path), facts)) {
+    case "missing":
+      return `${inPlace.source}, which node ${node} no longer has: put it back, or ${own}`;
+    case "rivalled":
+      return `${inPlace.source}, but this folder has its own: run "tsctl up" in that project, give this one another name with --project-name, or ${own}`;
+    case "unpinned":
+      return `${inPlace.source}, which is no longer pinned: run "tsctl volume pin ${volume} --node ${node}", or ${anew}`;
+    default:
+      return `${inPlace.source}, on a node that was removed: copy it into the project, and ${anew}`;
+  }
 }
 
 function decide(store: Store, apart: readonly string[], project: Project, findings: Findings): Decision | undefined {
@@ -186,9 +197,7 @@ function decide(store: Store, apart: readonly string[], project: Project, findin
   const { checkout, uses } = project;
   if (!uses.some((use) => isWithin(use.path, path) || isBelow(path, use.path))) return store.decision;
   if (project.facts.idle?.get(volume) === "gone") {
-    findings.obstacles.push(
-      `${name} was kept in ${formerPlace(store, project.facts)} add ${EMPTY_VOLUMES_FLAG} to start it anew`,
-    );
+    findings.obstacles.push(`${name} was kept in ${goneText(store, project.facts)}`);
     return store.decision;
   }
   const kind = checkout.entry(path)?.kind;

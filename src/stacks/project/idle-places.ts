@@ -1,0 +1,30 @@
+/** Judges the paths in place that a project remembers, before they are used again. The module is pure. */
+import { directoryVolumeName } from "../../model/volumes/volume-directories.js";
+import type { Facts, Origin, PathState } from "./facts.js";
+import type { InPlace } from "./memory.js";
+
+/** "rivalled" means that the checkout is on the same node, and has data of its own at that path. */
+export type PlaceProblem = "node-removed" | "unpinned" | "missing" | "rivalled";
+
+const MISSING: readonly (PathState | undefined)[] = ["missing", "missing-shared", "barred"];
+
+export function holderOf({ nodeId, source }: InPlace, pins: Facts["pins"]): string {
+  return pins.get(directoryVolumeName(source))?.nodeId || nodeId;
+}
+
+/** @param origin where the checkout has that path, if it is on a node */
+export function placeProblem(inPlace: InPlace, origin: Origin | undefined, facts: Facts): PlaceProblem | undefined {
+  const { source, isPinned } = inPlace;
+  const volume = directoryVolumeName(source);
+  const nodeId = holderOf(inPlace, facts.pins);
+  const own = origin?.nodeId === nodeId ? origin.source : undefined;
+  const stateOf = (path: string): PathState | undefined => facts.onNodes.get(nodeId)?.get(path);
+  const isKnown = facts.pins.has(volume) || facts.mounted.has(volume);
+  // A pin waits for its node.
+  if (!facts.nodeNames.has(nodeId)) return isPinned && isKnown ? undefined : "node-removed";
+  if (facts.live.size === 0 && !facts.mounted.has(volume)) {
+    if (MISSING.includes(stateOf(source))) return "missing";
+    if (own && own !== source && (stateOf(own) === "data" || stateOf(own) === "file")) return "rivalled";
+  }
+  return isPinned && !isKnown && own !== source ? "unpinned" : undefined;
+}
