@@ -104,7 +104,7 @@ test.serial("no deployment and no rollback writes to a file in place, unless --f
 
     // More than fits into one message.
     write("laptop/app.conf", "3".repeat(5_000_000));
-    t.regex(await up(1, "laptop", "--strict"), /another\s+version\s+of\s+\.\/db\.json/);
+    t.regex(await up(1, "laptop", "--strict"), /your\s+\.\/db\.json\s+differs/);
     await up(0, "laptop", "--keep", "db.json", "--follow", "app.conf", "--dry-run");
     t.is(readFileSync(join(top, "node/app.conf"), "utf8"), "two");
     const replaced = await up(0, "laptop", "--strict", "--keep", "db.json", "--follow", "app.conf");

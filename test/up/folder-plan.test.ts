@@ -414,6 +414,17 @@ for (const [title, former, own, expected] of [
   });
 }
 
+test("another folder of the node with data of its own is told that the stack does not use that", (t) => {
+  const { first } = onItsNode(t, "db.json", ...MIXED);
+  const warningsFrom = (directory: string) => {
+    const source = join(directory, "data");
+    const origins = new Map([[source, { nodeId: "n1", source, isUsed: false }]]);
+    return plan(directory, DATA, { ...running(first), origins }).stack.warnings.join();
+  };
+  t.regex(warningsFrom(checkoutWith(t, ...MIXED)), /^the stack uses \S+, and not the files in this folder's \.\/data/);
+  t.is(warningsFrom(checkoutWith(t, "+data/conf")), "");
+});
+
 const ON_SHARE = directoryVolumeName("/mnt/nfs/x");
 const IN_PLACE = ["a:/x /mnt/nfs/x", "node.id==n1"];
 

@@ -1,5 +1,5 @@
 /** Tests how a project's files, name and profiles are found. */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import test from "ava";
 import { findProject, type Project, type ProjectSearch } from "../../src/cli/up/project.js";
@@ -75,3 +75,14 @@ for (const [title, files, search, expected] of CASES) {
     else t.like(find(), expected);
   });
 }
+
+test("a folder that was entered through a link has another name under Compose, unless one is given", (t) => {
+  const top = realpathSync(temporaryDirectory(t));
+  const [directory, PWD] = [join(top, "shop-2"), join(top, "shop")];
+  mkdirSync(directory);
+  writeFileSync(join(directory, "compose.yaml"), FILE);
+  symlinkSync(directory, PWD);
+  t.like(findProject({ directory, env: { PWD } }), { name: "shop-2", linkName: "shop" });
+  for (const search of [{ env: { PWD }, name: "a" }, { env: { PWD: top } }, { env: { PWD: directory } }])
+    t.is(findProject({ directory, ...search })!.linkName, undefined);
+});

@@ -5,6 +5,7 @@ import type { Connection } from "../../client/connection.js";
 import { unlessFailed } from "../../client/failure.js";
 import { findNode, SELF } from "../../client/objects.js";
 import { EMPTY_VOLUMES_FLAG } from "../../model/stacks/releases.js";
+import { quote } from "../../model/text/shell-quote.js";
 import { type Checkout, openCheckout } from "../../stacks/project/checkout.js";
 import { withComparisons } from "../../stacks/project/conflicts.js";
 import type { PathLine } from "../../stacks/project/edits.js";
@@ -130,7 +131,7 @@ async function ask(answers: Answers, { name, reason, choices }: Question): Promi
 }
 
 function refusalOf({ name, reason, choices }: Question): string {
-  return `${name} ${reason}: add ${choices.map((one) => `--${one} ${name}`).join(" or ")}`;
+  return `${name} ${reason}: add ${choices.map((one) => `--${one} ${quote(name)}`).join(" or ")}`;
 }
 
 function pathsText(lines: readonly PathLine[]): string {

@@ -1,5 +1,7 @@
 /** Finds a project's files, variables and name as `docker compose` does. Other commands use it, so it loads no service. */
+import { realpathSync } from "node:fs";
 import { basename, dirname, relative, resolve } from "node:path";
+import { attempt } from "../../async/attempt.js";
 import { Field } from "../../stacks/compose/field.js";
 import { ProjectReader, type ReadFile } from "../../stacks/compose/project.js";
 import { readVariables, type StackRequest } from "../../stacks/compose/request.js";
@@ -24,6 +26,8 @@ export interface ProjectSearch {
 /** It can be given to `loadStack`. */
 export interface Project extends StackRequest {
   readonly name: string;
+  /** The name that Compose gives it instead, because its folder was entered through a link. */
+  readonly linkName?: string;
   readonly projectDirectory: string;
   readonly profiles: readonly string[];
   readonly warnings: readonly string[];
@@ -52,10 +56,14 @@ export function findProject(search: ProjectSearch): Project | undefined {
       .readEach({ names: files, from: directory, directory: projectDirectory, variables })
       .map((root) => new Field(root, "").get("name")?.text())
       .findLast(Boolean);
-  const given = search.name ?? variables.get("COMPOSE_PROJECT_NAME");
+  const given = (search.name ?? variables.get("COMPOSE_PROJECT_NAME")) || normalized(written() ?? "");
+  const name = checkProjectName(given || normalized(basename(projectDirectory)));
+  const isLinked = !given && env.PWD && attempt(() => realpathSync(env.PWD!)) === directory;
+  const linkName = isLinked && normalized(basename(resolve(env.PWD!, relative(directory, projectDirectory))));
   return {
     ...base,
-    name: checkProjectName(given || normalized(written() ?? "") || normalized(basename(projectDirectory))),
+    name,
+    ...(linkName && linkName !== name && { linkName }),
     files,
     projectDirectory,
     envFile,

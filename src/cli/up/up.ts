@@ -5,9 +5,10 @@ import { shortList } from "../../stacks/compose/warnings.js";
 import { readLiveObjects } from "../../stacks/deploy/live-stack.js";
 import type { Plan } from "../../stacks/deploy/plan.js";
 import { checkMeaning } from "../../stacks/deploy/preconditions.js";
+import { findMemory } from "../../stacks/project/memory.js";
 import { STACK_LABEL, type Stack } from "../../stacks/stack.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
-import { ExitCode } from "../failure.js";
+import { CommandError, ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
@@ -43,7 +44,14 @@ const up: Action = async (given) => {
     readsBuilds: !flags.has("--no-build"),
   });
   const connection = await invocation.connect();
-  checkMeaning(loaded, await listServices(connection, { labels: { [STACK_LABEL]: loaded.name } }));
+  const members = await listServices(connection, { labels: { [STACK_LABEL]: loaded.name } });
+  checkMeaning(loaded, members);
+  // A stack that exists keeps its name, since its volumes have it.
+  if (project.linkName && members.length === 0 && !(await findMemory(connection, loaded.name))) {
+    throw new CommandError(
+      `this folder was entered through a link, so Compose calls the project ${project.linkName}, and tsctl ${loaded.name}: put COMPOSE_PROJECT_NAME=${project.linkName} into .env, or add --project-name`,
+    );
+  }
 
   // Each stage returns the stack with its own changes and obstacles, and changes nothing in the cluster.
   const takeover = await findTakeover(invocation, connection, loaded);

@@ -2,6 +2,7 @@
 import { posix } from "node:path";
 import type { CompareFilesResponse } from "../../api/generated/tswarm/v1/volumes.js";
 import { FILE_EDITS_LABEL } from "../../model/stacks/project-files.js";
+import { quote } from "../../model/text/shell-quote.js";
 import { containerOf } from "../../model/workload.js";
 import { shortList } from "../compose/warnings.js";
 import type { StackService } from "../stack.js";
@@ -71,7 +72,7 @@ function outcomeOf({ followed, problem, edited, conflicts, removed }: Comparison
   const replaced = conflicts.filter((path) => named.includes(path));
   const open = conflicts.filter((path) => !named.includes(path));
   const strays = removed.filter(isCompared).map((path) => nameIn(followed, path));
-  const stray = `${shortList(strays)} left the project, and stays on node ${nodeName}: remove it there, or add --keep ${strays[0]}`;
+  const stray = `${shortList(strays)} left the project, and stays on node ${nodeName}: remove it there, or add --keep ${quote(strays[0]!)}`;
   return {
     followed,
     replaced,
@@ -84,14 +85,15 @@ function outcomeOf({ followed, problem, edited, conflicts, removed }: Comparison
 function conflictText(followed: Followed, paths: readonly string[]): string {
   const { use, isInPlace, isDeployed, nodeName } = followed;
   const names = paths.map((path) => nameIn(followed, path));
+  const first = quote(names[0]!);
   const each = names.length > 1 ? "for each, " : "";
-  const replace = `--follow ${names[0]} to replace it and keep a copy`;
+  const replace = `--follow ${first} to replace it and keep a copy`;
   if (isInPlace) {
-    return `node ${nodeName} has another version of ${shortList(names)}, which the application may have written: ${each}add --keep ${names[0]} to leave it to the node, or ${replace}`;
+    return `your ${shortList(names)} differs from node ${nodeName}, where the application may have written: ${each}add --keep ${first} to leave it to the node, or ${replace}`;
   }
-  const copy = `tsctl cp ${use.service.name}:${posix.join(use.mount.target, paths[0]!)} ${names[0]}`;
-  const first = isDeployed ? "" : 'run "tsctl up" without your change, and then ';
-  return `both the project and the application have changed ${shortList(names)}: ${each}${first}take the application's version with "${copy}", or add ${replace}`;
+  const copy = `tsctl cp ${quote(`${use.service.name}:${posix.join(use.mount.target, paths[0]!)}`)} ${first}`;
+  const before = isDeployed ? "" : 'run "tsctl up" without your change, and then ';
+  return `both the project and the application have changed ${shortList(names)}: ${each}${before}take the application's version with "${copy}", or add ${replace}`;
 }
 
 function changeLines({ followed, changed, replaced }: Outcome): PathLine[] {

@@ -38,7 +38,8 @@ export async function updateOnNode(
     const files = followed.files.filter(({ path }) => replaced.includes(path));
     const copies = await withSubject(names, replaceProjectFiles(connection, stack, { ...followed, files }));
     const where = isInPlace ? posix.join(directoryOf(place.volume)!, copies) : `${copies} of volume ${place.volume}`;
-    if (copies) report(`replaced ${names} on node ${nodeName}; the former content is in ${where}`);
+    if (copies)
+      report(`replaced ${names} on node ${nodeName}, which no rollback undoes; the former content is in ${where}`);
   }
   if (!isInPlace) return;
   const request = filesRequest(stack, followed);

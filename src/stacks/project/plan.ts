@@ -19,7 +19,15 @@ import { hostBinds, planHostPaths } from "./host-paths.js";
 import { planKept } from "./kept.js";
 import type { Memory } from "./memory.js";
 import { pathName } from "./names.js";
-import { type Findings, type Project, planStores, type Question, type Store, storeAt } from "./stores.js";
+import {
+  type Findings,
+  firstUntracked,
+  type Project,
+  planStores,
+  type Question,
+  type Store,
+  storeAt,
+} from "./stores.js";
 import { planUntracked } from "./untracked.js";
 import { hiddenPaths, isBelow, shows, type Use } from "./uses.js";
 
@@ -227,13 +235,20 @@ function* pathObstacles(layout: Layout, contents: ReadonlyMap<string, Content>):
   }
 }
 
-function* pathWarnings(stack: Stack, { uses, stores, checkout, facts, archives }: Layout): Generator<string> {
+function* pathWarnings(stack: Stack, layout: Layout): Generator<string> {
+  const { uses, stores, checkout, facts, archives } = layout;
   for (const { service, path, name } of uses) {
     const store = storeAt(path, stores);
     if (!store && !checkout.entry(path) && !archives.deployed("readOnly", { path, name }))
       yield `${name} does not exist, so service ${service.name} gets an empty folder`;
     if (store && !store.inPlace && isPerNode(service))
       yield `service ${service.name} has a separate ${name} on each node`;
+  }
+  for (const { path, name, inPlace, isFile, nodeId } of stores) {
+    const origin = facts.origins.get(path);
+    const isBeside = inPlace && !isFile && origin?.nodeId === nodeId && origin.source !== inPlace.source;
+    if (isBeside && firstUntracked(path, [], layout))
+      yield `the stack uses ${inPlace.source}, and not the files in this folder's ${name}: if this is another project, add --project-name`;
   }
   for (const { source } of stack.services.flatMap((service) => hostBinds(stack, service))) {
     if (!isWithin(source, checkout.directory) || nodesWith(facts, source, "data", "empty", "file").length > 0) continue;

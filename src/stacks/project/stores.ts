@@ -116,7 +116,7 @@ export function trackedIn(path: string, checkout: Checkout): ReturnType<Checkout
   return checkout.tracked(checkout.entry(path)?.kind === "file" ? posix.dirname(path) : path);
 }
 
-function firstUntracked(path: string, apart: readonly string[], project: Project): Entry | undefined {
+export function firstUntracked(path: string, apart: readonly string[], project: Project): Entry | undefined {
   for (const entry of contentOf(path, apart, project)) {
     if (entry.kind !== "folder" && !trackedIn(path, project.checkout)?.(entry.path)) return entry;
   }
