@@ -1,6 +1,6 @@
 /** The files of a project as the containers of a real engine see them. */
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test from "ava";
@@ -100,15 +100,21 @@ test.serial("parts of a volume are shared, keep it in use, and never lead out of
   t.is((await run(parts("two"))).sh("cat /www/page"), "page");
 });
 
-test.serial("a file in a directory of the host follows, and outlives its task", async (t) => {
-  t.timeout(300_000);
-  const source = mkdtempSync(join(tmpdir(), "tswarm-project-"));
-  t.teardown(() => rmSync(source, { recursive: true }));
-  const mounts = [Mount.fromPartial({ type: MountType.BIND, source, target: "/conf" })];
-  for (const follow of ["one", "two"]) {
-    const { sh, controller } = await run(taskWith([{ target: "/conf", follow, subpath: "conf" }], mounts));
-    t.is(sh("cat /conf"), follow);
-    await controller.remove();
-    t.is(readFileSync(join(source, "conf"), "utf8"), follow);
-  }
-});
+test.serial(
+  "a file in a directory of the host keeps what was written, whatever archive 0.5.0 has given it",
+  async (t) => {
+    t.timeout(300_000);
+    const source = mkdtempSync(join(tmpdir(), "tswarm-project-"));
+    t.teardown(() => rmSync(source, { recursive: true }));
+    const mounts = [Mount.fromPartial({ type: MountType.BIND, source, target: "/conf" })];
+    writeFileSync(join(source, "conf"), "own");
+    let written = "own";
+    for (const follow of ["one", "two"]) {
+      const { sh, controller } = await run(taskWith([{ target: "/conf", follow, subpath: "conf" }], mounts));
+      written += "+";
+      t.is(sh("printf + >>/conf; cat /conf"), written);
+      await controller.remove();
+      t.is(readFileSync(join(source, "conf"), "utf8"), written);
+    }
+  },
+);

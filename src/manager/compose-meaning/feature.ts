@@ -8,6 +8,8 @@ import {
   OVERRIDES_LABEL,
   VARIABLES_LABEL,
 } from "../../model/stacks/compose-meaning.js";
+import { PATHS_LABEL } from "../../model/stacks/project-volumes.js";
+import { TAKEOVER_LABEL } from "../../model/stacks/takeover-record.js";
 import { CHOSEN } from "../control/hooks.js";
 import type { Feature } from "../feature.js";
 import { keepMeaning } from "./guard.js";
@@ -17,6 +19,8 @@ export const COMPOSE_MEANING: Feature = {
     internalLabel(MEANING_LABEL, "service", "container"),
     internalLabel(VARIABLES_LABEL, "service"),
     internalLabel(OVERRIDES_LABEL, "service"),
+    internalLabel(PATHS_LABEL, "config"),
+    internalLabel(TAKEOVER_LABEL, "config"),
   ],
   admission: [{ paths: CHOSEN, verify: keepMeaning }],
   use: {
