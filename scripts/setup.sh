@@ -65,6 +65,7 @@ dig bind9-dnsutils'
 packages_of_test="$packages_of_database"'
 curl curl
 conntrack conntrack
+ethtool ethtool
 ipvsadm ipvsadm
 wg wireguard-tools
 iperf3 iperf3

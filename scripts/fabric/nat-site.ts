@@ -39,6 +39,8 @@ export function natSite(...hosts: readonly FabricHost[]): Undo {
       "link set eth0 up",
       `route add default via ${PRIVATE_SUBNET}.1`,
     );
+    // A real card completes the checksums. A veth leaves them open, and NAT then spoils that of a tunnel's packet.
+    run(namespace, ["ethtool", "--offload", "eth0", "tx", "off"]);
   }
   const inward = hosts.map(({ address }, at) => `iifname eth0 ip daddr ${address} dnat to ${privateAddress(at)};`);
   const outward = hosts.map(({ address }, at) => `oifname eth0 ip saddr ${privateAddress(at)} snat to ${address};`);
