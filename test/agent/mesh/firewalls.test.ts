@@ -124,9 +124,9 @@ for (const packetFilter of ["nftables", "iptables-nft"] as const) {
           for (const address of ["0.0.0.0", "::"]) t.teardown(await serve(sandbox, { address, port: TARGET_PORT }));
         }
         for (const step of [onlyTranslated, closedNodePorts, reload, recipeForLan]) await step(t, mesh);
-        t.deepEqual(
-          (await first.observe()).items.filter(({ state }) => state !== ItemState.ITEM_PRESENT),
-          [],
+        // The limits on forwarding return only once the ruleset has stopped changing.
+        await until("all rules are back", async () =>
+          (await first.observe()).items.every(({ state }) => state === ItemState.ITEM_PRESENT),
         );
       };
       return withMeshHosts(t, "fw", 2, run, [{ ...NO_RESYNC, packetFilter }]);
