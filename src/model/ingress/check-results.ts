@@ -1,0 +1,73 @@
+/** Reads the results of a task's route checks, which the leader keeps in a label of the task. This module is pure. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { CheckOutcome, CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
+import { attempt } from "../../async/attempt.js";
+import { getOrAdd } from "../../async/get-or-add.js";
+
+export const CHECK_RESULTS_LABEL = "tswarm.check-results";
+/** How long a check waits for the headers of an answer. */
+export const CHECK_TIMEOUT_MS = 10_000;
+
+const NONE: readonly CheckResult[] = [];
+const PARSED = new WeakMap<object, readonly CheckResult[]>();
+
+/** Returns the last results, also of a task that has ended. A task that is not checked has none. */
+export function storedResults({ annotations }: Pick<Task, "annotations">): readonly CheckResult[] {
+  const text = annotations?.labels[CHECK_RESULTS_LABEL];
+  if (text === undefined) return NONE;
+  return getOrAdd(PARSED, annotations!.labels, () => {
+    const list: unknown = attempt(() => JSON.parse(text), SyntaxError);
+    return Array.isArray(list) ? list.map((one) => CheckResult.fromPartial(one ?? {})) : NONE;
+  });
+}
+
+/** Returns the results of a task that runs and is meant to. */
+export function checkResults(task: Task): readonly CheckResult[] {
+  return task.status?.state === TaskState.RUNNING && task.desiredState <= TaskState.RUNNING
+    ? storedResults(task)
+    : NONE;
+}
+
+/** Returns the value of the label; undefined without results. */
+export function resultsLabel(results: readonly CheckResult[]): string | undefined {
+  if (results.length === 0) return undefined;
+  return JSON.stringify(results.map(CheckResult.fromPartial), (_key, value: unknown) => value || undefined);
+}
+
+export function passes({ outcome }: Pick<CheckResult, "outcome">): boolean {
+  return outcome === CheckOutcome.CHECK_PASSED;
+}
+
+export function fails({ outcome }: Pick<CheckResult, "outcome">): boolean {
+  return outcome > CheckOutcome.CHECK_PASSED;
+}
+
+/** Servers answer so to a host name that they do not know, and some to any request that is not for a WebSocket. */
+export function isRejection(status: number): boolean {
+  return status === 400 || status === 421;
+}
+
+/** Whether a failure is more than a rare exception, so that taking tasks out of rotation would only load the others. */
+export function isMajority(failing: number, serving: number): boolean {
+  return 2 * failing > serving;
+}
+
+/** Completes "the task …". */
+export function answerText({ outcome, status, isRedirected, url }: CheckResult): string {
+  const where = isRedirected ? `after a redirect from ${url}` : `at ${url}`;
+  switch (outcome) {
+    case CheckOutcome.CHECK_PENDING:
+      return `has not answered yet ${where}`;
+    case CheckOutcome.CHECK_REDIRECT_LOOP:
+      return `redirects in a loop at ${url}`;
+    case CheckOutcome.CHECK_TIMED_OUT:
+      return `gives no answer within ${CHECK_TIMEOUT_MS / 1000} s ${where}`;
+    case CheckOutcome.CHECK_REFUSED:
+      return `refuses the connection ${where}`;
+    case CheckOutcome.CHECK_NO_ANSWER:
+      return `gives no valid answer ${where}`;
+    default:
+      return `answers ${status} ${where}`;
+  }
+}
