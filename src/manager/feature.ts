@@ -18,7 +18,7 @@ import type { NodeCaller } from "./access/own-call.js";
 import type { StreamingCaller } from "./access/own-stream.js";
 import type { ControlContext } from "./control/context.js";
 import type { ControlFeature } from "./control/hooks.js";
-import type { ProxyLinks } from "./link/link-service.js";
+import type { CheckLinks, ProxyLinks } from "./link/link-service.js";
 import type { Reconciler } from "./loop/control-loop.js";
 import type { TaskHooks } from "./orchestrator/task-hooks.js";
 import { NO_TASK_HOOKS } from "./orchestrator/task-hooks.js";
@@ -62,6 +62,7 @@ export interface LeaderPart {
   /** These run in the loop of the orchestrator, before it. */
   readonly reconcilers?: readonly Reconciler[];
   readonly proxies?: ProxyLinks;
+  readonly routeChecks?: CheckLinks;
 }
 
 /** What a feature runs on every manager. */

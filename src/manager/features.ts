@@ -15,6 +15,7 @@ import { HOLDS } from "./holds/feature.js";
 import { HOST_GATEWAY } from "./host-gateway/feature.js";
 import { KEPT_HOSTNAMES } from "./hostnames/feature.js";
 import { IMAGES } from "./images/feature.js";
+import { ROUTE_CHECKS } from "./ingress/checks/feature.js";
 import { ROUTE_CONDITIONS } from "./ingress/conditions-feature.js";
 import { DNS_CHALLENGES } from "./ingress/dns-feature.js";
 import { ROUTE_FALLBACKS } from "./ingress/fallbacks-feature.js";
@@ -67,6 +68,7 @@ export const FEATURES: Features = combineFeatures([
   ROUTE_CONDITIONS,
   PROXY_PROTOCOL,
   ROUTE_FALLBACKS,
+  ROUTE_CHECKS,
   HOST_DIRECTORIES,
   VOLUMES,
   STANDALONE_CONTAINERS,

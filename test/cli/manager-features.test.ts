@@ -81,6 +81,7 @@ const SAMPLES: Readonly<Record<Feature, ServiceSpec | null>> = {
   "kept-hostnames": null,
   "route-conditions": labelled({ ...ROUTE, "tswarm.http.deny": "true" }),
   "proxy-protocol": null,
+  "route-checks": labelled({ ...ROUTE, "tswarm.http.check": "/health" }),
   "route-fallbacks": labelled({ ...ROUTE, "tswarm.http.fallback": "sorry" }),
 };
 

@@ -7,11 +7,11 @@ import { draftService } from "../../src/cli/service/spec/create.js";
 import { genericText } from "../../src/cli/service/spec/generic-resource.js";
 import { emptyContainer, processOf } from "../../src/cli/service/spec/runtime.js";
 import { asksForChange, readServiceUpdate } from "../../src/cli/service/spec/update.js";
+import { isStrategy, STRATEGY_LABEL as MANAGERS_STRATEGY_LABEL } from "../../src/manager/scheduler/strategy.js";
 import {
   PROGRESS_DEADLINE_LABEL as MANAGERS_DEADLINE_LABEL,
   parseProgressDeadline,
-} from "../../src/manager/orchestrator/progress-deadline.js";
-import { isStrategy, STRATEGY_LABEL as MANAGERS_STRATEGY_LABEL } from "../../src/manager/scheduler/strategy.js";
+} from "../../src/model/updates/progress-deadline.js";
 import { id, processService, SHOP } from "./fixtures.js";
 
 const spec = (flags: Record<string, unknown>, args = ["node", "server.js"]) =>

@@ -9,12 +9,12 @@ import { durationMs } from "../../src/api/time.js";
 import { ADDRESS_QUARANTINE_MS } from "../../src/manager/allocator/offset-pool.js";
 import { HeartbeatPeriod } from "../../src/manager/dispatcher/node-sessions.js";
 import { LOSS_WINDOW_MS, maxLosses } from "../../src/manager/dispatcher/partition-guard.js";
-import { DEFAULT_PROGRESS_DEADLINE_MS } from "../../src/manager/orchestrator/progress-deadline.js";
 import { historyLimitOf } from "../../src/manager/orchestrator/service-store-view.js";
 import { MANY_FAILURES } from "../../src/manager/scheduler/recent-failures.js";
 import { DEFAULT_DRAIN_TIMEOUT_MS } from "../../src/model/network/service-traffic.js";
 import { DEFAULT_RESTART, DEFAULT_UPDATE } from "../../src/model/policy-defaults.js";
 import { stopGraceMs } from "../../src/model/task-limits.js";
+import { DEFAULT_PROGRESS_DEADLINE_MS } from "../../src/model/updates/progress-deadline.js";
 import { sourceText } from "../sources.js";
 import { chapters, rows } from "./markdown.js";
 

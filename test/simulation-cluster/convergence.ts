@@ -9,9 +9,9 @@ import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { PROGRESS_DEADLINE_LABEL } from "../../src/manager/orchestrator/progress-deadline.js";
 import { isWanted, stateOf } from "../../src/manager/task-life.js";
 import { DEFAULT_RESTART } from "../../src/model/policy-defaults.js";
+import { PROGRESS_DEADLINE_LABEL } from "../../src/model/updates/progress-deadline.js";
 import { SeededRandom } from "../simulation/random.js";
 import type { ClusterWorld } from "./cluster-world.js";
 import { tell } from "./ledger.js";

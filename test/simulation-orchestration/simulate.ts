@@ -8,9 +8,9 @@ import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { PROGRESS_DEADLINE_LABEL } from "../../src/manager/orchestrator/progress-deadline.js";
 import { isWanted, stateOf } from "../../src/manager/task-life.js";
 import { DEFAULT_RESTART } from "../../src/model/policy-defaults.js";
+import { PROGRESS_DEADLINE_LABEL } from "../../src/model/updates/progress-deadline.js";
 import { CALM, type EventRates } from "./event-rates.js";
 import { GOOD, randomNodeFault, randomUserAction, taskSpecOf } from "./people.js";
 import { watchInvariants } from "./rules.js";

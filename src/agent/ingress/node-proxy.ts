@@ -97,6 +97,7 @@ export class NodeProxy {
   #problem = "";
   #failures = { count: 0, lastMs: 0, retryMs: 0 };
   #lastReport: ProxyReport | undefined;
+  #lastSuspects: readonly string[] | undefined;
   #stopWatching: (() => void) | undefined;
   #isStopped = false;
 
@@ -297,16 +298,18 @@ export class NodeProxy {
 
   #report(): void {
     if (!this.#received) return;
-    const { version, counts, outcomes, records } = this.#options.runner;
+    const { version, counts, outcomes, records, suspects } = this.#options.runner;
     const services = [...counts].map(([serviceId, one]) => ({
       serviceId,
       counts: one,
       outcomes: outcomes.get(serviceId),
     }));
     const report = { revision: this.#served?.revision ?? 0, problem: this.#problem, version, services, records };
-    if (isDeepStrictEqual(report, this.#lastReport)) return;
+    const hasSuspects = suspects?.length && suspects !== this.#lastSuspects;
+    if (!hasSuspects && isDeepStrictEqual(report, this.#lastReport)) return;
     this.#lastReport = report;
-    this.#options.report(report);
+    this.#lastSuspects = suspects;
+    this.#options.report(hasSuspects ? { ...report, suspects: { taskIds: suspects } } : report);
   }
 }
 

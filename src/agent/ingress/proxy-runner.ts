@@ -67,6 +67,8 @@ export class ProxyRunner {
   /** By service id, as of the last maintenance. */
   counts: ReadonlyMap<string, RequestCounts> = new Map();
   outcomes: ReadonlyMap<string, RequestOutcomes> = new Map();
+  /** The tasks whose requests have failed between the last two counts. */
+  suspects?: readonly string[];
   /** As of the last maintenance. */
   records: ProxyRecords | undefined;
   readonly #options: ProxyRunnerOptions;
@@ -249,6 +251,7 @@ export class ProxyRunner {
     this.version = (await control.version()) ?? this.version;
     this.counts = await control.counts();
     this.outcomes = control.outcomes;
+    this.suspects = control.takeSuspects();
     this.records = this.#options.recorder?.records();
     running.maintainedMs = performance.now();
     if ((statSync(launch.output, { throwIfNoEntry: false })?.size ?? 0) > MAX_OUTPUT_BYTES) truncateSync(launch.output);

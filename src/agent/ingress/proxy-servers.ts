@@ -1,7 +1,9 @@
 /** Chooses the tasks to which a proxy sends new requests, as the load balancers choose theirs. This module is pure. */
 import { EndpointKind, EndpointState } from "../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { withPorts } from "../../model/ingress/http-targets.js";
+import { resultOf } from "../../model/ingress/check-history.js";
+import { fails, isMajority } from "../../model/ingress/check-results.js";
+import { portNumbers, withPorts } from "../../model/ingress/http-targets.js";
 import { type Endpoint, preferReachable } from "../cluster-view.js";
 import type { NetworkFacts } from "../network/network-facts.js";
 import { type RowContext, usableRows } from "../network/wanted/usable-rows.js";
@@ -29,9 +31,24 @@ export function proxyServers(
   }
   const serversOf = (active: readonly Endpoint[]): readonly WantedServer[] =>
     preferReachable(active)
-      .map(({ taskId, address, http }) => ({ taskId, address, ...withPorts(http!, isPort)! }))
+      .flatMap((row, _, serving) => {
+        const failing = portsOutOfRotation(row, serving);
+        const target = withPorts(row.http!, (port) => isPort(port) && !failing.includes(port));
+        return target ? { taskId: row.taskId, address: row.address, ...target } : [];
+      })
       .sort((a, b) => (a.taskId < b.taskId ? -1 : 1));
   return new Map([...byService].map(([serviceId, active]) => [serviceId, serversOf(active)]));
+}
+
+/** Returns the ports at which a task fails a route check, unless most tasks that serve the same routes fail too. */
+function portsOutOfRotation({ checks }: Endpoint, serving: readonly Endpoint[]): readonly number[] {
+  return (checks?.results ?? []).filter(fails).flatMap((check) => {
+    const verdicts = serving.flatMap(({ http, checks: { results = [] } = {} }) => {
+      const { port } = resultOf(check, results) ?? check;
+      return portNumbers(http).includes(port) ? results.some((one) => one.port === port && fails(one)) : [];
+    });
+    return isMajority(verdicts.filter(Boolean).length, verdicts.length) ? [] : check.port;
+  });
 }
 
 function takesRequests({ kind, state, http, taskId, serviceId }: Endpoint): boolean {

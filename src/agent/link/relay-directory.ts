@@ -45,6 +45,7 @@ export class RelayDirectory implements EndpointDirectory {
   #pathReport: (() => PathReport) | undefined;
   #trafficReport: TrafficSource | undefined;
   #proxy: LinkedProxy | undefined;
+  #onSuspect: (taskId: string) => void = () => {};
   /** The last repair that no leader could be told of. */
   #unsentDrift: Drift | undefined;
 
@@ -106,6 +107,7 @@ export class RelayDirectory implements EndpointDirectory {
     if (message.message?.$case === "dockerNodes") this.#notifyStanding();
     if (message.message?.$case === "traffic") this.#reportTraffic(message.message.value);
     if (message.message?.$case === "proxy") this.#proxy?.received(message.message.value);
+    if (message.message?.$case === "suspects") message.message.value.taskIds.forEach(this.#onSuspect);
     if (this.#unsentDrift) this.reportDrift(this.#unsentDrift);
   }
 
@@ -169,6 +171,11 @@ export class RelayDirectory implements EndpointDirectory {
   /** Sets the receiver of the leader's routes and certificates. */
   followProxy(proxy: LinkedProxy): void {
     this.#proxy = proxy;
+  }
+
+  /** Sets who is told of this node's tasks whose visitors' requests fail. */
+  followSuspects(onSuspect: (taskId: string) => void): void {
+    this.#onSuspect = onSuspect;
   }
 
   /** Tells the leader what the proxy serves, if there is a link. */

@@ -3,10 +3,13 @@
  * brings the kernel, the other nodes and the resolver to the same point, in an order in which no packet meets a half-built path.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode, type PortStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { EndpointState, type RowUpdate } from "../../api/generated/tswarm/v1/link.js";
+import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
 import type { Log } from "../../log/log.js";
+import { storedResults } from "../../model/ingress/check-results.js";
 import { bareAddress, withPrefixLength } from "../../model/network/address.js";
 import { ingressAttachment } from "../../model/network/ingress-attachment.js";
 import { networkOfNode } from "../../model/network/node-local-networks.js";
@@ -34,10 +37,12 @@ import { encryptionBlocker, type NetworkFacts, readNetwork } from "./network-fac
 import type { LocalNetworkState, StoredTask } from "./network-state-file.js";
 import { hostsFile, OWN_LOOPBACK, resolvConf } from "./resolver-files.js";
 import { RouteAdmission } from "./route-admission.js";
+import { RouteChecks, type RouteChecksOptions } from "./route-checks/route-checks.js";
 import type { RowOwner } from "./rows/endpoint-rows.js";
 import { PortReports } from "./rows/port-reports.js";
 import { RowPublisher } from "./rows/row-publisher.js";
-import { servicePeers } from "./rows/service-peers.js";
+import { serviceKey } from "./rows/row-table.js";
+import { servicePeers, unprovenPorts } from "./rows/service-peers.js";
 import {
   type SandboxSockets,
   silentPortsNote,
@@ -72,6 +77,8 @@ export interface AgentNetworkOptions extends SandboxSockets {
   readonly namespacePath: (sandboxId: string) => string;
   /** Resolves when the node's ingress proxy, if it has one, has the rows of the view. */
   readonly proxyCaughtUp?: () => Promise<void>;
+  /** Without it, no route is checked. */
+  readonly connectAsProxy?: RouteChecksOptions["connect"];
   /** Fills in the placeholders of a task. @throws TaskError */
   readonly expand: (task: Task) => Task;
   /** Returns the wall-clock time in milliseconds since 1970. */
@@ -88,6 +95,7 @@ const DRAIN_DEADLINE_MS = 5000;
 
 export class AgentNetwork implements TaskNetwork {
   protected readonly readTask = readTask;
+  readonly routeChecks: RouteChecks | undefined;
   readonly #options: AgentNetworkOptions;
   readonly #rows: RowPublisher;
   readonly #networks: JoinedNetworks;
@@ -109,11 +117,23 @@ export class AgentNetwork implements TaskNetwork {
       log,
       find: (taskId) => this.#tasks.get(taskId),
       peers: (task) => servicePeers(directory.view(), task),
+      unprovenPorts: (task) => unprovenPorts(directory.view(), task),
       publish: async (task, state) => {
         this.#tasks.set(task.id, { task, state });
         await this.#publish(task.id, state, ACTIVATE_DEADLINE_MS);
       },
     });
+    this.routeChecks =
+      options.connectAsProxy &&
+      new RouteChecks({
+        log,
+        connect: options.connectAsProxy,
+        requestsOf: ({ id, serviceId, http }) => {
+          const row = directory.view().services.get(serviceKey({ serviceId, networkId: http!.networkId }));
+          return this.#rows.rotation.of(id)?.readiness === "standby" ? [] : (row?.checks?.requests ?? []);
+        },
+        onResults: (taskId, results) => this.#setResults(taskId, results),
+      });
   }
 
   /** Restores what an earlier run left: sandboxes, rows, resolvers. */
@@ -135,6 +155,9 @@ export class AgentNetwork implements TaskNetwork {
       for (const id of this.#rows.rotation.learnClaims(update.endpoints, update.services)) {
         queueMicrotask(() => this.#publishAgain(id));
       }
+      for (const { serviceId, networkId } of [...update.services, ...update.removedServices]) {
+        if (networkId === this.ingress?.id) queueMicrotask(() => this.routeChecks?.refresh(serviceId));
+      }
     });
     const local = this.#checkpoint.restore();
     this.#rows.continueAfter(local.revision ?? 0);
@@ -154,7 +177,7 @@ export class AgentNetwork implements TaskNetwork {
 
   async stop(): Promise<void> {
     this.#unsubscribe();
-    for (const id of this.#tasks.keys()) this.#admission.forget(id);
+    for (const id of this.#tasks.keys()) this.#endWatches(id);
     await this.#checkpoint.stop();
     await Promise.all([...this.#tasks.keys()].map((id) => this.#options.names.remove(id)));
   }
@@ -187,8 +210,8 @@ export class AgentNetwork implements TaskNetwork {
     const task = expand(assigned);
     const { task: local, networks } = this.readTask(task, hostname);
     const known = this.#tasks.get(local.id);
-    const silentRoutes = known?.task.silentRoutes;
-    await this.#build(silentRoutes ? { ...local, silentRoutes } : local, networks);
+    const { silentRoutes, checks } = known?.task ?? {};
+    await this.#build({ ...local, ...(silentRoutes && { silentRoutes }), ...(checks && { checks }) }, networks);
     if (known?.state !== EndpointState.ENDPOINT_ACTIVE) {
       await this.#publish(local.id, EndpointState.ENDPOINT_CONNECTED, CONNECT_DEADLINE_MS);
     } else if (known.task.hostname !== local.hostname || known.task.http?.port !== local.http?.port) {
@@ -290,12 +313,18 @@ export class AgentNetwork implements TaskNetwork {
   }
 
   async activate(task: Task, options: ActivateOptions = {}): Promise<void> {
-    if (!this.#taskIn(task.id, EndpointState.ENDPOINT_ACTIVE)) {
+    if (this.#taskIn(task.id, EndpointState.ENDPOINT_ACTIVE)) {
+      this.#startChecks(task);
+    } else {
       const starting = () => this.#taskIn(task.id, EndpointState.ENDPOINT_CONNECTED);
       const local = starting();
       // The engine has added the links to the LAN by now, on which the sandbox's rules depend.
       if (local?.lan) this.#report(await this.#options.dataPlane.change({ kind: "task", task: local }));
       await untilListening(starting, this.#options, { ...this.#waitContext(task.id), ...options });
+      if (starting()?.http && !options.signal?.aborted) {
+        this.#startChecks(task);
+        await this.routeChecks?.untilAsked(task.id);
+      }
       // If the task was withdrawn in the meantime, it stays withdrawn.
       if (options.signal?.aborted || !starting()) return;
     }
@@ -310,6 +339,7 @@ export class AgentNetwork implements TaskNetwork {
     // A task that is adopted has no sandbox yet if the checkpoint was lost.
     const task = this.#tasks.get(taskId)?.task ?? { id: taskId, serviceId: "" };
     if (this.#rows.rotation.set(task, readiness)) this.#publishAgain(taskId);
+    this.routeChecks?.refresh(task.serviceId);
   }
 
   confirmPrimary(taskId: string, checkAgain: () => void): void {
@@ -323,7 +353,7 @@ export class AgentNetwork implements TaskNetwork {
   }
 
   async drain({ id }: Pick<Task, "id">, options: DrainOptions = {}): Promise<void> {
-    this.#admission.forget(id);
+    this.#endWatches(id);
     const state = this.#tasks.get(id)?.state;
     // An earlier agent may have ended while it waited for the task's connections.
     if (state !== EndpointState.ENDPOINT_ACTIVE && state !== EndpointState.ENDPOINT_DRAINING) return;
@@ -345,7 +375,7 @@ export class AgentNetwork implements TaskNetwork {
   }
 
   withdraw(taskId: string): void {
-    this.#admission.forget(taskId);
+    this.#endWatches(taskId);
     const attached = this.#tasks.get(taskId);
     if (!attached || attached.state === undefined) return;
     this.#tasks.set(taskId, { task: attached.task });
@@ -393,6 +423,25 @@ export class AgentNetwork implements TaskNetwork {
 
   get tasks(): readonly LocalTask[] {
     return [...this.#tasks.values()].map((attached) => attached.task);
+  }
+
+  #startChecks(assigned: Task): void {
+    const { task } = this.#tasks.get(assigned.id)!;
+    this.routeChecks?.start(task, task.checks ?? storedResults(assigned));
+  }
+
+  #setResults(taskId: string, checks: readonly CheckResult[]): void {
+    const stored = this.#tasks.get(taskId);
+    if (!stored || isDeepStrictEqual(stored.task.checks, checks)) return;
+    this.#tasks.set(taskId, { ...stored, task: { ...stored.task, checks } });
+    // The results of a task that is still starting go with the row that admits it.
+    const isPublished = this.#admission.publishResults(taskId);
+    if (!isPublished && stored.state === EndpointState.ENDPOINT_ACTIVE) this.#publishAgain(taskId);
+  }
+
+  #endWatches(taskId: string): void {
+    this.#admission.forget(taskId);
+    this.routeChecks?.stop(taskId);
   }
 
   #restoreTask(stored: StoredTask): void {

@@ -6,6 +6,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_Protocol, PortConfig_PublishMode } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { HttpTarget } from "../../api/generated/tswarm/v1/ingress.js";
 import type { ListeningPorts } from "../../api/generated/tswarm/v1/link.js";
+import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
 import { askedTarget, portNumbers } from "../../model/ingress/http-targets.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { ISOLATED_LABEL, taskName } from "../../model/labels/task-label.js";
@@ -111,6 +112,8 @@ export interface LocalTask {
   readonly http?: HttpTarget & { readonly networkId: string };
   /** The routed ports that the task's row leaves out; see route-admission.ts. */
   readonly silentRoutes?: readonly number[];
+  /** The results of its route checks; absent until those begin. */
+  readonly checks?: readonly CheckResult[];
   /** The ports that the task's rows report; see port-reports.ts. */
   readonly listening?: ListeningPorts;
   /** Present for a task to which the engine adds macvlan or ipvlan interfaces. They have the default route, unless all are internal. */

@@ -2,13 +2,15 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { groupBy } from "../../async/get-or-add.js";
 import { awaitedStep } from "../../model/hooks/pre-start.js";
-import { serviceRouting } from "../../model/ingress/http-routes.js";
+import { answerText, checkResults, fails } from "../../model/ingress/check-results.js";
+import { routeLabel, serviceRouting } from "../../model/ingress/http-routes.js";
 import { silentRouteText, waitsForRoute } from "../../model/ingress/silent-routes.js";
 import { illnessOf, readinessOf, runsWithTraffic } from "../../model/readiness/readiness.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
 import { conflictNoteOf, engineWarningOf } from "../../model/status/task-facts.js";
 import { readUpdate, writeUpdateFailure } from "../../model/status/update-report.js";
+import { awaitedChecks, startingCheck } from "../../model/updates/awaited-checks.js";
 import { isSurplus } from "../../model/volumes/surplus-replicas.js";
 import { idleText } from "../jobs/wording.js";
 import { createdMs, serviceName } from "../objects.js";
@@ -44,7 +46,12 @@ export function assess(view: ServiceView): Progress {
   const counted = tasks.filter((task) => isPossible(task) && !(serves(task) && downNodes?.has(task.nodeId)));
   const silenceOf = (task: Task) => silentRouteText(task, serviceRouting(service.spec)?.target);
   const awaitsRoute = waitsForRoute(service);
-  const slots = slotsOf(counted, upToDate, (task) => (awaitsRoute ? silenceOf(task) : undefined));
+  const busy = isUpdating(service);
+  const slots = slotsOf(counted, upToDate, (task) => {
+    const check = startingCheck(task) ?? (busy ? awaitedChecks(task, true)[0] : undefined);
+    if (check) return silenceOf(task) ?? answerText(check);
+    return awaitsRoute ? silenceOf(task) : undefined;
+  });
   const current = counted.filter(({ id, desiredState }) => upToDate.has(id) && desiredState === TaskState.RUNNING);
   const silence = current.map(silenceOf).find(Boolean);
   const conflicts = current.map(conflictNoteOf).find(Boolean);
@@ -62,11 +69,13 @@ export function assess(view: ServiceView): Progress {
   const mode = service.spec?.mode;
   const wanted = mode?.$case === "replicated" ? mode.value.replicas : slots.length > 0 ? slots.length : undefined;
   const stopping = stoppingTasks(view);
-  const busy = isUpdating(service);
+  const failed = current.flatMap(checkResults).find(fails);
   const surplus = new Set(counted.filter((task) => upToDate.has(task.id) && isSurplus(task, counted)).map(slotKey))
     .size;
   const warnings = [
     warning && `service ${serviceName(service)} has a task ${warning}`,
+    failed &&
+      `warning: service ${serviceName(service)} has a task that ${answerText(failed)}: if that is expected, set the label ${routeLabel(failed.route, "check")} to another path, or to none`,
     surplus > 0 && `warning: ${surplusText(serviceName(service), slots.length - surplus, slots.length)}`,
   ].filter(Boolean);
   return {

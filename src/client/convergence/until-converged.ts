@@ -12,6 +12,7 @@ import { withFailover } from "../patient-connection.js";
 import { type PollOptions, poll } from "../poll.js";
 import { assess, isUpdating, surplusText } from "./assess.js";
 import { progressOf } from "./assess-completed.js";
+import { CheckWait } from "./check-wait.js";
 import { FailedAttempts } from "./failed-attempts.js";
 import { StopWatch } from "./unstopped.js";
 import { isStopping, type Progress, type ServiceView } from "./view.js";
@@ -49,12 +50,17 @@ export async function untilConverged(
     convergedAtMs === undefined ? Number.POSITIVE_INFINITY : convergedAtMs + verifyMs - polling.now();
   const attempts = new FailedAttempts();
   const stops = new StopWatch();
+  const checks = new CheckWait();
   const attempt = async () => {
     const seen = await view(withFailover(connection, polling), awaited, nodeNames);
     const progress = mayFinish(seen.service.spec) ? progressOf(seen) : assess(seen);
     // A task may fail and be replaced between two polls.
     if (attempts.note(seen)) convergedAtMs = undefined;
-    const failure = progress.failure ?? repeatedFailure(seen, attempts) ?? stops.failure(seen, polling.now());
+    const failure =
+      progress.failure ??
+      repeatedFailure(seen, attempts) ??
+      stops.failure(seen, polling.now()) ??
+      checks.failure(seen, polling.now());
     if (failure !== undefined) throw new ClientError(failure);
     if (polling.signal.aborted) return undefined;
     if (progress.schedule !== undefined) return progress;

@@ -17,6 +17,7 @@ import { serviceName } from "../names.js";
 import type { RecordWriter } from "../resource-records.js";
 import { unaryService } from "../unary-service.js";
 import { LeaderCertificates } from "./certificates/leader-certificates.js";
+import { LeaderChecks } from "./checks/leader-checks.js";
 import { addLeftRoutes } from "./left-routes.js";
 import { openedRoutes } from "./opened-routes.js";
 import { policyStatuses, removePolicy, setPolicy } from "./policies.js";
@@ -34,12 +35,14 @@ export interface LeaderIngressOptions extends Dependencies<"store" | "nodeId" | 
 
 export class LeaderIngress {
   readonly proxies: ProxyFeed;
+  readonly routeChecks: LeaderChecks;
   readonly #options: LeaderIngressOptions;
   readonly #certificates: LeaderCertificates;
 
   constructor(options: LeaderIngressOptions) {
     this.#options = options;
-    this.proxies = new ProxyFeed(options.store, options.log);
+    this.proxies = new ProxyFeed(options.store, options.log, () => this.routeChecks.routesChanged());
+    this.routeChecks = new LeaderChecks(options.store, () => this.proxies.table(), options.log);
     this.#certificates = new LeaderCertificates({ ...options, proxies: this.proxies });
   }
 
@@ -50,6 +53,7 @@ export class LeaderIngress {
 
   async stop(): Promise<void> {
     this.proxies.stop();
+    this.routeChecks.stop();
     await this.#certificates.stop();
   }
 

@@ -4,6 +4,7 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ProxyRecords } from "../../api/generated/tswarm/v1/access_log.js";
 import type { ProxyReport, ProxyStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import type { ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
+import { groupBy } from "../../async/get-or-add.js";
 import type { Log } from "../../log/log.js";
 import { forReleasedProxy } from "../../model/ingress/released-proxy.js";
 import { hasFeature, outerAddress } from "../../model/labels/node-labels.js";
@@ -34,6 +35,7 @@ type CertificateFeed = Pick<Certificates, "served" | "challenges" | "onChange">;
 export class ProxyFeed implements Proxies {
   readonly #store: Store;
   readonly #log: Log;
+  readonly #onRoutes: () => void;
   readonly #machine = new FeedMachine();
   readonly #streams = new Map<string, FeedStream>();
   readonly #flush = new Coalescer(FLUSH_DELAY_MS, () => this.#feedAll());
@@ -51,7 +53,9 @@ export class ProxyFeed implements Proxies {
   #isStale = true;
   #endWatch: () => void = () => {};
 
-  constructor(store: Store, log: Log = () => {}) {
+  /** @param onRoutes called when {@link table} may have changed */
+  constructor(store: Store, log: Log = () => {}, onRoutes: () => void = () => {}) {
+    this.#onRoutes = onRoutes;
     this.#store = store;
     this.#log = log;
   }
@@ -97,6 +101,7 @@ export class ProxyFeed implements Proxies {
 
   reported(nodeId: string, report: ProxyReport): void {
     this.#machine.reported(nodeId, report, this.#store.clock.now());
+    if (report.suspects && this.#running.has(nodeId)) this.#passOnSuspects(report.suspects.taskIds);
     if (this.#machine.progress(nodeId, false)?.isCurrent) this.#stopping.delete(nodeId);
     this.#checkWaiters();
     this.#followStreaks();
@@ -168,20 +173,34 @@ export class ProxyFeed implements Proxies {
   #handleEvent(event: StoreEvent): void {
     if (event.kind === "service") {
       if (!changesRoutes(event.object, event.action === "update" ? event.previous : undefined)) return;
-      this.#table = undefined;
+      this.#routesChanged();
       this.#contentChanged();
     } else if (event.kind === "secret" || (event.kind === "resource" && event.object.kind === POLICIES.kind)) {
-      this.#table = undefined;
+      this.#routesChanged();
       this.#contentChanged();
     } else if (event.kind === "node") {
       if (this.#choose(event.object.id)) this.#flush.trigger();
       this.#checkWaiters();
     } else {
       // The trusted proxies decide whether some routes are closed.
-      this.#table = undefined;
+      this.#routesChanged();
       this.#isStale = true;
       this.#chooseAll();
       this.#flush.trigger();
+    }
+  }
+
+  #routesChanged(): void {
+    this.#table = undefined;
+    this.#onRoutes();
+  }
+
+  /** Tells each node which of its tasks a proxy suspects. A link that is blocked misses that, and its checks come later. */
+  #passOnSuspects(suspects: readonly string[]): void {
+    const byNode = this.#store.view((read) => groupBy(suspects, (id) => read.get("task", id)?.nodeId ?? ""));
+    for (const [nodeId, taskIds] of byNode) {
+      const stream = this.#streams.get(nodeId);
+      if (stream && !stream.blocked) stream.send({ message: { $case: "suspects", value: { taskIds } } });
     }
   }
 

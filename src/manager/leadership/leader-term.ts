@@ -87,8 +87,8 @@ export class LeaderTerm implements Term {
     const nodeCalls = new NodeCalls({ store, clock, random, identity, links, causeOf, log });
     const context = { ...options, caller: nodeCalls, handlerOf: (path: string) => this.#handlerOf(path) };
     this.#parts = new Map(features.all.map((one) => [one, one.leader?.(context) ?? {}]));
-    const proxies = [...this.#parts.values()].find((part) => part.proxies)?.proxies;
-    this.#links = new LinkService({ store, clock, identity, paths: this.#paths, proxies, onDrift, log });
+    const { proxies, routeChecks } = [...this.#parts.values()].find((part) => part.proxies) ?? {};
+    this.#links = new LinkService({ store, clock, identity, paths: this.#paths, proxies, routeChecks, onDrift, log });
     this.#authority = new LeaderAuthority({
       store,
       clock: options.clock,

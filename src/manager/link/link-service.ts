@@ -15,6 +15,7 @@ import {
   type TrafficQuery,
   type TrafficReport,
 } from "../../api/generated/tswarm/v1/link.js";
+import type { CheckRequest } from "../../api/generated/tswarm/v1/route_checks.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { oneLine } from "../../log/one-line.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
@@ -46,10 +47,18 @@ export interface ProxyLinks {
   unlinked(nodeId: string): void;
 }
 
+/** What decides the route checks in the rows of services, and takes their results from the rows of tasks. */
+export interface CheckLinks {
+  requestsOf(serviceId: string): readonly CheckRequest[] | undefined;
+  follow(onChange: (serviceId: string) => void): void;
+  published(nodeId: string, row: Endpoint): void;
+}
+
 export interface LinkServiceOptions extends Dependencies<"store" | "clock" | "identity" | "log"> {
   /** Takes the reports of broken paths. */
   readonly paths?: Pick<PathWatch, "heard" | "reported" | "forget" | "isSilent">;
   readonly proxies?: ProxyLinks | undefined;
+  readonly routeChecks?: CheckLinks | undefined;
   /** Called when a node has repaired what another program had changed, with one line that says what. */
   readonly onDrift?: (nodeId: string, text: string) => void;
 }
@@ -118,6 +127,7 @@ export class LinkService {
       },
     );
     this.#endWatch = end;
+    this.#options.routeChecks?.follow((serviceId) => this.#refreshService(serviceId));
     this.#cancelTakeoverTimeout = clock.after(TAKEOVER_TIMEOUT_MS, () => {
       for (const nodeId of [...this.#machine.expected]) this.#machine.standIn(nodeId, this.#storedRows(nodeId));
       this.#flush.trigger();
@@ -274,8 +284,7 @@ export class LinkService {
       if (event.action === "remove") this.#machine.serviceChanged(event.object.id, []);
       else this.#serviceChanged(event.object);
     } else if (event.kind === "resource") {
-      const service = this.#options.store.view((read) => read.get("service", CLAIMS.of(event.object).serviceId));
-      if (service) this.#serviceChanged(service);
+      this.#refreshService(CLAIMS.of(event.object).serviceId);
     } else if (event.kind === "node") {
       this.#dockerNodes.put(event.object.id, event.action === "remove" ? undefined : event.object);
       const { object: node, previous } = event;
@@ -306,10 +315,16 @@ export class LinkService {
     this.#flush.trigger();
   }
 
+  #refreshService(serviceId: string): void {
+    const service = this.#options.store.view((read) => read.get("service", serviceId));
+    if (service) this.#serviceChanged(service);
+    this.#flush.trigger();
+  }
+
   #serviceChanged(service: Service): void {
     const { id, spec } = service;
     const claim = hasSinglePrimary(spec?.task) && this.#options.store.view((read) => CLAIMS.get(read, id)?.claim);
-    const rows = serviceRows(service, this.#ingressId);
+    const rows = serviceRows(service, this.#ingressId, this.#options.routeChecks?.requestsOf(id));
     this.#machine.serviceChanged(id, claim ? rows.map((row) => ({ ...row, claim })) : rows);
   }
 
@@ -374,6 +389,8 @@ export class LinkService {
         this.#downNodes.release(nodeId);
         this.#gate.update(nodeId, message.value);
         this.#storeClaims(message.value.endpoints);
+        for (const row of message.value.endpoints)
+          if (row.networkId === this.#ingressId) this.#options.routeChecks?.published(nodeId, row);
         return;
       case "applied":
         this.#machine.applied(nodeId, message.value.revision);

@@ -2,13 +2,20 @@
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceRow } from "../../api/generated/tswarm/v1/link.js";
+import type { CheckRequest } from "../../api/generated/tswarm/v1/route_checks.js";
 import { serviceRouting } from "../../model/ingress/http-routes.js";
 import { serviceRow } from "../../model/network/service-row.js";
 import { taskNetworkIds } from "../allocator/wanted-endpoint.js";
 
 /** Returns rows of the networks on which the service has been allocated what it needs; more follow when the allocator is done. */
-export function serviceRows(service: Service, ingressId: string | undefined): readonly ServiceRow[] {
+export function serviceRows(
+  service: Service,
+  ingressId: string | undefined,
+  requests?: readonly CheckRequest[],
+): readonly ServiceRow[] {
   const ofRoutes = ingressId !== undefined && serviceRouting(service.spec)?.target ? [ingressId] : [];
   const networkIds = new Set([...ofRoutes, ...taskNetworkIds(service, ingressId)]);
-  return [...networkIds].flatMap((id) => serviceRow(service, id, id === ingressId) ?? []);
+  return [...networkIds]
+    .flatMap((id) => serviceRow(service, id, id === ingressId) ?? [])
+    .map((row) => (requests && row.networkId === ingressId ? { ...row, checks: { requests } } : row));
 }

@@ -38,7 +38,7 @@ export function silentPortCount(task: Task, context: Pick<ClusterContext, "silen
   return context.silentPorts?.(task).length ?? 0;
 }
 
-/** Whether a running task is healthy, and accepts connections on its routed ports. */
+/** Whether a running task is healthy, accepts connections on its routed ports, and passes the route checks that it has to. */
 export function isAnswering(task: Task, context: ClusterContext): boolean {
   return readinessOf(task) !== "unhealthy" && silentPortCount(task, context) === 0;
 }

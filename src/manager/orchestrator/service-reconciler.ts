@@ -6,10 +6,12 @@
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { CHECK_RESULTS_LABEL } from "../../model/ingress/check-results.js";
 import { serviceRouting } from "../../model/ingress/http-routes.js";
 import { silentRoutedPorts } from "../../model/ingress/silent-routes.js";
 import { taskLabel } from "../../model/labels/task-label.js";
 import { drainTimeoutMs } from "../../model/network/service-traffic.js";
+import { awaitedChecks } from "../../model/updates/awaited-checks.js";
 import { awaitedSibling } from "../../model/volumes/surplus-replicas.js";
 import { atMostOneSetting } from "../../model/volumes/volume-use.js";
 import type { StoreEvent } from "../../store/change.js";
@@ -30,7 +32,7 @@ import type { ServiceStoreView } from "./service-store-view.js";
 import { isOpen, type Slot } from "./slot.js";
 import { isSpare, progressOf } from "./slot-progress.js";
 import { type SlotKey, SlotTable } from "./slot-table.js";
-import { lastUpdate, updateInProgress } from "./task-marks.js";
+import { isMadeBy, lastUpdate, updateInProgress } from "./task-marks.js";
 import { UpdateTally } from "./update-tally.js";
 import { decideUpdate, replaceSlot, type UpdateBudget } from "./updater.js";
 
@@ -360,7 +362,7 @@ export class ServiceReconciler {
 
   /**
    * Whether a change of a task matters to the service. Changes on the way to RUNNING do not; a new desired state, the end of the task, and its
-   * start and the note on its ports during an update do.
+   * start, the note on its ports and its route checks during an update do.
    */
   #matters(task: Task, previous: Task | undefined, key: SlotKey): boolean {
     if (!this.#isLoaded) return false;
@@ -381,7 +383,9 @@ export class ServiceReconciler {
     const isVerdict = previous.nodeId === "" && (task.nodeId !== "" || !task.status?.err !== !previous.status?.err);
     if (this.#rules?.update !== undefined && (isVerdict || awaitedSibling(task) !== awaitedSibling(previous)))
       return true;
-    const isNewNote = state === TaskState.RUNNING && task.status?.message !== previous.status?.message;
+    const isNewResult =
+      task.annotations?.labels[CHECK_RESULTS_LABEL] !== previous.annotations?.labels[CHECK_RESULTS_LABEL];
+    const isNewNote = state === TaskState.RUNNING && (isNewResult || task.status?.message !== previous.status?.message);
     if (state === stateOf(previous) && !isNewNote) return false;
     if (hasEnded(task)) return true;
     if (state === TaskState.RUNNING) return isCounted || hasOthers;
@@ -393,8 +397,11 @@ export class ServiceReconciler {
 function silentPortsIn(service: Service, cluster: ServiceStoreView): (task: Task) => readonly number[] {
   const wanted = serviceRouting(service.spec)?.target;
   let isProxied: boolean | undefined;
+  const update = updateInProgress(service);
   return (task) => {
-    const ports = silentRoutedPorts(task, wanted);
+    const unpassed = awaitedChecks(task, update !== undefined && isMadeBy(task, update));
+    const silent = silentRoutedPorts(task, wanted);
+    const ports = unpassed.length > 0 ? [...new Set([...silent, ...unpassed.map(({ port }) => port)])] : silent;
     if (ports.length === 0) return ports;
     isProxied ??= cluster.isProxied?.(service.id) ?? false;
     return isProxied ? ports : [];

@@ -29,7 +29,10 @@ export interface ClusterContext {
   isObsolete?(task: Task): boolean;
   /** Whether one of Docker's managers could become the leader. */
   hasDockerManager?(): boolean;
-  /** Returns the ports on which a running task refuses the connections of the proxies; none where no proxy serves its routes. */
+  /**
+   * Returns the ports on which a running task refuses the connections of the proxies, or has yet to pass a route check;
+   * none where no proxy serves its routes.
+   */
   silentPorts?(task: Task): readonly number[];
 }
 

@@ -49,6 +49,8 @@ export interface TaskHooks extends NodeNeeds {
   replaceTask(tx: Transaction, taskId: string, reason: string, random: RandomBytes, nowMs: number): void;
   /** Runs in the transaction that gives a task its node. @returns the labels that tell the task's host name */
   claimHostname?(tx: RecordWriter, task: Task, hooks: TaskHooks): Readonly<Record<string, string>> | undefined;
+  /** Runs in the same transaction. @returns the label that says which route checks the task has to pass */
+  firstCheckResults?(read: StoreReader, task: Task, node: Node): Readonly<Record<string, string>> | undefined;
   readonly binding?: VolumeBinding;
   readonly companions?: Companions;
   /** The nodes whose ports 80 and 443 are taken, and the kind of the records that decide it. */

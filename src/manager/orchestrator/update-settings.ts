@@ -10,7 +10,7 @@ import { durationMs } from "../../api/time.js";
 import { DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { readUpdate } from "../../model/status/update-report.js";
 import { isPaused } from "../../model/updates/last-converged.js";
-import { progressDeadlineMs } from "./progress-deadline.js";
+import { progressDeadlineMs } from "../../model/updates/progress-deadline.js";
 
 export interface UpdateSettings {
   /** How many slots are updated at a time; infinite for all at once. */

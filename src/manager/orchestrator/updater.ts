@@ -14,10 +14,13 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs, timestampOf } from "../../api/time.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
+import { answerText, fails } from "../../model/ingress/check-results.js";
 import { serviceRouting } from "../../model/ingress/http-routes.js";
 import { silentPortsText } from "../../model/ingress/silent-routes.js";
 import { type Blocker, readUpdate, type UpdateCause, withWait, writeUpdate } from "../../model/status/update-report.js";
+import { awaitedChecks } from "../../model/updates/awaited-checks.js";
 import { hasLeftPrevious } from "../../model/updates/last-converged.js";
+import { deadlineText } from "../../model/updates/progress-deadline.js";
 import { volumeUses } from "../../model/volumes/volume-use.js";
 import { acceptsTasks } from "../scheduler/node-entry.js";
 import { stateOf } from "../task-life.js";
@@ -25,7 +28,6 @@ import { successorLabels } from "../task-succession.js";
 import type { Action, Step } from "./action.js";
 import { isServing, stopsFirst } from "./handover.js";
 import { silentPortCount } from "./node-condition.js";
-import { deadlineText } from "./progress-deadline.js";
 import { replacement, stop } from "./reconcile-slot.js";
 import { type ClusterContext, changedMs, type Slot, wantedTasks } from "./slot.js";
 import { madeBy } from "./task-marks.js";
@@ -96,8 +98,7 @@ function continueUpdate(
   }
   const { awaited } = tally;
   const status = service.updateStatus!;
-  const silence = awaited && silentPortsText(awaited, serviceRouting(service.spec)?.target);
-  const blocker: Blocker | undefined = silence ? { kind: "route", taskId: awaited.id, text: silence } : budget?.wait;
+  const blocker = (awaited && routeBlocker(service, awaited)) ?? budget?.wait;
   const message = writeUpdate(withWait(readUpdate(status), blocker));
   if (message !== status.message) return { start: 0, change: setStatus(service, { ...status, message }) };
   if (tally.old === 0 && tally.underWay === 0) {
@@ -123,6 +124,14 @@ function continueUpdate(
  */
 function preparedMs(task: Task): number {
   return stateOf(task) === TaskState.PREPARING && !task.status?.err ? changedMs(task) : 0;
+}
+
+/** Says why a running task does not serve its routes. */
+function routeBlocker({ spec }: Service, task: Task): Blocker | undefined {
+  const silence = silentPortsText(task, serviceRouting(spec)?.target);
+  if (silence) return { kind: "route", taskId: task.id, text: silence };
+  const check = awaitedChecks(task, true).find(fails);
+  return check && { kind: "check", taskId: task.id, text: answerText(check) };
 }
 
 /** Says why a task is not up. */

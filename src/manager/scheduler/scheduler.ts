@@ -311,9 +311,13 @@ export class Scheduler implements Reconciler {
     const annotations = this.#claim(tx, task, entry.id);
     if (annotations === "refused") return;
     const named = this.features.claimHostname?.(tx, task, this.features);
+    const checked = this.features.firstCheckResults?.(tx, task, current);
     tx.update("task", {
       ...task,
-      annotations: annotations && named ? { ...annotations, labels: { ...annotations.labels, ...named } } : annotations,
+      annotations:
+        annotations && (named || checked)
+          ? { ...annotations, labels: { ...annotations.labels, ...named, ...checked } }
+          : annotations,
       nodeId: entry.id,
       assignedGenericResources: generic,
       status: statusAt(task.status, { state: TaskState.ASSIGNED, message: messageFor(task) }, this.#clock.now()),

@@ -75,6 +75,8 @@ export interface HttpRoute {
   readonly fallback?: string;
   /** The names of the services that may have this route's port as their fallback, or "*". */
   readonly fallbackFor?: readonly string[];
+  /** The path of its route check, or "none". */
+  readonly check?: string;
   /** The names of policies, and settings of the labels. Each overrides those before it, and the name "none" drops the policies before it. */
   readonly layers: readonly (string | HttpSettings)[];
 }
@@ -145,6 +147,8 @@ function parseRoute(name: string, own: Labels, main: Labels = {}): HttpRoute {
     throw refuse("upstream", ": a route has a port or an upstream: remove one");
   const replaced =
     own.upstream !== undefined ? ["port", "protocol"] : own.port !== undefined ? ["upstream", "upstream-verify"] : [];
+  // The path of a check belongs to one route, while "none" stands for all.
+  if (main.check !== NONE) replaced.push("check");
   const inherited = Object.entries(main).filter(([key]) => !OWN_KEYS.includes(key) && !replaced.includes(key));
   const keys: Labels = { ...Object.fromEntries(inherited), ...own };
   const { host, port, protocol, weight, redirect, upstream, fallback = NONE, "fallback-for": users } = keys;
@@ -164,6 +168,8 @@ function parseRoute(name: string, own: Labels, main: Labels = {}): HttpRoute {
     if (own[key] !== undefined && keys[needed] === undefined)
       throw refuse(key, ` has no effect without ${needed}: remove it`);
   }
+  if ((own.check ?? NONE) !== NONE && (port === undefined || redirect !== undefined || keys.deny === "true"))
+    throw refuse("check", " has no effect on a route that passes no requests to tasks: remove it");
   const problem = combinationProblem(keys);
   if (problem) throw refuse("*", `: ${problem}`);
   const skipsVerification = readSwitch(keys["upstream-verify"] ?? "true") === false;
@@ -184,6 +190,7 @@ function parseRoute(name: string, own: Labels, main: Labels = {}): HttpRoute {
     ...(keys["strip-prefix"] === "true" && { stripsPrefix: true }),
     ...(fallback !== NONE && port !== undefined && redirect === undefined && { fallback }),
     ...(users !== undefined && users !== NONE && { fallbackFor: users.split(",").map((user) => user.trim()) }),
+    ...(keys.check !== undefined && { check: keys.check }),
     layers: [main, own].flatMap(layersOf),
   };
 }
@@ -268,6 +275,11 @@ export function fallbackLabel(labels: Labels = {}): string | undefined {
   return firstLabel(labels, (key) => key === "fallback" || key === "fallback-for");
 }
 
+/** Returns the first label of a route check, which the release 0.5.0 cannot read either. */
+export function checkLabel(labels: Labels = {}): string | undefined {
+  return firstLabel(labels, (key) => key === "check");
+}
+
 function firstLabel(labels: Labels, isKey: (key: string) => boolean): string | undefined {
   const isLater = (label: string) =>
     label.startsWith(HTTP_LABEL_PREFIX) && isKey(label.slice(HTTP_LABEL_PREFIX.length).replace(/^routes\.[^.]*\./, ""));
@@ -275,10 +287,17 @@ function firstLabel(labels: Labels, isKey: (key: string) => boolean): string | u
 }
 
 /** A node that has one of these has those before it too. */
-export const ROUTE_CAPABILITIES = ["http-routes", "route-rules", "route-conditions", "route-fallbacks"] as const;
+export const ROUTE_CAPABILITIES = [
+  "http-routes",
+  "route-rules",
+  "route-conditions",
+  "route-fallbacks",
+  "route-checks",
+] as const;
 
 /** Returns what a node must be capable of to read the labels of a routed service. */
 export function routeCapability(labels: Labels | undefined): (typeof ROUTE_CAPABILITIES)[number] {
+  if (checkLabel(labels)) return "route-checks";
   if (fallbackLabel(labels)) return "route-fallbacks";
   return conditionLabel(labels) ? "route-conditions" : needsRouteRules(labels) ? "route-rules" : "http-routes";
 }

@@ -29,9 +29,9 @@ export const LABEL_NAMES: readonly Label[] = [
   ...named({ places: ["service"], reserves: /^tswarm\.http\./ }, `tswarm.http.host tswarm.http.port tswarm.http.path
     tswarm.http.path-match tswarm.http.protocol tswarm.http.weight tswarm.http.certificate tswarm.http.strip-prefix
     tswarm.http.redirect tswarm.http.redirect-status tswarm.http.upstream tswarm.http.upstream-verify
-    tswarm.http.fallback tswarm.http.fallback-for tswarm.http.rate-limit tswarm.http.forward-auth-headers
-    tswarm.http.hsts tswarm.http.cors tswarm.http.cors-credentials tswarm.http.compress tswarm.http.retry
-    tswarm.http.header. tswarm.http.request-header.`),
+    tswarm.http.fallback tswarm.http.fallback-for tswarm.http.check tswarm.http.rate-limit
+    tswarm.http.forward-auth-headers tswarm.http.hsts tswarm.http.cors tswarm.http.cors-credentials tswarm.http.compress
+    tswarm.http.retry tswarm.http.header. tswarm.http.request-header.`),
   ...named({ places: ["service"], restrictsAccess: true }, `tswarm.http.allow tswarm.http.listen tswarm.http.deny
     tswarm.http.trusted-proxies-only tswarm.http.basic-auth tswarm.http.forward-auth tswarm.http.policy
     tswarm.http.routes.`),

@@ -105,6 +105,7 @@ export const FEATURES = [
   "route-conditions",
   "proxy-protocol",
   "route-fallbacks",
+  "route-checks",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

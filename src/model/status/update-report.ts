@@ -35,6 +35,7 @@ const FIELDS = { step: COUNT, steps: COUNT, taskId: TASK_ID, text: beforeNotes(T
 const BLOCKER = oneOf(
   {
     route: `task {taskId} ${NO_CONNECTIONS} {text}`,
+    check: "task {taskId} fails its route check: it {text}",
     budget: "{member} cannot stop yet: {text}",
     task: "task {taskId} is {state}{isHeld}{why}",
     "running-step": `${STEP} is still running; see "service logs {job}"`,

@@ -2,6 +2,7 @@
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { CheckWait } from "../../client/convergence/check-wait.js";
 import { StopWatch } from "../../client/convergence/unstopped.js";
 import type { Progress, ServiceView } from "../../client/convergence/view.js";
 import { isJob } from "../../model/service-spec.js";
@@ -54,6 +55,7 @@ export class AppliedServices {
   readonly #crashLoops = new CrashLoops();
   readonly #stops = new StopWatch();
   readonly #health = new HealthWait();
+  readonly #checks = new CheckWait();
 
   constructor(plan: RolloutPlan) {
     this.#plan = plan;
@@ -140,7 +142,10 @@ export class AppliedServices {
     if (slots.some(({ state, reason }) => state === TaskState.PREPARING && reason === "")) this.#health.extend();
     for (const one of counted) {
       const failure =
-        one.progress.failure ?? this.#stops.failure(one.view, nowMs) ?? this.#healthFailure(one, waiting, nowMs);
+        one.progress.failure ??
+        this.#stops.failure(one.view, nowMs) ??
+        this.#checks.failure(one.view, nowMs) ??
+        this.#healthFailure(one, waiting, nowMs);
       if (failure !== undefined) this.#giveUp(one, failure);
       else if (!isJob(one.view.service.spec) && wasStopped(one.view, one.progress))
         this.#giveUp(one, `service ${one.planned.name} has lost its node, and is not restarted: deploy again`);

@@ -9,8 +9,9 @@ import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { listNetworks } from "../../client/objects.js";
 import { isHandingOver, isPruning, wouldUndo } from "../../model/stacks/deployments.js";
+import { mayBeMigrating } from "../../model/updates/awaited-checks.js";
 import { ConcurrentChangeError } from "../deploy/concurrent-changes.js";
-import { readStackView } from "../deploy/stack-view.js";
+import { readStackView, type StackView } from "../deploy/stack-view.js";
 import { type Advance, type RolloutHost, StackRollout } from "./rollout.js";
 import { RolloutError } from "./steps.js";
 import { planUndo } from "./undo-plan.js";
@@ -88,6 +89,7 @@ export class DeploymentRun {
   async #beginUndo(): Promise<StackRollout> {
     const networks = await listNetworks(this.#connection);
     const view = await readStackView(this.#connection, this.plan.stack);
+    keepMigrations(this.deployment, view);
     const { plan, notes } = planUndo(this.plan, this.deployment.changes, view, networks);
     this.#update({ undoNotes: notes });
     const did: RolloutHost["did"] = (change) => this.#update({ undoChanges: [...this.deployment.undoChanges, change] });
@@ -97,6 +99,16 @@ export class DeploymentRun {
   #update(change: Partial<Deployment>): void {
     this.deployment = { ...this.deployment, ...change };
   }
+}
+
+/** @throws ClientError when the service that has failed, or any that the time limit has cut short, may be migrating */
+function keepMigrations({ failure, changes }: Deployment, { services }: StackView): void {
+  const suspected = changes.filter(({ name }) => failure && (failure.service || name) === name);
+  const found = suspected.find(({ id }) => mayBeMigrating(services.get(id)?.tasks ?? []));
+  if (!found) return;
+  throw new ClientError(
+    `no old task of service ${found.name} answers, and the new version may be migrating its data: see "tsctl service logs ${found.name}"`,
+  );
 }
 
 export function failureOf(error: Error): DeploymentFailure {

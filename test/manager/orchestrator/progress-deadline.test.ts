@@ -3,7 +3,7 @@ import {
   deadlineText,
   parseProgressDeadline,
   progressDeadlineMs,
-} from "../../../src/manager/orchestrator/progress-deadline.js";
+} from "../../../src/model/updates/progress-deadline.js";
 import { replicated } from "./service-model.js";
 
 const FOR_EVER = Number.POSITIVE_INFINITY;

@@ -7,7 +7,7 @@ import {
   Mount_Type as MountType,
   UpdateConfig_UpdateOrder as Order,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { PROGRESS_DEADLINE_LABEL } from "../../../src/manager/orchestrator/progress-deadline.js";
+import { PROGRESS_DEADLINE_LABEL } from "../../../src/model/updates/progress-deadline.js";
 import { AT_MOST_ONE_LABEL } from "../../../src/model/volumes/volume-use.js";
 import type { SeededRandom } from "../../simulation/random.js";
 import { GOOD } from "../people.js";

@@ -22,8 +22,9 @@ import {
   observeCounters,
   observeMap,
   observeRetired,
-  observeSuccesses,
+  observeServers,
   observeWorker,
+  type ServerCounters,
   type Worker,
 } from "./observe.js";
 import { OutsideWatch, type Resolve } from "./outside.js";
@@ -62,6 +63,8 @@ export class HaproxyControl {
   hasReloaded = false;
   /** By service id, as of the last {@link counts}. */
   outcomes: ReadonlyMap<string, RequestOutcomes> = new Map();
+  readonly #suspects = new Set<string>();
+  #unserved: ServerCounters["unserved"] = new Map();
   readonly #paths: Paths;
   readonly #configFor: (wanted: ProxyWanted | undefined) => Config;
   #config: Config;
@@ -128,6 +131,13 @@ export class HaproxyControl {
       this.#write(wanted);
       this.#folder.writeLedger({ ...this.#folder.readLedger(), workerId: EMPTY_LEDGER.workerId });
     });
+  }
+
+  /** Returns the tasks that have failed a request since the last call, or have left one waiting. */
+  takeSuspects(): readonly string[] {
+    const taskIds = [...this.#suspects];
+    this.#suspects.clear();
+    return taskIds;
   }
 
   /** Returns what an earlier agent last wanted, from the folder. */
@@ -326,7 +336,9 @@ export class HaproxyControl {
     const owners: Entries = known?.maps.services ?? (await observeMap(session, this.#paths.maps.services));
     const last = this.#folder.readLedger();
     const isActive = hasOpenRequests || hasNewRequests(last, reading);
-    const successes = isActive ? await observeSuccesses(session) : undefined;
+    const { successes, unserved = this.#unserved } = isActive ? await observeServers(session) : {};
+    for (const [taskId, count] of unserved) if (count > (this.#unserved.get(taskId) ?? 0)) this.#suspects.add(taskId);
+    this.#unserved = unserved;
     const ledger = withReading(last, { ...reading, successes }, owners);
     this.#folder.writeLedger(ledger);
     if (reading.logged) this.outcomes = new Map(Object.entries(ledger.outcomes ?? {}));

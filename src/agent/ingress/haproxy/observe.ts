@@ -9,7 +9,7 @@ import type { Entries } from "./layout.js";
 import { MAP_NAMES, type MapName, type Paths } from "./paths.js";
 import type { RetiredServer, Served } from "./plan.js";
 import type { Successes } from "./request-ledger.js";
-import { isFallback, isManaged, isSlot } from "./servers.js";
+import { isFallback, isManaged, isSlot, serverOfName } from "./servers.js";
 
 export interface Worker {
   /** Another worker has another id. In a PID namespace, a process id alone comes again at each start. */
@@ -87,18 +87,28 @@ export async function observeCounters(session: ApiSession): Promise<Counters> {
   };
 }
 
+export interface ServerCounters {
+  readonly successes: Successes;
+  /** The requests that have got a server error, or no answer so far, by task id. */
+  readonly unserved: ReadonlyMap<string, number>;
+}
+
 /** Unlike a backend, a server counts only its own responses, and when they begin. So a stream that ends during an outage is no success. */
-export async function observeSuccesses(session: ApiSession): Promise<Successes> {
+export async function observeServers(session: ApiSession): Promise<ServerCounters> {
   const successes: Record<string, Record<string, number>> = {};
-  const columns = ["pxname", "svname", "hrsp_1xx", "hrsp_2xx", "hrsp_3xx"];
+  const unserved = new Map<string, number>();
+  const columns = ["pxname", "svname", "stot", "hrsp_1xx", "hrsp_2xx", "hrsp_3xx", "hrsp_4xx"];
   for (const { pxname = "", svname = "", ...row } of rowsOf(await session.ask("show stat -1 4 -1"), ",", columns)) {
-    const count = Number(row.hrsp_1xx) + Number(row.hrsp_2xx) + Number(row.hrsp_3xx);
     // The page of a fallback does not end an outage.
-    if (!(count > 0 && isManaged(pxname)) || isFallback(pxname)) continue;
+    if (!isManaged(pxname) || isFallback(pxname)) continue;
+    const count = Number(row.hrsp_1xx) + Number(row.hrsp_2xx) + Number(row.hrsp_3xx);
+    const { taskId } = serverOfName(svname);
+    unserved.set(taskId, (unserved.get(taskId) ?? 0) + Number(row.stot) - count - Number(row.hrsp_4xx));
+    if (!(count > 0)) continue;
     successes[pxname] ??= {};
     successes[pxname][svname] = count;
   }
-  return successes;
+  return { successes, unserved };
 }
 
 export async function observeMap(session: ApiSession, path: string): Promise<Entries> {

@@ -37,6 +37,7 @@ export function taskEndpoints(
   return task.attachments.map((attachment) => {
     const address = bareAddress(attachment.addressPrefix);
     const taskId = attachment.taskId ?? task.id;
+    const isRouted = task.http?.networkId === attachment.networkId;
     return {
       id: endpointId(taskId, attachment.networkId),
       kind: EndpointKind.ENDPOINT_TASK,
@@ -57,7 +58,8 @@ export function taskEndpoints(
       networkKey: owner.networkKey,
       wireguardKey: owner.wireguardKey ?? NO_KEY,
       ...(task.listening && { listening: task.listening }),
-      ...(http && task.http?.networkId === attachment.networkId && { http }),
+      ...(http && isRouted && { http }),
+      ...(task.checks && isRouted && { checks: { results: task.checks } }),
     };
   });
 }

@@ -1,5 +1,7 @@
 /** Reads from the rows what a task that starts or stops has to know of the other tasks of its service. The module is pure. */
-import { EndpointState, type ListeningPorts } from "../../../api/generated/tswarm/v1/link.js";
+import { EndpointState, type ListeningPorts, RotationRole } from "../../../api/generated/tswarm/v1/link.js";
+import { resultOf } from "../../../model/ingress/check-history.js";
+import { passes } from "../../../model/ingress/check-results.js";
 import { DEFAULT_DRAIN_TIMEOUT_MS } from "../../../model/network/service-traffic.js";
 import type { ClusterView, ServiceRow } from "../../cluster-view.js";
 import type { LocalTask } from "../local-task.js";
@@ -44,6 +46,22 @@ export function servicePeers(view: ClusterView, { id, serviceId, attachments }: 
     drainTimeoutMs: row?.drainTimeoutMs ?? DEFAULT_DRAIN_TIMEOUT_MS,
     ...(row?.hasMembers && { memberAddresses: memberAddresses(view, row, networkIds) }),
   };
+}
+
+/** Returns the ports at which a task has yet to pass a route check that a serving task passes. */
+export function unprovenPorts(view: ClusterView, { serviceId, checks = [] }: LocalTask): readonly number[] {
+  const unproven = checks.filter(({ hasPassed }) => !hasPassed);
+  if (unproven.length === 0) return [];
+  // A new primary must not wait for the one that it replaces.
+  const serving = [...view.endpoints.values()].filter(
+    (peer) =>
+      peer.serviceId === serviceId &&
+      peer.state === EndpointState.ENDPOINT_ACTIVE &&
+      peer.rotation?.role !== RotationRole.ROLE_PRIMARY,
+  );
+  return unproven
+    .filter((check) => serving.flatMap((peer) => resultOf(check, peer.checks?.results) ?? []).some(passes))
+    .map(({ port }) => port);
 }
 
 function memberAddresses(view: ClusterView, own: ServiceRow, networkIds: readonly string[]): ReadonlySet<string> {

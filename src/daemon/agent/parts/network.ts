@@ -1,9 +1,10 @@
 /** The parts that give tasks their networks and names, and count their traffic. */
-import { namespacePath } from "../../../../netns/index.js";
+import { connectTcp, namespacePath, openNamespace } from "../../../../netns/index.js";
 import { sandboxNamespace } from "../../../../overlay/names.js";
 import { NameServer } from "../../../agent/dns/name-server.js";
 import { AgentNetwork } from "../../../agent/network/agent-network.js";
 import { isServing, loopbackPorts, servedPorts, silentPorts } from "../../../agent/network/kernel/listening-ports.js";
+import { INGRESS_SANDBOX } from "../../../agent/network/wanted/node-wanted.js";
 import { findSandbox } from "../../../agent/task-traffic/find-sandbox.js";
 import { TaskTraffic } from "../../../agent/task-traffic/task-traffic.js";
 import { NodeTraffic } from "../../../agent/traffic/node-traffic.js";
@@ -28,10 +29,15 @@ export function network({ options, dataPlane, facts, parts }: PartContext): Part
     servedPorts: (sandboxId) => servedPorts(sandboxNamespace(nodeId, sandboxId)),
     loopbackPorts: (sandboxId, ports) => loopbackPorts(sandboxNamespace(nodeId, sandboxId), ports),
     proxyCaughtUp: () => parts.proxy.caughtUp(),
+    connectAsProxy: (address, port) => {
+      using namespace = openNamespace(sandboxNamespace(nodeId, INGRESS_SANDBOX));
+      return connectTcp(namespace, { address, port });
+    },
     expand: (task) => expandTask(task, templateNode),
     now: Date.now,
     log,
   });
+  parts.relay.followSuspects((taskId) => offers.routeChecks?.suspect(taskId));
   let starting: Promise<void> | undefined;
   return {
     offers,

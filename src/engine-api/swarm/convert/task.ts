@@ -2,7 +2,9 @@ import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js"
 import { TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState, TaskStatus } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { IMAGE_IDS_LABEL } from "../../../model/images/service-images.js";
+import { answerText, fails } from "../../../model/ingress/check-results.js";
 import { errorOf } from "../../../model/labels/task-label.js";
+import { startingCheck } from "../../../model/updates/awaited-checks.js";
 import { containerOf } from "../../../model/workload.js";
 import { port } from "./endpoint.js";
 import { attachedNetworkToJson } from "./network.js";
@@ -20,7 +22,7 @@ export function taskStateWord(state: TaskState): string {
 }
 
 export function taskToJson(task: Task, version: number): object {
-  const { annotations, spec, status, networks, assignedGenericResources: generic, jobIteration } = task;
+  const { annotations, spec, networks, assignedGenericResources: generic, jobIteration } = task;
   const assigned = resources.encode({ nanoCpus: 0, memoryBytes: 0, generic }, version) as object;
   const attachments = networks.flatMap(({ network, addresses }) =>
     network
@@ -39,7 +41,7 @@ export function taskToJson(task: Task, version: number): object {
     ServiceID: task.serviceId || undefined,
     Slot: task.slot || undefined,
     NodeID: task.nodeId || undefined,
-    Status: statusToJson({ ...(status ?? TaskStatus.fromPartial({})), err: errorOf(task) }, version),
+    Status: statusToJson(shownStatus(task), version),
     DesiredState: taskStateWord(task.desiredState),
     NetworksAttachments: attachments.length > 0 ? attachments : undefined,
     ...assigned,
@@ -54,6 +56,14 @@ function shownSpec(spec: TaskSpec | undefined): TaskSpec {
   if (container?.labels[IMAGE_IDS_LABEL] === undefined) return spec ?? TaskSpec.fromPartial({});
   const { [IMAGE_IDS_LABEL]: _, ...labels } = container.labels;
   return { ...spec!, runtime: { $case: "container", value: { ...container, labels } } };
+}
+
+/** Docker's client reports success once all tasks run, so one starts until it has passed, as with a health check. */
+function shownStatus(task: Task): TaskStatus {
+  const status = { ...(task.status ?? TaskStatus.fromPartial({})), err: errorOf(task) };
+  const check = startingCheck(task);
+  if (!check) return status;
+  return { ...status, state: TaskState.STARTING, err: status.err || (fails(check) ? answerText(check) : "") };
 }
 
 function statusToJson(status: TaskStatus, version: number): object {

@@ -3,7 +3,7 @@
  * as "90s" or "1h30m"; "0" means forever.
  */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { PROGRESS_DEADLINE_LABEL } from "../../model/labels/spec-labels.js";
+import { PROGRESS_DEADLINE_LABEL } from "../labels/spec-labels.js";
 
 export { PROGRESS_DEADLINE_LABEL };
 /** Ten minutes, which is also the default `progressDeadlineSeconds` of a Kubernetes Deployment. */

@@ -1,0 +1,43 @@
+/** Decides what a route check takes over from earlier tasks, and from before its route changed. This module is pure. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { type CheckRequest, CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
+import { timestampMs } from "../../api/time.js";
+import { checkResults, fails, passes, storedResults } from "./check-results.js";
+
+type Check = Pick<CheckRequest, "route" | "port" | "url" | "isCustom">;
+
+/** Finds the same check among other results. An update may rename a route, or give it another port. */
+export function resultOf(check: Check, results: readonly CheckResult[] = []): CheckResult | undefined {
+  return results.find(({ route }) => route === check.route) ?? results.find(({ port }) => port === check.port);
+}
+
+/** Returns the result with which a task's check begins, given those that the same task had before. */
+export function continuedResult(check: Check, known: readonly CheckResult[]): CheckResult {
+  const before = resultOf(check, known);
+  const kept = before && hasSamePath(before, check) ? before : { isRequired: before?.isRequired && !before.hasPassed };
+  return CheckResult.fromPartial({ ...kept, ...check });
+}
+
+/** Returns the result with which a new task begins. @param others the other tasks of its service */
+export function inheritedResult(check: Check, task: Task, others: readonly Task[]): CheckResult {
+  const earlier = others
+    .toSorted((a, b) => timestampMs(b.meta?.createdAt) - timestampMs(a.meta?.createdAt))
+    .flatMap((other) => {
+      const result = resultOf(check, storedResults(other));
+      return result ? { other, result } : [];
+    });
+  const running = earlier.filter(({ other }) => checkResults(other).length > 0);
+  // A version that has never answered, and a restart of one that has yet to pass, leave the requirement as it was.
+  const isRequired = (running.length > 0 ? running : earlier.slice(0, 1)).some(({ other, result }) => {
+    const isRetry = other.specVersion?.index === task.specVersion?.index && !result.hasPassed;
+    return passes(result) || (result.isRequired && (!fails(result) || isRetry));
+  });
+  const good = earlier.find(({ result }) => result.goodStatus !== 0 && hasSamePath(result, check));
+  return CheckResult.fromPartial({ ...check, isRequired, goodStatus: good?.result.goodStatus });
+}
+
+/** Another host name is no excuse: an application that does not know it fails for its visitors. */
+function hasSamePath(a: Check, b: Check): boolean {
+  const pathOf = ({ url }: Check): string => url.replace(/^\w+:\/\/[^/]*/, "");
+  return pathOf(a) === pathOf(b);
+}

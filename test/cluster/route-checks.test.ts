@@ -1,0 +1,158 @@
+/** Tests broken releases and hung replicas on two nodes with proxies. The tests mostly wait, so they run side by side. */
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test from "ava";
+import type { Outcome } from "../../scripts/fabric/tsctl.js";
+import { BUILD } from "../../src/host/installation.js";
+import { useHttpsBed } from "../https/use-bed.js";
+import { running } from "./with-cluster.js";
+
+const bed = useHttpsBed(test, "rk", { hosts: ["host1", "host2"] });
+const PROGRAM = [process.execPath, join(BUILD, "test/https/programs/breakable.js")];
+
+test.serial.before(async () => {
+  // On a busy machine a restart could otherwise take so long that the node counts as down.
+  await bed().tsctl("update", "--dispatcher-heartbeat", "60s");
+  await bed().enable();
+});
+
+function tsctl(line: string): Promise<Outcome> {
+  return bed().cluster.outcomeMeanwhile(line.split(" "));
+}
+
+class Site {
+  readonly #folder: string;
+
+  constructor(readonly name: string) {
+    this.#folder = join(bed().cluster.directory, `faults-${name}`);
+    mkdirSync(this.#folder);
+  }
+
+  get taskIds(): readonly string[] {
+    return running(bed().cluster, this.name).map(({ id }) => id);
+  }
+
+  get checks(): string {
+    return readFileSync(join(this.#folder, "checks"), { encoding: "utf8", flag: "a+" });
+  }
+
+  create(flags: string, route: Record<string, string> = {}): Promise<void> {
+    const own = `--env FAULTS=${this.#folder} --env TASK={{.Task.ID}} --verify 0s --rollback-monitor 200ms ${flags}`;
+    const labels = { host: `${this.name}.test`, certificate: "none", ...route };
+    return bed().createService(this.name, labels, own.split(" "), PROGRAM);
+  }
+
+  /** Creates the service, and waits until each task has passed and been asked again. */
+  async serve(flags: string): Promise<this> {
+    await this.create(flags);
+    const ids = this.taskIds;
+    await bed().cluster.until("all tasks have passed", () => ids.every((id) => this.checks.split(id).length > 2));
+    await this.untilAnswers("1 200");
+    return this;
+  }
+
+  /** @param of a task's id or a version @param fault empty for none */
+  setFault(of: string, fault: string): void {
+    writeFileSync(join(this.#folder, of), fault);
+  }
+
+  update(flags: string): Promise<Outcome> {
+    return tsctl(`service update --verify 0s ${flags} ${this.name}`);
+  }
+
+  /** Returns the different versions and statuses that six requests through each node get. */
+  async answers(port = 80, ...flags: readonly string[]): Promise<string> {
+    const url = `http://${this.name}.test:${port}/?[1-6]`;
+    const askAt = (node: string) =>
+      bed().curl(...bed().via(node), "-H", "Connection: close", "-w", "%{http_code}\n", ...flags, url);
+    return [...new Set((await Promise.all(bed().nodes.map(askAt))).join("").trim().split("\n"))].sort().join();
+  }
+
+  async untilAnswers(expected: string): Promise<void> {
+    const isSo = async () => (await this.answers(80, "--max-time", "1")) === expected;
+    await bed().cluster.until(`${this.name} answers ${expected}`, isSo);
+  }
+
+  async untilShown(command: string, text: string): Promise<void> {
+    const isShown = async () => (await tsctl(`${command} ${this.name}`)).stdout.replace(/\s+/g, " ").includes(text);
+    await bed().cluster.until(`${command} ${this.name} shows "${text}"`, isShown);
+  }
+}
+
+test.serial(
+  "a broken version gets no request, also after its agent restarts, and takes over once it works",
+  async (t) => {
+    const site = await new Site("shop").serve(
+      "--update-order start-first -p 8080:8000 --constraint node.hostname==host2",
+    );
+    site.setFault("2", "500");
+    const update = site.update("--env-add VERSION=2");
+    await site.untilShown("service inspect", "fails its route check: it answers 500 at http://shop.test/");
+    t.deepEqual([await site.answers(), await site.answers(8080)], ["1 200", "1 200"]);
+    await bed().cluster.stopDaemon("host2");
+    await bed().cluster.startDaemon("host2");
+    for (const [fault, text] of [
+      ["login", "answers 500 after a redirect from http://shop.test/"],
+      ["loop", "redirects in a loop"],
+      ["400", "answers 400"],
+    ] as const) {
+      site.setFault("2", fault);
+      await site.untilShown("service inspect", text);
+      t.is(await site.answers(), "1 200", fault);
+    }
+    site.setFault("2", "");
+    await bed().cluster.until("the new version has taken over", async () => {
+      const answers = await site.answers();
+      t.regex(answers, /^([12] 200,?)+$/);
+      return answers === "2 200";
+    });
+    const { status, stderr } = await update;
+    t.is(status, 0, stderr);
+    t.regex(stderr, /starting on host2 \(it answers /);
+  },
+);
+
+test("a hung replica leaves the rotation and returns, and all stay when most fail", async (t) => {
+  const site = await new Site("hung").serve("--replicas 2");
+  const [hung, other] = site.taskIds as [string, string];
+  site.setFault(hung, "hang");
+  await site.untilAnswers("1 200");
+  await site.untilShown("service ps --no-trunc", "gives no answer within 10 s");
+  site.setFault(hung, "404");
+  await site.untilAnswers("1 200,1 404");
+  site.setFault(hung, "500");
+  await site.untilAnswers("1 200");
+  site.setFault(other, "502");
+  await site.untilAnswers("1 500,1 502");
+  t.deepEqual(site.taskIds, [hung, other]);
+});
+
+test("a failed update without a passing old task pauses, and the next one is not held back", async (t) => {
+  const site = await new Site("alone").serve("--update-failure-action rollback");
+  site.setFault("2", "503");
+  await site.update("--detach --env-add VERSION=2");
+  await site.untilShown("service inspect", "answers 503");
+  const failed = await site.update("--update-progress-deadline 1s");
+  t.is(failed.status, 1);
+  t.regex(failed.stderr, /is paused: .* answers 503 .* may be migrating its data/);
+  t.is(await site.answers(), "2 503");
+  site.setFault("3", "500");
+  const next = await site.update("--env-add VERSION=3 --update-progress-deadline 10m");
+  t.is(next.status, 0, next.stderr);
+});
+
+test("a first release must pass a path from the label, which changes without new tasks", async (t) => {
+  const site = new Site("first");
+  site.setFault("1", "500");
+  await t.throwsAsync(site.create("--update-progress-deadline 3s", { check: "/ready" }), {
+    message: /has not passed its route check in 3s: task first.1 .* at http:\/\/first.test\/ready/,
+  });
+  const before = site.taskIds;
+  t.is((await site.update("--label-add tswarm.http.check=/health --update-progress-deadline 10m")).status, 0);
+  await site.update("--label-rm tswarm.http.check");
+  await site.untilShown("service ps --no-trunc", "answers 500");
+  const { status, stderr } = await site.update("--label-add other=label");
+  t.is(status, 0);
+  t.regex(stderr, /warning: service first has a task that answers 500 at http:\/\/first.test\/: .*tswarm.http.check/);
+  t.deepEqual(site.taskIds, before);
+});
