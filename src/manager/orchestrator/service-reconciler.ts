@@ -32,7 +32,7 @@ import type { ServiceStoreView } from "./service-store-view.js";
 import { isOpen, type Slot } from "./slot.js";
 import { isSpare, progressOf } from "./slot-progress.js";
 import { type SlotKey, SlotTable } from "./slot-table.js";
-import { isMadeBy, lastUpdate, updateInProgress } from "./task-marks.js";
+import { lastUpdate, updateInProgress } from "./task-marks.js";
 import { UpdateTally } from "./update-tally.js";
 import { decideUpdate, replaceSlot, type UpdateBudget } from "./updater.js";
 
@@ -168,7 +168,10 @@ export class ServiceReconciler {
     const isHeldBack = cluster.isHeldBack?.(service) ?? false;
     if (isHeldBack && this.#table.size === 0) return { steps: [], timers: [] };
     const constraints = service.spec?.task?.placement?.constraints ?? NO_CONSTRAINTS;
-    this.#silentPorts = silentPortsIn(service, cluster);
+    const forRoutes = cluster.replacesForRoutes?.(service);
+    const rules = new ServiceRules(service, (id) => cluster.node(id), this.#rules, cluster.network, forRoutes);
+    this.#rules = rules;
+    this.#silentPorts = silentPortsIn(rules, cluster);
     const view = {
       ...cluster,
       silentPorts: this.#silentPorts,
@@ -176,9 +179,6 @@ export class ServiceReconciler {
       drainTimeoutMs: drainTimeoutMs(service.spec),
       volumes: cluster.volumesOf?.(service),
     };
-    const forRoutes = cluster.replacesForRoutes?.(service);
-    const rules = new ServiceRules(service, (id) => view.node(id), this.#rules, view.network, forRoutes);
-    this.#rules = rules;
     const timers: ServiceTimer[] = [];
     yield* this.#updateTallies(keys, rules, view, timers);
     const handled = new Set<Slot>();
@@ -394,12 +394,12 @@ export class ServiceReconciler {
 }
 
 /** Returns {@link ServiceStoreView.silentPorts} for one pass, which asks about the proxies at most once. */
-function silentPortsIn(service: Service, cluster: ServiceStoreView): (task: Task) => readonly number[] {
+function silentPortsIn(rules: ServiceRules, cluster: ServiceStoreView): (task: Task) => readonly number[] {
+  const { service } = rules;
   const wanted = serviceRouting(service.spec)?.target;
   let isProxied: boolean | undefined;
-  const update = updateInProgress(service);
   return (task) => {
-    const unpassed = awaitedChecks(task, update !== undefined && isMadeBy(task, update));
+    const unpassed = awaitedChecks(task, wanted !== undefined && rules.isOnTrial(task));
     const silent = silentRoutedPorts(task, wanted);
     const ports = unpassed.length > 0 ? [...new Set([...silent, ...unpassed.map(({ port }) => port)])] : silent;
     if (ports.length === 0) return ports;

@@ -1,7 +1,7 @@
 /** The rules that one version of a service sets for its tasks. They are computed anew when the service changes. */
 
 import type { Network, Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type Constraint, nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { whyNotOnDocker } from "../../model/docker/docker-limits.js";
 import { serviceRouting } from "../../model/ingress/http-routes.js";
@@ -13,7 +13,7 @@ import { iterationOf, specOf } from "./new-task.js";
 import type { SlotRules } from "./reconcile-slot.js";
 import type { Slot } from "./slot.js";
 import { isFailure, type ProgressRules } from "./slot-progress.js";
-import { lastUpdate, updateInProgress } from "./task-marks.js";
+import { isMadeBy, isMadeByUpdate, lastUpdate, updateInProgress } from "./task-marks.js";
 import { type UpdateSettings, updateSettings } from "./update-settings.js";
 
 export class ServiceRules implements SlotRules, ProgressRules {
@@ -77,6 +77,13 @@ export class ServiceRules implements SlotRules, ProgressRules {
 
   isClean(task: Task): boolean {
     return this.iteration !== undefined || !this.#check.isDirty(task, this.#nodeOf(task.nodeId));
+  }
+
+  /** Whether the update in progress has created the task, or an earlier attempt at the same update has. */
+  isOnTrial(task: Task): boolean {
+    if (this.update === undefined) return false;
+    const isRollback = this.service.updateStatus?.state === UpdateState.ROLLBACK_STARTED;
+    return isRollback ? isMadeBy(task, this.update) : isMadeByUpdate(task) && this.isClean(task);
   }
 
   isFailure(slot: Slot, task: Task): boolean {

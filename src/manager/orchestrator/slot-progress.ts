@@ -2,6 +2,7 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { pausesOnPreStop } from "../../model/hooks/early-pre-stop.js";
+import { checkResults, fails } from "../../model/ingress/check-results.js";
 import { readinessOf } from "../../model/readiness/readiness.js";
 import { hasFinished } from "../../model/stacks/runs-once.js";
 import { awaitedSibling } from "../../model/volumes/surplus-replicas.js";
@@ -35,6 +36,8 @@ export interface SlotProgress {
   readonly isRunning: boolean;
   /** Whether that task passes its primary check. */
   readonly isPrimary?: boolean;
+  /** Whether it fails a route check. */
+  readonly failsCheck?: boolean;
   /** Whether an earlier attempt has left the slot with this version, which has yet to show that it works. */
   readonly isOnTrial?: boolean;
   /** The task that was to replace the slot's old one and failed. */
@@ -70,6 +73,7 @@ const CURRENT: SlotProgress = {
 };
 const OLD_IDLE: SlotProgress = { ...CURRENT, phase: "old" };
 const OLD_RUNNING: SlotProgress = { ...CURRENT, phase: "old", isRunning: true };
+const OLD_FAILING: SlotProgress = { ...OLD_RUNNING, failsCheck: true };
 const OLD_PRIMARY: SlotProgress = { ...OLD_RUNNING, isPrimary: true };
 
 export function progressOf(slot: Slot, rules: ProgressRules, context: ClusterContext): SlotProgress {
@@ -131,7 +135,8 @@ function progressOfOther(slot: Slot, rules: ProgressRules, context: ClusterConte
 }
 
 function serving(tasks: readonly Task[]): SlotProgress {
-  return tasks.some((task) => readinessOf(task) === "primary") ? OLD_PRIMARY : OLD_RUNNING;
+  if (tasks.some((task) => readinessOf(task) === "primary")) return OLD_PRIMARY;
+  return tasks.every((task) => checkResults(task).some(fails)) ? OLD_FAILING : OLD_RUNNING;
 }
 
 /**

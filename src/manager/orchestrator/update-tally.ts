@@ -8,6 +8,8 @@ import type { SlotProgress } from "./slot-progress.js";
 export class UpdateTally {
   readonly #idle = new Set<Slot>();
   readonly #running = new Set<Slot>();
+  /** Those of them that fail a route check. They may still serve other clients, so they are not idle. */
+  readonly #failing = new Set<Slot>();
   readonly #primaries = new Set<Slot>();
   /** The slots under way, with the task that each waits for, or undefined while only the delay passes. */
   readonly #inProgress = new Map<Slot, Task | undefined>();
@@ -17,7 +19,16 @@ export class UpdateTally {
   readonly #placed = new Set<Slot>();
   /** Slots that find no node; see isSpare. The update waits for them only if no other slot can show that it works. */
   readonly #spare = new Set<Slot>();
-  readonly #sets = [this.#idle, this.#running, this.#primaries, this.#tried, this.#onTrial, this.#placed, this.#spare];
+  readonly #sets = [
+    this.#idle,
+    this.#running,
+    this.#failing,
+    this.#primaries,
+    this.#tried,
+    this.#onTrial,
+    this.#placed,
+    this.#spare,
+  ];
   #lastProgressMs = 0;
   #watchedFromMs = 0;
 
@@ -28,6 +39,7 @@ export class UpdateTally {
     put(this.#placed, slot, wasPlaced(slot));
     put(this.#idle, slot, phase === "old" && !progress.isRunning);
     put(this.#running, slot, phase === "old" && progress.isRunning && !progress.isPrimary);
+    put(this.#failing, slot, this.#running.has(slot) && progress.failsCheck === true);
     put(this.#primaries, slot, phase === "old" && progress.isPrimary === true);
     put(this.#tried, slot, phase === "under way" || phase === "done");
     put(this.#onTrial, slot, progress.isOnTrial === true && (phase === "under way" || this.#idle.has(slot)));
@@ -122,14 +134,14 @@ export class UpdateTally {
 
   /** Selects the slots to replace next. Those without a running task come first, because replacing them interrupts nothing. */
   next(count: number, isTaken: (slot: Slot) => boolean): readonly Slot[] {
-    const found: Slot[] = [];
-    for (const slots of [this.#idle, this.#running, this.#primaries]) {
+    const found = new Set<Slot>();
+    for (const slots of [this.#idle, this.#failing, this.#running, this.#primaries]) {
       for (const slot of slots) {
-        if (found.length >= count) return found;
-        if (!isTaken(slot)) found.push(slot);
+        if (found.size >= count) return [...found];
+        if (!isTaken(slot)) found.add(slot);
       }
     }
-    return found;
+    return [...found];
   }
 }
 

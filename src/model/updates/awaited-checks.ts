@@ -6,7 +6,7 @@ import { checkResults, fails, passes } from "../ingress/check-results.js";
 
 /**
  * Returns the checks that keep a task from replacing another one.
- * @param isOnTrial whether the update in progress has created it, so that a failure counts also after a pass
+ * @param isOnTrial whether it has the version of an update in progress, so that a failure counts also after a pass
  */
 export function awaitedChecks(task: Task, isOnTrial: boolean): readonly CheckResult[] {
   return checkResults(task).filter((one) => one.isRequired && !passes(one) && (isOnTrial || !one.hasPassed));
@@ -23,10 +23,9 @@ export function startingCheck(task: Task): CheckResult | undefined {
  */
 export function mayBeMigrating(tasks: readonly Task[]): boolean {
   const versionOf = (task: Task): number => task.specVersion?.index ?? 0;
-  const checked = tasks.filter((task) => checkResults(task).length > 0);
-  const newest = Math.max(...checked.map(versionOf));
-  const older = checked.filter((task) => versionOf(task) < newest);
-  return checked
+  const newest = tasks.reduce((most, task) => Math.max(most, versionOf(task)), 0);
+  const older = tasks.filter((task) => versionOf(task) < newest);
+  return tasks
     .flatMap((task) => (versionOf(task) === newest ? awaitedChecks(task, true).filter(fails) : []))
     .some((check) => !older.flatMap((task) => resultOf(check, checkResults(task)) ?? []).some(passes));
 }

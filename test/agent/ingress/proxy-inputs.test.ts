@@ -5,11 +5,14 @@ import { ProxyFeed } from "../../../src/agent/ingress/proxy-feed.js";
 import { proxyServers } from "../../../src/agent/ingress/proxy-servers.js";
 import { ProxyUpdate } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { EndpointKind, EndpointState } from "../../../src/api/generated/tswarm/v1/link.js";
+import { BROKEN_LATER, PASSING } from "../../check-results.js";
 import { endpoint } from "../network/rows.js";
 
 const INGRESS = { id: "n1", subnet: "10.0.1.0/24", gatewayPrefix: "10.0.1.1/24" };
 const DRAINING = { state: EndpointState.ENDPOINT_DRAINING };
 const UNREACHABLE = { isUnreachable: true };
+const PASSES = { checks: { results: [{ ...PASSING, port: 80 }] } };
+const FAILS = { checks: { results: [{ ...BROKEN_LATER, port: 80 }] } };
 
 function row(index: number, over: Partial<Endpoint>): Endpoint {
   const own = { id: `t${index}/n1`, address: `10.0.1.1${index}`, mac: `02:42:0a:00:01:0${index}` };
@@ -22,6 +25,11 @@ const CASES: readonly (readonly [title: string, rows: readonly Partial<Endpoint>
   ["a service whose tasks all drain has none", [DRAINING, DRAINING], []],
   ["an unreachable task is left out", [UNREACHABLE, {}], ["t1"]],
   ["unreachable tasks stay when no other is active", [UNREACHABLE, UNREACHABLE, DRAINING], ["t0", "t1"]],
+  ["a task that fails its check is left out", [FAILS, PASSES], ["t1"]],
+  ["so it is beside one that is not checked", [FAILS, {}], ["t1"]],
+  ["all stay when more than half fail", [FAILS, FAILS, PASSES], ["t0", "t1", "t2"]],
+  ["only serving tasks count", [FAILS, { ...PASSES, ...DRAINING }, { ...PASSES, ...UNREACHABLE }], ["t0"]],
+  ["another service's tasks do not count", [FAILS, { ...PASSES, serviceId: "canary" }], ["t0", "t1"]],
   ["a task without an HTTP port is not", [{ http: undefined }], []],
   ["a row of another network is not", [{ networkId: "n2" }], []],
   ["an ingress sandbox is not", [{ kind: EndpointKind.ENDPOINT_INGRESS_GATEWAY }], []],

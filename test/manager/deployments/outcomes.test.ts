@@ -9,6 +9,7 @@ import { STACK_DEPLOYMENTS } from "../../../src/manager/deployments/feature.js";
 import { PLAN_PARTS } from "../../../src/manager/deployments/records.js";
 import { releasesOf } from "../../../src/manager/history/release-records.js";
 import { FEATURES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
+import { BROKEN_AT_START, withResult } from "../../check-results.js";
 import { start } from "../../cli/run.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
 import { admit } from "../admitted-nodes.js";
@@ -62,6 +63,24 @@ for (const driver of ["the leader", "tsctl"]) {
     await run(deploy(file("2", "2")));
     t.deepEqual(migrations(), ["migrate:1", "migrate:2"]);
     t.deepEqual(states(), driver === "tsctl" ? [] : ["SUCCEEDED", "ROLLED_BACK", "SUCCEEDED"]);
+  });
+
+  test(`${driver} undoes no version that may be migrating its data`, async (t) => {
+    const shop = await startFor(t);
+    await shop.run(shop.deploy({ web: app("web:1") }));
+    const next = { web: app("web:slow", {}, { "tswarm.update.progress-deadline": "1ms" }) };
+    const failed = shop.run(shop.deploy(next, "--rollback-on-failure"), 1);
+    await shop.untilBegun("web:slow");
+    await shop.cluster.manager.store.update((tx) => {
+      const task = tx.all("task").find(({ status }) => status?.state === TaskState.STARTING)!;
+      const labels = { ...task.annotations!.labels, ...withResult(BROKEN_AT_START).labels };
+      tx.update("task", { ...task, annotations: { ...task.annotations!, labels } });
+    });
+    await shop.settle("web:slow", TaskState.RUNNING);
+    const ticks = setInterval(() => shop.cluster.clock.advance(1), 20);
+    t.teardown(() => clearInterval(ticks));
+    t.regex((await failed).stderr, /answers 500.*could not be rolled back: no old task of service shop_web answers/s);
+    t.deepEqual(shop.images(), ["web:slow"]);
   });
 
   test(`the JSON has the changes of an undo by ${driver}`, async (t) => {

@@ -6,8 +6,10 @@ import {
   UpdateConfig_UpdateOrder as Order,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import type { CheckResult } from "../../../src/api/generated/tswarm/v1/route_checks.js";
 import { isFailure } from "../../../src/manager/orchestrator/slot-progress.js";
 import { SlotTable } from "../../../src/manager/orchestrator/slot-table.js";
+import { BROKEN_AT_START, BROKEN_LATER, PASSING, REQUIRED, withResult } from "../../check-results.js";
 import { lines, reconcile, replicated, rulesOf, type TaskRow, taskSpec, tasksOf } from "./service-model.js";
 
 const ROUTES = { "tswarm.http.host": "a.test", "tswarm.http.port": "8000" };
@@ -52,6 +54,11 @@ const withSpec = (service: Service, spec: Partial<NonNullable<Service["spec"]>>)
   spec: { ...service.spec!, ...spec },
   specVersion: { index: 3 },
 });
+
+const checked = (result: CheckResult, more: Partial<TaskRow> = {}): TaskRow =>
+  young({ message: "started", ...withResult(result), ...more });
+const FAILING =
+  "update in progress; waiting, because task new fails its route check: it answers 500 at https://a.test/";
 
 const CASES: Record<
   string,
@@ -118,6 +125,35 @@ const CASES: Record<
       old(2),
     ],
     ["new → SHUTDOWN", "update completed"],
+  ],
+  "the predecessor serves until the first answer": [BEGUN_BESIDE, [old(1), checked(REQUIRED), old(2)], []],
+  "a failed check is waited for": [BEGUN_BESIDE, [old(1), checked(BROKEN_AT_START), old(2)], [FAILING]],
+  "so is one that fails after a pass": [BEGUN, [checked(BROKEN_LATER), old(2)], [FAILING]],
+  "a predecessor that fails meanwhile stays": [
+    BEGUN_BESIDE,
+    [old(1, withResult(BROKEN_LATER)), checked(BROKEN_AT_START), old(2)],
+    [FAILING],
+  ],
+  "a pass ends the wait": [BEGUN, [checked(PASSING), old(2)], ["create 2 READY"]],
+  "a fix of a broken version is not held back": [
+    BEGUN,
+    [checked({ ...BROKEN_AT_START, isRequired: false }), old(2)],
+    ["create 2 READY"],
+  ],
+  "a second attempt at a failed check costs no second task": [
+    updating(FAILING),
+    [checked(BROKEN_AT_START, { update: 50 }), old(2)],
+    [],
+  ],
+  "nor does one at a check that has failed after a pass": [
+    updating(FAILING),
+    [checked(BROKEN_LATER, { update: 50 }), old(2)],
+    [],
+  ],
+  "a hung replica is replaced before the one that serves": [
+    BEGUN,
+    [old(1, withResult(PASSING)), old(2, withResult(BROKEN_LATER))],
+    ["create 2 READY"],
   ],
   "an upgrade replaces no silent task": [
     { ...BEGUN, updateStatus: undefined },

@@ -20,6 +20,7 @@ interface Candidate {
   readonly route: HttpRoute;
   readonly held: ProxyRoute;
   readonly share: RouteShare;
+  readonly path: string;
 }
 
 /** @returns by service id; a service without checks is left out */
@@ -44,13 +45,20 @@ function candidates({ id, spec }: Service, byHost: RoutesByHost): readonly Candi
       (byHost.get(host) ?? []).flatMap((held) => {
         const share = held.shares.find((one) => one.serviceId === id && (one.route ?? "") === route.name);
         if (!share || !reachesTasks(share)) return [];
-        // An exact route may take the path itself.
-        const isShadowed = routeOfRequest(byHost.get(host)!, host, barePath(held.path)) !== held;
-        return isShadowed && route.check === undefined ? [] : { route, held, share };
+        const path = route.check ?? frontPage(held, byHost.get(host)!);
+        return path === undefined ? [] : { route, held, share, path };
       }),
     );
     return own.sort(byPreference).slice(0, 1);
   });
+}
+
+/** An exact route may take a route's own path, often to redirect it to the real front page. */
+function frontPage(held: ProxyRoute, ofHost: readonly ProxyRoute[]): string | undefined {
+  const routeOf = (path: string) => routeOfRequest(ofHost, held.host, path);
+  const own = barePath(held.path);
+  const redirected = routeOf(own)?.shares[0]?.rules?.redirect?.location;
+  return [own, redirected].find((path) => path !== undefined && routeOf(path) === held);
 }
 
 /** Of the routes to one port, those whose label names a path are checked, or else the best one. */
@@ -69,13 +77,13 @@ function reachesTasks({ target, rules }: RouteShare): boolean {
 }
 
 function requestOf(candidate: Candidate, byHost: RoutesByHost): CheckRequest {
-  const { route, held, share } = candidate;
+  const { route, held, share, path } = candidate;
   const origin = `${held.isPlain ? "http" : "https"}://${held.host.replace("*", ANY_NAME)}`;
   const headers = (share.rules?.requestHeaders ?? []).filter(({ name }) => FORWARDED.test(name));
   return {
     route: route.name,
     port: share.target!.port,
-    url: origin + (route.check ?? barePath(held.path)),
+    url: origin + path,
     isCustom: route.check !== undefined,
     headers: Object.fromEntries(headers.map(({ name, value }) => [name, value])),
     scope: scopeOf(candidate, byHost),
