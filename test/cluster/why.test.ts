@@ -1,6 +1,8 @@
 /** A few of the faults of test/monitoring/faults, which only a node can notice. */
+
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { type Fault, testFaults } from "../monitoring/faults/fault.js";
+import { BOUND_ADDRESSES } from "./bound-addresses.js";
 
 function create(cluster: Cluster, flags: string, script: string): void {
   cluster.control([
@@ -17,6 +19,7 @@ function create(cluster: Cluster, flags: string, script: string): void {
 }
 
 const FAULTS: readonly Fault[] = [
+  BOUND_ADDRESSES,
   {
     name: "the network of a database, which a service lacks",
     async cause(cluster) {
@@ -57,4 +60,4 @@ const FAULTS: readonly Fault[] = [
   },
 ];
 
-testFaults("fw", { hosts: ["host1"], ownMounts: true }, FAULTS);
+testFaults("fw", { hosts: ["host1"], clients: ["client"], ownMounts: true }, FAULTS);

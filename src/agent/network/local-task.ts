@@ -36,8 +36,10 @@ export interface PublishedPort {
   readonly hostAddress?: string;
   /** The only addresses, prefixes and interfaces on which a service publishes the port; all of them when absent. */
   readonly addresses?: readonly string[];
-  /** The task's IPv4 address at which a TCP port has to be reachable; any but the loopback's when absent. */
+  /** The task's IPv4 address at which the port has to be reachable; any but the loopback's when absent. */
   readonly taskAddress?: string;
+  /** Without a `taskAddress`: the task's IPv4 addresses at which the port's clients do not arrive. */
+  readonly otherAddresses?: readonly string[];
   /** Whether a program has to listen there on IPv6. */
   readonly isIpv6?: boolean;
 }
@@ -212,6 +214,34 @@ export function servingPorts(task: LocalTask): readonly PublishedPort[] {
   const published = ranges.flatMap(({ count, ...port }) => (count === 1 ? port : []));
   const native = task.hasNativePorts ? published.map((port) => ({ ...port, isIpv6: true })) : [];
   return [...routedPorts(task), ...published, ...native];
+}
+
+/**
+ * Returns the task with the addresses at which the clients of its published ports arrive: see rules/sandbox-rules.ts.
+ * Only notes go by them. No wait does, since a task that has bound another address may serve its virtual IP there.
+ */
+export function withArrivals(task: LocalTask): LocalTask {
+  // A task's own rules may lead clients to any address.
+  if (task.administersNetwork) return task;
+  const addresses = task.attachments.map(({ addressPrefix }) => bareAddress(addressPrefix));
+  const isOnIngress = task.ingressPorts.length > 0 || task.http !== undefined;
+  const routed = portNumbers(task.http);
+  const arriving = (port: PublishedPort, isMesh: boolean): PublishedPort => {
+    const isUdp = port.protocol === "udp";
+    const mayLackIpv4 = task.hasNativePorts && port.addresses;
+    // A note about a routed port would hold up an update, although the route works.
+    const isRouted = !isUdp && routed.includes(port.targetPort);
+    if (mayLackIpv4 || isRouted || (task.lan && isUdp)) return port;
+    return {
+      ...port,
+      ...(isMesh || (isUdp && isOnIngress) ? { taskAddress: addresses[0] } : { otherAddresses: addresses }),
+    };
+  };
+  return {
+    ...task,
+    ingressPorts: task.ingressPorts.map((port) => arriving(port, true)),
+    hostPorts: task.hostPorts.map((port) => arriving(port, false)),
+  };
 }
 
 export function routedPorts({ http, attachments }: LocalTask): readonly PublishedPort[] {

@@ -7,7 +7,7 @@ import { isRangeTarget } from "../../model/ports/port-ranges.js";
 import { IPV6_MARK, writeReport } from "../../model/status/task-report.js";
 import { type Clock, systemClock } from "../clock.js";
 import type { ActivateOptions, DrainOptions } from "../worker/sandbox-lifecycle.js";
-import { type LocalTask, type PublishedPort, routedPorts, servingPorts } from "./local-task.js";
+import { type LocalTask, type PublishedPort, routedPorts, servingPorts, withArrivals } from "./local-task.js";
 import { NO_PEERS, type ServicePeers } from "./rows/service-peers.js";
 
 export interface SandboxSockets {
@@ -97,7 +97,7 @@ export function expectedPorts(
 export function silentPortsNote(task: LocalTask, sockets: SandboxSockets, awaited: readonly number[] = []): string {
   const { id } = task;
   const unused = routedPorts(task).filter(({ targetPort }) => awaited.includes(targetPort));
-  const silent = [...unused, ...sockets.silentPorts(id, servingPorts(task))];
+  const silent = [...unused, ...sockets.silentPorts(id, servingPorts(withArrivals(task)))];
   if (silent.length === 0) return "";
   const ports = {
     silent: portNames(silent),

@@ -211,8 +211,11 @@ export function silentPortCause({ snapshot, service }: ServiceCase, task: Task):
   const routed = portNumbers(askedTarget(task)).map((port) => `${port}/tcp`);
   const isRouteDead = routed.some((port) => silent.includes(port));
   const isTotal =
-    isRouteDead || ![...routed, ...ports.map(({ target }) => target)].some((port) => listening.includes(port));
-  const published = dead.map(({ publishedPort }) => publishedPort).filter((port) => port > 0);
+    isRouteDead ||
+    ![...routed, ...ports.map(({ target }) => target)].some(
+      (port) => listening.includes(port) && !silent.includes(port),
+    );
+  const published = [...new Set(dead.map(({ publishedPort }) => publishedPort))].filter((port) => port > 0);
   const ways = [
     isRouteDead && "its HTTP routes",
     published.length > 0 && `published port ${published.join(", ")}`,
@@ -226,7 +229,7 @@ export function silentPortCause({ snapshot, service }: ServiceCase, task: Task):
   }
   if (listening.length === 0) return { text: `${start}: they listen on no port at all`, command: logs, isTotal };
   if (silent.some((port) => listening.includes(port))) {
-    const text = `${start}: the program has bound only one address, such as that of its host name, or only IPv6, and has to listen on 0.0.0.0`;
+    const text = `clients do not reach port ${silent.join(", ")} in its tasks${leads}: the program has bound only one address, such as that of "hostname -i", or only IPv6, and has to listen on 0.0.0.0`;
     return { text, command: tsctl("service inspect", name), isTotal };
   }
   const text = `${start}: they listen on ${listening.join(", ")}`;

@@ -1,6 +1,6 @@
 /** Finds the ports that programs of a sandbox listen on, from the kernel's tables of sockets. */
 import { readFileSync } from "node:fs";
-import { bytesToIp, ipToBytes } from "../../../../native-bindings/address-text.js";
+import { bytesToIp } from "../../../../native-bindings/address-text.js";
 import { type Listener, listeningSockets } from "../../../../native-bindings/socket-diagnostics.js";
 import { ON_LOOPBACK, outsidePorts } from "../../../../native-bindings/socket-filter.js";
 import { inNamespace, openNamespace } from "../../../../netns/namespace.js";
@@ -31,6 +31,8 @@ const MAX_FILTERED_RUNS = 64;
 /** The one address of the loopback at which people expect a published port. */
 export const LOCALHOST = "127.0.0.1";
 
+type Bound = Pick<Listener, "address" | "port"> & Partial<Listener>;
+
 /** From where a socket can be reached. */
 type Scope = "outside" | "loopback";
 
@@ -45,23 +47,28 @@ export function silentPorts(namespaceName: string, ports: readonly PublishedPort
   using namespace = openNamespace(namespaceName);
   return inNamespace(namespace, () => {
     const listening = new Map<string, ReadonlySet<number>>();
-    return ports.filter(({ protocol, targetPort, taskAddress, isIpv6 }) => {
+    return ports.filter(({ protocol, targetPort, taskAddress, otherAddresses, isIpv6 }) => {
       if (protocol === "sctp") return false;
       const has = (key: string, read: () => ReadonlySet<number>) => getOrAdd(listening, key, read).has(targetPort);
       // A port that is silent in both families is named once.
       if (isIpv6)
         return has(protocol, () => listeningPorts(protocol)) && !has(`${protocol}6`, () => ipv6Ports(protocol));
-      const read = () => (taskAddress === undefined ? listeningPorts(protocol) : tcpPortsAt(taskAddress));
-      return !has(taskAddress ?? protocol, read);
+      if (!taskAddress && !otherAddresses) return !has(protocol, () => listeningPorts(protocol));
+      const isReached = (bound: string): boolean =>
+        taskAddress ? bound === taskAddress : !otherAddresses!.includes(bound);
+      return !has(`${protocol} ${taskAddress}`, () => ipv4Ports(protocol, isReached));
     });
   });
 }
 
-/** Returns the ports that accept connections at an IPv4 address. A program that binds the address of its host name is often on another one. */
-function tcpPortsAt(address: string): ReadonlySet<number> {
-  const reached = new RegExp(`^(?:0{32}|(?:0{20}ffff)?(?:0{8}|${ipToBytes(address).toString("hex")}))$`);
-  const found = listeners("tcp")?.filter((one) => !one.isIpv6Only && reached.test(one.address.toString("hex")));
-  return found ? new Set(found.map(({ port }) => port)) : listeningPorts("tcp");
+/** Returns the ports that accept IPv4 clients from outside. The address of a task's host name is often not reached. */
+function ipv4Ports(protocol: "tcp" | "udp", isReached: (address: string) => boolean): ReadonlySet<number> {
+  const found = socketsOf(protocol).filter(({ address, isIpv6Only }) => {
+    const hex = address.toString("hex");
+    if (isIpv6Only || LOOPBACK_BYTES.test(hex) || !/^(?:0{32}|(?:0{20}ffff)?.{8})$/.test(hex)) return false;
+    return hex.endsWith("00000000") || isReached(bytesToIp(address.subarray(-4)));
+  });
+  return new Set(found.map(({ port }) => port));
 }
 
 /** Returns the ports that accept IPv6 clients from outside. Java binds 0.0.0.0 with a socket of IPv6, as ::ffff:0.0.0.0. */
@@ -160,12 +167,12 @@ export function loopbackListeners(protocol: "tcp" | "udp"): readonly LoopbackLis
 }
 
 /** @param filter only saves time: the result may have other sockets too */
-function socketsOf(protocol: "tcp" | "udp", filter?: Uint8Array): readonly Pick<Listener, "address" | "port">[] {
+function socketsOf(protocol: "tcp" | "udp", filter?: Uint8Array): readonly Bound[] {
   return listeners(protocol, filter) ?? tableListeners(protocol);
 }
 
 /** The tables print an address as words of 32 bits in the host's byte order. */
-function tableListeners(protocol: "tcp" | "udp"): readonly Pick<Listener, "address" | "port">[] {
+function tableListeners(protocol: "tcp" | "udp"): readonly Bound[] {
   const table = [protocol, `${protocol}6`].map((file) => readTable(`/proc/thread-self/net/${file}`)).join("");
   return [...table.matchAll(socketLines([LISTENING[protocol]]))].map(([, address, port]) => ({
     address: Buffer.from(address!.slice(0, -1), "hex").swap32(),
