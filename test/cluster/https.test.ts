@@ -1,9 +1,11 @@
 /** Takes two nodes from `ingress enable` to `ingress disable`, with real daemons, HAProxy, pebble and curl. test/https has the longer tests. */
+
 import { sandboxOfTask } from "../../scripts/demo/task-process.js";
 import { CLIENT, HttpsBed } from "../https/bed.js";
 import { KeepAliveLoad } from "../https/keep-alive-load.js";
 import type { Echo } from "../https/programs/backend.js";
 import { kernelTest } from "../kernel/kernel-test.js";
+import { runSuggested, untilProblems } from "../monitoring/faults/fault.js";
 import { running } from "./with-cluster.js";
 
 const HOSTS = ["host1", "host2"];
@@ -76,6 +78,20 @@ kernelTest.serial("two labels give a service HTTPS on every node", { needs: NEED
   await bed.tsctl("service", "update", "--env-add", "VERSION=2", "shop");
   await load.untilMore(20);
   t.like(await load.stop(), { failures: [], versions: ["1", "2"], connections: load.connections });
+
+  // The client plays a load balancer that begins to send the PROXY protocol, and then stops. The advice repairs both.
+  for (const flags of [["--haproxy-protocol"], []]) {
+    const status = () => written("%{http_code}", ...flags, ...bed.via("host2"), `http://${SHOP}/`);
+    const isNamed = ({ kind }: { readonly kind: string }) => kind === "proxy-protocol";
+    t.not(await status(), "308");
+    const problems = await untilProblems(cluster, "why names the sender", (all) => all.some(isNamed));
+    const { summary, command } = problems.find(isNamed)!;
+    t.true(summary.endsWith(cluster.host(CLIENT).address), summary);
+    t.log(await bed.tsctl("why", SHOP));
+    t.is(runSuggested(cluster, command.replace("ADDRESS", cluster.host(CLIENT).address)).status, 0);
+    t.is(await status(), "308");
+    await untilProblems(cluster, "the problem ends", (all) => !all.some(isNamed));
+  }
 
   await bed.tsctl("ingress", "disable", "--force");
   for (const node of HOSTS) {

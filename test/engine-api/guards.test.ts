@@ -191,3 +191,36 @@ withDocker("docker deploys a renamed database only with --prune", async (t) => {
   await docker.fails(await deploy({ pg: db }), /shop_pg would be a second database server on .* shop_db: add --prune/);
   await docker.docker(`${await deploy({ pg: db })} --prune`);
 });
+
+withDocker(
+  "why names the database that a refused docker stack deploy has pruned, but none that was meant",
+  async (t) => {
+    const { cluster, docker, deploy } = await start(t, 1);
+    const run = async (line: string): Promise<string> => {
+      const { status, stdout, stderr } = await execute(["-s", cluster.socket, ...line.split(" ")]);
+      t.is(status, 0, `${line}: ${stderr}`);
+      await cluster.pass(1000);
+      return stdout.replace(/\s+/g, " ");
+    };
+    const file = join(cluster.dir, "compose.yaml");
+    const both = { db: { image }, web: { image, depends_on: ["db"] } };
+    await deploy(both);
+    await run(`up -f ${file} -p shop --resolve-image never --verify 0s`);
+    await docker.fails(`${await deploy({ web: { image } })} --prune`, /has Compose's meaning/);
+    await run("service scale -d shop_web=2");
+    for (const line of ["why", "why shop"])
+      t.regex(
+        await run(line),
+        /lacks shop_db of release 1 .* shop_web depends on it.* tsctl stack rollback --to 1 shop/,
+      );
+    await run("stack rollback --to 1 shop --yes --verify 0s");
+    t.regex(await run("why shop"), /2 of 2 services ready/);
+    await run("stack rm -d shop");
+    t.notRegex(await run("why"), /lacks/);
+
+    await deploy(both);
+    await run(`stack deploy -c ${file} --resolve-image never --verify 0s shop`);
+    await docker.docker(`${await deploy({ web: { image } })} --prune`);
+    t.notRegex(await run("why shop"), /lacks/);
+  },
+);

@@ -252,6 +252,7 @@ export class ProxyRunner {
     this.counts = await control.counts();
     this.outcomes = control.outcomes;
     this.suspects = control.takeSuspects();
+    await this.#options.recorder?.watchSenders(this.#folder.haproxy, this.counts);
     this.records = this.#options.recorder?.records();
     running.maintainedMs = performance.now();
     if ((statSync(launch.output, { throwIfNoEntry: false })?.size ?? 0) > MAX_OUTPUT_BYTES) truncateSync(launch.output);

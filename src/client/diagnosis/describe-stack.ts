@@ -20,6 +20,7 @@ export function describeStack(snapshot: ClusterSnapshot, stack: string, nowMs: n
   const settled = services.filter(
     (service) => !isUpdating(service) && diagnoseService({ snapshot, service, nowMs }).isComplete,
   );
+  const missing = snapshot.deployments?.stacks.find((one) => one.stack === stack)?.missing?.names ?? [];
   const accounts = deploymentAccounts(snapshot, stack, nowMs);
   const open = accounts.find(({ isOver }) => !isOver);
   const news = open
@@ -33,7 +34,7 @@ export function describeStack(snapshot: ClusterSnapshot, stack: string, nowMs: n
     subject: { kind: "stack", id: stack, name: stack },
     summary:
       (services.length > 0
-        ? `${settled.length} of ${counted(services.length, "service")} ready`
+        ? `${settled.length} of ${counted(services.length + missing.length, "service")} ready`
         : "it has no service") + news,
     problems: problems.length > 0 || open ? problems : unfinishedStarts(snapshot, stack),
     findings: [

@@ -8,6 +8,7 @@ import { isDown } from "./facts.js";
 import { servingProxies } from "./node-problems.js";
 import type { Problem } from "./problem.js";
 import { redirectLoops } from "./redirect-loops.js";
+import { refusedSenders } from "./refused-senders.js";
 import { type HttpRoute, routesOf, servicesOf, siteName } from "./routes.js";
 import { CLUSTER, ENABLE_INGRESS, LIST_INGRESS, readable, serviceSubject, tsctl } from "./wording.js";
 
@@ -40,7 +41,7 @@ export function ingressProblems(
   );
   // A node that is up explains its proxy itself.
   if ([...proxies.keys()].some((id) => !isDown(snapshot.nodes.get(id))))
-    return [...ofCertificates, ...redirectLoops(snapshot, routes)];
+    return [...refusedSenders(snapshot, routes), ...ofCertificates, ...redirectLoops(snapshot, routes)];
   const constraints = snapshot.ingress?.settings?.constraints.join(", ") ?? "";
   const why =
     proxies.size === 0

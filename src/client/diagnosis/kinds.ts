@@ -19,7 +19,7 @@ import type { Problem } from "./problem.js";
 import { pullProblems } from "./pull-problems.js";
 import { quorumProblems } from "./quorum-problems.js";
 import { rehearsalProblems } from "./rehearsal-problems.js";
-import { releaseProblems } from "./release-problems.js";
+import { missingServices, releaseProblems } from "./release-problems.js";
 import { ambiguousNameProblems } from "./reports/ambiguous-names.js";
 import { closedPortProblems } from "./reports/closed-ports.js";
 import { discardedSettingProblems } from "./reports/discarded-settings.js";
@@ -95,6 +95,7 @@ export const KINDS = table({
   "files-missing": { inService: missingFileProblems },
   "handover-unfinished": { inService: handoverProblems },
   "release-unfinished": { inCluster: releaseProblems },
+  "service-missing": { inCluster: missingServices },
   "two-writers": { inService: writerProblems },
   "replicas-together": { inService: spreadProblems },
   "task-unstopped": { inCluster: unstoppedProblems },
@@ -116,6 +117,7 @@ export const KINDS = table({
 
   "ingress-off": { inCluster: allIngressProblems, area: "ingress" },
   "ingress-unserved": { area: "ingress" },
+  "proxy-protocol": { area: "ingress", leastAgeMs: 60_000 },
   "redirect-loop": { area: "ingress" },
   certificate: { area: "ingress" },
   "route-labels": { inService: routeProblems, area: "ingress" },

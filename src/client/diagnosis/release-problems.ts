@@ -1,4 +1,4 @@
-/** Finds the stacks whose newest release is unfinished. This module is pure. */
+/** Finds the stacks whose newest release is unfinished, or has lost services. This module is pure. */
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -52,6 +52,34 @@ export function releaseProblems(snapshot: ClusterSnapshot, nowMs: number): reado
         cause: cause.join("; "),
         command: canGoBack ? tsctl("stack rollback", stack) : deployCommand(snapshot, stack),
         sinceMs: timestampMs(half.time),
+      },
+    ];
+  });
+}
+
+export function missingServices(snapshot: ClusterSnapshot): readonly Problem[] {
+  return (snapshot.deployments?.stacks ?? []).flatMap(({ stack, missing }): Problem[] => {
+    if (!missing) return [];
+    const { release, names, dependents, isRestorable, time } = missing;
+    const [they, them] = names.length === 1 ? ["it was", "it"] : ["they were", "them"];
+    const isNeeded = dependents.length > 0;
+    const cause = [
+      `${they} removed by "service rm", or by a "docker stack deploy --prune" that then failed`,
+      ...(isNeeded ? [`${nameList(dependents)} ${dependents.length === 1 ? "depends" : "depend"} on ${them}`] : []),
+      `bring ${them} back, or deploy the Compose file without ${them}`,
+    ];
+    return [
+      {
+        kind: "service-missing",
+        key: `stack/${stack}/missing`,
+        severity: isNeeded ? "error" : "warning",
+        subject: { kind: "stack", id: stack, name: stack },
+        summary: `it lacks ${nameList(names)} of release ${release}`,
+        cause: cause.join("; "),
+        command: isRestorable ? tsctl(`stack rollback --to ${release}`, stack) : deployCommand(snapshot, stack),
+        sinceMs: timestampMs(time),
+        // Nothing tells it from a removal on purpose.
+        isPast: !isNeeded,
       },
     ];
   });

@@ -1,4 +1,5 @@
 /** Tells the diagnosis what only the releases know of each stack. It is polled, so a calm stack is not compared. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import {
@@ -20,6 +21,7 @@ import { isAsIn, runsOnce } from "../history/release-versions.js";
 import { serviceName } from "../names.js";
 import { stepJobOf } from "../pre-start/step-job.js";
 import { halfRelease } from "./half-release.js";
+import { missingServices } from "./missing-services.js";
 import { deploymentsOf } from "./records.js";
 
 /** @param only empty for all stacks that have a release */
@@ -39,7 +41,8 @@ export function stackStatuses(read: StoreReader, only: string, nowMs: number): r
       );
     const half = isAttended ? undefined : halfRelease(read, services, releases);
     const mayGoBack = half || services.some((one) => hasRecentUpdate(one, nowMs) || isStopped(one.spec));
-    return { stack, half, wayBack: mayGoBack ? wayBack(read, services, releases) : undefined };
+    const missing = missingServices(read, services, releases);
+    return { stack, half, missing, wayBack: mayGoBack ? wayBack(read, services, releases) : undefined };
   });
 }
 

@@ -24,7 +24,7 @@ import { withImageCommit } from "./release-commit.js";
 import { judgedReleases, unrecorded } from "./release-convergence.js";
 import { releasedSpecs } from "./release-needs.js";
 import { allKeptReleases, RELEASES, releasesOf, removeReleases, servicesOf, stackOf } from "./release-records.js";
-import { withFinished, withMigrations } from "./release-versions.js";
+import { releasedAs, withFinished, withMigrations } from "./release-versions.js";
 import { orphanedRevisions, removeRevisions, storePresentRevision } from "./revision-records.js";
 
 /** Enough for a stack of a thousand services. */
@@ -56,6 +56,7 @@ export function beginRelease(tx: Transaction, request: BeginReleaseRequest, auth
   if (!origin || origin.message.length > MAX_RELEASE_MESSAGE || !COMMIT.test(origin.commit))
     throw invalidArgument("invalid message or commit of a release");
   const newest = releasesOf(tx, stack).at(-1);
+  if (newest && Object.keys(newest.removals).length > 0) save(tx, { ...newest, removals: {} });
   if (!request.changesServices) {
     // A rollback leaves migrations out, so it cannot tell that the failure of another release is over.
     if (origin.restores && origin.restores !== newest?.origin?.restores) return 0;
@@ -116,7 +117,7 @@ function presentServices(tx: RecordWriter, stack: string): readonly ReleasedServ
 }
 
 /** A service's revisions outlast it while a kept release names it. The releases of a stack end with its last service. */
-export function forgetService(tx: RecordWriter, service: Service): void {
+export function forgetService(tx: Transaction, service: Service): void {
   const stack = stackOf(service);
   const releases = stack === undefined ? [] : releasesOf(tx, stack);
   if (releases.length === 0) {
@@ -124,7 +125,14 @@ export function forgetService(tx: RecordWriter, service: Service): void {
     return;
   }
   if (servicesOf(tx, stack!).length === 0) removeReleases(tx, releases);
+  else noteRemoval(tx, releases.at(-1)!, serviceName(service));
   removeOrphans(tx);
+}
+
+/** A release under way has no services yet, so what its deployment prunes is not noted. */
+function noteRemoval(tx: Transaction, release: Release, name: string): void {
+  if (!releasedAs(release, name)) return;
+  RELEASES.put(tx, { ...release, removals: { ...release.removals, [name]: tx.now } }, MAX_RELEASE_BYTES);
 }
 
 function removeOrphans(tx: RecordWriter): void {

@@ -1,5 +1,6 @@
 /** Decides what the link of each node carries next, and keeps what the nodes report. The module is pure. */
 
+import { isIP } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import type { AccessLogConfig, ProxyRecords } from "../../api/generated/tswarm/v1/access_log.js";
 import type {
@@ -14,7 +15,7 @@ import type {
 import type { ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
 import { timestampOf } from "../../api/time.js";
 import { oneLine } from "../../log/one-line.js";
-import { isRefusal, MAX_REFUSAL_COUNTS } from "../../model/ingress/access-log.js";
+import { isRefusal, MAX_REFUSAL_COUNTS, MAX_REFUSED_SENDERS } from "../../model/ingress/access-log.js";
 import { NO_COUNTS, NO_OUTCOMES } from "../../model/ingress/request-outcomes.js";
 import { FailureStreaks } from "./failure-streaks.js";
 import { RecentRequests } from "./recent-requests.js";
@@ -224,10 +225,10 @@ export class FeedMachine {
   /** Returns what the proxies have noted, for those that have. */
   records(): readonly ProxyRecords[] {
     const all = [...this.#links.values()].flatMap(({ sent, records }) => (sent?.isEnabled && records) || []);
-    return all.filter(({ refusals, logProblem }) => refusals.length > 0 || logProblem !== "");
+    return all.filter((one) => one.refusals.length > 0 || one.logProblem !== "" || one.refusedSenders);
   }
 
-  #plausibleRecords(nodeId: string, { refusals, logProblem }: ProxyRecords): ProxyRecords {
+  #plausibleRecords(nodeId: string, { refusals, logProblem, refusedSenders }: ProxyRecords): ProxyRecords {
     const kept = refusals
       .slice(0, MAX_REFUSAL_COUNTS)
       .filter(({ cause, count }) => isRefusal(cause) && Number.isSafeInteger(count) && count > 0)
@@ -237,7 +238,11 @@ export class FeedMachine {
         count,
         serviceId: this.#serviceIds.has(serviceId) ? serviceId : "",
       }));
-    return { nodeId, refusals: kept, logProblem: oneLine(logProblem, MAX_PROBLEM_LENGTH) };
+    const senders = refusedSenders?.senders
+      .slice(0, MAX_REFUSED_SENDERS)
+      .filter(({ address }) => address.length <= MAX_HOST_LENGTH && isIP(address) !== 0);
+    const refused = senders && { refusedSenders: { senders } };
+    return { nodeId, refusals: kept, logProblem: oneLine(logProblem, MAX_PROBLEM_LENGTH), ...refused };
   }
 
   #takeMissing({ certificateIds }: Link): readonly ProxyCertificate[] {

@@ -5,6 +5,8 @@ import type { AccessLogFilter } from "../../api/generated/tswarm/v1/access_log.j
 export const ACCESS_LOG_FOLDER = "access-log";
 /** The limit on the counts that a node reports. */
 export const MAX_REFUSAL_COUNTS = 200;
+/** The limit on the addresses that a node watches for faults of the PROXY protocol. */
+export const MAX_REFUSED_SENDERS = 32;
 
 /** The causes that are counted, each with the words that follow its number. */
 export const REFUSALS = {

@@ -138,6 +138,12 @@ export function contains(outer: IpRange, { family, value }: IpAddress): boolean 
   return outer.family === family && value >= outer.first && value <= outer.last;
 }
 
+/** Whether one of some addresses and prefixes covers an address. */
+export function isListed(address: string, list: readonly string[] = []): boolean {
+  const parsed = parseAddress(address);
+  return parsed !== undefined && list.map(rangeOf).some((range) => range && contains(range, parsed));
+}
+
 export function includes(outer: IpRange, inner: IpRange): boolean {
   return outer.family === inner.family && inner.first >= outer.first && inner.last <= outer.last;
 }

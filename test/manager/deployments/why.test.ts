@@ -179,3 +179,26 @@ for (const name of ["web", "added"]) {
     t.regex(await page(), /its last deployment failed\. Nothing else is known to be wrong/);
   });
 }
+
+test.serial("a removed service is missing until a file says otherwise, and is sent if another needs it", async (t) => {
+  const file = { ...chain("1", "1"), ...migrating("1", "1") };
+  const { connection, run, deploy, now } = await start(t, { ...file, old: app("old:1"), tool: app("tool:1") });
+  const after = async (line: string): Promise<readonly string[]> => {
+    await run(line);
+    const snapshot = await takeSnapshot(connection, MINUTE_MS);
+    const found = findProblems(snapshot, now()).filter(({ kind }) => kind === "service-missing");
+    const sent = observe(snapshot, found, now()).conditions.length;
+    return found.map(({ summary, command }) => `${summary}, ${sent} sent: ${command}`);
+  };
+  t.deepEqual(await after(deploy({ ...file, tool: app("tool:1") }, "--prune")), []);
+  t.deepEqual(await after("service rm shop_tool"), [
+    "it lacks shop_tool of release 2, 0 sent: tsctl stack rollback --to 2 shop",
+  ]);
+  t.deepEqual(await after(deploy(file)), []);
+  for (const line of ["service scale -d shop_db=0", "service rm shop_migrate", update("api", "2")])
+    t.deepEqual(await after(line), [], line);
+  t.deepEqual(await after("service rm shop_db"), [
+    "it lacks shop_db of release 2, 1 sent: tsctl stack deploy -c FILE shop",
+  ]);
+  t.deepEqual(await after(deploy(file)), []);
+});

@@ -2,10 +2,12 @@
  * Turns HAProxy's datagrams into lines of the access log. It runs for every request, so it copies bytes, and reads only what it has not seen before.
  * It does no I/O.
  */
+
 import { type Cause, isRefusal, type Refusal } from "../../../model/ingress/access-log.js";
+import { readFailedConnection, requestOffset, type Sighting } from "../haproxy/failed-connections.js";
 import { type Outcome, parseOutcome, WHOLE_LINE } from "../haproxy/log-rules.js";
 
-export type OnRefusal = (cause: Refusal, serviceId: string, hostHeader: string) => void;
+export type OnRefusal = (cause: Refusal, serviceId: string, hostHeader: string, sighting?: Sighting) => void;
 
 /** A request that a service has not answered, or with a server error. */
 export interface FailedRequest extends Pick<Outcome, "serviceId" | "status"> {
@@ -68,9 +70,10 @@ export class LineMaker {
     const timeEnd = head.indexOf(" ");
     const start = members < length && datagram[members - 1] === SPACE && this.#startOf(head.slice(0, timeEnd));
     if (!start) {
-      // HAProxy has a fixed text for a connection that fails before its first request.
-      if (head.includes("SSL handshake")) this.#onRefusal("tls-handshake", "", "");
-      else if (/Received .* PROXY protocol header/.test(head)) this.#onRefusal("proxy-header", "", "");
+      const offset = requestOffset(head);
+      const { cause, sighting } = readFailedConnection(head);
+      if (offset !== undefined) this.add(datagram.subarray(offset), length - offset);
+      else if (cause) this.#onRefusal(cause, "", "", sighting);
       return;
     }
     const outcome = this.#outcomeOf(head.slice(timeEnd + 1, -1));

@@ -1,9 +1,11 @@
 /** Takes what a node's HAProxy reports about requests: it counts refusals and failures, and writes the access log while that is on. */
+
 import { closeSync, openSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { close } from "../../../../native-bindings/libc.js";
 import { namespaceInode } from "../../../../netns/namespace.js";
-import type { AccessLogConfig, ProxyRecords } from "../../../api/generated/tswarm/v1/access_log.js";
+import type { AccessLogConfig, ProxyRecords, RefusedSender } from "../../../api/generated/tswarm/v1/access_log.js";
+import type { RequestCounts } from "../../../api/generated/tswarm/v1/ingress.js";
 import { attempt } from "../../../async/attempt.js";
 import { within } from "../../../async/timeout.js";
 import { readIfExists } from "../../../host/missing-file.js";
@@ -12,6 +14,7 @@ import { hostName, MAX_REFUSAL_COUNTS, type Refusal, wildcardOf } from "../../..
 import { counted } from "../../../model/text/format.js";
 import type { SocketKeeper } from "../../dns/keeper/socket-keeper.js";
 import { replaceStateFileSync } from "../../state-file.js";
+import { observeLastHeader } from "../haproxy/failed-connections.js";
 import type { Logged } from "../haproxy/request-ledger.js";
 import type { ProxySettings } from "../wanted.js";
 import { FailureCounter } from "./failure-counter.js";
@@ -19,6 +22,7 @@ import { HourCounts, type Steps } from "./hour-counts.js";
 import { LineMaker, type OnRefusal } from "./line-maker.js";
 import { LogFile } from "./log-file.js";
 import { LogSocket } from "./log-socket.js";
+import { type SenderNote, SenderWatch } from "./sender-watch.js";
 
 export interface RecorderOptions {
   readonly nodeName: string;
@@ -44,9 +48,11 @@ interface Note extends RecorderTotals {
   readonly recentLosses: Steps;
   /** How many of the socket's drops are accounted for. */
   readonly drops: number;
+  readonly senders?: SenderNote;
 }
 
-type Followed = Pick<ProxySettings, "routes" | "accessLog"> & Partial<Pick<ProxySettings, "trustedProxies">>;
+type Followed = Pick<ProxySettings, "routes" | "accessLog"> &
+  Partial<Pick<ProxySettings, "trustedProxies" | "senders">>;
 
 const POLL_MS = { busy: 50, idle: 250 };
 /** The agent's other work waits while a batch is read. */
@@ -74,6 +80,10 @@ export class RequestRecorder {
   readonly #recentLosses: HourCounts;
   /** Those that the file does not mention yet. */
   readonly #untold = new Map<string, number>();
+  readonly #senders: SenderWatch;
+  #refusedSenders: readonly RefusedSender[] = [];
+  /** The number of malformed requests at the last look, and the id of the last header among them. */
+  #looked: { readonly count?: number; readonly id?: string };
   #lostLines: number;
   #drops: number;
   #socketProblem = "";
@@ -90,6 +100,8 @@ export class RequestRecorder {
     this.#refusals = { ...note?.refusals };
     this.#recentRefusals = new HourCounts(note?.recentRefusals);
     this.#recentLosses = new HourCounts(note?.recentLosses);
+    this.#senders = new SenderWatch(note?.senders);
+    this.#looked = { count: this.#refusals["unreadable-request"] };
     this.#lostLines = note?.lostLines ?? 0;
     this.#drops = note?.drops ?? 0;
     this.#maker = this.#newMaker();
@@ -159,6 +171,18 @@ export class RequestRecorder {
     return this.#failures.take();
   }
 
+  /** Looks for faults of the PROXY protocol, for the next {@link records}. @param folder HAProxy's */
+  async watchSenders(folder: string, counts: ReadonlyMap<string, RequestCounts>): Promise<void> {
+    const count = this.#refusals["unreadable-request"];
+    if (count !== this.#looked.count) {
+      const header = await observeLastHeader(folder);
+      if (header && header.id !== this.#looked.id) this.#senders.add(header, Date.now());
+      this.#looked = { count, id: header?.id };
+    }
+    const requests = [...counts.values()].reduce((sum, one) => sum + one.requests, 0);
+    this.#refusedSenders = this.#senders.judge(this.#settings ?? {}, requests, Date.now());
+  }
+
   /** Returns what the leader is to know, and keeps it for the next agent. */
   records(): ProxyRecords {
     const nowMs = Date.now();
@@ -172,7 +196,8 @@ export class RequestRecorder {
     const losses = this.#recentLosses.sums(nowMs).map(([reason, count]) => lossText(count, reason));
     this.#save();
     const logProblem = this.#socketProblem || (losses.length > 0 ? `in the last hour, ${losses.join("; ")}` : "");
-    return { nodeId: "", refusals, logProblem: this.#config ? logProblem : "" };
+    const refused = this.#refusedSenders.length > 0 && { refusedSenders: { senders: this.#refusedSenders } };
+    return { nodeId: "", refusals, logProblem: this.#config ? logProblem : "", ...refused };
   }
 
   /** Writes the last lines of a proxy that has ended. */
@@ -270,7 +295,8 @@ export class RequestRecorder {
   }
 
   #newMaker(): LineMaker {
-    const onRefusal: OnRefusal = (cause, serviceId, header) => {
+    const onRefusal: OnRefusal = (cause, serviceId, header, sighting) => {
+      if (sighting) this.#senders.add(sighting, Date.now());
       const name = hostName(header);
       // Clients choose the header, so only routed hosts are told apart.
       const host = [name, wildcardOf(name)].find((one) => this.#hosts.has(one)) ?? "";
@@ -316,7 +342,13 @@ export class RequestRecorder {
 
   #save(): void {
     const recent = { recentRefusals: this.#recentRefusals.steps, recentLosses: this.#recentLosses.steps };
-    const note: Note = { ...this.totals, ...recent, config: this.#config, drops: this.#drops };
+    const note: Note = {
+      ...this.totals,
+      ...recent,
+      config: this.#config,
+      drops: this.#drops,
+      senders: this.#senders.note,
+    };
     attempt(() => replaceStateFileSync(this.#options.notePath, JSON.stringify(note)));
   }
 }

@@ -5,8 +5,10 @@
  * `1767225600000 200|--||SERVICE|SERVER|BACKEND "client":"…",…`. Without an access log only server errors and the requests that no task
  * has answered are sent, with fewer members.
  */
+
 import type { AccessLogConfig } from "../../../api/generated/tswarm/v1/access_log.js";
 import { type Cause, isRefusal } from "../../../model/ingress/access-log.js";
+import { errorLogRules } from "./failed-connections.js";
 import type { Paths } from "./paths.js";
 import { isFallback } from "./servers.js";
 
@@ -52,16 +54,16 @@ export function logRules(paths: Paths, log: LogSettings | undefined): string {
     text("userAgent", "capture.req.hdr(1)"),
     text("referer", `capture.req.hdr(2)${hasQueries ? "" : ",field(1,?#)"}`),
   ];
+  const few = `${host},"method":%{+Q,+E}HM,"path":%{+Q,+E}HPO,"durationMs":%Ta`;
+  const format = `${head} ${log.detail === "refusals" ? few : members.join(",")}`;
   const rules = [
     `log 127.0.0.1:${log.port} len ${MAX_DATAGRAM_BYTES} format raw local0`,
     "capture request header host len 260",
+    `log-format '${format}'`,
+    ...errorLogRules(format),
     ...(log.detail === "refusals"
-      ? [
-          `log-format '${head} ${host},"method":%{+Q,+E}HM,"path":%{+Q,+E}HPO,"durationMs":%Ta'`,
-          "http-response set-log-level silent if { status lt 500 }",
-        ]
+      ? ["http-response set-log-level silent if { status lt 500 }"]
       : [
-          `log-format '${head} ${members.join(",")}'`,
           "capture request header user-agent len 400",
           "capture request header referer len 600",
           "http-request set-var(txn.log_method) method,concat()",

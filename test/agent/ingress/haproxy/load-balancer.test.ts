@@ -1,4 +1,5 @@
 /** Real proxies behind a real HAProxy, on loopback. */
+
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { Agent } from "node:http";
@@ -7,7 +8,9 @@ import { connect } from "node:net";
 import test, { type ExecutionContext } from "ava";
 import { until } from "../../../../scripts/fabric/poll.js";
 import { LineMaker } from "../../../../src/agent/ingress/access-log/line-maker.js";
+import { observeLastHeader, type Sighting } from "../../../../src/agent/ingress/haproxy/failed-connections.js";
 import { HEALTH_PATH } from "../../../../src/agent/ingress/haproxy/request-rules.js";
+import { RefusedSender_Fault as Fault } from "../../../../src/api/generated/tswarm/v1/access_log.js";
 import { pause } from "../../../../src/async/timeout.js";
 import { LoadBalancer, RECIPE } from "../../../https/load-balancer.js";
 import { ownLoopbackAddress } from "../../../loopback-address.js";
@@ -36,8 +39,11 @@ async function logging(t: ExecutionContext, setup: ProxySetup) {
   const socket = createSocket("udp4").bind(0, "127.0.0.1");
   t.teardown(() => void socket.close());
   await once(socket, "listening");
-  const seen = { log: "", refusals: [] as string[] };
-  const onRefusal = (cause: string, _: string, host: string) => seen.refusals.push(`${cause} ${host}`.trim());
+  const seen = { log: "", refusals: [] as string[], sightings: [] as Sighting[] };
+  const onRefusal = (cause: string, _: string, host: string, sighting?: Sighting) => {
+    seen.refusals.push(`${cause} ${host}`.trim());
+    if (sighting) seen.sightings.push(sighting);
+  };
   const maker = new LineMaker("host1", {}, onRefusal, () => {});
   socket.on("message", (datagram) => {
     maker.add(datagram, datagram.length - 1);
@@ -169,6 +175,41 @@ test("only a listed sender can send the header, and it has to", async (t) => {
   client.destroy();
   await proxy.apply(setup);
   t.is(await statusFrom(BALANCER), "400");
+});
+
+test("a sender that disagrees about the header is named, on both ports and in both versions", async (t) => {
+  const setup = await site(t, { trustedProxies: [CDN] });
+  const { proxy, seen } = await logging(t, setup);
+  const { http, https, mapped } = proxy.ports;
+  const fail = async (url: string, options: Options, cause: string): Promise<readonly Sighting[]> => {
+    t.not(await answerer(proxy, url, options).catch(String), "web");
+    await until(`${cause} is counted`, () => seen.refusals.length > 0);
+    t.deepEqual(seen.refusals.splice(0), [cause]);
+    return seen.sightings.splice(0);
+  };
+  for (const version of ["send-proxy", "send-proxy-v2"]) {
+    const [tls, ...others] = await inFront(
+      t,
+      [https, http, mapped].map((port) => ["203.0.113.7", sending(port, version)]),
+    );
+    t.deepEqual(await fail("https://tls.test", tls!, "tls-handshake"), [{ address: BALANCER, fault: Fault.NOT_TLS }]);
+    for (const way of others) {
+      await fail("http://shop.test", way, "unreadable-request");
+      t.like(await observeLastHeader(proxy.options.folder), { address: BALANCER, fault: Fault.UNEXPECTED_HEADER });
+    }
+  }
+  t.deepEqual(await fail("http://shop.test", { port: https }, "tls-handshake"), [], "HTTP on the port of TLS");
+  await fail("https://tls.test", { port: http }, "unreadable-request");
+  t.is(await observeLastHeader(proxy.options.folder), undefined, "TLS on the port of HTTP");
+  // This connection is closed after its handshake, and is no malformed request.
+  await t.throwsAsync(send(proxy, "https://tls.test", { servername: "" }));
+
+  await proxy.apply({ ...setup, senders: [BALANCER] });
+  for (const url of ["http://shop.test", "https://tls.test"]) {
+    t.deepEqual(await fail(url, { localAddress: BALANCER }, "proxy-header"), [
+      { address: BALANCER, fault: Fault.MISSING_HEADER },
+    ]);
+  }
 });
 
 test("TLS without SNI is accepted from proxies in front, and from nobody else", async (t) => {
