@@ -94,6 +94,8 @@ test("a route that is off, a closed port, server errors and a wrong port are exp
   await openSection(page, "Ingress");
   await page.getByRole("row", { name: /^shop.example.test\/api Server errors api 1 [\d.<]+ 100 %/ }).waitFor();
   await page.getByRole("row", { name: /^shop.example.test Serving shop 1 [\d.<]+ 0 %/ }).waitFor();
+  await openSection(page, "Traffic");
+  await page.getByRole("table", { name: "Requests by service" }).getByRole("link", { name: "shop" }).waitFor();
   t.deepEqual([...complaints, ...defects], []);
 
   await bed().setLabel("shop", "port", "8001");

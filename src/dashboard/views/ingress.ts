@@ -6,6 +6,7 @@ import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { certificateFault } from "../../client/diagnosis/certificate-problems.js";
 import { isDown } from "../../client/diagnosis/facts.js";
 import { rulesOf } from "../../client/diagnosis/kinds.js";
+import { recordsOf } from "../../client/diagnosis/refusal-findings.js";
 import { judgeRequests } from "../../client/diagnosis/route-traffic.js";
 import {
   type HttpRoute,
@@ -19,12 +20,14 @@ import {
   usesTasks,
 } from "../../client/diagnosis/routes.js";
 import { deadLogin } from "../../client/diagnosis/rule-problems.js";
-import { ENABLE_INGRESS } from "../../client/diagnosis/wording.js";
+import { ENABLE_INGRESS, shownTaskName } from "../../client/diagnosis/wording.js";
 import { destinationText, protectionsOf } from "../../client/ingress/rule-text.js";
 import { byName, serviceName } from "../../client/objects.js";
+import { answerText, fails } from "../../model/ingress/check-results.js";
 import { certificateState, secretOf } from "../../model/ingress/host-certificate.js";
 import { NO_COUNTS } from "../../model/ingress/request-outcomes.js";
 import type { Route } from "../protocol.js";
+import { routeCheckStatus, routeResults, SERVING } from "./check-status.js";
 import { cut, nodeReference, type Reference, serviceReference } from "./objects.js";
 import type { Share } from "./overview.js";
 import { mapPage, type Page, pageOf, searchOf } from "./paging.js";
@@ -63,6 +66,8 @@ export interface ShareRow extends Reference {
 
 export interface RouteRow extends RouteLink {
   readonly status: Status;
+  /** The answer of a task that fails its check; empty when none does. */
+  readonly answer: string;
   readonly isPlain: boolean;
   readonly shares: readonly ShareRow[];
   readonly moreShares: number;
@@ -138,8 +143,20 @@ function routeStatus(snapshot: ClusterSnapshot, route: HttpRoute, nowMs: number)
     ({ service, backend }) => judgeRequests({ snapshot, service, nowMs }, backend) ?? [],
   );
   const worst = verdicts.find(({ severity }) => severity === "error") ?? verdicts[0];
-  if (!worst) return { tone: "ok", text: "Serving" };
-  return { tone: worst.severity, text: worst.isUnanswered ? "No answer" : "Server errors" };
+  const checked = routeCheckStatus(routeResults(snapshot, route));
+  if (worst && checked?.tone !== "error")
+    return { tone: worst.severity, text: worst.isUnanswered ? "No answer" : "Server errors" };
+  const answers = route.shares.some(({ rules, backend }) => rules?.redirect || backend?.lastMinuteOutcomes?.successes);
+  const status = checked ?? (answers ? SERVING : { tone: "ok", text: "Routed" });
+  const isCutOff = recordsOf(snapshot).some((one) => one.refusedSenders?.senders.some(({ isOutage }) => isOutage));
+  return status.tone === "ok" && isCutOff ? { tone: "error", text: "Sender refused" } : status;
+}
+
+function failedAnswer(snapshot: ClusterSnapshot, route: HttpRoute): string {
+  const results = routeResults(snapshot, route);
+  const [first, ...others] = results.filter(fails);
+  const count = others.length > 0 ? `; ${others.length + 1} of ${results.length} tasks fail` : "";
+  return first ? cut(`${shownTaskName(snapshot, first.task)} ${answerText(first)}${count}`) : "";
 }
 
 /** Puts the rows with problems first. The others keep their order, so that they stay in place while they change. */
@@ -162,6 +179,7 @@ export function routeRows(snapshot: ClusterSnapshot, query: Route, nowMs: number
   return mapPage(pageOf(problemsFirst(found), query), ({ route, status }) => ({
     ...routeLink(route),
     status,
+    answer: failedAnswer(snapshot, route),
     isPlain: route.isPlain,
     shares: route.shares.slice(0, MAX_SHARES).map((share) => ({
       ...serviceReference(share.service),

@@ -13,6 +13,7 @@ import { createdMs } from "../../client/objects.js";
 import { isWithNode, silentSinceMs } from "../../client/silent-nodes.js";
 import { whyHeldBack } from "../../client/volumes/waiting-task.js";
 import { shortReference } from "../../model/images/image-reference.js";
+import { answerText, fails } from "../../model/ingress/check-results.js";
 import { EVICTED_LABEL, errorOf } from "../../model/labels/task-label.js";
 import { bareAddress } from "../../model/network/address.js";
 import { isSuperseded, readinessOf } from "../../model/readiness/readiness.js";
@@ -20,6 +21,7 @@ import { withoutTaskName } from "../../model/status/task-failure.js";
 import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
 import { capital, formatEnum } from "../../model/text/format.js";
 import { readWorkload } from "../../model/workload.js";
+import { currentResults, taskCheckStatus } from "./check-status.js";
 import { cut, nodeReference, type Reference } from "./objects.js";
 import type { Status } from "./tone.js";
 
@@ -88,6 +90,8 @@ export function taskStatus(snapshot: ClusterSnapshot, task: Task): Status {
   if (readiness === "unhealthy") return { tone: "error", text: "Unhealthy" };
   if (readiness) {
     const tone = currentPortNote(snapshot, task) ? "warning" : "ok";
+    const checked = tone === "ok" ? taskCheckStatus(currentResults(snapshot, task)) : undefined;
+    if (checked && (readiness === "ready" || checked.tone !== "ok")) return checked;
     return { tone, text: readiness === "ready" ? text : capital(readiness) };
   }
   return { tone: task.status?.err || whyHeldBack(task) ? "warning" : "busy", text };
@@ -95,7 +99,9 @@ export function taskStatus(snapshot: ClusterSnapshot, task: Task): Status {
 
 function reasonOf(snapshot: ClusterSnapshot, task: Task): string {
   const note = currentPortNote(snapshot, task) ? task.status!.message : whyHeldBack(task);
-  return withoutTaskName(errorOf(task)) || task.annotations?.labels[EVICTED_LABEL] || note;
+  const failed = currentResults(snapshot, task).find(fails);
+  const answer = failed ? `the task ${answerText(failed)}` : "";
+  return withoutTaskName(errorOf(task)) || task.annotations?.labels[EVICTED_LABEL] || note || answer;
 }
 
 export function taskRow(snapshot: ClusterSnapshot, task: Task): TaskRow {

@@ -33,7 +33,7 @@ const statuses = (objects: ClusterObjects) =>
 test("a redirect and an upstream need no task", (t) => {
   const objects = serving([NAS]);
   t.deepEqual(lines(objects), []);
-  t.deepEqual(statuses(objects), ["b.test Serving", "nas.test Serving", "old.test Serving"]);
+  t.deepEqual(statuses(objects), ["b.test Routed", "nas.test Serving", "old.test Serving"]);
   const { summary, isChanging, findings } = ofHost(objects, "old.test");
   t.deepEqual([summary, isChanging], ["redirected to https://new.test", false]);
   t.like(findings[0], {

@@ -182,7 +182,7 @@ for (const [title, [seconds, every, ...requests]] of Object.entries(HARMLESS)) {
   test(`no alarm: ${title}`, async (t) => {
     const { play, shown } = await start(t);
     t.deepEqual(play(seconds, every, ...requests), []);
-    t.is(shown(), "Serving");
+    t.is(shown(), requests.some(([status]) => status === 200) ? "Serving" : "Routed");
     t.deepEqual(play(300), []);
   });
 }
@@ -200,6 +200,8 @@ test("why and the dashboard show an outage with its age until a request succeeds
   t.deepEqual(play(600), []);
   t.regex(shown(), /^No answer \| warning: .* 20 minutes ago; its new tasks have answered no request yet$/);
   play(5, 5, [302, "/"]);
+  t.is(shown(), "Routed");
+  play(5);
   t.is(shown(), "Serving");
 });
 
@@ -208,7 +210,7 @@ test("a burst of 40 s is not sent, and is shown until its task is replaced", asy
   t.deepEqual([...play(40, 5, ...times(5, [500, "/"])), ...play(300)], []);
   t.regex(shown(), /^Server errors \| warning: since its last success, 40 requests got a status of 500 or more, /);
   replaceTask();
-  t.is(shown(), "Serving");
+  t.is(shown(), "Routed");
 });
 
 test("the failures of a service name its sidecar, which may serve the port", async (t) => {

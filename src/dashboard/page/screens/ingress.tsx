@@ -146,7 +146,7 @@ function On({ routes, certificates, proxies, lastMinute, problems, moreProblems 
   return (
     <>
       <div class="stats">
-        <ShareStat label="Routes" state="serving" share={routes} to={tab("")} lacking={lacking} />
+        <ShareStat label="Routes" state="without a fault" share={routes} to={tab("")} lacking={lacking} />
         <ShareStat label="Certificates" state="valid" share={certificates} to={tab("certificates")} lacking={lacking} />
         <ShareStat label="Proxies" state="up to date" share={proxies} to={tab("proxies")} lacking={lacking} />
         <Stat label="Requests" value={perSecond(lastMinute.requests)} unit="per second">
@@ -217,9 +217,10 @@ function Routes({ title }: { readonly title?: string }) {
             rowKey={({ route, share }) => `${route.name} ${share.id}`}
             rowClass={({ isFirst }) => (isFirst ? undefined : "continued")}
             note={({ route, share }) =>
-              route.moreShares > 0 &&
               share === route.shares.at(-1) &&
-              `and ${counted(route.moreShares, "more service")}`
+              [route.moreShares > 0 && `and ${counted(route.moreShares, "more service")}`, route.answer]
+                .filter(Boolean)
+                .join("; ")
             }
           />
           {!title && (

@@ -1,6 +1,6 @@
 /** Traffic by service, and that of one service by its networks. */
 import type { ComponentChildren } from "preact";
-import type { TrafficData, TrafficRow } from "../../views/traffic/traffic-view.js";
+import type { RequestRow, TrafficData, TrafficRow } from "../../views/traffic/traffic-view.js";
 import { Card, Empty, Notice, PageHeader } from "../components/layout.js";
 import { Link } from "../components/link.js";
 import { Loaded } from "../components/loaded.js";
@@ -11,14 +11,36 @@ import { type Target, useRoute } from "../route.js";
 import { Chart, Sparkline } from "./chart.js";
 import { formatByteRate, formatShort } from "./rates.js";
 
+function number<Row>(title: string, cell: (row: Row) => string, optional = true): Column<Row> {
+  return { title, cell, optional, numeric: true, width: "112px" };
+}
+
+const REQUEST_COLUMNS: readonly Column<RequestRow>[] = [
+  {
+    title: "Service",
+    cell: ({ id, name }) => (
+      <Link class="name" to={{ view: "service", id, tab: "traffic" }}>
+        {name}
+      </Link>
+    ),
+  },
+  number("Requests/s", ({ lastMinute }) => formatShort(lastMinute.requests / 60), false),
+  number("5xx/s", ({ lastMinute }) => formatShort(lastMinute.serverErrors / 60)),
+  number("Total", ({ total }) => formatCount(total.requests), false),
+  number("With 4xx", ({ total }) => formatCount(total.clientErrors)),
+  number("With 5xx", ({ total }) => formatCount(total.serverErrors)),
+];
+
 export function TrafficScreen() {
   return (
     <>
-      <PageHeader title="Traffic" detail="What the load balancers pass on, by published ports and virtual IPs" />
+      <PageHeader title="Traffic" detail="What reaches services by routes, published ports and virtual IPs">
+        <Search label="Search services" />
+      </PageHeader>
       <Loaded<TrafficData> part="traffic">
         {(data) => (
           <Overview data={data}>
-            <Card title="Services" aside={<Search label="Search services" />}>
+            <Card title="Services">
               {data.rows.total === 0 ? (
                 <NoMatch />
               ) : (
@@ -61,7 +83,7 @@ export function Gaps({ gaps }: { readonly gaps: readonly string[] }) {
 }
 
 function Overview({ data, children }: { readonly data: TrafficData; readonly children: ComponentChildren }) {
-  const { series, stepMs, nodes } = data;
+  const { series, stepMs, nodes, requests } = data;
   const bytes = [
     { name: "Responses", values: series.responseBytes },
     { name: "Requests", values: series.requestBytes },
@@ -69,7 +91,16 @@ function Overview({ data, children }: { readonly data: TrafficData; readonly chi
   return (
     <>
       <Gaps gaps={data.gaps} />
-      {data.hasTraffic ? (
+      {requests && (
+        <Card title="Requests through the HTTPS proxy" aside="Rates are of the last minute">
+          {requests.length === 0 ? (
+            <NoMatch />
+          ) : (
+            <Table label="Requests by service" columns={REQUEST_COLUMNS} rows={requests} rowKey={({ id }) => id} />
+          )}
+        </Card>
+      )}
+      {data.hasTraffic && (
         <>
           <div class="charts">
             <Chart
@@ -85,11 +116,12 @@ function Overview({ data, children }: { readonly data: TrafficData; readonly chi
             begin when a node's agent starts.
           </p>
         </>
-      ) : (
+      )}
+      {!data.hasTraffic && !requests && (
         <Card>
           <Empty icon="traffic" title="No traffic yet">
-            Connections to a published port or a virtual IP appear here within seconds. Those to a host-mode port or to
-            a task's own address pass no load balancer, and are not counted.
+            Requests to a route, and connections to a published port or a virtual IP, appear here within seconds. Those
+            to a host-mode port or to a task's own address pass no load balancer, and are not counted.
           </Empty>
         </Card>
       )}
@@ -106,13 +138,6 @@ function Rows({
   readonly data: TrafficData;
   to(row: TrafficRow): Target;
 }) {
-  const number = (name: string, cell: (row: TrafficRow) => string, optional = true): Column<TrafficRow> => ({
-    title: name,
-    cell,
-    optional,
-    numeric: true,
-    width: "112px",
-  });
   const name = (row: TrafficRow) => (
     <>
       <Link class="name" to={to(row)}>

@@ -8,6 +8,7 @@ import { readinessOf, runsWithTraffic } from "../../../model/readiness/readiness
 import { isJob } from "../../../model/service-spec.js";
 import { hasFinished } from "../../../model/stacks/runs-once.js";
 import { isWanted } from "../../../model/task-states.js";
+import { currentResults, taskCheckStatus } from "../check-status.js";
 import { isRunning } from "../task-rows.js";
 import type { Status } from "../tone.js";
 import { driftTone, type NetworkState } from "./network-state.js";
@@ -23,6 +24,8 @@ export function taskStatus(state: NetworkState, task: Task): Status {
   if (readinessOf(task) === "unhealthy") return { tone: "error", text: "unhealthy" };
   if (readinessOf(task) === "standby") return { tone: "idle", text: "standby" };
   if (silent) return { tone: "error", text: `nothing listens on ${silent.join(", ")}` };
+  const checked = taskCheckStatus(currentResults(state.snapshot, task));
+  if (checked && checked.tone !== "ok") return { ...checked, text: checked.text.toLowerCase() };
   if (drift) return { tone: driftTone(drift), text: drift.isRepaired ? "drift repaired" : "drift" };
   const [address = ""] = task.networks.find(({ network }) => network?.id === state.network.id)?.addresses ?? [];
   return { tone: "ok", text: bareAddress(address) };

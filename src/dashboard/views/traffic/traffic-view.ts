@@ -1,9 +1,12 @@
 /** Traffic by service over the last minutes, for the cluster and for one service. */
 
+import type { RequestCounts } from "../../../api/generated/tswarm/v1/ingress.js";
 import type { ServiceTraffic, TrafficAmounts } from "../../../api/generated/tswarm/v1/link.js";
 import { groupBy } from "../../../async/get-or-add.js";
 import type { ClusterSnapshot } from "../../../client/cluster-snapshot.js";
+import { routesOf } from "../../../client/diagnosis/routes.js";
 import { byName } from "../../../client/objects.js";
+import { NO_COUNTS } from "../../../model/ingress/request-outcomes.js";
 import { serviceRow } from "../../../model/network/service-row.js";
 import {
   addAmounts,
@@ -17,6 +20,7 @@ import { addressesPrefix } from "../../../model/ports/host-address.js";
 import { portRanges, publishedText } from "../../../model/ports/port-ranges.js";
 import { rowPorts } from "../../../model/ports/publish-rows.js";
 import type { Route } from "../../protocol.js";
+import { type Reference, serviceReference } from "../objects.js";
 import { mapPage, type Page, pageOf, searchOf } from "../paging.js";
 import type { ComputedPart, View } from "../view.js";
 import { gapsOf, rounded, type TrafficAnswer, trafficSource } from "./traffic-source.js";
@@ -37,7 +41,15 @@ export interface TrafficRow {
   readonly bytes: readonly number[];
 }
 
+/** A service's requests through the HTTPS proxy, which pass no load balancer. */
+export interface RequestRow extends Reference {
+  readonly lastMinute: RequestCounts;
+  readonly total: RequestCounts;
+}
+
 export interface TrafficData {
+  /** Absent while the proxy has passed on no request, whatever the search. */
+  readonly requests?: readonly RequestRow[];
   readonly stepMs: number;
   readonly series: Series;
   readonly rows: Page<TrafficRow>;
@@ -47,6 +59,7 @@ export interface TrafficData {
   readonly gaps: readonly string[];
 }
 
+const MAX_REQUEST_ROWS = 50;
 const INTERVAL_MS = 2000;
 const SILENCE: readonly number[] = Array(TRAFFIC_STEPS).fill(0);
 
@@ -59,9 +72,25 @@ export function trafficPart(serviceId?: string): ComputedPart {
     intervalMs: INTERVAL_MS,
     async compute(context) {
       const answer = await read(context, { serviceIds: serviceId === undefined ? [] : [serviceId], history: true });
-      return trafficData(context.snapshot(), answer, serviceId === undefined ? context.route : undefined);
+      const snapshot = context.snapshot();
+      const route = serviceId === undefined ? context.route : undefined;
+      return { ...trafficData(snapshot, answer, route), requests: requestRows(snapshot, route ?? {}, serviceId) };
     },
   };
+}
+
+export function requestRows(snapshot: ClusterSnapshot, query: Route, serviceId?: string): TrafficData["requests"] {
+  const rows = [...routesOf(snapshot).byService].flatMap(([id, [route]]) => {
+    const { service, backend } = route!.shares.find((share) => share.service.id === id)!;
+    const { counts: total = NO_COUNTS, lastMinute = NO_COUNTS } = backend ?? {};
+    return total.requests > 0 && id === (serviceId ?? id) ? { ...serviceReference(service), lastMinute, total } : [];
+  });
+  if (rows.length === 0) return undefined;
+  const matches = searchOf(query);
+  return rows
+    .filter(({ name }) => matches(() => [name]))
+    .sort((a, b) => b.total.requests - a.total.requests || byName(a.name, b.name))
+    .slice(0, MAX_REQUEST_ROWS);
 }
 
 /** @param route searches and pages the services; without one the rows are networks */
