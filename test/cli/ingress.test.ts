@@ -30,7 +30,7 @@ import { temporaryDirectory } from "../temporary-directory.js";
 import { Peer } from "./peer.js";
 import { execute, tsctl as tsctlOfPeer } from "./run.js";
 
-const ENABLE = ["ingress", "enable", "--email", "admin@example.com", "--acme-directory", "https://ca.invalid/dir"];
+const ENABLE = ["ingress", "enable", "--email", "admin@example.test", "--acme-directory", "https://ca.invalid/dir"];
 
 /** A node that the store does not know the release of is neither chosen nor fit to be a manager of the ingress. */
 function untilDescribed(group: ManagerGroup, id: string): Promise<void> {
@@ -149,7 +149,7 @@ test("enable keeps what it does not name, waits for the nodes, and is recorded w
   t.is(
     await output("ingress", "inspect"),
     `Ingress:         enabled
-Email:           admin@example.com
+Email:           admin@example.test
 ACME directory:  https://ca.invalid/dir
 URL test:        skipped
 ACME roots:
@@ -171,7 +171,7 @@ host1   Serving   2.6.12
 
   const cleared = ["--constraint", "", "--trusted-proxy", "", "--acme-roots", "", "--skip-url-test=false"];
   t.like(JSON.parse(await output("ingress", "enable", ...cleared, "--format", "json")), {
-    email: "admin@example.com",
+    email: "admin@example.test",
     constraints: [],
     trustedProxies: [],
     acmeRoots: "",

@@ -21,7 +21,7 @@ async function startCluster(t: ExecutionContext, lines: readonly string[]) {
     return outcome;
   };
   await start(["-s", cluster.socket, "secret", "create", "users", "-"], {}, { input: USERS }).outcome;
-  await tsctl("ingress enable --detach --email admin@example.org");
+  await tsctl("ingress enable --detach --email admin@example.test");
   for (const line of lines) await tsctl(line);
   return { cluster, tsctl };
 }

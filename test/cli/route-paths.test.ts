@@ -14,7 +14,7 @@ async function startCluster(t: ExecutionContext) {
     const labels = `host=a.test certificate=none ${keys}`.replace(/(^| )/g, "$1--label tswarm.http.");
     return tsctl(`service create --detach --replicas 0 --name ${name} ${labels} -- sleep 1`);
   };
-  await tsctl("ingress enable --detach --email admin@example.org");
+  await tsctl("ingress enable --detach --email admin@example.test");
   return { tsctl, create };
 }
 

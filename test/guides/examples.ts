@@ -39,7 +39,7 @@ function readBlock(language: string, block: string): readonly Omit<Example, "cha
 
 /** Replaces the guides' domains as a reader does, because tswarm does not ask Let's Encrypt for them. The new top-level domain does not exist. */
 export function withOwnDomain(text: string): string {
-  return text.replace(/\bexample\.(com|org)\b/g, "$&.tswarm");
+  return text.replaceAll("YOUR_EMAIL", "me@example.com").replace(/\bexample\.(com|org)\b/g, "$&.tswarm");
 }
 
 /** Returns the words of the shown output that the real one lacks. IDs, sizes and times differ in each run, so words with digits and units of time do not count. */

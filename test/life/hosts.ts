@@ -43,7 +43,7 @@ export class Hosts {
       await hosts.#finishBoot(host);
     }
     const logins = all.map(({ name }) => `root@${name}`).join(" ");
-    await laptop.run(`tsctl setup --yes --package /mnt/tswarm.deb --email me@example.com ${logins}`);
+    await laptop.run(`tsctl setup --yes --package /mnt/tswarm.deb --email me@example.test ${logins}`);
     // The gateway of the VPN needs a device.
     for (const { bed } of all) {
       await bed.run("echo 'TSWARMD_FLAGS=--allow devices' >/etc/default/tswarmd; systemctl restart tswarmd");

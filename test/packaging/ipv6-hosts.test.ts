@@ -12,7 +12,7 @@ import { sourceText } from "../sources.js";
 import { builtPackage } from "../systems/package.js";
 import { bootSshHosts, type Laptop, type SshHost } from "./ssh-hosts.js";
 
-const SETUP = "tsctl setup --package /bed/tswarm.deb --email me@example.com";
+const SETUP = "tsctl setup --package /bed/tswarm.deb --email me@example.test";
 const LOGINS = "root@2001:db8::1 'root@[2001:db8::2]' 'ssh://root@[2001:db8::3]:22'";
 const CURL = "curl -sS --globoff --fail --max-time 30 --retry 60 --retry-delay 1 --retry-all-errors";
 const HAS_WIREGUARD = wireguardFeature.probe().available;

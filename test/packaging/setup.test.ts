@@ -11,7 +11,7 @@ import { startSshd } from "../sshd.js";
 import { bootSshHosts, type Laptop, type SshHostsOptions } from "./ssh-hosts.js";
 import type { SystemdBed } from "./systemd-bed.js";
 
-const SETUP = "tsctl setup --package /bed/tswarm.deb --email me@example.com";
+const SETUP = "tsctl setup --package /bed/tswarm.deb --email me@example.test";
 const NODES =
   "tsctl node ls --format '{{.Hostname}} {{.Status}} {{.ManagerStatus}}' | sed 's/Leader\\|Reachable/manager/' | sort";
 

@@ -73,7 +73,7 @@ test("three commands lead from plain hosts to one's own code behind HTTPS, with 
 
   for (const command of codeBlock(page, "sh").trim().split("\n")) {
     const beganMs = Date.now();
-    const output = await type(command.replace("git+URL", "/bed/tswarm.tgz"));
+    const output = await type(command.replace("git+URL", "/bed/tswarm.tgz").replace("YOUR_EMAIL", "me@example.test"));
     t.log(`$ ${command}\n${output}(${(Date.now() - beganMs) / 1000} s)`);
   }
 

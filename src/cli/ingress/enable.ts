@@ -189,7 +189,7 @@ export const INGRESS_ENABLE_COMMAND: CommandDefinition = {
   },
   helpText: `
 Examples:
-  tsctl ingress enable --email admin@example.com
+  tsctl ingress enable --email YOUR_EMAIL
   tsctl ingress enable --constraint node.labels.edge==true
   tsctl ingress enable --constraint "" --trusted-proxy 10.1.0.0/16
   tsctl ingress enable --dns-provider cloudflare --dns-secret cf-token \\

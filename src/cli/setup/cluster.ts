@@ -39,6 +39,7 @@ export async function readCluster(connection: Connection, askedId: string): Prom
     dataPathPort: cluster.VXLANUDPPort,
     encryption: encryptionDefaultOf(cluster.spec),
     proxy: !settings?.isEnabled ? "none" : settings.constraints.length > 0 ? "some" : "all",
+    contact: settings,
     loadBalancer: driverChoiceOf(cluster.spec),
   };
 }

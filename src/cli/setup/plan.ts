@@ -1,4 +1,5 @@
 /** Decides what setup does, from the hosts and the cluster as they are. It keeps no record, so every run plans what is still missing. Pure. */
+import { type AcmeContact, contactRefusal } from "../../model/ingress/email-address.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../model/network/data-path.js";
 import type { DriverChoice } from "../../model/network/load-balancing.js";
 import { isPublicAddress } from "../../model/network/public-address.js";
@@ -36,6 +37,7 @@ export interface ClusterFacts {
   readonly encryption: "none" | "pending" | "ipsec" | "wireguard";
   /** On which nodes the HTTPS proxy runs. */
   readonly proxy: "none" | "all" | "some";
+  readonly contact?: AcmeContact | undefined;
   readonly loadBalancer: DriverChoice;
 }
 
@@ -139,6 +141,9 @@ export function planSetup(
     });
   }
 
+  const contact = { email: options.email ?? "", acmeDirectory: cluster?.contact?.acmeDirectory ?? "" };
+  const ofEmail = contactRefusal(contact, cluster?.contact);
+  if (ofEmail) problems.push({ host: "--email", text: `${ofEmail}: give your own` });
   const balancer = planLoadBalancer(hosts, cluster?.loadBalancer, options.loadBalancer);
   problems.push(...balancer.problems);
   const needed = Object.keys(PROGRAM_NAMES).filter((one) => one !== "iptables" || balancer.driver === "ipvs");

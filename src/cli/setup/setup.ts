@@ -176,7 +176,7 @@ function readRequest({ args, flags: values, typed, terminal }: Invocation) {
     name,
     email: flags.value("--email", (text, flag) => {
       if (isEmailAddress(text)) return text;
-      throw new UsageError(`${flag}: "${text}" is not an address such as admin@example.com`);
+      throw new UsageError(`${flag}: "${text}" is not an address such as NAME@DOMAIN`);
     }),
     managers: flags.value("--managers", (text, flag) => {
       const count = parseWhole(text, flag, 1, MAX_MANAGERS);
@@ -225,7 +225,7 @@ HOST is [USER@]HOST[:PORT], as ssh knows it. USER is root, or may use sudo.
 To add hosts to a cluster, name one of its managers first.
 
 Examples:
-  tsctl setup root@a root@b root@c --email me@example.com
+  tsctl setup root@a root@b root@c --email YOUR_EMAIL
   tsctl setup root@a root@d
   tsctl setup admin@a admin@b admin@c --advertise-addr tailscale0`,
   run: setup,

@@ -3,7 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import type { IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
 import { ConstraintError, parseConstraints } from "../../model/constraint.js";
-import { isEmailAddress } from "../../model/ingress/email-address.js";
+import { contactRefusal, isEmailAddress } from "../../model/ingress/email-address.js";
 import { formatIp, formatRange, parseAddress, rangeOf } from "../../model/network/address.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -29,7 +29,7 @@ export function checkedSettings(settings: IngressSettings): IngressSettings {
   const { isEnabled, email, constraints, acmeDirectory, acmeRoots, skipsUrlTest, trustedProxies } = settings;
   if (isEnabled && email === "") throw invalidArgument("the HTTPS proxy needs an email address for its ACME account");
   if (email !== "" && !isEmailAddress(email)) {
-    throw invalidArgument(`email ${quoted(email)} is not an address such as admin@example.com`);
+    throw invalidArgument(`email ${quoted(email)} is not an address such as NAME@DOMAIN`);
   }
   const senders = listOf(
     "PROXY protocol senders",
@@ -63,10 +63,12 @@ export function unnamedSettings(asked: IngressSettings, stored: IngressSettings)
 /**
  * Refuses what the new settings would break. What is wrong already is no reason, so that settings can always be corrected.
  * @param selfId this manager's node
- * @throws StatusError (FAILED_PRECONDITION)
+ * @throws StatusError (FAILED_PRECONDITION, INVALID_ARGUMENT)
  */
 export function checkAgainstCluster(read: StoreReader, settings: IngressSettings, selfId: string): void {
   const before = ingressSettings(read);
+  const refusal = contactRefusal(settings, before);
+  if (refusal) throw invalidArgument(`${refusal}: give your own with --email`);
   if (settings.dns) {
     if (!before.dns) checkManagers(read, selfId, "route-rules", "DNS-01");
     checkDnsSecret(read, settings.dns);

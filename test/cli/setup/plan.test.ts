@@ -12,7 +12,7 @@ import { host } from "./hosts.js";
 const VERSION = "0.3.0+20260101000000.aaaaaaaaaaaa";
 const OPTIONS: SetupOptions = {
   version: VERSION,
-  email: "me@example.com",
+  email: "me@example.test",
   managers: undefined,
   advertise: [],
   mayEncrypt: true,
@@ -352,4 +352,14 @@ test("--gateway-subnet is for new hosts, and the plan says that nodes keep their
     planText(plan, options, "a"),
     /Give tswarm0 on \S*b the subnet 10.9.0.0\/20.*a: it keeps its gateway subnet/s,
   );
+});
+
+test("an example address is refused, unless the cluster has it already or uses another CA", (t) => {
+  const options = { ...OPTIONS, email: "me@example.com" };
+  t.regex(problemsText(planSetup([fresh("a")], undefined, options).problems), /--email.*Let's Encrypt refuses/s);
+  for (const contact of [
+    { email: options.email, acmeDirectory: "" },
+    { email: "", acmeDirectory: "https://ca.test/" },
+  ])
+    t.deepEqual(planSetup([member("a", "a")], cluster("A", { proxy: "all", contact }), options).problems, []);
 });

@@ -66,7 +66,7 @@ exec ${process.execPath} ${join(BUILD, "src/cli/tsctl.cjs")} -s ${bed.cluster.so
     const { status, stdout } = await this.#bed.run(this.#host, [
       ...["env", "--ignore-environment", "--chdir", this.#folder],
       ...Object.entries(variables).map(([name, value]) => `${name}=${value}`),
-      ...["bash", "-e", "-o", "pipefail", "-c", `exec 2>&1\n${script}`],
+      ...["bash", "-e", "-o", "pipefail", "-c", `exec 2>&1\n${script.replace("YOUR_EMAIL", "admin@example.test")}`],
     ]);
     if (status !== 0) throw new Error(`${script} ended with status ${status}:\n${stdout}`);
     return stdout.trim();

@@ -20,7 +20,7 @@ export const THIS_RELEASE = {
 export const EDGE = "node.labels.edge==true";
 
 export function enabled(more: Partial<IngressSettings> = {}): IngressSettings {
-  return IngressSettings.fromPartial({ isEnabled: true, email: "admin@example.com", ...more });
+  return IngressSettings.fromPartial({ isEnabled: true, email: "admin@example.test", ...more });
 }
 
 export function putSettings(tx: Transaction, settings: IngressSettings): void {

@@ -216,3 +216,26 @@ test("a node that lacks DNS-01 is not promoted while there is a DNS provider", a
     message: /would ignore the DNS provider/,
   });
 });
+
+test("an example address is refused when it is new to Let's Encrypt", async (t) => {
+  const { store } = await proxyWorld();
+  const example = { email: "me@example.com" };
+  const elsewhere = { ...example, acmeDirectory: "https://ca.test/dir" };
+  const cases: readonly (readonly [Partial<IngressSettings>, Partial<IngressSettings>, boolean])[] = [
+    [{}, example, true],
+    [{}, { email: "me@shop.example" }, true],
+    [{}, { ...example, acmeDirectory: "https://acme-staging-v02.api.letsencrypt.org/directory" }, true],
+    [example, { email: "me@Example.ORG" }, true],
+    [elsewhere, example, true],
+    [{}, elsewhere, false],
+    [{}, { email: "me@my-example.com" }, false],
+    [example, { ...example, skipsUrlTest: true }, false],
+    [example, { ...example, isEnabled: false }, false],
+  ];
+  for (const [stored, asked, isRefused] of cases) {
+    await store.update((tx) => putSettings(tx, enabled(stored)));
+    const check = (): void => store.view((read) => checkAgainstCluster(read, enabled(asked), "n1"));
+    if (isRefused) t.throws(check, { message: /^Let's Encrypt refuses the example address me@/ });
+    else t.notThrows(check);
+  }
+});

@@ -11,6 +11,7 @@ import {
 import { timestampOf } from "../../../api/time.js";
 import { DeadlineTimer } from "../../../async/deadline-timer.js";
 import { stackOf } from "../../../log/stack-trace.js";
+import { directoryOf } from "../../../model/ingress/acme-directory.js";
 import { type CertificateSource, formatCertificateSource } from "../../../model/ingress/http-routes.js";
 import type { StoreEvent } from "../../../store/change.js";
 import type { Clock } from "../../../store/clock.js";
@@ -19,7 +20,6 @@ import type { Dependencies } from "../../dependencies.js";
 import { recordEvent } from "../../events/record-event.js";
 import { isRehearsal } from "../../state-restore.js";
 import { isTermOver } from "../../write-error.js";
-import { directoryOf } from "../acme/directory-url.js";
 import { type LookUp, lookUpIn } from "../acme/look-up.js";
 import type { Certificates, Proxies } from "../contract.js";
 import { changesRoutes, routeTable } from "../route-table.js";

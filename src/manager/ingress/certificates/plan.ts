@@ -10,8 +10,9 @@ import {
   type CertificateProblem,
   type IngressSettings,
 } from "../../../api/generated/tswarm/v1/ingress.js";
+import { isLetsEncrypt, isPublicName } from "../../../model/ingress/acme-directory.js";
+import { contactRefusal } from "../../../model/ingress/email-address.js";
 import { HTTP_CERTIFICATE_LABEL } from "../../../model/ingress/http-routes.js";
-import { isLetsEncrypt, isPublicName } from "../acme/directory-url.js";
 import { isByDns, wildcardProblem } from "./dns-domains.js";
 import { countedUntilMs, DAY_MS, HOUR_MS, MINUTE_MS, rateLimitWaits, type Wait } from "./limits.js";
 import { problemOf } from "./problems.js";
@@ -73,6 +74,7 @@ const TEST_CAUSES: readonly (Cause | undefined)[] = [
 const TEST_VALID_MS = 5 * MINUTE_MS;
 const MAX_UNUSED_RECORDS = 2000;
 const OFF = problemOf(Cause.CERTIFICATE_NO_PROXY, "the HTTPS proxy is off", "run 'tsctl ingress enable'");
+const OWN_ADDRESS = "give your own with 'tsctl ingress enable --email'";
 const REHEARSED = problemOf(
   Cause.CERTIFICATE_OTHER,
   "a rehearsal orders no certificates",
@@ -95,6 +97,9 @@ export function planHost(facts: HostFacts, cluster: ClusterFacts): HostPlan {
     const askMs = authority === PRIVATE ? renewMs : Math.max(advice?.askMs ?? 0, memory.localFailure?.retryMs ?? 0);
     return { attemptMs: renewMs, ...(askMs <= nowMs ? { action: "ask" } : { wakeMs: Math.min(askMs, renewMs) }) };
   }
+  // An account that exists works whatever the address is.
+  const refusal = !cluster.account?.url && contactRefusal({ email: settings.email, acmeDirectory: authority });
+  if (refusal) return { problem: problemOf(Cause.CERTIFICATE_REFUSED, refusal, OWN_ADDRESS) };
   const { problem, retryMs = 0 } = lastWait(facts, cluster) ?? {};
   if (retryMs > nowMs) return { wakeMs: retryMs, attemptMs: retryMs, problem };
   const canOrder = record?.order !== undefined || !needsTest(facts, settings, nowMs);

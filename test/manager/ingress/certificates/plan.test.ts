@@ -12,7 +12,6 @@ import {
   DnsSettings,
   IngressSettings,
 } from "../../../../src/api/generated/tswarm/v1/ingress.js";
-import { LETS_ENCRYPT } from "../../../../src/manager/ingress/acme/directory-url.js";
 import {
   DAY_MS,
   HOUR_MS,
@@ -30,6 +29,7 @@ import {
 } from "../../../../src/manager/ingress/certificates/plan.js";
 import { problemOf } from "../../../../src/manager/ingress/certificates/problems.js";
 import { PRIVATE } from "../../../../src/manager/ingress/certificates/records.js";
+import { LETS_ENCRYPT } from "../../../../src/model/ingress/acme-directory.js";
 
 const NOW = 1000 * DAY_MS;
 const OTHER_CA = "https://ca.internal/dir";
@@ -77,11 +77,15 @@ const now = (action: HostPlan["action"], cause?: Cause): Expected => ({
 const waits = (ms: number, cause: Cause): Expected => ({ wakeMs: NOW + ms, attemptMs: NOW + ms, cause });
 const failing = (count: number, problem = CLOSED): Memory => ({ localFailure: { ...failure(-1, problem), count } });
 const BY_DNS = { dns: DnsSettings.create({ domains: ["shop.org"] }) };
+const EXAMPLE = { email: "me@example.com" };
 const FIVE = [6, 5, 4, 3, 2].map((days) => NOW - days * DAY_MS);
 const MANY = Array<number>(280).fill(NOW - HOUR_MS);
 
 const PLANS: readonly (readonly [string, Facts, Expected])[] = [
   ["a new host is tested first", {}, now("test")],
+  ["a stored example address is explained", { settings: EXAMPLE }, { cause: Cause.CERTIFICATE_REFUSED }],
+  ["an example address does not stop an account", { settings: EXAMPLE, account: { url: "u" } }, now("test")],
+  ["an example address does not stop the private CA", { settings: EXAMPLE, authority: PRIVATE }, now("sign")],
   ["a tested host is ordered", { memory: { testedMs: NOW - 1000 } }, now("order")],
   ["an old test is repeated", { memory: { testedMs: NOW - HOUR_MS } }, now("test")],
   ["the test can be skipped", { settings: { skipsUrlTest: true } }, now("order")],

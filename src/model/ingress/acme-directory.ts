@@ -1,5 +1,5 @@
 /** Says which ACME directory the cluster uses, and what is known of Let's Encrypt's rules. The module is pure. */
-import type { IngressSettings } from "../../../api/generated/tswarm/v1/ingress.js";
+import type { IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
 
 export const LETS_ENCRYPT = "https://acme-v02.api.letsencrypt.org/directory";
 
