@@ -151,6 +151,7 @@ export const DEEPER: readonly string[] = [
   "simulation/simulation",
   "simulation-cluster/volumes/simulation",
   "simulation-orchestration/simulation",
+  "up/takeover-watch",
 ];
 
 /** The files that read a folder of `../shared`, by that folder. Recordings have private keys, so they are kept beside the repository. */

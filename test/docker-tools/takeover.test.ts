@@ -44,6 +44,7 @@ volumes: { lock: {} }
 `;
 const EXTRAS = {
   failing: '{ image: app:1, command: "false", restart: always, depends_on: [app] }',
+  crashing: `{ image: app:1, command: "sh -c 'sleep 3; exit 1'", restart: always }`,
   unplaceable: "{ image: app:1, deploy: { placement: { constraints: [node.labels.gpu==yes] } } }",
 };
 const AS_BEFORE = "true always:0\ntrue on-failure:7";
@@ -148,6 +149,12 @@ test.serial("a stack that does not come up gives way to the containers", async (
   t.regex(await tsctl(t, 1, "up", "--take-over", "-f", pathOf("failing")), /shop_extra created.*as they were/s);
   t.is(await states(t), AS_BEFORE);
   t.is(cluster.control(["service", "ls", "-q"]), "");
+  await checkData(t);
+});
+
+test.serial("a program that keeps crashing after three seconds gives way to the containers", async (t) => {
+  t.regex(await tsctl(t, 1, "up", "--take-over", "-f", pathOf("crashing")), /failed 3 times.*as they were/s);
+  t.is(await states(t), AS_BEFORE);
   await checkData(t);
 });
 

@@ -17,6 +17,9 @@ export class StackDisplay {
   hasBegun = false;
   /** A takeover from Compose keeps nothing of a failed deployment. */
   isTakeover = false;
+  /** What to say each time that all services have converged. */
+  verifyNote: string | undefined;
+  #hasConverged = false;
   readonly #invocation: Invocation;
   readonly #isQuiet: boolean;
   readonly #screen: Redraw | undefined;
@@ -70,6 +73,9 @@ export class StackDisplay {
 
   progress(states: readonly ServiceState[]): void {
     if (this.#isQuiet) return;
+    const hasConverged = states.every(({ progress }) => progress?.converged);
+    if (hasConverged && !this.#hasConverged && this.verifyNote) this.tell(this.verifyNote);
+    this.#hasConverged = hasConverged;
     const { terminal } = this.#invocation;
     const width = Math.max(...states.map(({ name }) => name.length));
     if (this.#screen) {

@@ -2,6 +2,7 @@
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import type { Stack } from "../../stacks/stack.js";
+import { confirmRunning } from "../../stacks/takeover/confirm.js";
 import { readRecord, type StoredRecord, writeRecord } from "../../stacks/takeover/record.js";
 import { findContainers, prepareNode, stopContainers, undoTakeover } from "../../stacks/takeover/steps.js";
 import { CommandError, ExitCode } from "../failure.js";
@@ -13,16 +14,19 @@ import type { Takeover } from "./takeover.js";
 
 /** The application is down meanwhile, so the wait has a limit also without --timeout. */
 const COME_UP_MS = 600_000;
+/** How long the tasks must run without a failure before the way back is given up, unless --verify says otherwise. */
+const VERIFY_MS = 15_000;
 const RESTORED = "the containers of docker compose are as they were";
 
 /** Keeps a deployment from replacing the containers' images with what their tags stand for now. */
 export function takeoverRun(run: DeploymentRun, { plan }: Takeover): DeploymentRun {
   if (!plan) return run;
   const { invocation, settings } = run;
+  const verifyMs = invocation.flags.verify === undefined ? VERIFY_MS : settings.verifyMs;
   return {
     ...run,
     invocation: { ...invocation, flags: { ...invocation.flags, resolveImage: "never" } },
-    settings: { ...settings, timeoutMs: settings.timeoutMs ?? COME_UP_MS },
+    settings: { ...settings, verifyMs, timeoutMs: (settings.timeoutMs ?? COME_UP_MS) + (verifyMs ?? 0) },
   };
 }
 
@@ -52,13 +56,22 @@ export function aroundTakeover(
     let outcome: Outcome = ExitCode.interrupted;
     let reason = "interrupted";
     display.isTakeover = true;
+    const { verifyMs, timeoutMs: waitTimeoutMs } = deployment;
+    if (verifyMs > 0)
+      display.verifyNote = `watching the tasks for ${verifyMs / 1000} s; Ctrl-C restores the containers`;
     try {
       await prepareNode(connection, { ...plan, stack }, deployment, signal);
       signal.throwIfAborted();
       display.tell(`stopping the containers of docker compose on node ${plan.node}`);
       await stopContainers(connection, plan);
       signal.throwIfAborted();
-      outcome = await rollOut();
+      const beganMs = terminal.now();
+      const rolledOut = await rollOut();
+      // A rollout that finds everything running ends at once, as when a takeover is continued.
+      const leftMs = Math.max(0, beganMs + verifyMs - terminal.now());
+      if (rolledOut === ExitCode.success)
+        await confirmRunning(connection, plan, { now: terminal.now, signal, waitTimeoutMs, verifyMs: leftMs });
+      outcome = rolledOut;
     } catch (error) {
       if (!signal.aborted) reason = (error as Error).message;
     } finally {
