@@ -1,7 +1,9 @@
 /** Takes two nodes from `ingress enable` to `ingress disable`, with real daemons, HAProxy, pebble and curl. test/https has the longer tests. */
 
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { sandboxOfTask } from "../../scripts/demo/task-process.js";
-import { CLIENT, HttpsBed } from "../https/bed.js";
+import { BACKEND, CLIENT, HttpsBed } from "../https/bed.js";
 import { KeepAliveLoad } from "../https/keep-alive-load.js";
 import type { Echo } from "../https/programs/backend.js";
 import { kernelTest } from "../kernel/kernel-test.js";
@@ -11,6 +13,7 @@ import { running } from "./with-cluster.js";
 const HOSTS = ["host1", "host2"];
 const SHOP = "shop.example.test";
 const BLOG = "blog.example.test";
+const WIKI = "wiki.example.test";
 const SIX = { host2: "fd00:99::12", [CLIENT]: "fd00:99::13" };
 const NEEDS = ["ipv6", "vxlan", "load-balancer", "packet-filter", "native-speed"] as const;
 
@@ -92,6 +95,27 @@ kernelTest.serial("two labels give a service HTTPS on every node", { needs: NEED
     t.is(await status(), "308");
     await untilProblems(cluster, "the problem ends", (all) => !all.some(isNamed));
   }
+
+  const file = join(cluster.directory, "wiki.yaml");
+  const labels = { "tswarm.http.host": `${WIKI},lost.example.test`, "tswarm.http.port": "8000" };
+  const web = { "x-tswarm-process": true, command: BACKEND, ports: ["8081:8000", "8082:9"], deploy: { labels } };
+  writeFileSync(file, JSON.stringify({ services: { web } }));
+  await bed.point(WIKI);
+  const lastLines = [
+    /^wiki_web answers at https:\/\/wiki.example.test\/, [\d.]+:8081$/m,
+    /^wiki_web has no certificate yet at https:\/\/lost.example.test\/: .*add an A or AAAA record/m,
+    /^wiki_web refuses connections at [\d.]+:8082$/m,
+  ];
+  const deploys = async (...flags: readonly string[]): Promise<boolean> => {
+    const { status, stderr } = await cluster.outcomeMeanwhile(["stack", "deploy", ...flags, "-c", file, "wiki"]);
+    t.log(stderr);
+    t.is(status, 0);
+    t.notRegex(stderr, /answers at .*lost/);
+    return lastLines.every((line) => line.test(stderr));
+  };
+  // On a busy machine, the program or the CA may take longer than a deployment waits.
+  await cluster.until("a deployment ends with what it saw", () => deploys());
+  await deploys("--strict");
 
   await bed.tsctl("ingress", "disable", "--force");
   for (const node of HOSTS) {

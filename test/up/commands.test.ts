@@ -49,7 +49,7 @@ test("up ends with the addresses, and down says where the data stays", async (t)
   );
   t.regex(
     await up("-d --wait --verify 0s --timeout 60s"),
-    /converged\nshop_web answers at (?=.*[\d.]+:8080)(?=.*127.0.0.1:54\/udp on node host1).*\n$/,
+    /converged\nshop_web is published at (?=.*[\d.]+:8080)(?=.*127.0.0.1:54\/udp on node host1).*\n$/,
   );
   await up("db");
   t.regex(await down("-v", 2), /^tsctl: -v: data is always kept/);

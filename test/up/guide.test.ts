@@ -58,7 +58,10 @@ async function followGuide(t: ExecutionContext, cluster: Cluster): Promise<void>
       else if (text.startsWith("tsctl setup")) await setUp(HOSTS.filter((host) => text.includes(host)));
       else {
         if (text.startsWith("curl")) await untilHealthy();
-        const output = await shell(text);
+        let output = await shell(text);
+        // On a busy machine Miniflux may listen only after its deployment has ended.
+        if (text === "tsctl up" && !output.includes("answers at"))
+          output += await untilHealthy().then(() => shell(text));
         t.deepEqual(missingWords(shown, output), [], `${text}\n${output}`);
       }
     }

@@ -1,10 +1,9 @@
-/** Tests which bind mounts count as missing, which files would be lost, and which addresses are printed. */
+/** Tests which bind mounts count as missing, and which files would be lost. */
 
 import test from "ava";
 import { Node, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { VolumeAccessService } from "../../src/api/generated/tswarm/v1/volumes.js";
-import { addressLines } from "../../src/cli/up/addresses.js";
 import { lostVolumes } from "../../src/cli/up/image-volumes.js";
 import type { Connection } from "../../src/client/connection.js";
 import { ClientError } from "../../src/client/failure.js";
@@ -62,13 +61,6 @@ test("the tasks of up stay off Docker's nodes", (t) => {
     meaning: "compose",
   });
   t.is(whyNotOnDocker(services[0]!.spec.task, []), MEANING_OF_UP);
-});
-
-test("a route is an address only while the proxy is enabled", (t) => {
-  const labels = { "tswarm.http.host": "shop.example.com", "tswarm.http.port": "80" };
-  const services = [Service.fromPartial({ spec: { annotations: { name: "web", labels } } })];
-  t.deepEqual(addressLines(services, [], [], true), ["web answers at https://shop.example.com/"]);
-  t.deepEqual(addressLines(services, [], [], false), []);
 });
 
 test("files in an image's volume count as lost only when their task is replaced", (t) => {

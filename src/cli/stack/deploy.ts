@@ -19,6 +19,7 @@ import type { Action, Invocation } from "../invocation.js";
 import { warnOfDeployment } from "../member-warnings.js";
 import { printWarnings } from "../render/warnings.js";
 import { addWaitFlags } from "../service/progress/wait.js";
+import { reportAddresses } from "./addresses/report.js";
 import { carryOut, leftovers, type Outcome, readSettings, withCurrentPlan } from "./carry-out.js";
 import { habitWarnings } from "./compose-habits.js";
 import { StackDisplay } from "./display.js";
@@ -87,6 +88,7 @@ export async function deployLoaded(
   { builds, beforeChanges, aroundRollout = (rollOut) => rollOut() }: DeploymentStages,
 ): Promise<number> {
   const flags = new FlagReader(invocation.flags);
+  const beganMs = invocation.terminal.now();
   const built = builds
     ? await (await import("./build.js")).buildStack(invocation, connection, stack, given.terminal)
     : undefined;
@@ -133,6 +135,7 @@ export async function deployLoaded(
     display.conclude(summary(plan.stack, display, deployment.detach, isImagesOnly, lost.length > 0));
     // --strict does not count this: the migration may be about other data, or may have been repeated by hand.
     printWarnings(given.terminal, lost);
+    await reportAddresses(given, connection, plan.stack, beganMs);
     checkStrict("the stack was deployed");
     return outcome;
   });

@@ -1,5 +1,4 @@
 import type { Connection } from "../../client/connection.js";
-import { unlessFailed } from "../../client/failure.js";
 import { listServices } from "../../client/objects.js";
 import { shortList } from "../../stacks/compose/warnings.js";
 import { readLiveObjects } from "../../stacks/deploy/live-stack.js";
@@ -8,7 +7,7 @@ import { checkMeaning } from "../../stacks/deploy/preconditions.js";
 import { findMemory } from "../../stacks/project/memory.js";
 import { STACK_LABEL, type Stack } from "../../stacks/stack.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
-import { CommandError, ExitCode } from "../failure.js";
+import { CommandError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
@@ -19,7 +18,6 @@ import { showDifferences } from "../stack/diff.js";
 import { checkStackFeatures } from "../stack/features.js";
 import { readOrRefuse } from "../stack/files.js";
 import type { LoadedStack } from "../stack/load.js";
-import { readAddresses } from "./addresses.js";
 import { addFolderFlags, withProjectFolder } from "./folder.js";
 import { refuseLostVolumes } from "./image-volumes.js";
 import { withMissingFiles } from "./missing-files.js";
@@ -79,7 +77,7 @@ const up: Action = async (given) => {
   await offerTakeover(invocation, takeover);
   if (flags.isSet("--dry-run")) return dryRun(takeoverRun(run, takeover), connection, stack);
   warnOfOrphans(invocation, plan);
-  const status = await deployLoaded(takeoverRun(run, takeover), connection, stack, {
+  return deployLoaded(takeoverRun(run, takeover), connection, stack, {
     builds: stack.services.some(({ build }) => build),
     // Only after the builds is it known which tasks are replaced.
     async beforeChanges(planned) {
@@ -89,8 +87,6 @@ const up: Action = async (given) => {
     },
     aroundRollout: aroundTakeover(invocation, connection, takeover, stack),
   });
-  if (status === ExitCode.success) await printAddresses(invocation, connection, stack.name);
-  return status;
 };
 
 /** Gives Compose's flags the names of `stack deploy`. Compose waits with -d too, and keeps the images that it has. */
@@ -116,13 +112,6 @@ function warnOfOrphans({ terminal, flags }: Invocation, { orphans }: Plan): void
   const names = orphans.flatMap(({ kind, name }) => (kind === "service" ? name : []));
   if (names.length > 0 && !flags.prune)
     printWarnings(terminal, [`no longer in the files, and kept without --remove-orphans: ${shortList(names)}`]);
-}
-
-/** The deployment has succeeded even if they cannot be read. */
-async function printAddresses({ terminal, flags }: Invocation, connection: Connection, stack: string): Promise<void> {
-  if (flags.quiet || flags.detach) return;
-  for (const line of (await unlessFailed(readAddresses(connection, stack))) ?? [])
-    terminal.writeError(`${visible(line)}\n`);
 }
 
 /** Defines `tsctl up` and its flags. */

@@ -8,6 +8,7 @@ import { TASK_ACCESS } from "../../api/access-services.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { CallAnswer } from "../../api/generated/tswarm/v1/access.js";
 import { AccessLogService } from "../../api/generated/tswarm/v1/access_log.js";
+import { AddressCheckService } from "../../api/generated/tswarm/v1/address_check.js";
 import { ComposeProjectsService } from "../../api/generated/tswarm/v1/compose_projects.js";
 import { ConnectionCheckService } from "../../api/generated/tswarm/v1/connection_check.js";
 import { NodeDepartureService } from "../../api/generated/tswarm/v1/departure.js";
@@ -63,6 +64,7 @@ export const NODE_SERVICES: readonly ServiceDefinition[] = [
   UsageHistoryService,
   ComposeProjectsService,
   TaskTrafficService,
+  AddressCheckService,
 ];
 
 /** Their methods that change nothing. */
@@ -85,6 +87,8 @@ export interface NodeCallsOptions extends Dependencies<"store" | "clock" | "rand
 const MAX_CALLS_PER_NODE = 64;
 /** How long a call waits for the node's link, which takes a few seconds to be established after a leader change or a restart of the agent. */
 const LINK_TIMEOUT_MS = 8000;
+/** The calls that do not wait for it, since their callers would rather go without the answer. */
+const HURRIED: readonly string[] = Object.values(AddressCheckService).map(({ path }) => path);
 /** How long a caller or a node may take to send its first message. That needs one round trip, so only a stalled peer takes this long. */
 const ANSWER_TIMEOUT_MS = 10_000;
 
@@ -171,7 +175,8 @@ export class NodeCalls implements NodeCaller, StreamingCaller {
         await this.#record(method, first, caller, causeOf());
         if (!this.#open.has(id)) return;
       }
-      const outcome = await links.call(node.nodeId, { id, method: method.path }, LINK_TIMEOUT_MS);
+      const waitMs = HURRIED.includes(method.path) ? 0 : LINK_TIMEOUT_MS;
+      const outcome = await links.call(node.nodeId, { id, method: method.path }, waitMs);
       if (outcome === "away") throw unavailable(`node ${node.nodeName} is not connected to the managers`);
       if (outcome === "older") {
         throw unimplemented(`node ${node.nodeName} runs an older tswarm without this feature: upgrade it`);

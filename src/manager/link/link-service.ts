@@ -221,7 +221,7 @@ export class LinkService {
    * @returns "away" when the agent has not connected in that time, "older" when it takes no calls
    */
   async call(nodeId: string, call: NodeCall, timeoutMs: number): Promise<"told" | "away" | "older"> {
-    if (this.#links.get(nodeId)?.takesCalls === undefined && !this.#stopReason)
+    if (this.#links.get(nodeId)?.takesCalls === undefined && !this.#stopReason && timeoutMs > 0)
       await this.#waitForHello(nodeId, timeoutMs);
     const link = this.#links.get(nodeId);
     if (link?.takesCalls === undefined) return "away";

@@ -9,6 +9,7 @@ import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/co
 import { LogsService } from "../../../src/api/generated/docker/swarmkit/v1/logbroker.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { WatchActionKind, WatchRequest, WatchService } from "../../../src/api/generated/docker/swarmkit/v1/watch.js";
+import { AddressCheckService } from "../../../src/api/generated/tswarm/v1/address_check.js";
 import { ClusterImagesService } from "../../../src/api/generated/tswarm/v1/cluster_images.js";
 import { DeploymentsService } from "../../../src/api/generated/tswarm/v1/deployments.js";
 import { FailureLogsService } from "../../../src/api/generated/tswarm/v1/failure_logs.js";
@@ -50,6 +51,7 @@ const METHODS: readonly Method[] = [
   SchedulesService,
   ServiceImagesService,
   TaskTrafficService,
+  AddressCheckService,
   VolumePinsService,
   VolumeAccessService,
 ].flatMap((service) => Object.values(service));

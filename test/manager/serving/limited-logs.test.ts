@@ -1,5 +1,7 @@
 /** Tests that a limited certificate gets the kept lines only of the services whose logs it may read. */
 import test from "ava";
+import { Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { AddressCheckService } from "../../../src/api/generated/tswarm/v1/address_check.js";
 import { FailureLogsService } from "../../../src/api/generated/tswarm/v1/failure_logs.js";
 import { TaskTrafficService } from "../../../src/api/generated/tswarm/v1/task_traffic.js";
 import { LIMITED_CALLS } from "../../../src/manager/serving/limited/calls.js";
@@ -28,4 +30,20 @@ test("the connections of other services' tasks are refused", (t) => {
     LIMITED_CALLS.get(path)!.checked!(requestSerialize({ nodeId: "n1", taskIds, listenMs: 0 }), scope);
   t.notThrows(ask(["t1"]));
   for (const id of ["t2", "unknown"]) t.throws(ask(["t1", id]), { message: /this certificate may only/ });
+});
+
+test("only the addresses of its own services are tried", (t) => {
+  const get = (_kind: string, name: string): Service =>
+    Service.fromPartial({
+      spec: { annotations: { name, labels: { "tswarm.http.host": `${name}.test`, "tswarm.http.port": "80" } } },
+      endpoint: { ports: [{ publishedPort: 8080 }] },
+    });
+  const scope = new Scope({ kind: "service", names: ["web"] }, { get } as StoreReader);
+  const own = { nodeId: "n1", serviceId: "web", url: "https://web.test/", waitMs: 0, address: "", port: 8080 };
+  for (const { path, requestSerialize } of Object.values(AddressCheckService)) {
+    const ask = (more: object) => () => LIMITED_CALLS.get(path)!.checked!(requestSerialize({ ...own, ...more }), scope);
+    t.notThrows(ask({}));
+    t.throws(ask({ serviceId: "bank", url: "https://bank.test/" }), { message: /may only/ });
+    t.throws(ask({ url: "https://web.test/admin", port: 22 }), { message: /may only/ });
+  }
 });

@@ -1,5 +1,6 @@
 /** The parts that know which ports of the host are in use, and relay IPv6 clients to the published ones. */
 import { Ipv6Clients } from "../../../agent/ipv6-clients/ipv6-clients.js";
+import { addressCheck } from "../../../agent/probe/address-check.js";
 import { PortsInUse } from "../../addresses/ports-in-use.js";
 import type { Part, PartContext } from "../part.js";
 
@@ -13,6 +14,7 @@ export function ports({ options: { settings, underlay }, parts }: PartContext): 
       dataPathPort: settings.dataPathPort,
       tunnelAddress: underlay.address,
     }),
+    handlers: addressCheck(underlay),
   };
 }
 

@@ -6,6 +6,7 @@ import {
   UpdateServiceRequest_Rollback as Rollback,
 } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import { LogsService } from "../../../api/generated/docker/swarmkit/v1/logbroker.js";
+import { AddressCheckService } from "../../../api/generated/tswarm/v1/address_check.js";
 import { ClusterImagesService as Images } from "../../../api/generated/tswarm/v1/cluster_images.js";
 import { DeploymentsService } from "../../../api/generated/tswarm/v1/deployments.js";
 import { FailureLogsService } from "../../../api/generated/tswarm/v1/failure_logs.js";
@@ -19,6 +20,7 @@ import { TaskTrafficService } from "../../../api/generated/tswarm/v1/task_traffi
 import { type CheckServiceRequest, VolumePinsService } from "../../../api/generated/tswarm/v1/volume_pins.js";
 import { VolumeAccessService } from "../../../api/generated/tswarm/v1/volumes.js";
 import { otherChanges } from "../../../model/images/image-change.js";
+import { routeUrls } from "../../../model/ingress/route-urls.js";
 import {
   viewerCluster,
   viewerIngress,
@@ -135,6 +137,16 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
   checked(TaskTrafficService.sample, ({ taskIds }, scope) => {
     if (taskIds.length === 0) throw scope.refusal();
     for (const id of taskIds) scope.checkShown(scope.read.get("task", id)?.serviceId);
+  }),
+  checked(AddressCheckService.tryRoute, ({ serviceId, url }, scope) => {
+    scope.checkShown(serviceId);
+    const urls = routeUrls(scope.read.get("service", serviceId)?.spec);
+    if (!urls.some(({ checkUrl }) => checkUrl === url)) throw scope.refusal();
+  }),
+  checked(AddressCheckService.tryPort, ({ serviceId, port }, scope) => {
+    scope.checkShown(serviceId);
+    const ports = scope.read.get("service", serviceId)?.endpoint?.ports;
+    if (!ports?.some(({ publishedPort }) => publishedPort === port)) throw scope.refusal();
   }),
   checked(PlannerService.compareSecret, ({ secretId }, scope) => {
     const secret = scope.read.get("secret", secretId);

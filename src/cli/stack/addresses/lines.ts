@@ -1,0 +1,59 @@
+/** Says what was seen at the addresses of a stack. This module is pure. */
+import {
+  type AddressAnswer,
+  AddressAnswer_Outcome as Outcome,
+} from "../../../api/generated/tswarm/v1/address_check.js";
+import { timestampMs } from "../../../api/time.js";
+import { groupBy } from "../../../async/get-or-add.js";
+import { answerText, fails, passes } from "../../../model/ingress/check-results.js";
+import { shortList } from "../../../stacks/compose/warnings.js";
+import type { Address, Finding } from "./plan.js";
+
+const PUBLISHED = "is published";
+const FAILURES: Readonly<Partial<Record<Outcome, string>>> = {
+  [Outcome.SILENT]: "gives no answer",
+  [Outcome.REFUSED]: "refuses connections",
+  [Outcome.CLOSED]: "closes connections without an answer",
+};
+
+/** Addresses of a service with the same finding share a line. */
+export function addressLines(
+  addresses: readonly Address[],
+  answers: ReadonlyMap<Address, AddressAnswer | undefined>,
+): readonly string[] {
+  const found = addresses.flatMap((address) => {
+    const finding =
+      address.obstacle ?? (address.checks?.some(fails) ? undefined : judge(address, answers.get(address)));
+    return finding ? { ...address, ...finding } : [];
+  });
+  const groups = groupBy(found, ({ service, verb, detail }) => `${service} ${verb} ${detail}`);
+  const lines = [...groups.values()].map((alike) => {
+    const { service, verb, detail } = alike[0]!;
+    return `${service} ${verb} at ${shortList([...new Set(alike.map(({ text }) => text))])}${detail ? `: ${detail}` : ""}`;
+  });
+  return [...new Set([...lines, ...addresses.flatMap(failedCheck)])].sort();
+}
+
+/** The checks have asked every task and followed its redirects, so they know more than one request does. */
+function failedCheck({ service, checks = [] }: Address): readonly string[] {
+  const failed = checks.filter(fails);
+  const share = failed.length < checks.length ? ` in ${failed.length} of ${checks.length} tasks` : "";
+  return failed[0] ? [`${service} ${answerText(failed[0])}${share}`] : [];
+}
+
+function judge({ certificate, checks = [], isGuarded }: Address, answer: AddressAnswer | undefined): Finding {
+  if (!answer) return { verb: PUBLISHED };
+  const { outcome, status, notAfterMs } = answer;
+  const failure = FAILURES[outcome];
+  if (failure) return { verb: failure };
+  if (certificate && notAfterMs !== timestampMs(certificate.notAfter))
+    return { verb: "has no certificate yet", detail: "the proxy still presents another one" };
+  const hasPassed = checks.some(passes);
+  if (outcome !== Outcome.ANSWERED || (status === 503 && checks.length > 0 && !hasPassed))
+    return hasPassed
+      ? { verb: PUBLISHED, detail: "it passes its check, but is slow" }
+      : { verb: "has not answered yet" };
+  if (isGuarded && status >= 300 && status < 500) return { verb: "is published behind a login" };
+  const isGood = status < 300 || (status < 400 && hasPassed);
+  return { verb: isGood ? "answers" : `answers ${status}` };
+}

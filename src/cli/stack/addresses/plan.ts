@@ -1,0 +1,164 @@
+/** Lists the addresses of a stack, and decides which node tries each. This module is pure. */
+import { isIP } from "node:net";
+import type { Node, Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
+import {
+  PortConfig_Protocol as Protocol,
+  PortConfig_PublishMode as PublishMode,
+  TaskState,
+} from "../../../api/generated/docker/swarmkit/v1/types.js";
+import type { TryPortRequest, TryRouteRequest } from "../../../api/generated/tswarm/v1/address_check.js";
+import type { CertificateStatus, IngressStatus, RouteShare } from "../../../api/generated/tswarm/v1/ingress.js";
+import { CheckOutcome, type CheckResult } from "../../../api/generated/tswarm/v1/route_checks.js";
+import { nodeName, serviceName } from "../../../client/objects.js";
+import { checkResults, fails } from "../../../model/ingress/check-results.js";
+import { certificateState } from "../../../model/ingress/host-certificate.js";
+import { isWildcard } from "../../../model/ingress/http-routes.js";
+import { routeOfRequest } from "../../../model/ingress/route-paths.js";
+import { LOCAL_CLIENT, type RouteUrl, routeUrls } from "../../../model/ingress/route-urls.js";
+import { hasFeature, outerAddress } from "../../../model/labels/node-labels.js";
+import { bracketed, coversAddress } from "../../../model/ports/host-address.js";
+import { portRanges, publishedText } from "../../../model/ports/port-ranges.js";
+import { restrictionOf } from "../../../model/ports/publish-label.js";
+import { openAddresses } from "../../../model/ports/publish-nodes.js";
+
+export interface StackFacts {
+  readonly services: readonly Service[];
+  readonly tasks: readonly Task[];
+  readonly nodes: readonly Node[];
+  readonly ingress: IngressStatus | undefined;
+  readonly nowMs: number;
+}
+
+/** Completes "SERVICE … at ADDRESS". */
+export interface Finding {
+  readonly verb: string;
+  readonly detail?: string | undefined;
+}
+
+export interface Address {
+  readonly service: string;
+  /** As it is shown. */
+  readonly text: string;
+  /** What is wrong, as far as the cluster knows it already. */
+  readonly obstacle?: Finding;
+  /** What is on its way, and would change the line. */
+  readonly awaits?: "certificate" | "node" | undefined;
+  /** Undefined for an address that is not tried. */
+  readonly trial?: TryPortRequest | Omit<TryRouteRequest, "waitMs"> | undefined;
+  readonly certificate?: CertificateStatus | undefined;
+  /** The route's results in all running tasks. */
+  readonly checks?: readonly CheckResult[];
+  /** Whether an access rule may answer in the application's place. */
+  readonly isGuarded?: boolean;
+}
+
+export function planAddresses(facts: StackFacts): readonly Address[] {
+  return facts.services.flatMap((service) => {
+    const running = facts.tasks.filter(
+      ({ serviceId, status }) => serviceId === service.id && status?.state === TaskState.RUNNING,
+    );
+    const urls = facts.ingress?.settings?.isEnabled ? routeUrls(service.spec) : [];
+    return [
+      ...urls.flatMap((url) => routeAddress(service, url, running, facts) ?? []),
+      ...portAddresses(service, running, facts.nodes),
+    ];
+  });
+}
+
+function canTry(node: Node | undefined): boolean {
+  return hasFeature(node?.description, "route-checks");
+}
+
+/** @returns undefined for a route that denies all requests */
+function routeAddress(
+  service: Service,
+  { route, host, url, checkUrl }: RouteUrl,
+  running: readonly Task[],
+  { ingress, nodes, nowMs }: StackFacts,
+): Address | undefined {
+  const { settings, routes, certificates, proxies, unmet } = ingress!;
+  const table = routes.flatMap((one) => one.route ?? []);
+  const sharesAt = (where: string): readonly RouteShare[] =>
+    (URL.canParse(where) && routeOfRequest(table, host, new URL(where).pathname)?.shares) || [];
+  const isOwn = (share: RouteShare): boolean => share.serviceId === service.id;
+  const own = sharesAt(url).find(isOwn);
+  if (own?.rules?.denies) return undefined;
+
+  const checks = running.flatMap(checkResults).filter((one) => one.route === route);
+  const certificate = certificates.find((one) => one.host === host);
+  const address: Address = { service: serviceName(service), text: url, checks, certificate };
+  const unserved = (detail?: string): Address => ({ ...address, obstacle: { verb: "is not served", detail } });
+  if (!own) return unserved(unmet.find(({ serviceId }) => serviceId === service.id)?.text);
+  if (own.rules?.closedBecause) return unserved(own.rules.closedBecause);
+  if (running.length === 0 && !own.rules?.upstream) return unserved("it has no running task");
+
+  const able = proxies.filter(({ nodeId, problem }) => !problem && canTry(nodes.find(({ id }) => id === nodeId)));
+  const state = certificate ? certificateState(certificate, nowMs) : "valid";
+  if (state !== "valid") {
+    const { problem } = certificate!;
+    const verb = state === "expired" ? "has an expired certificate" : "has no certificate yet";
+    const reasons = problem ? [problem.text, problem.remedy] : ["it is being ordered", 'see "tsctl ingress ls"'];
+    const awaits = !problem && able.length > 0 ? "certificate" : undefined;
+    return { ...address, awaits, obstacle: { verb, detail: reasons.filter(Boolean).join("; ") } };
+  }
+  if (proxies.every(({ problem }) => problem)) {
+    const [first] = proxies;
+    if (!first) return unserved("no node runs the HTTPS proxy");
+    return { ...address, obstacle: { verb: "may not be served", detail: `on ${first.hostname}, ${first.problem}` } };
+  }
+
+  const takers = sharesAt(checkUrl ?? url).filter(({ weight }) => weight > 0);
+  const rules = takers[0]?.rules;
+  const isForRoute = takers.length === 1 && isOwn(takers[0]!) && (takers[0]!.route ?? "") === route;
+  // Such a request would only be counted as a refusal.
+  const isShutOut =
+    rules?.needsTrustedProxy ||
+    hasLocalClient(settings?.proxyProtocol?.senders) ||
+    [rules?.allowed, rules?.listenAddresses].some((list) => list?.length && !hasLocalClient(list));
+  if (!checkUrl || isWildcard(host) || !isForRoute || isShutOut || able.length === 0 || checks.some(fails))
+    return address;
+  const proxy = able.find(({ isCurrent }) => isCurrent);
+  const isPending = checks.length > 0 && checks.every(({ outcome }) => outcome === CheckOutcome.CHECK_PENDING);
+  return {
+    ...address,
+    text: checkUrl,
+    awaits: !proxy || isPending ? "node" : undefined,
+    trial: proxy && { nodeId: proxy.nodeId, serviceId: service.id, url: checkUrl },
+    isGuarded: Boolean(rules?.basicAuth || rules?.forwardAuth),
+  };
+}
+
+function hasLocalClient(prefixes: readonly string[] = []): boolean {
+  return prefixes.some((prefix) => coversAddress(prefix, { interfaceName: "lo", address: LOCAL_CLIENT }));
+}
+
+/** Every node has the ports of the routing mesh, so that of the first task stands for all that have the address. */
+function portAddresses(service: Service, running: readonly Task[], nodes: readonly Node[]): readonly Address[] {
+  const { addressesOf } = restrictionOf(service.spec);
+  const inMesh = service.endpoint?.ports.filter(({ publishMode }) => publishMode !== PublishMode.HOST) ?? [];
+  return running.flatMap(({ nodeId, status }, at) => {
+    const node = nodes.find(({ id }) => id === nodeId);
+    if (!node) return [];
+    const host = node.managerStatus?.addr.replace(/^\[|]?:\d+$/g, "") || outerAddress(node) || nodeName(node);
+    const ranges = portRanges([...(at === 0 ? inMesh : []), ...(status?.portStatus?.ports ?? [])], addressesOf);
+    return ranges.flatMap((range) => {
+      const isTcp = range.protocol === Protocol.TCP;
+      const port = publishedText(range) + (isTcp ? "" : `/${Protocol[range.protocol].toLowerCase()}`);
+      const tried = (text: string, by: Node, address: string | undefined): Address => ({
+        service: serviceName(service),
+        text,
+        trial:
+          isTcp && range.count === 1 && address && canTry(by)
+            ? { nodeId: by.id, serviceId: service.id, address, port: range.publishedPort }
+            : undefined,
+      });
+      const restricted = (address: string): Address => {
+        const openAt = (one: Node): string | undefined => openAddresses(one, [address])?.[0]?.address;
+        const by = [node, ...(range.publishMode === PublishMode.HOST ? [] : nodes)].find(openAt) ?? node;
+        const namesHost = isIP(address) !== 0 && !/^(127\.|::1$)/.test(address);
+        return tried(`${bracketed(address)}:${port}${namesHost ? "" : ` on node ${nodeName(by)}`}`, by, openAt(by));
+      };
+      return addressesOf(range)?.map(restricted) ?? tried(`${bracketed(host)}:${port}`, node, host);
+    });
+  });
+}

@@ -1,0 +1,116 @@
+/**
+ * Ends a deployment with what the stack's addresses answer. Nodes try them, since tsctl may have no way there. Nothing
+ * here changes the exit status.
+ */
+import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { type AddressAnswer, AddressCheckService } from "../../../api/generated/tswarm/v1/address_check.js";
+import { aborted } from "../../../async/timeout.js";
+import type { Connection } from "../../../client/connection.js";
+import { unlessFailed } from "../../../client/failure.js";
+import { getIngress } from "../../../client/ingress/status.js";
+import { listNodes, listServices, listTasks } from "../../../client/objects.js";
+import { poll } from "../../../client/poll.js";
+import { CHECK_TIMEOUT_MS } from "../../../model/ingress/check-results.js";
+import { serviceRouting } from "../../../model/ingress/http-routes.js";
+import { STACK_LABEL } from "../../../model/labels/stack-labels.js";
+import { shortList } from "../../../stacks/compose/warnings.js";
+import type { Invocation } from "../../invocation.js";
+import { visible } from "../../render/table.js";
+import { wrap } from "../../render/wrap.js";
+import type { Terminal } from "../../terminal.js";
+import { addressLines } from "./lines.js";
+import { type Address, planAddresses } from "./plan.js";
+
+/** Let's Encrypt usually takes a few seconds. */
+const CERTIFICATE_MS = 15_000;
+/** A slow application may prolong its deployment by this share, but gets a second in any case. */
+const PATIENCE_SHARE = 0.08;
+const MIN_PATIENCE_MS = 1000;
+/** For the way to the node, and for its connection. */
+const CALL_MS = 4000;
+const CALLS_AT_ONCE = 16;
+
+/** @param beganMs when the deployment began */
+export async function reportAddresses(
+  { terminal, flags }: Invocation,
+  connection: Connection,
+  stack: string,
+  beganMs: number,
+): Promise<void> {
+  if (flags.quiet || flags.detach) return;
+  const shareMs = Math.round((terminal.now() - beganMs) * PATIENCE_SHARE);
+  const patienceMs = Math.min(Math.max(shareMs, MIN_PATIENCE_MS), CHECK_TIMEOUT_MS);
+  const interrupt = new AbortController();
+  const restore = terminal.onInterrupt(() => interrupt.abort());
+  const look: Look = { terminal, connection, patienceMs, signal: interrupt.signal };
+  try {
+    const addresses = (await unlessFailed(settledAddresses(look, stack))) ?? [];
+    for (const line of addressLines(addresses, await tryAll(look, addresses))) print(terminal, line);
+  } finally {
+    restore();
+  }
+}
+
+interface Look {
+  readonly terminal: Terminal;
+  readonly connection: Connection;
+  readonly patienceMs: number;
+  /** Ends the waiting, so that what is known is printed. */
+  readonly signal: AbortSignal;
+}
+
+function print(terminal: Terminal, text: string): void {
+  const lines = terminal.isScreen ? wrap(visible(text), terminal.columns()) : [visible(text)];
+  terminal.writeError(`${lines.join("\n")}\n`);
+}
+
+/** Waits a little for certificates, for the proxies to get them and the routes, and for the tasks' first checks. */
+async function settledAddresses(look: Look, stack: string): Promise<readonly Address[] | undefined> {
+  const { terminal, connection, patienceMs, signal } = look;
+  const services = await listServices(connection, { labels: { [STACK_LABEL]: stack } });
+  const hasRoutes = services.some(({ spec }) => serviceRouting(spec));
+  if (!hasRoutes && !services.some(({ endpoint }) => endpoint?.ports.length)) return [];
+  const listedNodes = listNodes(connection);
+  const beganMs = terminal.now();
+  let orderingMs: number | undefined;
+  return poll({ now: terminal.now, signal: new AbortController().signal }, async () => {
+    const [nodes, tasks, ingress] = await Promise.all([
+      listedNodes,
+      listTasks(connection, { serviceIds: services.map(({ id }) => id), desiredStates: [TaskState.RUNNING] }),
+      hasRoutes ? getIngress(connection) : undefined,
+    ]);
+    const nowMs = terminal.now();
+    const addresses = planAddresses({ services, tasks, nodes, ingress, nowMs });
+    if (signal.aborted || nowMs - beganMs >= CERTIFICATE_MS) return addresses;
+    const hosts = new Set(addresses.flatMap((one) => (one.awaits === "certificate" ? one.certificate!.host : [])));
+    if (hosts.size > 0) {
+      if (orderingMs === undefined)
+        print(terminal, `waiting up to ${CERTIFICATE_MS / 1000} s for the certificate of ${shortList([...hosts])}`);
+      orderingMs = nowMs;
+    }
+    const waits = addresses.some(({ awaits }) => awaits) && nowMs - (orderingMs ?? beganMs) < patienceMs;
+    return waits ? undefined : addresses;
+  });
+}
+
+/** An address stays without an answer if its node cannot be asked, or if the time is over before its turn. */
+async function tryAll(
+  { terminal, connection, patienceMs, signal }: Look,
+  addresses: readonly Address[],
+): Promise<ReadonlyMap<Address, AddressAnswer | undefined>> {
+  const answers = new Map<Address, AddressAnswer | undefined>();
+  const waiting = addresses.filter(({ trial }) => trial);
+  const endMs = terminal.now() + patienceMs;
+  const tryNext = async (): Promise<void> => {
+    for (let one = waiting.shift(); one && terminal.now() < endMs && !signal.aborted; one = waiting.shift()) {
+      const trial = one.trial!;
+      const call =
+        "url" in trial
+          ? connection.call(AddressCheckService.tryRoute, { ...trial, waitMs: patienceMs }, CALL_MS + patienceMs)
+          : connection.call(AddressCheckService.tryPort, trial, CALL_MS);
+      answers.set(one, await unlessFailed(call));
+    }
+  };
+  await Promise.race([Promise.all(Array.from({ length: CALLS_AT_ONCE }, tryNext)), aborted(signal)]);
+  return answers;
+}

@@ -1,0 +1,139 @@
+/** Tests which addresses a deployment tries at its end, and what it says of them. */
+import test from "ava";
+import { Node, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import {
+  type PortConfig,
+  PortConfig_Protocol as Protocol,
+  TaskState,
+} from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { AddressAnswer, AddressAnswer_Outcome as Outcome } from "../../src/api/generated/tswarm/v1/address_check.js";
+import { IngressStatus } from "../../src/api/generated/tswarm/v1/ingress.js";
+import { CheckOutcome, CheckResult } from "../../src/api/generated/tswarm/v1/route_checks.js";
+import type { RouteRules } from "../../src/api/generated/tswarm/v1/route_rules.js";
+import { timestampOf } from "../../src/api/time.js";
+import { addressLines } from "../../src/cli/stack/addresses/lines.js";
+import { planAddresses } from "../../src/cli/stack/addresses/plan.js";
+import { CHECK_RESULTS_LABEL, resultsLabel } from "../../src/model/ingress/check-results.js";
+import { ADDRESSES_LABEL, FEATURES, FEATURES_LABEL } from "../../src/model/labels/node-labels.js";
+
+interface Case {
+  readonly labels?: Readonly<Record<string, string>>;
+  readonly ports?: readonly Partial<PortConfig>[];
+  readonly rules?: Partial<RouteRules>;
+  readonly ingress?: Parameters<typeof IngressStatus.fromPartial>[0];
+  /** One for each task; undefined for a task that is not checked. */
+  readonly checks?: readonly (Partial<CheckResult> | undefined)[];
+  readonly features?: string;
+  /** What a node finds, if it is asked. */
+  readonly answer?: Partial<AddressAnswer>;
+}
+
+const host = "shop.test";
+const SHOP = `https://${host}/`;
+const PASSED = { outcome: CheckOutcome.CHECK_PASSED };
+const BROKEN_LOGIN = { outcome: CheckOutcome.CHECK_BAD_STATUS, status: 500, isRedirected: true };
+const PUBLISHED = `web is published at ${SHOP}`;
+const OFF = { settings: { isEnabled: false } };
+const PORT: Case = { ingress: OFF, ports: [{ publishedPort: 81 }] };
+const OTHER = { serviceId: "other", weight: 1 };
+
+function linesOf({
+  labels,
+  ports = [],
+  rules,
+  ingress,
+  checks = [PASSED],
+  features = FEATURES.join(),
+  answer,
+}: Case): string {
+  const annotations = { name: "web", labels: { "tswarm.http.host": host, "tswarm.http.port": "80", ...labels } };
+  const engine = { labels: { [FEATURES_LABEL]: features, [ADDRESSES_LABEL]: "lo=127.0.0.1" } };
+  const addresses = planAddresses({
+    nowMs: 1000,
+    services: [Service.fromPartial({ id: "s", spec: { annotations, endpoint: { ports } }, endpoint: { ports } })],
+    nodes: [Node.fromPartial({ id: "n", description: { hostname: "a", engine }, status: { addr: "192.0.2.1" } })],
+    tasks: checks.map((check) =>
+      Task.fromPartial({
+        serviceId: "s",
+        nodeId: "n",
+        status: { state: TaskState.RUNNING },
+        annotations: check && {
+          labels: { [CHECK_RESULTS_LABEL]: resultsLabel([CheckResult.create({ url: SHOP, ...check })])! },
+        },
+      }),
+    ),
+    ingress: IngressStatus.fromPartial({
+      settings: { isEnabled: true },
+      routes: [{ route: { host, path: "/", shares: [{ serviceId: "s", weight: 1, rules }] } }],
+      certificates: [{ host, notAfter: timestampOf(2000) }],
+      proxies: [{ nodeId: "n", isCurrent: true }],
+      ...ingress,
+    }),
+  });
+  const found = AddressAnswer.create({ outcome: Outcome.ANSWERED, status: 200, notAfterMs: 2000, ...answer });
+  return addressLines(addresses, new Map(addresses.map((one) => [one, one.trial && found]))).join("\n");
+}
+
+const CASES: Readonly<Record<string, readonly [Case, string]>> = {
+  "a good route": [{}, `web answers at ${SHOP}`],
+  "a route while the proxy is off": [{ ingress: OFF }, ""],
+  "a denied route": [{ rules: { denies: true } }, ""],
+  "an error": [{ answer: { status: 502 } }, `web answers 502 at ${SHOP}`],
+  "an API": [{ answer: { status: 404 } }, `web answers 404 at ${SHOP}`],
+  "a redirect that the check has followed": [{ answer: { status: 302 } }, `web answers at ${SHOP}`],
+  "a redirect that nobody has followed": [
+    { answer: { status: 302 }, checks: [undefined] },
+    `web answers 302 at ${SHOP}`,
+  ],
+  "a redirect to an error": [{ checks: [BROKEN_LOGIN] }, `web answers 500 after a redirect from ${SHOP}`],
+  "a loop in one task": [
+    { checks: [PASSED, { outcome: CheckOutcome.CHECK_REDIRECT_LOOP }] },
+    `web redirects in a loop at ${SHOP} in 1 of 2 tasks`,
+  ],
+  "a starting task": [{ checks: [{}], answer: { status: 503 } }, `web has not answered yet at ${SHOP}`],
+  "a slow page": [{ answer: { outcome: Outcome.LATE } }, `${PUBLISHED}: it passes its check, but is slow`],
+  "no task": [{ checks: [] }, `web is not served at ${SHOP}: it has no running task`],
+  "the proxy's login": [
+    { rules: { basicAuth: { secretId: "x" } }, answer: { status: 401 } },
+    `web is published behind a login at ${SHOP}`,
+  ],
+  "a route for other clients": [{ rules: { allowed: ["10.0.0.0/8"] } }, PUBLISHED],
+  "a local sender of the PROXY protocol": [
+    { ingress: { settings: { isEnabled: true, proxyProtocol: { senders: ["127.0.0.1"] } } } },
+    PUBLISHED,
+  ],
+  "a shared route": [
+    { ingress: { routes: [{ route: { host, path: "/", shares: [OTHER, { serviceId: "s", weight: 1 }] } }] } },
+    PUBLISHED,
+  ],
+  "another service's route": [
+    { ingress: { routes: [{ route: { host, path: "/", shares: [OTHER] } }] } },
+    `web is not served at ${SHOP}`,
+  ],
+  "a path from the label": [{ labels: { "tswarm.http.check": "/up" } }, `web answers at ${SHOP}up`],
+  "a path from the label that lacks the stripped prefix": [
+    { labels: { "tswarm.http.check": "/up", "tswarm.http.path": "/api", "tswarm.http.strip-prefix": "true" } },
+    `web answers at ${SHOP}api/up`,
+  ],
+  "a route without a check": [{ labels: { "tswarm.http.check": "none" } }, PUBLISHED],
+  "an older proxy": [{ features: "" }, PUBLISHED],
+  "a refused certificate": [
+    { ingress: { certificates: [{ host, problem: { text: "why", remedy: "how" } }] } },
+    `web has no certificate yet at ${SHOP}: why; how`,
+  ],
+  "the stand-in certificate": [
+    { answer: { notAfterMs: 3000 } },
+    `web has no certificate yet at ${SHOP}: the proxy still presents another one`,
+  ],
+  "a port": [PORT, "web answers at 192.0.2.1:81"],
+  "a closed port": [{ ...PORT, answer: { outcome: Outcome.REFUSED } }, "web refuses connections at 192.0.2.1:81"],
+  "a port on loopback": [
+    { ...PORT, labels: { "tswarm.publish-on": "127.0.0.1:81" } },
+    "web answers at 127.0.0.1:81 on node a",
+  ],
+  "a port of an older node": [{ ...PORT, features: "" }, "web is published at 192.0.2.1:81"],
+  UDP: [{ ...PORT, ports: [{ publishedPort: 53, protocol: Protocol.UDP }] }, "web is published at 192.0.2.1:53/udp"],
+};
+
+for (const [title, [given, expected]] of Object.entries(CASES))
+  test(`the last lines for ${title}`, (t) => t.is(linesOf(given), expected));
