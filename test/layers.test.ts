@@ -103,7 +103,7 @@ const LAYERS: readonly Layer[] = [
         "src/client/diagnosis/problem-id.ts",
         "src/client/diagnosis/problem.ts",
         "src/client/diagnosis/problems.ts",
-        "src/client/diagnosis/route-traffic.ts",
+        "src/client/diagnosis/route-endings.ts",
         "src/client/diagnosis/stacks.ts",
         "src/client/sources/sources.ts",
         "src/client/take-snapshot.ts",

@@ -139,6 +139,7 @@ export const DEEPER: readonly string[] = [
   "cluster/database",
   "daemon/flows",
   "manager/budgets/simulation",
+  "manager/ingress/check-simulation",
   "manager/schedules/simulation",
   "native-bindings/*/codec",
   "native-bindings/*/message",

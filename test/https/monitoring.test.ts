@@ -31,7 +31,7 @@ async function untilWhySays(words: RegExp, ...args: readonly string[]): Promise<
   );
 }
 
-test("a route that is off, a closed port, server errors and a wrong port are explained", async (t) => {
+test.serial("a route that is off, a closed port, server errors and a wrong port are explained", async (t) => {
   const { cluster } = bed();
   const prometheus = await Prometheus.start(cluster, CLIENT);
   await bed().point(SHOP);
@@ -100,4 +100,23 @@ test("a route that is off, a closed port, server errors and a wrong port are exp
 
   await bed().setLabel("shop", "port", "8001");
   await untilWhySays(/the target of its HTTP routes: they listen on 8000\/tcp.* --http-port 8000 shop/, SHOP);
+});
+
+test.serial("a release that fails its check is explained, and the advice ends the problem", async (t) => {
+  const program = FAILING.replace("500", "Number(process.env.STATUS ?? 200)");
+  const flags = ["--update-order", "start-first", "--label", "tswarm.update.progress-deadline=20s"];
+  await bed().createService("blog", { host: "blog.example.test", certificate: "none" }, flags, [
+    process.execPath,
+    "-e",
+    program,
+  ]);
+  await untilWhySays(/Nothing is wrong.* blog.1 on host1 answers 200 at/, "blog");
+  await bed().tsctl("service", "update", "--detach", "--env-add", "STATUS=500", "blog");
+  await untilWhySays(
+    /paused at a route check.* blog.1 on host1 answers 500 .* gets no requests .* tsctl service rollback blog/,
+    "blog",
+  );
+  await bed().tsctl("service", "rollback", "blog");
+  await untilWhySays(/Nothing is wrong/, "blog");
+  t.pass();
 });

@@ -28,6 +28,7 @@ import { type Problem, problemsOf } from "./problem.js";
 import { findProblems } from "./problems.js";
 import { foldEffects } from "./reports/fold.js";
 import { missedServices } from "./reports/missed-names.js";
+import { routeProblems } from "./route-problems.js";
 import { parseSite, routesOf, routesOfSite, servicesOf } from "./routes.js";
 import { RuleRunner } from "./run-rules.js";
 import { diagnoseService } from "./service-problems.js";
@@ -130,7 +131,10 @@ function describeTask(snapshot: ClusterSnapshot, task: Task, nowMs: number): Des
   const problems: Problem[] = [];
   if (service) {
     const serviceCase = { snapshot, service, nowMs };
-    const ofSlot = diagnoseService(serviceCase, task).problems.map(({ problem }) => problem);
+    const diagnosis = diagnoseService(serviceCase, task);
+    const ofSlot = diagnosis.problems.map(({ problem }) => problem);
+    const slots = diagnosis.slots.filter(({ tasks }) => isWanted(task) && tasks.includes(task));
+    problems.push(...routeProblems(serviceCase, { ...diagnosis, slots }).filter(({ pastTaskId }) => pastTaskId));
     if (isWanted(task) || slot[0] === task) problems.push(...ofSlot);
     else if (isFailure(task)) {
       const { text: cause, output, command } = failureCause(serviceCase, task);

@@ -6,7 +6,7 @@ import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { rulesOf } from "./kinds.js";
 import type { Problem, ProblemKind, Subject } from "./problem.js";
 import { groupId } from "./problem-id.js";
-import { trafficEnding } from "./route-traffic.js";
+import { checkEnding, type SentProblem, trafficEnding } from "./route-endings.js";
 import { routesOf, routesOfHost } from "./routes.js";
 import { RuleRunner } from "./run-rules.js";
 import { diagnoseService } from "./service-problems.js";
@@ -18,9 +18,6 @@ export interface Ending {
   /** What is true of the subject now. */
   readonly now: string;
 }
-
-/** A problem that was sent, with the id that it had. */
-type Ended = Pick<Problem, "subject"> & { readonly id: string; readonly kind?: ProblemKind };
 
 /** What holds for an object that has no problem of a kind. For the other kinds, the object's state is told. */
 const WITHOUT: Partial<Record<ProblemKind, string>> = {
@@ -50,21 +47,30 @@ const WITHOUT: Partial<Record<ProblemKind, string>> = {
   "notification-failed": "no notification target fails any more",
 };
 
-export function endingOf(snapshot: ClusterSnapshot, problems: readonly Problem[], ended: Ended, nowMs: number): Ending {
+export function endingOf(
+  snapshot: ClusterSnapshot,
+  problems: readonly Problem[],
+  ended: SentProblem,
+  nowMs: number,
+): Ending {
   const { id, kind, subject } = ended;
   if (isRemoved(snapshot, subject)) return { isRemoved: true, now: "it no longer exists" };
   const others = problems
     .flatMap((problem) => problem.parts ?? problem)
     .filter((one) => one.subject.id === subject.id && !one.isPast && !rulesOf(one).isEvent);
   const isOfKind = kind && id !== groupId(subject, "tasks") && others.every((other) => other.kind !== kind);
-  const without = kind === "route-traffic" ? trafficEnding(snapshot, subject.id) : kind && WITHOUT[kind];
-  const state = (isOfKind && without) || stateOf(snapshot, subject, nowMs) || "the problem has ended";
+  const without = kind === "route-traffic" ? trafficEnding(snapshot, ended) : kind && WITHOUT[kind];
+  const state =
+    (ended.failedCheck && checkEnding(snapshot, ended)) ||
+    (isOfKind && without) ||
+    stateOf(snapshot, subject, nowMs) ||
+    "the problem has ended";
   const rest = others.length > 0 ? `; it still has ${counted(others.length, "other problem")}` : "";
   return { isRemoved: false, now: oneLine(state, 200) + rest };
 }
 
 /** New tasks have no problem while they start, however long their start period is. That does not end an outage. */
-export function awaitsReplicas(snapshot: ClusterSnapshot, { id, subject }: Ended, nowMs: number): boolean {
+export function awaitsReplicas(snapshot: ClusterSnapshot, { id, subject }: SentProblem, nowMs: number): boolean {
   const service = snapshot.services.get(subject.id);
   if (!service || service.pendingDelete || hasRuns(service) || id !== groupId(subject, "tasks")) return false;
   const isComplete = () => diagnoseService({ snapshot, service, nowMs }).isComplete;

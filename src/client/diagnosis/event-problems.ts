@@ -2,12 +2,14 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
+import { fails, storedResults } from "../../model/ingress/check-results.js";
 import { isOutOfMemory, taskFailure } from "../../model/status/task-facts.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { createdMs, serviceName } from "../objects.js";
 import { changedMs, type ServiceCase } from "./facts.js";
 import { failureCause } from "./failure-causes.js";
 import type { Problem } from "./problem.js";
+import { answersText } from "./route-answers.js";
 import type { ServiceDiagnosis } from "./service-problems.js";
 import { hasRuns, isFailure } from "./slots.js";
 import { serviceSubject, shownTaskName, tsctl } from "./wording.js";
@@ -24,9 +26,12 @@ export function rollbackProblems(serviceCase: ServiceCase): readonly Problem[] {
   if (nowMs - completedMs >= SHOWN_MS) return [];
   const [last] = newestFirst(serviceCase, (task) => task.specVersion?.index !== service.specVersion?.index);
   const version = last && nowMs - changedMs(last) < 2 * SHOWN_MS ? last.specVersion?.index : undefined;
-  const [failed] = newestFirst(
-    serviceCase,
-    (task) => version !== undefined && task.specVersion?.index === version && isFailure(task),
+  const ofVersion = newestFirst(serviceCase, (task) => version !== undefined && task.specVersion?.index === version);
+  const failed = ofVersion.find(isFailure);
+  const answers = ofVersion.flatMap((task) =>
+    storedResults(task).flatMap((result) =>
+      fails(result) && (result.isRequired || result.isCustom) ? { task, result } : [],
+    ),
   );
   const cause = failed && failureCause(serviceCase, failed);
   return [
@@ -38,7 +43,7 @@ export function rollbackProblems(serviceCase: ServiceCase): readonly Problem[] {
       summary: "its update has failed, and was rolled back",
       cause: cause
         ? `${shownTaskName(snapshot, failed)} of the new version failed: ${cause.text}`
-        : "the new version did not come up",
+        : `the new version ${answers.length > 0 ? `failed its route check: ${answersText(snapshot, answers)}` : "did not come up"}`,
       output: cause?.output,
       command: tsctl("events --since 2h --until 0s --filter", `service=${serviceName(service)}`),
       sinceMs: completedMs,

@@ -35,6 +35,8 @@ export interface Cause extends Quoting {
 export interface ServiceProblem {
   readonly problem: Problem;
   readonly blames?: Cause["blames"];
+  /** Whether the service's update waits for it, or was paused by it. */
+  readonly holdsUpdate?: boolean;
 }
 
 /** When the task entered its state. A manager's time is preferred, because the clocks of agents may be wrong. */

@@ -39,6 +39,7 @@ import { changedMs, engineProblem, errorText, isDown, nodeLabel, type ServiceCas
 import { nodeProxyFindings, routeFindings } from "./ingress-findings.js";
 import { quorumOf } from "./quorum-problems.js";
 import { limitFindings } from "./reports/task-limits.js";
+import { checkFindings } from "./route-answers.js";
 import { routesOf } from "./routes.js";
 import { isFailure, type Slot } from "./slots.js";
 import { sourceFindings } from "./source-findings.js";
@@ -82,6 +83,7 @@ export function serviceFindings(serviceCase: ServiceCase, slots: readonly Slot[]
     ...volumeFindings(serviceCase),
     ...backupFindings(serviceCase),
     ...unwell.sort((a, b) => Number(b.isWrong) - Number(a.isWrong)),
+    ...checkFindings(snapshot, service.id),
     ...limitFindings(snapshot, wanted),
     ...engineFindings(snapshot, containerOf(service.spec?.task)?.image, nodes),
     ...sourceFindings(snapshot, service),
@@ -113,6 +115,7 @@ export function taskFindings(
     taskFinding(snapshot, task, nowMs, isWrong && hasTrouble),
     ...(isWrong ? failures.map((other) => taskFinding(snapshot, other, nowMs, true)) : []),
     ...wrong("agent", isDown(node) && `node ${hostOf(snapshot, task.nodeId)} is down, so this may be out of date`),
+    ...checkFindings(snapshot, task.serviceId, task),
     ...limitFindings(snapshot, [task]),
     ...engineFindings(snapshot, containerOf(task.spec)?.image, node ? [node] : []),
   ]);

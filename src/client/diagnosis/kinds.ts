@@ -69,6 +69,7 @@ export const KINDS = table({
   "tasks-unplaced": { group: "tasks" },
   "tasks-lost": { group: "tasks" },
   "tasks-unhealthy": { group: "tasks" },
+  "route-check": { group: "tasks", area: "ingress", followsCallee: true },
   "update-stalled": { group: "tasks" },
   // It is an error during each restart, which is worth no further message.
   "repeated-failures": { state: "warning", followsCallee: true },
@@ -128,6 +129,7 @@ export const KINDS = table({
   "route-middlewares": { area: "ingress" },
   "route-unconverted": { inCluster: unconvertedProblems, area: "ingress" },
   "route-traffic": { area: "ingress", followsCallee: true },
+  "route-answer": { area: "ingress" },
   "route-retry": { inService: retryProblems, area: "ingress" },
   "route-missing": { area: "ingress" },
 

@@ -41,13 +41,19 @@ export interface Problem {
   readonly sinceMs: number | undefined;
   /** Whether the fault has stopped, or may be a mere burst. It is then shown, but not sent. */
   readonly isPast?: boolean;
+  /** Whether it may be no fault at all, as during a start. It is then shown, but not sent. */
+  readonly isQuiet?: boolean;
+  /** Where the tasks are that fail their route check. A change of this is worth another message. */
+  readonly failedCheck?: "in-rotation" | "out-of-rotation" | undefined;
+  /** For requests that fail beside others that succeed: the successes in a minute that show a repair. */
+  readonly awaitedSuccesses?: number | undefined;
   /** For how much longer than others it has to be gone before its end is sent, because it tends to return. */
   readonly returnsWithinMs?: number | undefined;
   /** While it is set, no message tells of the problem. */
   readonly silence?: { readonly id: string; readonly untilMs: number; readonly reason: string } | undefined;
   /** The task whose log may say more. */
   readonly taskId?: string | undefined;
-  /** As `taskId`, for a task that has been replaced. It does not mean that tasks fail now. */
+  /** As `taskId`, for a task that has been replaced or may be well. It does not mean that tasks fail now. */
   readonly pastTaskId?: string | undefined;
 }
 

@@ -10,7 +10,7 @@ import { withCallees } from "./callees.js";
 import { type Cause, isDown, notedMs, type ServiceCase, taskError } from "./facts.js";
 import type { Problem } from "./problem.js";
 import type { Slot } from "./slots.js";
-import { hostOf, serviceSubject, shownTaskName, tsctl } from "./wording.js";
+import { placedTaskName, serviceSubject, tsctl } from "./wording.js";
 
 /** For this long a service without a primary is taken to be choosing one. */
 const ELECTION_GRACE_MS = 10_000;
@@ -26,7 +26,7 @@ export function unhealthyCause(serviceCase: ServiceCase, task: Task): Cause {
     ? "keeps running and gets traffic, as under Compose, but"
     : "gets no traffic while";
   const cause = {
-    text: `${placed(serviceCase, task)} ${effect} its health check fails: ${kind === "unhealthy" ? detail : text}`,
+    text: `${placedTaskName(snapshot, task)} ${effect} its health check fails: ${kind === "unhealthy" ? detail : text}`,
     output,
     command: tsctl("task logs --tail 50", task.id),
   };
@@ -56,7 +56,7 @@ export function primaryProblems(serviceCase: ServiceCase, slots: readonly Slot[]
       subject: serviceSubject(service),
       summary: `${summary}, but none is the primary`,
       cause: faulty
-        ? `no task gets its traffic: in ${placed(serviceCase, faulty)}, ${error?.text}`
+        ? `no task gets its traffic: in ${placedTaskName(snapshot, faulty)}, ${error?.text}`
         : "no task gets its traffic, because no running one passes its primary check",
       output: error?.output,
       command: tsctl(faulty ? "service inspect --pretty" : "service logs --tail 50", name),
@@ -66,8 +66,8 @@ export function primaryProblems(serviceCase: ServiceCase, slots: readonly Slot[]
   ];
 }
 
-function lostSuccessor(serviceCase: ServiceCase, superseded: readonly Task[]): Partial<Problem> {
-  const names = superseded.map((task) => placed(serviceCase, task)).join(" and ");
+function lostSuccessor({ snapshot }: ServiceCase, superseded: readonly Task[]): Partial<Problem> {
+  const names = superseded.map((task) => placedTaskName(snapshot, task)).join(" and ");
   return {
     cause:
       `the primary check passes only in ${names}, whose successor is lost or has not been a standby for ` +
@@ -78,11 +78,11 @@ function lostSuccessor(serviceCase: ServiceCase, superseded: readonly Task[]): P
 }
 
 function twoPrimaries(serviceCase: ServiceCase, running: readonly Task[], summary: string): readonly Problem[] {
-  const { service } = serviceCase;
+  const { snapshot, service } = serviceCase;
   const passing = running.filter((task) => isWanted(task) && (isSuperseded(task) || readinessOf(task) === "primary"));
   if (passing.length < 2 || !hasSinglePrimary(service.spec?.task)) return [];
   const names = passing.map(
-    (task) => placed(serviceCase, task) + (isSuperseded(task) ? " (superseded, no traffic)" : ""),
+    (task) => placedTaskName(snapshot, task) + (isSuperseded(task) ? " (superseded, no traffic)" : ""),
   );
   return [
     {
@@ -96,8 +96,4 @@ function twoPrimaries(serviceCase: ServiceCase, running: readonly Task[], summar
       sinceMs: Math.max(...passing.map(notedMs)),
     },
   ];
-}
-
-function placed({ snapshot }: ServiceCase, task: Task): string {
-  return `${shownTaskName(snapshot, task)} on ${hostOf(snapshot, task.nodeId)}`;
 }

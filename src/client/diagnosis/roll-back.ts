@@ -6,12 +6,14 @@ import {
 import type { BackendStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { timestampMs } from "../../api/time.js";
 import { clusterDigest, clusterImagesOfTask } from "../../model/images/cluster-images.js";
+import { storedResults } from "../../model/ingress/check-results.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { isWanted } from "../../model/task-states.js";
 import { hasRunWell } from "../../model/updates/ran-well.js";
 import { hasRecentUpdate } from "../../model/updates/recent-update.js";
 import { createdMs, serviceName } from "../objects.js";
 import type { ServiceCase } from "./facts.js";
+import type { TaskResult } from "./route-answers.js";
 import { tsctl } from "./wording.js";
 
 /** For this long after an update the proxies' counts may still be of the old tasks, or of the moment in which none ran. */
@@ -42,6 +44,16 @@ export function rollBackForErrors(
     (task) => createdMs(task) <= completedMs && snapshot.nodes.get(task.nodeId)?.status?.state === NodeState.READY,
   );
   return areUpdates ? undoCommand(serviceCase) : undefined;
+}
+
+/** Returns the command that undoes an update of which no task has ever passed this check; otherwise undefined. */
+export function rollBackForCheck(serviceCase: ServiceCase, { task, result }: TaskResult): string | undefined {
+  const { snapshot, service } = serviceCase;
+  const ofVersion = (snapshot.tasksByService.get(service.id) ?? []).filter(
+    ({ specVersion }) => specVersion?.index === task.specVersion?.index,
+  );
+  const hasPassed = ofVersion.flatMap(storedResults).some((one) => one.route === result.route && one.hasPassed);
+  return hasPassed || !isSameTask(task.spec, service.spec?.task) ? undefined : undoCommand(serviceCase);
 }
 
 /** @returns undefined when the tasks had no recent update, or the earlier image is lost */

@@ -15,16 +15,19 @@ import { readUnmetClaim } from "../../model/status/sentences.js";
 import { isUpdating } from "../convergence/assess.js";
 import { nameList } from "../name-list.js";
 import { serviceName } from "../objects.js";
+import { doubtfulAnswers } from "./check-problems.js";
 import type { ServiceCase } from "./facts.js";
 import { matchingNodes } from "./placement-causes.js";
 import type { Problem } from "./problem.js";
-import { failingRequests } from "./route-traffic.js";
+import { answersOf, mayBeStarting } from "./route-answers.js";
+import { COUNTED_MS, failingRequests } from "./route-traffic.js";
 import { type HttpRoute, lacksTasks, routesOf, routingOf, siteName } from "./routes.js";
 import { bypassedRoutes, closedRoutes, lostMiddlewares, type RouteFault, withoutLogin } from "./rule-problems.js";
 import type { ServiceDiagnosis } from "./service-problems.js";
 import { LIST_INGRESS, readable, serviceSubject, tsctl } from "./wording.js";
 
-const FAULTS = ["labels", "closed", "login", "claim", "bypass", "traffic", "middlewares"] as const;
+const FAULTS = ["labels", "closed", "login", "claim", "bypass", "traffic", "answer", "middlewares"] as const;
+type Faults = Partial<Record<(typeof FAULTS)[number], RouteFault | undefined>>;
 /** How long after a change of a service its update may begin. */
 const UPDATE_GRACE_MS = 5000;
 
@@ -35,16 +38,23 @@ export function routeProblems(serviceCase: ServiceCase, diagnosis: ServiceDiagno
   const routing = routingOf(service);
   const routes = routesOf(snapshot);
   const own = routes.byService.get(service.id) ?? [];
-  const isExplained = diagnosis.problems.some(({ problem }) => problem.severity === "error");
+  const isExplained = diagnosis.problems.some(({ problem }) => explainsRequests(problem, serviceCase.nowMs));
   const whileOn = () => {
     const closed = closedRoutes(serviceCase, own);
     const login = withoutLogin(serviceCase, own);
     const traffic = isExplained
       ? undefined
-      : (withoutTasks(serviceCase, own, diagnosis) ?? (closed || login ? undefined : failingRequests(serviceCase)));
-    return { closed, login, claim: unmetClaims(serviceCase, own), bypass: bypassedRoutes(serviceCase, own), traffic };
+      : (withoutTasks(serviceCase, own, diagnosis) ?? (closed || login ? undefined : requestFault(serviceCase)));
+    const answer = doubtfulAnswers(serviceCase, diagnosis.slots);
+    return {
+      closed,
+      login,
+      claim: unmetClaims(serviceCase, own),
+      bypass: bypassedRoutes(serviceCase, own),
+      ...joined(traffic, answer),
+    };
   };
-  const faults: Partial<Record<(typeof FAULTS)[number], RouteFault | undefined>> = routing
+  const faults: Faults = routing
     ? { ...(routes.state === "on" && whileOn()), middlewares: lostMiddlewares(serviceCase) }
     : { labels: unreadableLabels(serviceCase) };
   return FAULTS.flatMap((what): Problem | [] => {
@@ -58,6 +68,25 @@ export function routeProblems(serviceCase: ServiceCase, diagnosis: ServiceDiagno
       ...fault,
     };
   });
+}
+
+/** Tasks that have left the rotation do not explain the requests that fail later. */
+function explainsRequests({ severity, failedCheck, sinceMs = 0 }: Problem, nowMs: number): boolean {
+  return severity === "error" && (failedCheck !== "out-of-rotation" || nowMs - sinceMs < 2 * COUNTED_MS);
+}
+
+/** Requests that fail while all tasks start are not sent. */
+function requestFault(serviceCase: ServiceCase): RouteFault | undefined {
+  const fault = failingRequests(serviceCase);
+  if (!fault) return undefined;
+  const answers = answersOf(serviceCase.snapshot, serviceCase.service.id);
+  return { ...fault, isQuiet: answers.length > 0 && answers.every((one) => mayBeStarting(serviceCase, one)) };
+}
+
+/** Where the visitors' requests fail too, another path for the check is no help. */
+function joined(traffic: RouteFault | undefined, answer: RouteFault | undefined): Faults {
+  if (!traffic || !answer) return { traffic, answer };
+  return { traffic: { ...traffic, cause: `${traffic.cause}; ${answer.cause}`, pastTaskId: answer.pastTaskId } };
 }
 
 /** A global service has no task to miss on a node that is down, so only its routes show that. */

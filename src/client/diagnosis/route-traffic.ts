@@ -12,11 +12,11 @@ import { withCallees } from "./callees.js";
 import { type Cause, changedMs, type ServiceCase } from "./facts.js";
 import type { Problem } from "./problem.js";
 import { rollBackForErrors } from "./roll-back.js";
-import { routesOf, usesTasks } from "./routes.js";
+import { routesOf } from "./routes.js";
 import type { RouteFault } from "./rule-problems.js";
 import { tsctl } from "./wording.js";
 
-export interface Verdict extends Pick<Problem, "severity" | "sinceMs" | "isPast"> {
+export interface Verdict extends Pick<Problem, "severity" | "sinceMs" | "isPast" | "awaitedSuccesses"> {
   readonly percent: number;
   /** Whether most of the requests that failed got no answer at all. */
   readonly isUnanswered: boolean;
@@ -26,9 +26,11 @@ export interface Verdict extends Pick<Problem, "severity" | "sinceMs" | "isPast"
 }
 
 /** Failures are many when they are both this part of the requests and this number in a minute. The alert rules use the same figures. */
-const MANY = { part: 0.05, perMinute: 6 };
+export const MANY = { part: 0.05, perMinute: 6 };
 /** For how long a request is among those of the last minute. */
-const COUNTED_MS = 60_000;
+export const COUNTED_MS = 60_000;
+/** Monitors alone do not send this many requests in a minute. */
+const VISITED_PER_MINUTE = 100;
 /** As often as a proxy reports. */
 const REPORT_MS = 5000;
 
@@ -44,12 +46,14 @@ export function judgeRequests(serviceCase: ServiceCase, backend: BackendStatus |
   return isLastingOutage(backend.failures) ? outage : (byLastMinute(backend) ?? outage);
 }
 
-export function failingRequests(serviceCase: ServiceCase): (RouteFault & Pick<Problem, "sinceMs">) | undefined {
+export function failingRequests(
+  serviceCase: ServiceCase,
+): (RouteFault & Pick<Problem, "sinceMs" | "awaitedSuccesses">) | undefined {
   const { snapshot, service } = serviceCase;
   const backend = backendOf(snapshot, service.id);
   const verdict = judgeRequests(serviceCase, backend);
   if (!backend || !verdict) return undefined;
-  const { severity, percent, text, hasStopped, isPast = hasStopped, sinceMs } = verdict;
+  const { severity, percent, text, hasStopped, isPast = hasStopped, sinceMs, awaitedSuccesses } = verdict;
   const { text: cause, command } =
     (hasStopped && afterRestart(serviceCase, text)) ||
     withCallees(
@@ -57,24 +61,15 @@ export function failingRequests(serviceCase: ServiceCase): (RouteFault & Pick<Pr
       { text: text + sidecarNote(serviceCase), command: tsctl("service logs --tail 50", serviceName(service)) },
       hasStopped ? undefined : rollBackForErrors(serviceCase, backend),
     );
-  return { severity, summary: `${percent}% of its requests fail`, cause, command, isPast, sinceMs };
+  return { severity, summary: `${percent}% of its requests fail`, cause, command, isPast, sinceMs, awaitedSuccesses };
 }
 
 /** A sidecar shares the ports of its owner, so the fault may be in its log. */
-function sidecarNote({ snapshot, service }: ServiceCase): string {
+export function sidecarNote({ snapshot, service }: ServiceCase): string {
   const sidecars = [...snapshot.services.values()].filter(({ spec }) => ownerName(spec?.task) === serviceName(service));
   return sidecars.length === 0
     ? ""
     : `; a sidecar may serve the port, so see also the logs of ${nameList(sidecars.map(serviceName))}`;
-}
-
-/** Says what is true of a service whose requests are no problem any more. */
-export function trafficEnding(snapshot: ClusterSnapshot, serviceId: string): string {
-  const gets = (routesOf(snapshot).byService.get(serviceId) ?? [])
-    .flatMap(({ shares }) => shares)
-    .filter(({ service, weight }) => service.id === serviceId && weight > 0)
-    .some((share) => share.backend && (usesTasks(share) ? share.backend.activeTasks > 0 : share.rules?.upstream));
-  return gets ? "its requests no longer fail" : "no route passes requests to it any more";
 }
 
 export function streakText({ count, unanswered, last }: FailedRequests, nowMs: number): string {
@@ -107,7 +102,7 @@ function byStreak({ snapshot, service, nowMs }: ServiceCase, failures: FailedReq
 /** Of the requests without an answer only those for a front page count, since any other may be a long poll. */
 export function byLastMinute(backend: BackendStatus): Verdict | undefined {
   const { requests = 0, serverErrors: errors = 0 } = backend.lastMinute ?? {};
-  const unanswered = backend.lastMinuteOutcomes?.frontPageUnanswered ?? 0;
+  const { successes = 0, frontPageUnanswered: unanswered = 0 } = backend.lastMinuteOutcomes ?? {};
   const failed = errors + unanswered;
   if (requests === 0 || failed < MANY.perMinute || failed <= MANY.part * requests) return undefined;
   const ofErrors = `${errors} of ${requests} responses in the last minute had a status of 500 or more, from its tasks or from the HTTPS proxy when it got no answer from them`;
@@ -118,6 +113,7 @@ export function byLastMinute(backend: BackendStatus): Verdict | undefined {
     isUnanswered: unanswered > errors,
     hasStopped: backend.lastTenSeconds?.serverErrors === 0 && !backend.lastTenSecondsOutcomes?.frontPageUnanswered,
     sinceMs: undefined,
+    awaitedSuccesses: successes > 0 ? Math.min(successes + failed / 2, VISITED_PER_MINUTE) : undefined,
     text: [errors > 0 && ofErrors, unanswered > 0 && ofUnanswered].filter(Boolean).join("; "),
   };
 }

@@ -12,7 +12,10 @@ import type { Problem } from "./problem.js";
 import { type HttpRoute, routesOf, type Share, siteName } from "./routes.js";
 import { readable, tsctl } from "./wording.js";
 
-export type RouteFault = Pick<Problem, "severity" | "summary" | "cause" | "command" | "isPast" | "dependsOn">;
+export type RouteFault = Pick<
+  Problem,
+  "severity" | "summary" | "cause" | "command" | "isPast" | "isQuiet" | "dependsOn" | "pastTaskId"
+>;
 
 export function closedRoutes({ snapshot, service }: ServiceCase, own: readonly HttpRoute[]): RouteFault | undefined {
   const closed = own.flatMap((route) => {

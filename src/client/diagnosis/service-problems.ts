@@ -5,6 +5,7 @@ import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/ge
 import { timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { awaitedStep, isPausedByStep, PRE_START_OF_LABEL } from "../../model/hooks/pre-start.js";
+import { checkResults, passes } from "../../model/ingress/check-results.js";
 import { waitsForRoute } from "../../model/ingress/silent-routes.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { withoutValues } from "../../model/secrets/hidden-values.js";
@@ -18,6 +19,7 @@ import { isSurplus } from "../../model/volumes/surplus-replicas.js";
 import { serviceName } from "../objects.js";
 import { holdOf } from "../volumes/waiting-task.js";
 import { stoppedForBackup } from "./backup-problems.js";
+import { checkProblems } from "./check-problems.js";
 import { type Cause, changedMs, type ServiceCase, type ServiceProblem } from "./facts.js";
 import { exitedCause, failureCause, givenUpCause, silentPortCause, stuckCause } from "./failure-causes.js";
 import { agentCommand } from "./node-problems.js";
@@ -116,7 +118,7 @@ function slotProblems(serviceCase: ServiceCase, slots: readonly Slot[], summary:
   const all = serviceCase.snapshot.tasksByService.get(serviceCase.service.id) ?? [];
   const groups = new Map<string, Slot[]>();
   for (const slot of slots) if (slot.symptom) getOrAdd(groups, groupKey(slot.symptom), () => []).push(slot);
-  return [...groups].slice(0, MAX_PROBLEMS).map(([key, group]) => {
+  const ofSymptoms = [...groups].slice(0, MAX_PROBLEMS).map(([key, group]) => {
     const slot = group.reduce((a, b) => (changedMs(b.symptom!.task) > changedMs(a.symptom!.task) ? b : a));
     const { kind, task } = slot.symptom!;
     const { text, output, command, blames, isTotal = true } = causeOf(serviceCase, slot);
@@ -151,6 +153,7 @@ function slotProblems(serviceCase: ServiceCase, slots: readonly Slot[], summary:
     };
     return { problem, blames };
   });
+  return [...ofSymptoms, ...checkProblems(serviceCase, slots, summary)];
 }
 
 /** Whether a task goes on serving while the one that is to replace it has the fault. */
@@ -211,7 +214,7 @@ function emptyGlobalProblems(serviceCase: ServiceCase, summary: string): readonl
   return [{ problem: { ...about, kind: "tasks-unplaced", severity: "warning", summary, cause, command } }];
 }
 
-/** Joins an update that is paused, or that waits for a failing pre-start step or a routed port, with its cause. */
+/** Joins an update that is paused, or that waits for a failing pre-start step, a routed port or a check, with its cause. */
 function withUpdate(
   serviceCase: ServiceCase,
   ofSlots: readonly ServiceProblem[],
@@ -221,17 +224,20 @@ function withUpdate(
   const state = service.updateStatus?.state;
   const isPaused = state === UpdateState.PAUSED || state === UpdateState.ROLLBACK_PAUSED;
   const step = isPausedByStep(service) || awaitedStep(service) ? stepProblem(serviceCase) : undefined;
-  const isAwaited = ({ problem }: ServiceProblem) => waitsForRoute(service) && problem.kind === "tasks-silent";
+  const isAwaited = ({ problem, holdsUpdate }: ServiceProblem) =>
+    holdsUpdate || (waitsForRoute(service) && problem.kind === "tasks-silent");
+  const mayHavePaused = ({ problem, blames }: ServiceProblem) => !blames && problem.kind !== "route-check";
   if (!isPaused && !step && !ofSlots.some(isAwaited)) return ofSlots;
-  const own = step ? undefined : (ofSlots.find(isAwaited) ?? ofSlots.find(({ blames }) => !blames));
+  const own = step ? undefined : (ofSlots.find(isAwaited) ?? ofSlots.find(mayHavePaused));
   const { cause, output, command, taskId } = step ?? own?.problem ?? pausedCause(serviceCase);
   const what = state === UpdateState.ROLLBACK_PAUSED ? "rollback" : "update";
   const problem: Problem = {
+    ...own?.problem,
     kind: "update-stalled",
     key: `service/${service.id}/update`,
     severity: !isComplete || own?.problem.severity === "error" ? "error" : "warning",
     subject: serviceSubject(service),
-    summary: `its ${what} ${isPaused ? "is paused" : "waits"}, and ${summary}`,
+    summary: `its ${what} ${isPaused ? "is paused" : "waits"}${own?.holdsUpdate ? " at a route check" : ""}, and ${summary}`,
     cause: step ? `its pre-start step does not succeed: ${cause}` : cause,
     output,
     command,
@@ -266,5 +272,11 @@ function pausedCause(serviceCase: ServiceCase): Pick<Problem, "cause" | "output"
   const shown = (text: string): string => readable(snapshot, withoutValues(text, service.spec?.task, name));
   const { text, output } = splitOutput(quoteOf(report) ?? "");
   const cause = readable(snapshot, writeUpdate(report, { quote: () => shown(text) }));
+  const awaited = report.cause?.blocker?.kind === "check" && snapshot.tasks.get(report.cause.blocker.taskId);
+  if (awaited && checkResults(awaited).length > 0 && checkResults(awaited).every(passes))
+    return {
+      cause: `${cause}; the task passes by now, so the update can go on`,
+      command: tsctl("service update", name),
+    };
   return { cause: cause || "no reason is known", output: output && shown(output), command };
 }

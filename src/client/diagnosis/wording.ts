@@ -46,6 +46,10 @@ export function shownTaskName(snapshot: ClusterSnapshot, task: Task): string {
   return service && task.slot === 0 && task.nodeId ? `${service}.${hostOf(snapshot, task.nodeId)}` : taskName(task);
 }
 
+export function placedTaskName(snapshot: ClusterSnapshot, task: Task): string {
+  return `${shownTaskName(snapshot, task)} on ${hostOf(snapshot, task.nodeId)}`;
+}
+
 /** Makes one line of a text of the cluster, with names in place of the ids that are known. */
 export function readable(snapshot: ClusterSnapshot, text: string): string {
   const line = text.replace(/\s+/g, " ").trim();

@@ -1,9 +1,13 @@
 /**
- * Keeps the failed requests of each service since its last success, over all proxies. Only a success ends them, or the end of the service's routes:
- * time does not, since visitors give up. This module does no I/O.
+ * Keeps the failed requests of each service since its last success, over all proxies. A success ends them, or a route
+ * check that has failed with them and passes again, or the end of the service's routes. Time does not, since visitors
+ * give up. This module does no I/O.
  */
 import type { FailedRequests, ProxyRoute, RequestCounts } from "../../api/generated/tswarm/v1/ingress.js";
+import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
 import { timestampOf } from "../../api/time.js";
+import { fails, passes } from "../../model/ingress/check-results.js";
+import { isLastingOutage } from "../../model/ingress/request-outcomes.js";
 import type { Growth } from "./recent-requests.js";
 
 /** It is stored as JSON. */
@@ -16,6 +20,8 @@ export interface Streak {
   /** When the first and the last were reported. */
   readonly firstMs: number;
   readonly lastMs: number;
+  /** Whether a route check has failed too, before the streak was an outage by itself. */
+  readonly isSeenByCheck?: boolean;
 }
 
 /** Fewer failures say nothing, and this weight is an outage. */
@@ -54,6 +60,7 @@ export class FailureStreaks {
     const isScan = minute.clientErrors + counts.clientErrors > SCAN_RATIO * (minute.serverErrors + count);
     const weight = frontPageFailures + (isScan ? 0 : otherPageFailures + SAME_PAGE_WEIGHT * samePageFailures);
     this.#streaks.set(serviceId, {
+      ...last,
       serviceId,
       count: count + (last?.count ?? 0),
       unanswered: unanswered + (last?.unanswered ?? 0),
@@ -61,6 +68,18 @@ export class FailureStreaks {
       firstMs: last?.firstMs ?? nowMs,
       lastMs: nowMs,
     });
+  }
+
+  /** @param readResults returns the results of the service's running tasks */
+  followChecks(serviceId: string, readResults: () => readonly CheckResult[]): void {
+    const streak = this.#streaks.get(serviceId);
+    if (!streak) return;
+    const results = readResults();
+    if (streak.isSeenByCheck) {
+      if (results.length > 0 && results.every(passes)) this.#streaks.delete(serviceId);
+    } else if (results.some(fails) && !isLastingOutage(this.of(serviceId))) {
+      this.#streaks.set(serviceId, { ...streak, isSeenByCheck: true });
+    }
   }
 
   /** Forgets the services to which these routes pass no requests, and which can therefore have no success. */
@@ -87,7 +106,7 @@ export class FailureStreaks {
 
 /** Whether a stored streak still stands for the present one. While it grows, it is outdated every minute. */
 export function standsFor(stored: Streak, present: Streak): boolean {
-  const key = ({ serviceId, weight, firstMs, lastMs }: Streak) =>
-    [serviceId, firstMs, weight >= LEAST, Math.floor((lastMs - firstMs) / 60_000)].join();
+  const key = ({ serviceId, weight, firstMs, lastMs, isSeenByCheck }: Streak) =>
+    [serviceId, firstMs, isSeenByCheck, weight >= LEAST, Math.floor((lastMs - firstMs) / 60_000)].join();
   return key(stored) === key(present);
 }

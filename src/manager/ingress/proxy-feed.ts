@@ -6,6 +6,7 @@ import type { ProxyReport, ProxyStatus } from "../../api/generated/tswarm/v1/ing
 import type { ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
 import { groupBy } from "../../async/get-or-add.js";
 import type { Log } from "../../log/log.js";
+import { checkResults } from "../../model/ingress/check-results.js";
 import { forReleasedProxy } from "../../model/ingress/released-proxy.js";
 import { hasFeature, outerAddress } from "../../model/labels/node-labels.js";
 import type { ResponseStream } from "../../rpc/server-call.js";
@@ -66,9 +67,21 @@ export class ProxyFeed implements Proxies {
     this.#machine.streaks.restore(this.#store.view(storedStreaks));
     certificates.onChange(() => this.#contentChanged());
     this.#endWatch = this.#store.watch(
-      [{ kind: "service" }, { kind: "node" }, { kind: "secret" }, SETTINGS.selector, POLICIES.selector],
+      [
+        { kind: "service" },
+        { kind: "task" },
+        { kind: "node" },
+        { kind: "secret" },
+        SETTINGS.selector,
+        POLICIES.selector,
+      ],
       (events) => {
-        for (const event of events) this.#handleEvent(event);
+        const ofTasks = new Set<string>();
+        for (const event of events) {
+          if (event.kind === "task") ofTasks.add(event.object.serviceId);
+          else this.#handleEvent(event);
+        }
+        for (const serviceId of ofTasks) this.#followChecks(serviceId);
         this.#followStreaks();
       },
     );
@@ -104,6 +117,7 @@ export class ProxyFeed implements Proxies {
     if (report.suspects && this.#running.has(nodeId)) this.#passOnSuspects(report.suspects.taskIds);
     if (this.#machine.progress(nodeId, false)?.isCurrent) this.#stopping.delete(nodeId);
     this.#checkWaiters();
+    for (const { serviceId } of report.services) this.#followChecks(serviceId);
     this.#followStreaks();
   }
 
@@ -263,6 +277,12 @@ export class ProxyFeed implements Proxies {
       challenges,
       accessLog,
     });
+  }
+
+  #followChecks(serviceId: string): void {
+    this.#machine.streaks.followChecks(serviceId, () =>
+      this.#store.view((read) => read.find("task", "service", serviceId).flatMap(checkResults)),
+    );
   }
 
   #followStreaks(): void {

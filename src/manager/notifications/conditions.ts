@@ -7,7 +7,7 @@ import { awaitsReplicas, endingOf } from "../../client/diagnosis/endings.js";
 import { rulesOf } from "../../client/diagnosis/kinds.js";
 import type { Problem, Subject } from "../../client/diagnosis/problem.js";
 import { groupId, problemId } from "../../client/diagnosis/problem-id.js";
-import { backendOf } from "../../client/diagnosis/route-traffic.js";
+import { awaitsAnswer, unprovenMs } from "../../client/diagnosis/route-endings.js";
 import { isBeingDeployed } from "../../client/diagnosis/stacks.js";
 import { leaderGaps } from "../../client/sources/sources.js";
 import { oneLine } from "../../log/one-line.js";
@@ -31,18 +31,19 @@ export function observe(snapshot: ClusterSnapshot, problems: readonly Problem[],
     isHidden: (alert) =>
       (alert.subject.kind !== "node" && covered.has(alert.subject.id)) ||
       isUnjudged(alert) ||
-      awaitsSuccess(snapshot, alert) ||
+      awaitsAnswer(snapshot, alert) ||
       awaitsReplicas(snapshot, alert, nowMs) ||
       lacksSource(snapshot, alert),
+    unprovenMs: (alert) => unprovenMs(snapshot, alert),
     endingOf: (alert) => endingOf(snapshot, problems, alert, nowMs),
   };
 }
 
 function conditionsOf(snapshot: ClusterSnapshot, problem: Problem, nowMs: number): readonly Condition[] {
-  if (problem.isPast) return [];
+  if (problem.isPast || problem.isQuiet) return [];
   // A pause is over when it is reported, and during a long one the node was down. It is sent if it happens again.
   if (problem.kind === "node-paused" && reportOf(snapshot, problem.subject.id)?.host?.pause?.count === 1) return [];
-  const { state = problem.severity, isEvent = false, leastAgeMs = 0 } = rulesOf(problem);
+  const { state = problem.failedCheck ?? problem.severity, isEvent = false, leastAgeMs = 0 } = rulesOf(problem);
   const service = snapshot.services.get(problem.subject.id);
   const task = snapshot.tasks.get(problem.taskId ?? "");
   // In a rollout of a program that starts slowly, one task after another has the same problem.
@@ -60,11 +61,6 @@ function conditionsOf(snapshot: ClusterSnapshot, problem: Problem, nowMs: number
     isEvent,
     problem,
   }));
-}
-
-/** Requests also stop failing when the visitors give up. */
-function awaitsSuccess(snapshot: ClusterSnapshot, { kind, subject }: Alert): boolean {
-  return kind === "route-traffic" && backendOf(snapshot, subject.id)?.failures !== undefined;
 }
 
 /** Whether a source that may have shown an alert has not answered. */

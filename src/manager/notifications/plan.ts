@@ -26,7 +26,7 @@ export interface Condition {
 /** A condition that was sent, and has not ended. */
 export interface Alert
   extends Pick<Condition, "id" | "subject" | "state" | "isEvent" | "unchecked">,
-    Pick<Problem, "severity" | "summary" | "returnsWithinMs"> {
+    Pick<Problem, "severity" | "summary" | "returnsWithinMs" | "failedCheck" | "awaitedSuccesses"> {
   readonly sinceMs: number;
   /** Earlier releases have not stored it. */
   readonly kind?: Problem["kind"];
@@ -45,6 +45,8 @@ export interface Observation {
   readonly conditions: readonly Condition[];
   /** Whether an alert could not be seen now even if it lasted. */
   isHidden(alert: Alert): boolean;
+  /** For how much longer an alert has to be gone, because little shows its end. */
+  unprovenMs?(alert: Alert): number;
   endingOf(alert: Alert): Ending;
 }
 
@@ -90,13 +92,14 @@ export function planAlerts(stored: AlertState, observation: Observation, nowMs: 
   for (const one of [...audible, ...observation.conditions]) if (!seen.has(one.id)) seen.set(one.id, one);
   const alerts = new Map(before.alerts.map((alert) => [alert.id, alert]));
   const changes = new Map<string, Change>();
+  const delayMs = (alert: Alert): number => (alert.returnsWithinMs ?? 0) + (observation.unprovenMs?.(alert) ?? 0);
   let count = alerts.size;
   for (const id of new Set([...seen.keys(), ...alerts.keys(), ...before.changes.keys()])) {
     const alert = alerts.get(id);
     const condition = seen.get(id);
     if (alert && (condition ? isAsSent(condition, alert) : observation.isHidden(alert))) continue;
     if (!alert && condition && count++ >= MAX_ALERTS[condition.problem.severity]) continue;
-    const change = nextChange(before.changes.get(id), alert, condition, elapsedMs);
+    const change = nextChange(before.changes.get(id), alert, condition, elapsedMs, alert ? delayMs(alert) : 0);
     if (change) changes.set(id, change);
   }
   const due = dueChanges(changes);
@@ -132,7 +135,7 @@ export function planAlerts(stored: AlertState, observation: Observation, nowMs: 
       .map((alert) => ({
         ...alert,
         ...observation.endingOf(alert),
-        untilMs: nowMs - due.get(alert.id)!.lastedMs - (alert.returnsWithinMs ?? 0),
+        untilMs: nowMs - due.get(alert.id)!.lastedMs - delayMs(alert),
       })),
   };
 }
@@ -169,13 +172,14 @@ function nextChange(
   alert: Alert | undefined,
   condition: Condition | undefined,
   elapsedMs: number,
+  endDelayMs: number,
 ): Change | undefined {
   if (!alert && !condition) {
     const absentMs = last!.absentMs + Math.max(1, elapsedMs);
     return absentMs < LASTING_MS ? { ...last!, absentMs } : undefined;
   }
-  const to = alert ? (condition?.state ?? "ended") : `begun ${condition!.attempt ?? ""}`;
-  const startMs = !alert ? condition!.ageMs : condition ? 0 : -(alert.returnsWithinMs ?? 0);
+  const to = alert ? (condition?.state ?? `ended ${endDelayMs}`) : `begun ${condition!.attempt ?? ""}`;
+  const startMs = !alert ? condition!.ageMs : condition ? 0 : -endDelayMs;
   const lastedMs = last?.to === to ? last.lastedMs + elapsedMs : startMs;
   return { to, lastedMs, absentMs: 0, isSilenced: condition?.isSilenced ?? false };
 }
@@ -190,10 +194,11 @@ function dueChanges(changes: ReadonlyMap<string, Change>): ReadonlyMap<string, C
 
 function alertOf(condition: Condition, last: Alert | undefined, seenMs: number, sentMs: number): Alert {
   const { id, subject, state, isEvent, unchecked, problem } = condition;
-  const { kind, severity, returnsWithinMs } = problem;
+  const { kind, severity, returnsWithinMs, failedCheck, awaitedSuccesses } = problem;
+  const end = { returnsWithinMs, failedCheck, awaitedSuccesses };
   const past = { sinceMs: last?.sinceMs ?? seenMs, sentMs, wasError: last !== undefined && hasBeenError(last) };
   const summary = subject.id === problem.subject.id ? problem.summary : `it was part of "${problem.summary}"`;
-  return { id, subject, state, isEvent, unchecked, kind, severity, summary, returnsWithinMs, ...past };
+  return { id, subject, state, isEvent, unchecked, kind, severity, summary, ...end, ...past };
 }
 
 /** Whether the targets that get only errors know of an alert. */

@@ -2,8 +2,10 @@
 import type { Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { CertificateStatus, IngressStatus } from "../../../src/api/generated/tswarm/v1/ingress.js";
+import { CheckResult } from "../../../src/api/generated/tswarm/v1/route_checks.js";
 import type { RouteRules } from "../../../src/api/generated/tswarm/v1/route_rules.js";
 import type { ClusterObjects } from "../../../src/client/cluster-snapshot.js";
+import { CHECK_RESULTS_LABEL, resultsLabel } from "../../../src/model/ingress/check-results.js";
 import { serviceRouting } from "../../../src/model/ingress/http-routes.js";
 import { ago, node, service, task } from "./sample-cluster.js";
 
@@ -23,6 +25,13 @@ export function routed(name: string, route: Readonly<Record<string, string>> = {
     {},
     { spec: { annotations: { name, labels }, mode: { $case: "replicated", value: { replicas } } } },
   );
+}
+
+export const CHECK = { route: "", port: 8000, url: `https://${SHOP}/`, isCustom: false };
+
+export function checked(one: Task, result: Partial<CheckResult>): Task {
+  const labels = { [CHECK_RESULTS_LABEL]: resultsLabel([CheckResult.fromPartial({ ...CHECK, ...result })])! };
+  return { ...one, annotations: { name: "", indices: [], labels } };
 }
 
 /** @param daysLeft of a lifetime of 45 days; undefined for a host without a certificate */

@@ -1,10 +1,8 @@
 /** Plays requests over time, from the agents' counters through the leader to `why`, the dashboard and the messages. */
 import test, { type ExecutionContext } from "ava";
 import { until } from "../../../scripts/fabric/poll.js";
-import { FailureCounter } from "../../../src/agent/ingress/access-log/failure-counter.js";
-import { EMPTY_LEDGER, withReading } from "../../../src/agent/ingress/haproxy/request-ledger.js";
 import { BackupOverview } from "../../../src/api/generated/tswarm/v1/backups.js";
-import { IngressStatus, ProxyReport } from "../../../src/api/generated/tswarm/v1/ingress.js";
+import { IngressStatus } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
 import { NO_PINS } from "../../../src/client/volumes/pins.js";
@@ -17,44 +15,10 @@ import { type AlertState, planAlerts } from "../../../src/manager/notifications/
 import { NETWORK_OF_LABEL } from "../../../src/model/sidecars.js";
 import { NOW_MS, service, task } from "../../client/diagnosis/sample-cluster.js";
 import { H1, routed } from "../../client/diagnosis/sample-ingress.js";
+import { PlayedProxy, type Request, WEB } from "./played-proxy.js";
 import { EDGE, enabled, proxyWorld, putSettings } from "./proxy-world.js";
 
-/** A status, or the milliseconds after which the client leaves. The path may have a "#" for a number that is new each time. */
-type Request = readonly [result: number | `${number}ms`, path: string];
-
 const STEP_S = 5;
-const WEB = routed("web", { certificate: "none" });
-
-/** Counts as HAProxy does, and as the agent then does. */
-class PlayedProxy {
-  readonly counter = new FailureCounter();
-  readonly #counts = { requests: 0, clientErrors: 0, serverErrors: 0 };
-  #successes = 0;
-  #ledger = EMPTY_LEDGER;
-
-  constructor(readonly isReleased: boolean) {}
-
-  serve([result, pattern]: Request): void {
-    const hasLeft = typeof result === "string";
-    const status = hasLeft ? 400 : result;
-    const path = pattern.replace("#", `${this.#counts.requests++}`);
-    if (status < 400) this.#successes++;
-    else this.#counts[status < 500 ? "clientErrors" : "serverErrors"]++;
-    const durationMs = hasLeft ? Number.parseInt(result, 10) : 1;
-    if (!this.isReleased && (hasLeft || status >= 500))
-      this.counter.add({ serviceId: WEB.id, status, hasLeft, method: "GET", path, durationMs });
-  }
-
-  report(): ProxyReport {
-    const counts = new Map([["s0", { ...this.#counts }]]);
-    const reading = { workerId: "1", counts, successes: { s0: { a: this.#successes } }, logged: this.counter.take() };
-    this.#ledger = withReading(this.#ledger, reading, new Map([["s0", WEB.id]]));
-    const outcomes = this.isReleased ? undefined : this.#ledger.outcomes![WEB.id];
-    return ProxyReport.fromPartial({
-      services: [{ serviceId: WEB.id, counts: this.#ledger.totals[WEB.id], outcomes }],
-    });
-  }
-}
 
 /** @param released how many of the two proxies are of an earlier release */
 async function start(t: ExecutionContext, released = 0) {
@@ -225,6 +189,18 @@ test("one hung task among several is a warning", async (t) => {
   const { play, shown } = await start(t);
   t.deepEqual(play(120, 5, ["2000ms", "/"], [200, "/"], [200, "/"]), ["warning"]);
   t.is(shown(), "No answer | warning: 12 of 36 requests in the last minute got no answer before the client gave up");
+});
+
+test("an unchecked front page that fails beside /health is not resolved when its visitors become rare", async (t) => {
+  const { play } = await start(t);
+  const health: Request = [200, "/health"];
+  t.deepEqual(play(150, 5, health, ...times(3, [500, "/"])), ["error"]);
+  for (let visit = 0; visit < 5; visit++) t.deepEqual([...play(1200, 5, health), ...play(5, 5, [500, "/"])], []);
+  t.deepEqual(play(120, 5, health, ...times(3, [200, "/"])), [RESOLVED]);
+
+  t.deepEqual(play(150, 5, health, ...times(9, [500, "/"])), ["error"]);
+  t.deepEqual(play(3600, 5, health), []);
+  t.regex(play(200, 5, health).join(), /^hardly any request has failed for an hour, but it has too few visitors/);
 });
 
 test("100 deployments that each fail some requests send nothing", async (t) => {
