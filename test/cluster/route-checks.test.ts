@@ -118,6 +118,11 @@ test("a hung replica leaves the rotation and returns, and all stay when most fai
   site.setFault(hung, "hang");
   await site.untilAnswers("1 200");
   await site.untilShown("service ps --no-trunc", "gives no answer within 10 s");
+  await site.untilShown("why", "gives no answer within 10 s");
+  t.like(
+    (await bed().status()).routes.find(({ route }) => route?.host === "hung.test"),
+    { backends: [{ activeTasks: 1 }] },
+  );
   site.setFault(hung, "404");
   await site.untilAnswers("1 200,1 404");
   site.setFault(hung, "500");

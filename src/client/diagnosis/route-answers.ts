@@ -2,7 +2,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { CheckOutcome, type CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
 import { groupBy } from "../../async/get-or-add.js";
-import { answerText, checkResults, fails, isMajority, passes } from "../../model/ingress/check-results.js";
+import { answerText, checkResults, fails, isInRotation, passes } from "../../model/ingress/check-results.js";
 import { runsWithTraffic } from "../../model/readiness/readiness.js";
 import { DEFAULT_PROGRESS_DEADLINE_MS, progressDeadlineMs } from "../../model/updates/progress-deadline.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
@@ -39,13 +39,12 @@ export function answersOf(snapshot: ClusterSnapshot, serviceId: string): readonl
   return [...groupBy(all, ({ result }) => result.route).values()].flatMap((ofRoute) => {
     const serving = ofRoute.map(({ result }) => result).filter(({ hasPassed }) => hasPassed);
     const isServed = serving.some(passes);
-    const allStay = isMajority(serving.filter(fails).length, serving.length);
     return ofRoute.map(({ task, result }) => ({
       task,
       result,
       isServed,
       hasWorked: serving.length > 0 || result.goodStatus !== 0,
-      isInRotation: passes(result) || (result.hasPassed ? allStay : !isServed),
+      isInRotation: isInRotation(result, serving),
     }));
   });
 }

@@ -2,7 +2,8 @@
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { BackendStatus, ProxyRoute, RouteStatus } from "../../api/generated/tswarm/v1/ingress.js";
-import { getOrAdd } from "../../async/get-or-add.js";
+import { getOrAdd, groupBy } from "../../async/get-or-add.js";
+import { checkResults, isInRotation } from "../../model/ingress/check-results.js";
 import { serviceRouting } from "../../model/ingress/http-routes.js";
 import { portNumbers, taskTarget } from "../../model/ingress/http-targets.js";
 import { silentRoutedPorts } from "../../model/ingress/silent-routes.js";
@@ -21,7 +22,7 @@ export function routeStatuses(
   const backendOf = (serviceId: string): BackendStatus => ({
     serviceId,
     serviceName: nameOf(read, serviceId),
-    activeTasks: read.find("task", "service", serviceId).filter((task) => takesRequests(task, read)).length,
+    activeTasks: inRotation(read.find("task", "service", serviceId).filter((task) => takesRequests(task, read))).length,
     ...requestsOf(serviceId),
     // A service that was stopped on purpose can have no success.
     ...(isScaledToZero(read.get("service", serviceId)) && { failures: undefined }),
@@ -40,6 +41,14 @@ function isScaledToZero(service: Service | undefined): boolean {
   const mode = service?.spec?.mode;
   const hasUpstream = serviceRouting(service?.spec)?.routes.some(({ upstream }) => upstream);
   return mode?.$case === "replicated" && mode.value.replicas === 0 && !hasUpstream;
+}
+
+function inRotation(tasks: readonly Task[]): readonly Task[] {
+  const byRoute = groupBy(tasks.flatMap(checkResults), ({ route }) => route);
+  return tasks.filter((task) => {
+    const results = checkResults(task);
+    return results.length === 0 || results.some((one) => isInRotation(one, byRoute.get(one.route)!));
+  });
 }
 
 /** A task from before its service was routed takes none, nor does a standby, or one that listens on no routed port. */

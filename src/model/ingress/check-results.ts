@@ -53,6 +53,13 @@ export function isMajority(failing: number, serving: number): boolean {
   return 2 * failing > serving;
 }
 
+/** Whether the proxies use a task, as far as the results show it. @param ofRoute those of all tasks for its route */
+export function isInRotation(result: CheckResult, ofRoute: readonly CheckResult[]): boolean {
+  if (passes(result)) return true;
+  const serving = ofRoute.filter(({ hasPassed }) => hasPassed);
+  return result.hasPassed ? isMajority(serving.filter(fails).length, serving.length) : !serving.some(passes);
+}
+
 /** Completes "the task …". */
 export function answerText({ outcome, status, isRedirected, url }: CheckResult): string {
   const where = isRedirected ? `after a redirect from ${url}` : `at ${url}`;
