@@ -79,6 +79,10 @@ const CASES: Readonly<Record<string, readonly [Case, string]>> = {
   "a route while the proxy is off": [{ ingress: OFF }, ""],
   "a denied route": [{ rules: { denies: true } }, ""],
   "an error": [{ answer: { status: 502 } }, `web answers 502 at ${SHOP}`],
+  "a gRPC server that resets a GET": [
+    { labels: { "tswarm.http.protocol": "h2c" }, answer: { status: 502 } },
+    `${PUBLISHED}: it passes its check, but a GET gets 502`,
+  ],
   "an API": [{ answer: { status: 404 } }, `web answers 404 at ${SHOP}`],
   "a redirect that the check has followed": [{ answer: { status: 302 } }, `web answers at ${SHOP}`],
   "a redirect that nobody has followed": [

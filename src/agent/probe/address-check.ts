@@ -10,10 +10,11 @@ import {
 } from "../../api/generated/tswarm/v1/address_check.js";
 import { within } from "../../async/timeout.js";
 import { CHECK_TIMEOUT_MS } from "../../model/ingress/check-results.js";
-import { LOCAL_CLIENT } from "../../model/ingress/route-urls.js";
+import { LOCAL_CLIENT, TRIAL_USER_AGENT } from "../../model/ingress/route-urls.js";
 import { scopeOf } from "../../model/network/address.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
+import { discardBody } from "../discard-body.js";
 
 /** It allows for a second SYN. */
 const CONNECT_TIMEOUT_MS = 2500;
@@ -60,9 +61,12 @@ export function tryRoute(url: URL, port: number, waitMs: number): Promise<Addres
     const fits = certificate && !checkServerIdentity(url.hostname, certificate);
     const answer = new Promise<Partial<AddressAnswer>>((resolve) => {
       const closed = (): void => resolve({ outcome: Outcome.CLOSED });
-      const headers = { host: url.hostname, accept: "*/*", "user-agent": "tswarm-deploy" };
+      const headers = { host: url.hostname, accept: "*/*", "user-agent": TRIAL_USER_AGENT };
       request({ createConnection: () => socket, path: url.pathname + url.search, headers, maxHeaderSize: 1 << 17 })
-        .on("response", ({ statusCode = 0 }) => resolve({ outcome: Outcome.ANSWERED, status: statusCode }))
+        .on("response", (body) => {
+          discardBody(body, socket);
+          resolve({ outcome: Outcome.ANSWERED, status: body.statusCode! });
+        })
         .on("error", closed)
         .on("close", closed)
         .end();
@@ -81,10 +85,13 @@ async function whenConnected(socket: Socket, use: () => Promise<Partial<AddressA
       resolve(code === "ECONNREFUSED" ? Outcome.REFUSED : syscall === "connect" ? Outcome.SILENT : Outcome.CLOSED),
     );
   });
+  let answer: Partial<AddressAnswer> = {};
   try {
     const outcome = (await within(CONNECT_TIMEOUT_MS, connected)) ?? Outcome.SILENT;
-    return AddressAnswer.fromPartial(outcome === Outcome.ANSWERED ? await use() : { outcome });
+    answer = outcome === Outcome.ANSWERED ? await use() : { outcome };
+    return AddressAnswer.fromPartial(answer);
   } finally {
-    socket.destroy();
+    // The connection of a page ends with its body.
+    if (!answer.status) socket.destroy();
   }
 }

@@ -37,14 +37,15 @@ export class FailureCounter {
   }
 
   add(request: FailedRequest): void {
-    const { serviceId, status, hasLeft } = request;
+    const { serviceId, status, hasLeft, isTrial = false } = request;
     const pages = this.#pages.get(serviceId);
     if (!pages) return;
     const { outcomes, madeUp } = this.#logged.get(serviceId) ?? NOTHING_LOGGED;
-    const field = fieldOf(request, pages);
+    // A deployment is no visitor: it does not wait for a slow page, and sends a GET also to gRPC.
+    const field = isTrial ? undefined : fieldOf(request, pages);
     const unanswered = Number(field !== undefined && hasLeft);
     const frontPageUnanswered = field === "frontPageFailures" ? unanswered : 0;
-    const isMadeUp = (first: number): number => Number(hasLeft && Math.floor(status / 100) === first);
+    const isMadeUp = (first: number): number => Number((hasLeft || isTrial) && Math.floor(status / 100) === first);
     this.#logged.set(serviceId, {
       outcomes: combined(outcomes, { ...NO_OUTCOMES, ...(field && { [field]: 1 }), unanswered, frontPageUnanswered }),
       madeUp: combined(madeUp, { requests: 0, clientErrors: isMadeUp(4), serverErrors: isMadeUp(5) }),

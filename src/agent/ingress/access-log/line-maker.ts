@@ -10,7 +10,7 @@ import { type Outcome, parseOutcome, WHOLE_LINE } from "../haproxy/log-rules.js"
 export type OnRefusal = (cause: Refusal, serviceId: string, hostHeader: string, sighting?: Sighting) => void;
 
 /** A request that a service has not answered, or with a server error. */
-export interface FailedRequest extends Pick<Outcome, "serviceId" | "status"> {
+export interface FailedRequest extends Pick<Outcome, "serviceId" | "status" | "isTrial"> {
   /** Whether its client left first. */
   readonly hasLeft: boolean;
   readonly method: string;
@@ -144,8 +144,16 @@ export class LineMaker {
 }
 
 /** @param members those of an old worker of an earlier release have only the host */
-function failedRequest({ serviceId, status, cause }: Outcome, members: string): FailedRequest {
+function failedRequest({ serviceId, status, cause, isTrial }: Outcome, members: string): FailedRequest {
   const [, method = "", path = ""] = /"method":"([^"]*)","path":"([^"?]*)/.exec(members) ?? [];
   const durationMs = Number(/"durationMs":(\d+)/.exec(members)?.[1] ?? 0);
-  return { serviceId, status, hasLeft: cause === "client-left", method, path: path.replaceAll("\\/", "/"), durationMs };
+  return {
+    serviceId,
+    status,
+    hasLeft: cause === "client-left",
+    method,
+    path: path.replaceAll("\\/", "/"),
+    durationMs,
+    ...(isTrial && { isTrial }),
+  };
 }

@@ -2,12 +2,13 @@
  * Writes the rules by which HAProxy tells the agent of requests, and reads what it sends. This module is pure.
  *
  * A datagram has the time in milliseconds, an outcome that many requests share, and then members of a JSON object, which the agent copies unread:
- * `1767225600000 200|--||SERVICE|SERVER|BACKEND "client":"…",…`. Without an access log only server errors and the requests that no task
+ * `1767225600000 200|--||SERVICE|SERVER|BACKEND|TRIAL "client":"…",…`. Without an access log only server errors and the requests that no task
  * has answered are sent, with fewer members.
  */
 
 import type { AccessLogConfig } from "../../../api/generated/tswarm/v1/access_log.js";
 import { type Cause, isRefusal } from "../../../model/ingress/access-log.js";
+import { LOCAL_CLIENT, TRIAL_USER_AGENT } from "../../../model/ingress/route-urls.js";
 import { errorLogRules } from "./failed-connections.js";
 import type { Paths } from "./paths.js";
 import { isFallback } from "./servers.js";
@@ -24,6 +25,8 @@ export interface Outcome {
   readonly cause: Cause | "";
   readonly serviceId: string;
   readonly taskId: string;
+  /** Whether the node has sent the request itself, at the end of a deployment. */
+  readonly isTrial?: boolean;
 }
 
 /** It holds all fields at their limits, even if JSON takes six bytes for each of theirs. */
@@ -41,7 +44,7 @@ export function logSettings(port: number | undefined, config: AccessLogConfig | 
 export function logRules(paths: Paths, log: LogSettings | undefined): string {
   if (!log) return "";
   const service = `%[be_name,map_str(${paths.maps.services})]`;
-  const head = `%[date(0,ms)] %ST|%ts|%[var(txn.refusal)]|${service}|%s|%[be_name]`;
+  const head = `%[date(0,ms)] %ST|%ts|%[var(txn.refusal)]|${service}|%s|%[be_name]|%[var(txn.trial)]`;
   const text = (name: string, sample: string) => `"${name}":%{+Q}[${sample},json]`;
   const host = text("host", "capture.req.hdr(0)");
   const hasQueries = log.detail === "queries";
@@ -61,6 +64,7 @@ export function logRules(paths: Paths, log: LogSettings | undefined): string {
     "capture request header host len 260",
     `log-format '${format}'`,
     ...errorLogRules(format),
+    `http-request set-var(txn.trial) int(1) if { src ${LOCAL_CLIENT} } { req.fhdr(user-agent) -m str ${TRIAL_USER_AGENT} }`,
     ...(log.detail === "refusals"
       ? ["http-response set-log-level silent if { status lt 500 }"]
       : [
@@ -85,7 +89,7 @@ const BY_STATUS: Readonly<Record<string, Cause>> = {
 
 /** @returns undefined for a health check, and for a request that an old worker has passed to the current one, which reports it too */
 export function parseOutcome(text: string): Outcome | undefined {
-  const [status = "", state = "", named = "", service = "", server = "", backend = ""] = text.split("|");
+  const [status = "", state = "", named = "", service = "", server = "", backend = "", trial] = text.split("|");
   if (named === "health" || backend.startsWith("successor-")) return undefined;
   const serviceId = /^\w+$/.test(service) ? service : "";
   const taskId = /^(\w+):/.exec(server)?.[1] ?? "";
@@ -94,7 +98,7 @@ export function parseOutcome(text: string): Outcome | undefined {
   const cause = isRefusal(named) ? named : isUnread ? "unreadable-request" : causeOf(Number(status), state, server);
   if (isFallback(backend) && status === "503" && (cause === "" || cause === "route-closed"))
     return { status: 503, cause: "no-task", serviceId, taskId: "" };
-  return { status: Number(status), cause, serviceId, taskId };
+  return { status: Number(status), cause, serviceId, taskId, ...(trial === "1" && { isTrial: true }) };
 }
 
 /** @param state who ended the request and in which phase: see "Session state at disconnection" in HAProxy's manual */

@@ -9,7 +9,7 @@ export type Successes = Readonly<Record<string, Readonly<Record<string, number>>
 /** What the log has said about a service since the last reading. */
 export interface Logged {
   readonly outcomes: RequestOutcomes;
-  /** The errors that HAProxy has counted for clients that had left, and got none. */
+  /** The errors that HAProxy has counted for clients that had left and got none, and for the node itself. */
   readonly madeUp: RequestCounts;
 }
 

@@ -41,7 +41,7 @@ function failedCheck({ service, checks = [] }: Address): readonly string[] {
   return failed[0] ? [`${service} ${answerText(failed[0])}${share}`] : [];
 }
 
-function judge({ certificate, checks = [], isGuarded }: Address, answer: AddressAnswer | undefined): Finding {
+function judge({ certificate, checks = [], isGuarded, isH2c }: Address, answer: AddressAnswer | undefined): Finding {
   if (!answer) return { verb: PUBLISHED };
   const { outcome, status, notAfterMs } = answer;
   const failure = FAILURES[outcome];
@@ -53,6 +53,9 @@ function judge({ certificate, checks = [], isGuarded }: Address, answer: Address
     return hasPassed
       ? { verb: PUBLISHED, detail: "it passes its check, but is slow" }
       : { verb: "has not answered yet" };
+  // Some gRPC servers reset a GET, which the proxy turns into this status.
+  if (isH2c && hasPassed && status === 502)
+    return { verb: PUBLISHED, detail: "it passes its check, but a GET gets 502" };
   if (isGuarded && status >= 300 && status < 500) return { verb: "is published behind a login" };
   const isGood = status < 300 || (status < 400 && hasPassed);
   return { verb: isGood ? "answers" : `answers ${status}` };

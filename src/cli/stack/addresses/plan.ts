@@ -50,6 +50,7 @@ export interface Address {
   readonly checks?: readonly CheckResult[];
   /** Whether an access rule may answer in the application's place. */
   readonly isGuarded?: boolean;
+  readonly isH2c?: boolean;
 }
 
 export function planAddresses(facts: StackFacts): readonly Address[] {
@@ -72,7 +73,7 @@ function canTry(node: Node | undefined): boolean {
 /** @returns undefined for a route that denies all requests */
 function routeAddress(
   service: Service,
-  { route, host, url, checkUrl }: RouteUrl,
+  { route, host, url, checkUrl, isH2c }: RouteUrl,
   running: readonly Task[],
   { ingress, nodes, nowMs }: StackFacts,
 ): Address | undefined {
@@ -125,6 +126,7 @@ function routeAddress(
     awaits: !proxy || isPending ? "node" : undefined,
     trial: proxy && { nodeId: proxy.nodeId, serviceId: service.id, url: checkUrl },
     isGuarded: Boolean(rules?.basicAuth || rules?.forwardAuth),
+    isH2c,
   };
 }
 

@@ -4,13 +4,13 @@
  */
 import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { type AddressAnswer, AddressCheckService } from "../../../api/generated/tswarm/v1/address_check.js";
-import { aborted } from "../../../async/timeout.js";
+import { aborted, within } from "../../../async/timeout.js";
 import type { Connection } from "../../../client/connection.js";
 import { unlessFailed } from "../../../client/failure.js";
 import { getIngress } from "../../../client/ingress/status.js";
 import { listNodes, listServices, listTasks } from "../../../client/objects.js";
 import { poll } from "../../../client/poll.js";
-import { CHECK_TIMEOUT_MS } from "../../../model/ingress/check-results.js";
+import { CHECK_TIMEOUT_MS, passes } from "../../../model/ingress/check-results.js";
 import { serviceRouting } from "../../../model/ingress/http-routes.js";
 import { STACK_LABEL } from "../../../model/labels/stack-labels.js";
 import { shortList } from "../../../stacks/compose/warnings.js";
@@ -28,6 +28,8 @@ const PATIENCE_SHARE = 0.08;
 const MIN_PATIENCE_MS = 1000;
 /** For the way to the node, and for its connection. */
 const CALL_MS = 4000;
+/** They are few, because the proxy counts each 503 of its own as a server error. */
+const RETRY_PAUSES_MS: readonly number[] = [500, 2500, 7000];
 const CALLS_AT_ONCE = 16;
 
 /** @param beganMs when the deployment began */
@@ -95,22 +97,32 @@ async function settledAddresses(look: Look, stack: string): Promise<readonly Add
 
 /** An address stays without an answer if its node cannot be asked, or if the time is over before its turn. */
 async function tryAll(
-  { terminal, connection, patienceMs, signal }: Look,
+  look: Look,
   addresses: readonly Address[],
 ): Promise<ReadonlyMap<Address, AddressAnswer | undefined>> {
+  const { terminal, patienceMs, signal } = look;
   const answers = new Map<Address, AddressAnswer | undefined>();
   const waiting = addresses.filter(({ trial }) => trial);
   const endMs = terminal.now() + patienceMs;
   const tryNext = async (): Promise<void> => {
     for (let one = waiting.shift(); one && terminal.now() < endMs && !signal.aborted; one = waiting.shift()) {
-      const trial = one.trial!;
-      const call =
-        "url" in trial
-          ? connection.call(AddressCheckService.tryRoute, { ...trial, waitMs: patienceMs }, CALL_MS + patienceMs)
-          : connection.call(AddressCheckService.tryPort, trial, CALL_MS);
-      answers.set(one, await unlessFailed(call));
+      answers.set(one, await unlessFailed(tryAddress(look, one)));
     }
   };
   await Promise.race([Promise.all(Array.from({ length: CALLS_AT_ONCE }, tryNext)), aborted(signal)]);
   return answers;
+}
+
+/** A proxy answers 503 until it has learned of a service's first task, which may have passed its check already. */
+async function tryAddress({ connection, patienceMs, signal }: Look, address: Address): Promise<AddressAnswer> {
+  const trial = address.trial!;
+  if (!("url" in trial)) return connection.call(AddressCheckService.tryPort, trial, CALL_MS);
+  const ask = (): Promise<AddressAnswer> =>
+    connection.call(AddressCheckService.tryRoute, { ...trial, waitMs: patienceMs }, CALL_MS + patienceMs);
+  for (const pauseMs of address.checks?.some(passes) ? RETRY_PAUSES_MS : []) {
+    const answer = await ask();
+    if (answer.status === 503) await within(pauseMs, aborted(signal));
+    if (answer.status !== 503 || signal.aborted) return answer;
+  }
+  return ask();
 }

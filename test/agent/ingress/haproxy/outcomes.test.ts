@@ -73,6 +73,17 @@ for (const accessLog of [undefined, { hasQueries: true, serviceNames: {} }]) {
     t.true(failed.every(({ hasLeft, method, path }) => hasLeft && method === "GET" && path === "/"));
   });
 
+  test(`a deployment's own request is no failure, ${title}`, async (t) => {
+    const { proxy, task, counted } = await start(t, accessLog);
+    const options = { headers: { "user-agent": "tswarm-deploy" } };
+    const request = open(proxy, "http://shop.test/", options).on("error", () => {});
+    task.handlers.set("/", () => request.destroy());
+    await new Promise((resolve) => request.on("close", resolve).end());
+    task.handlers.set("/", (_, response) => response.writeHead(502).end());
+    await send(proxy, "http://shop.test/", options);
+    t.deepEqual(await counted(2, 2), { requests: 2 });
+  });
+
   test(`only a task's response below 400 is a success, and errors are told apart by their page, ${title}`, async (t) => {
     const { proxy, task, counted } = await start(t, accessLog);
     const answers = { "/missing": 404, "/": 500, '/a"b?1': 500, '/a"b?2': 503 };
