@@ -45,7 +45,7 @@ if ! flock --nonblock 9; then
   flock 9
 fi
 
-# Each line: a command or a library, and the Debian package that has it.
+# Each line: a command, a library or a path, and the Debian package that has it.
 packages_to_run='
 ip iproute2
 nsenter util-linux
@@ -55,6 +55,8 @@ nft nftables
 ps procps
 rsync rsync
 openssl openssl'
+packages_of_proxy='
+haproxy haproxy'
 packages_of_engine='
 dockerd docker.io
 docker docker.io'
@@ -62,7 +64,7 @@ docker docker.io'
 packages_of_database='
 psql postgresql-client
 dig bind9-dnsutils'
-packages_of_test="$packages_of_database"'
+packages_of_test="$packages_of_database$packages_of_proxy"'
 curl curl
 conntrack conntrack
 ethtool ethtool
@@ -81,7 +83,6 @@ docker-registry docker-registry
 cfssl golang-cfssl
 man man-db
 chromium chromium
-haproxy haproxy
 pebble pebble
 nsd nsd
 libnsl.so.2 libnsl2
@@ -128,6 +129,9 @@ gcc gcc
 gencat libc6-dev'
 
 packages_of_soak='
+gunicorn gunicorn
+/usr/lib/python3/dist-packages/grpc python3-grpcio
+/usr/lib/python3/dist-packages/websockets python3-websockets
 keepalived keepalived
 rootlesskit rootlesskit
 newuidmap uidmap'
@@ -144,8 +148,9 @@ rpm rpm
 mkfs.ext4 e2fsprogs
 ssh openssh-client'
 
-is_there() { # a command or a library
+is_there() { # a command, a library or a path
   case $1 in
+  /*) [ -e "$1" ] ;;
   *.so.*) [[ $(ldconfig -p) == *"$1 "* ]] ;;
   *) command -v "$1" >/dev/null ;;
   esac
@@ -196,9 +201,9 @@ building=$!
 trap wait EXIT
 
 case $mode in
-run) install "$packages_to_run" ;;
+run) install "$packages_to_run$packages_of_proxy" ;;
 demo)
-  install "$packages_to_run"
+  install "$packages_to_run$packages_of_proxy"
   (install "$packages_of_engine" && bash scripts/setup/fetch-package.sh busybox bin/busybox 9>&-) || say "cannot install Docker Engine: the demo will use processes"
   ;;
 migrate)
@@ -263,6 +268,9 @@ if [ "$mode" = soak ]; then
   bash scripts/setup/fetch-package.sh fail2ban usr/bin/fail2ban-regex 9>&-
   # An HTTPS upstream that insists on SNI. Its libraries come with apache2-utils.
   bash scripts/setup/fetch-package.sh apache2-bin usr/sbin/apache2 9>&-
+  # Servers that route checks must not misjudge.
+  bash scripts/setup/fetch-package.sh etcd-server usr/bin/etcd 9>&-
+  bash scripts/setup/fetch-package.sh nginx usr/sbin/nginx 9>&-
   bash scripts/setup/fetch-oauth2-proxy.sh 9>&- || say "test/https/sign-in.test.ts will fail without oauth2-proxy"
   bash scripts/setup/fetch-traefik.sh 9>&- || say "test/stacks/traefik/differential.test.ts is skipped without Traefik"
 fi

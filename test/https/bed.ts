@@ -14,9 +14,12 @@ import { connectTcp, listenTcp, openNamespace } from "../../netns/index.js";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import type { ClusterOptions } from "../../scripts/fabric/cluster-options.js";
 import { NAME_SERVER } from "../../scripts/fabric/engine-host.js";
+import { Operator } from "../../scripts/fabric/operator.js";
 import type { Outcome } from "../../scripts/fabric/tsctl.js";
 import { IngressService, type IngressStatus } from "../../src/api/generated/tswarm/v1/ingress.js";
+import type { CheckResult } from "../../src/api/generated/tswarm/v1/route_checks.js";
 import { BUILD } from "../../src/host/installation.js";
+import { checkResults } from "../../src/model/ingress/check-results.js";
 import { callUnary, openChannel } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { httpreqListener } from "./httpreq-server.js";
@@ -175,6 +178,13 @@ export class HttpsBed {
     } finally {
       channel.close();
     }
+  }
+
+  /** Returns the results of the route checks of a service's running tasks. */
+  async checkResults(service: string): Promise<readonly CheckResult[]> {
+    const serviceId = (await this.tsctl("service", "inspect", "--format", "{{.ID}}", service)).trim();
+    const operator = Operator.of(this.cluster);
+    return (await operator.tasks(serviceId).finally(() => operator.close())).flatMap(checkResults);
   }
 
   /** Runs a command on a host without blocking this thread. */

@@ -2,12 +2,10 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import test from "ava";
-import type { Cluster } from "../../scripts/fabric/cluster.js";
-import type { Entry } from "../../src/manager/notifications/message.js";
 import { withCluster } from "../cluster/with-cluster.js";
 import { untilProblems } from "./faults/fault.js";
+import { receive } from "./receiver.js";
 
 const HOSTS = ["host1", "host2", "host3"];
 const SETTING = { hosts: HOSTS, managers: HOSTS, clients: ["client"], timeoutMs: 240_000 };
@@ -22,54 +20,6 @@ const SERVER = [
 ].join(" ");
 const NEEDS_DB =
   "-- perl -MIO::Socket::INET -e sleep(1)while(IO::Socket::INET->new(PeerAddr=>'db:8000',Timeout=>2));die";
-
-/** It answers 503 while a file exists that is named after the path. */
-const RECEIVER = `require("http").createServer(async (request, response) => {
-  const body = await require("stream/consumers").text(request);
-  const status = require("fs").existsSync(process.argv[1] + request.url + ".fails") ? 503 : 200;
-  console.log(JSON.stringify({ ...JSON.parse(body || "{}"), target: request.url.slice(1), status, timeMs: Date.now() }));
-  response.writeHead(status).end();
-}).listen(8000, () => console.log("{}"))`;
-
-interface Received {
-  readonly target: string;
-  readonly status: number;
-  readonly timeMs: number;
-  readonly id: string;
-  readonly test: boolean;
-  readonly title: string;
-  readonly message: string;
-  readonly problems: readonly Entry[];
-}
-
-/** Adds the targets "phone" and "beat". */
-async function receive(cluster: Cluster) {
-  const all: Received[] = [];
-  const { stdout } = cluster.spawn("client", [process.execPath, "-e", RECEIVER, cluster.directory]);
-  createInterface(stdout!).on("line", (line) => all.push(JSON.parse(line)));
-  await cluster.until("the receiver listens", () => all.length > 0);
-  const tsctl = (line: string, host?: string) => cluster.control(line.split(" "), host);
-  for (const [name, kind] of Object.entries({ phone: "webhook", beat: "heartbeat" })) {
-    const file = join(cluster.directory, `${name}.url`);
-    writeFileSync(file, `http://${cluster.host("client").address}:8000/${name}\n`);
-    tsctl(`secret create ${name} ${file}`);
-    tsctl(`notify add ${name} --kind ${kind} --url-secret ${name}`);
-  }
-  // The hosts share this machine, of whose disk and load they may rightly warn.
-  const isCaused = ({ ids, severity, subject }: Entry) =>
-    severity === "error" || subject.kind === "service" || ids.some((id) => /reachability$|^notify|quorum/.test(id));
-  const messages = (status = 200) =>
-    all.filter((one) => one.target === "phone" && one.status === status && one.problems.some(isCaused));
-  /** Waits for a minute at least, after which any problem that is there now has been sent. */
-  const twoHeartbeats = () => {
-    const nowMs = Date.now();
-    return cluster.until(
-      "two heartbeats",
-      () => all.filter((one) => one.target === "beat" && one.timeMs > nowMs).length >= 2,
-    );
-  };
-  return { tsctl, messages, twoHeartbeats };
-}
 
 test.serial("a dead leader with ten services is one message within 90 s, and one at its return", async (t) => {
   await withCluster(t, "na", SETTING, async (cluster) => {
