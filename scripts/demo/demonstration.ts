@@ -1,4 +1,5 @@
 /** The steps of the demo, in order. Each shows the commands as a user would type them, and checks their effect. */
+import { deployBrokenRelease } from "./broken-release.js";
 import { formCluster } from "./formation.js";
 import { createWeb, formIpvsCluster, showIpvs } from "./ipvs.js";
 import { killReplica } from "./kill.js";
@@ -23,6 +24,7 @@ export const STEPS: readonly Step[] = [
   deployStack,
   killReplica,
   updateUnderLoad,
+  deployBrokenRelease,
   loseLeader,
   tamper,
   keepRows,

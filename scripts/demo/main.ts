@@ -1,7 +1,8 @@
 /**
  * The demo: two commands form a cluster of three hosts, containers start on their engines, and a published port answers on every host. Then a
- * container is killed and an image is updated under load, the leader's host fails, kernel state is changed by hand, a volume moves with
- * its service, and a host loses power. With --ipvs, a shorter one shows that driver, and with --migrate a Docker swarm moves to tswarm.
+ * container is killed and an image is updated under load, a broken release is taken back, the leader's host fails,
+ * kernel state is changed by hand, a volume moves with its service, and a host loses power.
+ * With --ipvs, a shorter one shows that driver, and with --migrate a Docker swarm moves to tswarm.
  */
 import { release } from "node:os";
 import { setTimeout as wait } from "node:timers/promises";
@@ -31,6 +32,7 @@ const hasEngines = !options.processes && !options.ipvs;
 const stage = new Stage(process.stdout);
 const abort = new AbortController();
 let cluster: Cluster | undefined;
+let mounting: Promise<void> | undefined;
 let leaving: Promise<void> | undefined;
 
 function readOptions(): Readonly<Partial<Record<"processes" | "ipvs" | "migrate" | "stay", boolean>>> {
@@ -60,6 +62,7 @@ function leave(): Promise<void> {
   leaving ??= (async () => {
     if (!cluster) return;
     stage.say("\nRemoving the hosts, the cluster and all that they made in the kernel.");
+    await Promise.allSettled([mounting]);
     await cluster.remove();
   })();
   return leaving;
@@ -100,7 +103,15 @@ try {
   });
   const scene = { cluster, stage, signal: abort.signal };
   if (options.migrate) await migrateSwarm(scene);
-  else await demonstrate({ ...scene, workload: await startEngines(cluster) }, options.ipvs ? IPVS_STEPS : STEPS);
+  else if (options.ipvs) await demonstrate({ ...scene, workload: PROCESSES }, IPVS_STEPS);
+  else {
+    const workload = await startEngines(cluster);
+    abort.signal.throwIfAborted();
+    // The proxy needs a run folder in memory.
+    mounting = cluster.engines.separate(cluster.hosts);
+    await mounting;
+    await demonstrate({ ...scene, workload }, STEPS);
+  }
   if (options.stay) {
     const [service, network] = options.migrate ? ["shop_web", "shop_default"] : ["web", "shop"];
     stage.say(`

@@ -14,9 +14,10 @@ export class RequestStream {
   /**
    * @param pauseMs the pause between two requests
    * @param within the start of a command line that runs the client in another namespace than the host's
+   * @param site the Host header, if it is not the URL's
    */
-  constructor(cluster: Cluster, from: string, url: string, pauseMs: number, within: readonly string[] = []) {
-    const stream = cluster.spawn(from, [...within, process.execPath, PROGRAM, url, "stream", String(pauseMs)]);
+  constructor(cluster: Cluster, from: string, url: string, pauseMs: number, within: readonly string[] = [], site = "") {
+    const stream = cluster.spawn(from, [...within, process.execPath, PROGRAM, url, "stream", String(pauseMs), site]);
     const lines = createInterface({ input: stream.stdout! });
     lines.on("line", (line) => this.results.push(JSON.parse(line) as RequestResult));
     const ended = once(stream, "exit");

@@ -1,16 +1,16 @@
 // Sends requests one after the other and prints one JSON line each: start and end in ms since 1970, answer or error.
-// usage: requests.mjs URL COUNT|stream [PAUSE_MS]
+// usage: requests.mjs URL COUNT|stream [PAUSE_MS [HOST_HEADER]]
 import { get } from "node:http";
 import { LoadAwareDeadline } from "../../build/scripts/fabric/poll.js";
 
-const [url, count, pauseMs = "0"] = process.argv.slice(2);
+const [url, count, pauseMs = "0", host] = process.argv.slice(2);
 const limit = count === "stream" ? Number.POSITIVE_INFINITY : Number(count);
 const REQUEST_TIMEOUT_MS = 5000;
 /** The program gives up after this many failures, which are enough for the summary. */
 const MAX_FAILURES = 5;
 
 /** They make a request larger than one packet, as cookies do. */
-const headers = { padding: "x".repeat(2000) };
+const headers = { padding: "x".repeat(2000), ...(host && { host }) };
 
 function request() {
   const started = Date.now();

@@ -4,6 +4,7 @@ import { hostname } from "node:os";
 
 const { TASK_NAME: name = hostname(), VERSION: version } = process.env;
 createServer((request, response) => {
+  if (version === "broken") response.statusCode = 500;
   response.setHeader("connection", "close");
   // Real answers are larger than one packet.
   response.setHeader("padding", "x".repeat(2000));

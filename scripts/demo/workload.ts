@@ -55,6 +55,7 @@ wait
 `;
 /** A CGI script for busybox httpd. It responds with the name of the container, the client's address and the version of the image. */
 const ANSWER = `#!/bin/sh
+[ "$VERSION" != broken ] || printf 'Status: 500 Internal Server Error\\r\\n'
 printf 'Content-Type: text/plain\\r\\nPadding: %02000d\\r\\n\\r\\n%s\\n' 0 "$TASK_NAME $REMOTE_ADDR $VERSION"
 `;
 
