@@ -17,6 +17,7 @@ const GROUPS = [
   "routed-client",
   "native-ipv6",
   "https",
+  "route-checks",
   "dns",
   "store",
   "cluster",
