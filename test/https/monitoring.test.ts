@@ -118,5 +118,5 @@ test.serial("a release that fails its check is explained, and the advice ends th
   );
   await bed().tsctl("service", "rollback", "blog");
   await untilWhySays(/Nothing is wrong/, "blog");
-  t.pass();
+  t.notRegex(await bed().tsctl("service", "inspect", "--format", "{{json .Spec}}", "blog"), /STATUS=500/);
 });

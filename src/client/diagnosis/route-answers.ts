@@ -2,7 +2,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { CheckOutcome, type CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
 import { groupBy } from "../../async/get-or-add.js";
-import { answerText, checkResults, fails, isInRotation, passes } from "../../model/ingress/check-results.js";
+import { answerText, checkResults, isInRotation, passes } from "../../model/ingress/check-results.js";
 import { runsWithTraffic } from "../../model/readiness/readiness.js";
 import { DEFAULT_PROGRESS_DEADLINE_MS, progressDeadlineMs } from "../../model/updates/progress-deadline.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
