@@ -39,7 +39,7 @@ async function cancelDeployment(t: ExecutionContext, cluster: Cluster): Promise<
 
 test(`an upgrade from ${RELEASE} restarts no task and fails no request`, async (t) => {
   await upgradeUnderLoad(t, RELEASE, {
-    reloads: 0,
+    reloads: 1,
     signal: "SIGUSR2",
     async prepare({ cluster, releasedTsctl, tsctl }) {
       const folder = writeProject(cluster);
