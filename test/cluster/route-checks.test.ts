@@ -144,12 +144,13 @@ test("a failed update without a passing old task pauses, and the next one is not
   site.setFault("3", "500");
   const next = await site.update("--env-add VERSION=3 --update-progress-deadline 10m");
   t.is(next.status, 0, next.stderr);
+  t.regex((await tsctl("service ps --no-trunc alone")).stdout, /Shutdown.*answers 503/i);
 });
 
 test("a first release must pass a path from the label, which changes without new tasks", async (t) => {
   const site = new Site("first");
   site.setFault("1", "500");
-  await t.throwsAsync(site.create("--update-progress-deadline 3s", { check: "/ready" }), {
+  await t.throwsAsync(site.create("--update-progress-deadline 3s --verify 10s", { check: "/ready" }), {
     message: /has not passed its route check in 3s: task first.1 .* at http:\/\/first.test\/ready/,
   });
   const before = site.taskIds;
@@ -159,5 +160,9 @@ test("a first release must pass a path from the label, which changes without new
   const { status, stderr } = await site.update("--label-add other=label");
   t.is(status, 0);
   t.regex(stderr, /warning: service first has a task that answers 500 at http:\/\/first.test\/: .*tswarm.http.check/);
+  site.setFault("1", "404");
+  await site.update("--label-add tswarm.http.check=/helth");
+  await site.untilShown("why", "answers 404 at http://first.test/helth");
+  t.regex((await site.update("--label-rm other")).stderr, /warning: .* answers 404 .* may be misspelled/);
   t.deepEqual(site.taskIds, before);
 });

@@ -5,7 +5,7 @@ import { isWithNode, silenceSpan } from "../../client/silent-nodes.js";
 import { whyHeldBack } from "../../client/volumes/waiting-task.js";
 import { shortReference } from "../../model/images/image-reference.js";
 import { RESOLVED_IMAGES_LABEL, recordedIds, recordText } from "../../model/images/service-images.js";
-import { answerText, checkResults, fails } from "../../model/ingress/check-results.js";
+import { answerText, fails, storedResults } from "../../model/ingress/check-results.js";
 import { EVICTED_LABEL, errorOf } from "../../model/labels/task-label.js";
 import { isSuperseded, readinessOf } from "../../model/readiness/readiness.js";
 import { usesReadiness } from "../../model/readiness/readiness-checks.js";
@@ -206,7 +206,7 @@ export function taskError(task: Task): string {
   if (error) return error;
   const evicted = annotations?.labels[EVICTED_LABEL];
   if (evicted) return evicted;
-  const check = checkResults(task).find(fails);
+  const check = storedResults(task).find(fails);
   if (check) return answerText(check);
   const waits = state < TaskState.ASSIGNED && desiredState <= TaskState.COMPLETE;
   return (waits && remarkOf(task)) || whyHeldBack(task);

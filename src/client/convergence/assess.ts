@@ -2,7 +2,7 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { groupBy } from "../../async/get-or-add.js";
 import { awaitedStep } from "../../model/hooks/pre-start.js";
-import { answerText, checkResults, fails } from "../../model/ingress/check-results.js";
+import { answerText, checkResults, fails, isUnknownPath } from "../../model/ingress/check-results.js";
 import { routeLabel, serviceRouting } from "../../model/ingress/http-routes.js";
 import { silentRouteText, waitsForRoute } from "../../model/ingress/silent-routes.js";
 import { illnessOf, readinessOf, runsWithTraffic } from "../../model/readiness/readiness.js";
@@ -69,13 +69,11 @@ export function assess(view: ServiceView): Progress {
   const mode = service.spec?.mode;
   const wanted = mode?.$case === "replicated" ? mode.value.replicas : slots.length > 0 ? slots.length : undefined;
   const stopping = stoppingTasks(view);
-  const failed = current.flatMap(checkResults).find(fails);
   const surplus = new Set(counted.filter((task) => upToDate.has(task.id) && isSurplus(task, counted)).map(slotKey))
     .size;
   const warnings = [
     warning && `service ${serviceName(service)} has a task ${warning}`,
-    failed &&
-      `warning: service ${serviceName(service)} has a task that ${answerText(failed)}: if that is expected, set the label ${routeLabel(failed.route, "check")} to another path, or to none`,
+    checkWarning(service, current),
     surplus > 0 && `warning: ${surplusText(serviceName(service), slots.length - surplus, slots.length)}`,
   ].filter(Boolean);
   return {
@@ -94,6 +92,17 @@ export function assess(view: ServiceView): Progress {
 
 export function surplusText(service: string, possible: number, wanted: number): string {
   return `service ${service} runs only ${possible} of ${wanted} replicas, because its volume takes one server at a time: run "tsctl service scale ${service}=${possible}", or give each its own volume with {{.Task.Slot}} in the name`;
+}
+
+function checkWarning(service: Service, tasks: readonly Task[]): string | undefined {
+  const results = tasks.flatMap(checkResults);
+  const result = results.find(fails) ?? results.find(isUnknownPath);
+  if (!result) return undefined;
+  const label = routeLabel(result.route, "check");
+  const advice = fails(result)
+    ? `if that is expected, set the label ${label} to another path, or to none`
+    : `that passes its check, but the label ${label} may be misspelled`;
+  return `warning: service ${serviceName(service)} has a task that ${answerText(result)}: ${advice}`;
 }
 
 function unhealthyText(task: Task): string {

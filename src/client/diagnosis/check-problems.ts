@@ -2,7 +2,14 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { CheckOutcome, type CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
-import { CHECK_TIMEOUT_MS, fails, isRejection, passes, storedResults } from "../../model/ingress/check-results.js";
+import {
+  CHECK_TIMEOUT_MS,
+  fails,
+  isRejection,
+  isUnknownPath,
+  passes,
+  storedResults,
+} from "../../model/ingress/check-results.js";
 import { routeLabel } from "../../model/ingress/http-routes.js";
 import { readUpdate } from "../../model/status/update-report.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
@@ -28,7 +35,6 @@ import { serviceSubject, tsctl } from "./wording.js";
 
 /** After this time without a first result, the lack of one is shown. */
 const PENDING_MS = 3 * CHECK_TIMEOUT_MS;
-const NOT_FOUND = 404;
 const HOST_HINT = "the program may not accept this host name, as with a wrong ALLOWED_HOSTS";
 
 /** Makes one problem of the tasks that fail a check that has worked, or that an update depends on. */
@@ -100,7 +106,7 @@ export function doubtfulAnswers(serviceCase: ServiceCase, slots: readonly Slot[]
       HOST_HINT,
     ) ??
     fault(
-      passing.filter(({ result }) => result.isCustom && result.status === NOT_FOUND),
+      passing.filter(({ result }) => isUnknownPath(result)),
       "the path of its route check is not found",
       "that counts as a pass, but the path may be misspelled",
     )

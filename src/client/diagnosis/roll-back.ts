@@ -9,6 +9,7 @@ import { clusterDigest, clusterImagesOfTask } from "../../model/images/cluster-i
 import { storedResults } from "../../model/ingress/check-results.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { isWanted } from "../../model/task-states.js";
+import { isPaused } from "../../model/updates/last-converged.js";
 import { hasRunWell } from "../../model/updates/ran-well.js";
 import { hasRecentUpdate } from "../../model/updates/recent-update.js";
 import { createdMs, serviceName } from "../objects.js";
@@ -46,14 +47,16 @@ export function rollBackForErrors(
   return areUpdates ? undoCommand(serviceCase) : undefined;
 }
 
-/** Returns the command that undoes an update of which no task has ever passed this check; otherwise undefined. */
+/** Returns the command that undoes an update that is paused, or of which no task has ever passed this check. */
 export function rollBackForCheck(serviceCase: ServiceCase, { task, result }: TaskResult): string | undefined {
   const { snapshot, service } = serviceCase;
   const ofVersion = (snapshot.tasksByService.get(service.id) ?? []).filter(
     ({ specVersion }) => specVersion?.index === task.specVersion?.index,
   );
   const hasPassed = ofVersion.flatMap(storedResults).some((one) => one.route === result.route && one.hasPassed);
-  return hasPassed || !isSameTask(task.spec, service.spec?.task) ? undefined : undoCommand(serviceCase);
+  return (hasPassed && !isPaused(service)) || !isSameTask(task.spec, service.spec?.task)
+    ? undefined
+    : undoCommand(serviceCase);
 }
 
 /** @returns undefined when the tasks had no recent update, or the earlier image is lost */

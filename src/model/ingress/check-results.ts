@@ -48,6 +48,11 @@ export function isRejection(status: number): boolean {
   return status === 400 || status === 421;
 }
 
+/** Whether the application lacks the path that a label names. That passes, so a misspelled path checks little. */
+export function isUnknownPath({ isCustom, status }: CheckResult): boolean {
+  return isCustom && status === 404;
+}
+
 /** Whether a failure is more than a rare exception, so that taking tasks out of rotation would only load the others. */
 export function isMajority(failing: number, serving: number): boolean {
   return 2 * failing > serving;

@@ -102,12 +102,12 @@ export class DeploymentRun {
 }
 
 /** @throws ClientError when the service that has failed, or any that the time limit has cut short, may be migrating */
-function keepMigrations({ failure, changes }: Deployment, { services }: StackView): void {
+function keepMigrations({ stack, failure, changes }: Deployment, { services }: StackView): void {
   const suspected = changes.filter(({ name }) => failure && (failure.service || name) === name);
   const found = suspected.find(({ id }) => mayBeMigrating(services.get(id)?.tasks ?? []));
   if (!found) return;
   throw new ClientError(
-    `no old task of service ${found.name} answers, and the new version may be migrating its data: see "tsctl service logs ${found.name}"`,
+    `no old task of service ${found.name} answers, and the new version may be migrating its data: see "tsctl service logs ${found.name}" before "tsctl stack rollback ${stack}"`,
   );
 }
 
