@@ -1,6 +1,7 @@
 /** Results of route checks for tables. */
 import { CheckOutcome, CheckResult } from "../src/api/generated/tswarm/v1/route_checks.js";
-import { CHECK_RESULTS_LABEL, resultsLabel } from "../src/model/ingress/check-results.js";
+import { resultsLabel } from "../src/model/ingress/check-results.js";
+import { CHECK_RESULTS_LABEL } from "../src/model/labels/task-label.js";
 
 export const UNASKED: CheckResult = CheckResult.fromPartial({ port: 8000, url: "https://a.test/" });
 /** That of a new task whose predecessor has passed. */

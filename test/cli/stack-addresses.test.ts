@@ -13,8 +13,9 @@ import type { RouteRules } from "../../src/api/generated/tswarm/v1/route_rules.j
 import { timestampOf } from "../../src/api/time.js";
 import { addressLines } from "../../src/cli/stack/addresses/lines.js";
 import { planAddresses } from "../../src/cli/stack/addresses/plan.js";
-import { CHECK_RESULTS_LABEL, resultsLabel } from "../../src/model/ingress/check-results.js";
+import { resultsLabel } from "../../src/model/ingress/check-results.js";
 import { ADDRESSES_LABEL, FEATURES, FEATURES_LABEL } from "../../src/model/labels/node-labels.js";
+import { CHECK_RESULTS_LABEL } from "../../src/model/labels/task-label.js";
 
 interface Case {
   readonly labels?: Readonly<Record<string, string>>;

@@ -6,10 +6,9 @@
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { CHECK_RESULTS_LABEL } from "../../model/ingress/check-results.js";
 import { serviceRouting } from "../../model/ingress/http-routes.js";
 import { silentRoutedPorts } from "../../model/ingress/silent-routes.js";
-import { taskLabel } from "../../model/labels/task-label.js";
+import { CHECK_RESULTS_LABEL, taskLabel } from "../../model/labels/task-label.js";
 import { drainTimeoutMs } from "../../model/network/service-traffic.js";
 import { awaitedChecks } from "../../model/updates/awaited-checks.js";
 import { awaitedSibling } from "../../model/volumes/surplus-replicas.js";

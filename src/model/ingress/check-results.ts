@@ -4,8 +4,8 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { CheckOutcome, CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
 import { attempt } from "../../async/attempt.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import { CHECK_RESULTS_LABEL } from "../labels/task-label.js";
 
-export const CHECK_RESULTS_LABEL = "tswarm.check-results";
 /** How long a check waits for the headers of an answer. */
 export const CHECK_TIMEOUT_MS = 10_000;
 

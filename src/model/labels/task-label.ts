@@ -13,6 +13,8 @@ export const BREAKDOWNS_LABEL = "tswarm.breakdowns";
 export const NEVER_HEALTHY_LABEL = "tswarm.never-healthy";
 /** The label of a task that ran well before it ended, and of its replacements of the same version; see ran-well.ts. */
 export const RAN_WELL_LABEL = "tswarm.ran-well";
+/** The label with the results of a task's route checks; see check-results.ts. */
+export const CHECK_RESULTS_LABEL = "tswarm.check-results";
 /** The label of a task whose pinned volumes hold data already. It lists their names, separated by commas; the node must not create them anew. */
 export const EXISTING_VOLUMES_LABEL = "tswarm.existing-volumes";
 /** A task has this label when its replacement starts as soon as it is reported to have ended, and must never run beside it. */

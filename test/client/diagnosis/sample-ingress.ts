@@ -5,8 +5,9 @@ import { CertificateStatus, IngressStatus } from "../../../src/api/generated/tsw
 import { CheckResult } from "../../../src/api/generated/tswarm/v1/route_checks.js";
 import type { RouteRules } from "../../../src/api/generated/tswarm/v1/route_rules.js";
 import type { ClusterObjects } from "../../../src/client/cluster-snapshot.js";
-import { CHECK_RESULTS_LABEL, resultsLabel } from "../../../src/model/ingress/check-results.js";
+import { resultsLabel } from "../../../src/model/ingress/check-results.js";
 import { serviceRouting } from "../../../src/model/ingress/http-routes.js";
+import { CHECK_RESULTS_LABEL } from "../../../src/model/labels/task-label.js";
 import { ago, node, service, task } from "./sample-cluster.js";
 
 export const DAY = 86_400;

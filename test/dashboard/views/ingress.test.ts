@@ -11,7 +11,8 @@ import { assessmentOf } from "../../../src/dashboard/views/problems.js";
 import { serviceRow } from "../../../src/dashboard/views/service-rows.js";
 import { taskRow } from "../../../src/dashboard/views/task-rows.js";
 import { requestRows } from "../../../src/dashboard/views/traffic/traffic-view.js";
-import { CHECK_RESULTS_LABEL, resultsLabel } from "../../../src/model/ingress/check-results.js";
+import { resultsLabel } from "../../../src/model/ingress/check-results.js";
+import { CHECK_RESULTS_LABEL } from "../../../src/model/labels/task-label.js";
 import { NOW_MS, task } from "../../client/diagnosis/sample-cluster.js";
 import { certificate, routed, SHOP, serving } from "../../client/diagnosis/sample-ingress.js";
 

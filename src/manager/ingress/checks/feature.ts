@@ -2,10 +2,11 @@
 import type { Node, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { harmful } from "../../../model/docker/docker-limits.js";
 import { inheritedResult } from "../../../model/ingress/check-history.js";
-import { CHECK_RESULTS_LABEL, resultsLabel } from "../../../model/ingress/check-results.js";
+import { resultsLabel } from "../../../model/ingress/check-results.js";
 import { checkLabel } from "../../../model/ingress/http-routes.js";
 import { routeCapabilityOf, taskTarget } from "../../../model/ingress/http-targets.js";
 import { hasFeature } from "../../../model/labels/node-labels.js";
+import { CHECK_RESULTS_LABEL } from "../../../model/labels/task-label.js";
 import type { StoreReader } from "../../../store/tables.js";
 import type { Feature } from "../../feature.js";
 import { routeTable } from "../route-table.js";

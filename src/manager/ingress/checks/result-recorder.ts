@@ -4,8 +4,9 @@ import { type Endpoint, EndpointState } from "../../../api/generated/tswarm/v1/l
 import { timestampOf } from "../../../api/time.js";
 import type { Log } from "../../../log/log.js";
 import { oneLine } from "../../../log/one-line.js";
-import { CHECK_RESULTS_LABEL, resultsLabel } from "../../../model/ingress/check-results.js";
+import { resultsLabel } from "../../../model/ingress/check-results.js";
 import { MAX_NAMED_ROUTES } from "../../../model/ingress/http-routes.js";
+import { CHECK_RESULTS_LABEL } from "../../../model/labels/task-label.js";
 import { awaitedChecks } from "../../../model/updates/awaited-checks.js";
 import type { Store } from "../../../store/store.js";
 import type { Transaction } from "../../../store/transaction.js";
