@@ -19,7 +19,7 @@
 import { IPS_SEEN_REPLY } from "../native-bindings/conntrack/constants.js";
 import { type Family, familyOfAddress } from "./family.js";
 import { familyOfPortKey, hasActiveDestination, PROTOCOL_NUMBERS, portKeysOf, portOfKey } from "./frontends.js";
-import type { Destination, VirtualService } from "./load-balancer.js";
+import { type Destination, drains, type VirtualService } from "./load-balancer.js";
 import { type ServiceChanges, sameFrontends } from "./service-changes.js";
 
 /** The fields of a tracked connection that matter here. */
@@ -254,7 +254,7 @@ function backendsOf(service: VirtualService): Backends {
   const callable = hasActiveDestination(service);
   const addressesOf = (some: readonly Destination[]) => new Set(some.map(({ address }) => address));
   // While no destination takes new connections, waiting is a client's best chance.
-  const drained = callable ? destinations.filter(({ weight }) => weight === 0) : [];
+  const drained = callable ? destinations.filter(drains) : [];
   const unreachable = addressesOf(drained.filter(({ isUnreachable }) => isUnreachable));
   const backends = { destinations: addressesOf(destinations), drained: addressesOf(drained), unreachable, callable };
   backendsByList.set(destinations, backends);

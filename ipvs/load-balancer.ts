@@ -23,6 +23,8 @@ export interface Destination {
    * has not answered yet moves to another backend with the next packet.
    */
   readonly isUnreachable?: boolean;
+  /** Whether its weight is 0 only because others are preferred. It does not drain, so it keeps its UDP flows too. */
+  readonly isSpare?: boolean;
   /** Whether its removal aborts the connections of the namespace's own programs at once. Only `applyWithAborts` reads it. */
   readonly abortsClients?: boolean;
 }
@@ -155,6 +157,11 @@ export interface LoadBalancer {
 
 /** What a kernel lets a driver do. */
 export type DriverFeatures = Pick<LoadBalancer, "balancesIpv6" | "algorithms">;
+
+/** Returns whether a backend's UDP flows have to move, provided that another one takes new connections. */
+export function drains({ weight, isSpare }: Destination): boolean {
+  return weight === 0 && !isSpare;
+}
 
 export function algorithmOf({ algorithm }: VirtualService): Algorithm {
   return algorithm ?? "round-robin";

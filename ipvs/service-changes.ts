@@ -84,7 +84,12 @@ export function sameService(one: VirtualService, other: VirtualService): boolean
 }
 
 function sameDestination(one: Destination, other: Destination): boolean {
-  return one.address === other.address && one.weight === other.weight && !one.isUnreachable === !other.isUnreachable;
+  return (
+    one.address === other.address &&
+    one.weight === other.weight &&
+    !one.isUnreachable === !other.isUnreachable &&
+    !one.isSpare === !other.isSpare
+  );
 }
 
 function sameList<T>(one: readonly T[], other: readonly T[], same: (a: T, b: T) => boolean): boolean {

@@ -38,11 +38,16 @@ function planDestinations(
   wanted: IpvsServiceState,
 ): void {
   const { key } = wanted;
+  // The kernel takes one change at a time, and refuses connections while all weights are 0.
+  const last: IpvsOperation[] = [];
   for (const [name, destination] of wanted.destinations) {
     const existing = before?.destinations.get(name);
     if (!existing) build.push({ kind: "add-destination", key, destination });
-    else if (!sameDestination(existing, destination)) build.push({ kind: "set-destination", key, destination });
+    else if (!sameDestination(existing, destination)) {
+      (destination.weight === 0 ? last : build).push({ kind: "set-destination", key, destination });
+    }
   }
+  build.push(...last);
   for (const [name, destination] of before?.destinations ?? []) {
     if (!wanted.destinations.has(name)) remove.push({ kind: "delete-destination", key, destination });
   }

@@ -5,7 +5,7 @@
  * UDP client that never pauses would stay with it to its end. From the service for UDP it can be removed at once.
  */
 import { type Frontends, hasActiveDestination, mergeFrontends, wantedFrontends } from "../frontends.js";
-import { MARK_MAX, MARK_MIN, type VirtualService } from "../load-balancer.js";
+import { drains, MARK_MAX, MARK_MIN, type VirtualService } from "../load-balancer.js";
 
 /**
  * What is added to a service's mark for UDP. It is a round decimal number, because ipvsadm prints marks so: `FWM 100000256`
@@ -29,8 +29,8 @@ export function udpServicesOf(services: readonly VirtualService[]): VirtualServi
     const published = service.published.filter(({ protocol }) => protocol === "udp");
     if (!service.virtual && published.length === 0) return [];
     // While all destinations drain, flows have nowhere else to go.
-    const isMoving = hasActiveDestination(service) && service.destinations.some(({ weight }) => weight === 0);
-    const destinations = isMoving ? service.destinations.filter(({ weight }) => weight > 0) : service.destinations;
+    const isMoving = hasActiveDestination(service) && service.destinations.some(drains);
+    const destinations = isMoving ? service.destinations.filter((one) => !drains(one)) : service.destinations;
     return [{ ...service, mark: service.mark + UDP_MARK_OFFSET, published, destinations }];
   });
 }

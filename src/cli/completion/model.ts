@@ -1,7 +1,7 @@
 /** Derives what can be typed where from the command tree, for all shells alike. */
 
 import type { Argument, Command, Option } from "commander";
-import { ALGORITHMS, DRIVER_CHOICES } from "../../model/network/load-balancing.js";
+import { ALGORITHMS, DRIVER_CHOICES, PREFERENCES } from "../../model/network/load-balancing.js";
 import { OVERLAPS } from "../../model/schedules/labels.js";
 
 export const NAMED_KINDS = [
@@ -118,6 +118,7 @@ const WORDS: Readonly<Record<string, readonly string[]>> = {
   "--volume-scope": ["pinned", "per-node"],
   "--load-balancer": DRIVER_CHOICES,
   "--load-balancer-algorithm": ALGORITHMS,
+  "--load-balancer-prefer": PREFERENCES,
   "--endpoint-mode": ["vip", "dnsrr"],
   "--http-protocol": ["http", "h2c"],
   "--dns-provider": ["cloudflare", "httpreq"],

@@ -4,7 +4,7 @@ import { Service } from "../../api/generated-json/docker/swarmkit/v1/objects.js"
 import { findService, listTasks, serviceMode, serviceName } from "../../client/objects.js";
 import { serviceWithDefaults } from "../../engine-api/swarm/find.js";
 import { whyStepsAreSkipped } from "../../model/hooks/pre-start.js";
-import { ALGORITHM_LABEL } from "../../model/network/load-balancing.js";
+import { ALGORITHM_LABEL, PREFER_LABEL } from "../../model/network/load-balancing.js";
 import { openAddresses } from "../../model/ports/open-addresses.js";
 import { portRanges } from "../../model/ports/port-ranges.js";
 import { counted } from "../../model/text/format.js";
@@ -73,6 +73,7 @@ function describe(service: Service, tasks: readonly Task[], networkOf: NameOf, s
     ["Warning", whyStepsAreSkipped(spec) ?? ""],
     ["Endpoint mode", formatEnum(Mode, spec?.endpoint?.mode)],
     ["Algorithm", spec?.annotations?.labels[ALGORITHM_LABEL] ?? ""],
+    ["Prefers", spec?.annotations?.labels[PREFER_LABEL] ?? ""],
     ["Ports", portLines(service, tasks)],
     ...routeSections(spec),
     ["Virtual addresses", (endpoint?.virtualIps ?? []).map(({ networkId, addr }) => `${networkOf(networkId)} ${addr}`)],

@@ -7,9 +7,9 @@ const named = (rest: Omit<Label, "name">, names: string): Label[] =>
 // biome-ignore format: generated
 export const LABEL_NAMES: readonly Label[] = [
   ...named({ places: ["service"] }, `tswarm.update.progress-deadline tswarm.rebalance tswarm.drain-timeout
-    tswarm.dns.starting-tasks tswarm.takes-ssh-port tswarm.load-balancer.algorithm tswarm.ports.ipv6 tswarm.volume.pin
-    tswarm.at-most-one tswarm.max-unavailable tswarm.group tswarm.pre-start tswarm.update.on-pre-stop-failure
-    tswarm.may-drop tswarm.rehearsal.allow`),
+    tswarm.dns.starting-tasks tswarm.takes-ssh-port tswarm.load-balancer.algorithm tswarm.load-balancer.prefer
+    tswarm.ports.ipv6 tswarm.volume.pin tswarm.at-most-one tswarm.max-unavailable tswarm.group tswarm.pre-start
+    tswarm.update.on-pre-stop-failure tswarm.may-drop tswarm.rehearsal.allow`),
   ...named({ places: ["service", "cluster"] }, `tswarm.placement.strategy`),
   ...named({ places: ["container"] }, `com.tswarm.privileged com.tswarm.devices com.tswarm.gpus com.tswarm.post-start
     com.tswarm.pre-stop com.tswarm.on-unhealthy com.tswarm.primary-check com.tswarm.primary-check.interval

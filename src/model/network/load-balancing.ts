@@ -1,4 +1,4 @@
-/** Reads the labels that choose the cluster's load balancer and a service's algorithm, and what nodes report about both. */
+/** Reads the labels that choose the cluster's load balancer and how it balances a service, and what nodes report. */
 
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec, ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
@@ -14,9 +14,13 @@ export const ALGORITHM_LABEL = "tswarm.load-balancer.algorithm";
 export const ALGORITHMS = ["round-robin", "source-hash", "least-connections"] as const;
 export type Algorithm = (typeof ALGORITHMS)[number];
 
+export const PREFER_LABEL = "tswarm.load-balancer.prefer";
+export const PREFERENCES = ["any-node", "same-node"] as const;
+
 export const LOAD_BALANCING_LABELS: readonly Label[] = [
   { name: DRIVER_LABEL, places: ["cluster"], description: "the driver of all nodes", ...oneOf(...DRIVER_CHOICES) },
   serviceLabel(ALGORITHM_LABEL, "how a task is chosen for a connection; by default round-robin", oneOf(...ALGORITHMS)),
+  serviceLabel(PREFER_LABEL, "whose tasks a node chooses first; by default any-node", oneOf(...PREFERENCES)),
 ];
 
 /** Parses the value of {@link DRIVER_LABEL}. @returns undefined for anything but {@link DRIVER_CHOICES} */
@@ -32,6 +36,11 @@ export function driverChoiceOf(cluster: ClusterSpec | undefined): DriverChoice {
 /** Returns a service's algorithm. A label that cannot be parsed is ignored. */
 export function algorithmOf(service: ServiceSpec | undefined): Algorithm {
   return ALGORITHMS.find((one) => one === service?.annotations?.labels[ALGORITHM_LABEL]) ?? "round-robin";
+}
+
+/** Returns whether a node sends a service's connections to its own tasks, as long as one of them serves. */
+export function prefersSameNode(service: ServiceSpec | undefined): boolean {
+  return service?.annotations?.labels[PREFER_LABEL] === "same-node";
 }
 
 /** Returns whether only IPVS has the algorithm. */

@@ -8,7 +8,7 @@ import { serviceRouting } from "../ingress/http-routes.js";
 import { meshPortFields } from "../ports/publish-rows.js";
 import { serviceNetworks } from "../service-spec.js";
 import { bareAddress, canonicalIp } from "./address.js";
-import { algorithmOf } from "./load-balancing.js";
+import { algorithmOf, prefersSameNode } from "./load-balancing.js";
 import { DEFAULT_DRAIN_TIMEOUT_MS, drainTimeoutMs, publishesStartingTasks } from "./service-traffic.js";
 
 type ServiceFacts = Pick<Service, "id" | "spec" | "endpoint">;
@@ -36,6 +36,7 @@ export function serviceRow(service: ServiceFacts, networkId: string, isIngress: 
     ...(publishesStartingTasks(service.spec) && { publishesStartingTasks: true }),
     ...(timeoutMs !== DEFAULT_DRAIN_TIMEOUT_MS && { drainTimeoutMs: timeoutMs }),
     ...(isVirtual && algorithm !== "round-robin" && { algorithm }),
+    ...(prefersSameNode(service.spec) && { prefersSameNode: true }),
     ...(group !== undefined && { group }),
     ...(hasBudget(service.spec) && { hasMembers: true }),
   };

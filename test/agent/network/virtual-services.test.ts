@@ -13,6 +13,7 @@ import {
   SharedDestinations,
 } from "../../../src/agent/network/wanted/virtual-services.js";
 import { EndpointState, type RowUpdate } from "../../../src/api/generated/tswarm/v1/link.js";
+import { CheckOutcome, CheckResult } from "../../../src/api/generated/tswarm/v1/route_checks.js";
 import { forAll } from "../../for-all.js";
 import { endpoint, serviceRow, update } from "./rows.js";
 
@@ -21,7 +22,7 @@ const SIX = new Map([["n1", "fd00:1::4"]]);
 /** One sandbox on the networks n1 (dual-stack if `sources6` says so) and n2, with the inputs from which its services are computed. */
 class Bed {
   readonly rows = new RowTable();
-  readonly shared = new SharedDestinations(this.rows);
+  readonly shared = new SharedDestinations(this.rows, "here");
   readonly marks = new ServiceMarks();
   readonly services: SandboxServices;
 
@@ -37,7 +38,7 @@ class Bed {
 
   /** Computes the sandbox's services from scratch instead of incrementally. */
   afresh(): readonly VirtualService[] {
-    const fresh = this.#sandbox(new SharedDestinations(this.rows));
+    const fresh = this.#sandbox(new SharedDestinations(this.rows, "here"));
     fresh.rebuild();
     return fresh.list;
   }
@@ -141,6 +142,40 @@ for (const [title, backends, expected] of [
     t.deepEqual(destinations6(endpoints), at("fd00:1::"));
   });
 }
+
+const HERE = { nodeId: "here" };
+const STARTS = { state: EndpointState.ENDPOINT_CONNECTED };
+const FAILS_CHECK = { checks: { results: [CheckResult.create({ outcome: CheckOutcome.CHECK_TIMED_OUT })] } };
+const SPARE = { weight: 0, isSpare: true };
+
+for (const [title, backends, expected] of [
+  ["the node's own tasks get all new connections", [HERE, {}, HERE], [SERVES, SPARE, SERVES]],
+  ["all tasks serve a node that has none", [{}, {}], [SERVES, SERVES]],
+  ["the others serve while the own task starts", [{}, {}, { ...HERE, ...STARTS }], [SERVES, SERVES]],
+  ["the others serve while the own task drains", [{ ...HERE, ...DRAINS }, {}], [WAITS, SERVES]],
+  ["a task that fails its route check is not preferred", [{ ...HERE, ...FAILS_CHECK }, {}], [SERVES, SERVES]],
+  ["a task that drains or is unreachable is no spare", [HERE, DRAINS, CUT_OFF], [SERVES, WAITS, AVOIDED]],
+] as const) {
+  test(`with same-node, ${title}`, (t) => {
+    const endpoints = backends.map((over, index) => task(11 + index, over));
+    const at = (prefix: string) => expected.map((rest, index) => ({ address: `${prefix}${11 + index}`, ...rest }));
+    t.deepEqual(destinations(endpoints, "here"), at("10.0.1."));
+    t.deepEqual(destinations6(endpoints, "here"), at("fd00:1::"));
+  });
+}
+
+test("the preference follows the service's row, and each address family falls back by itself", (t) => {
+  const bed = new Bed();
+  const weights = () => bed.services.list.map((service) => service.destinations.map(({ weight }) => weight).join());
+  bed.take({ services: [WEB], endpoints: [task(11, HERE), task(12)] });
+  t.deepEqual(weights(), ["1,1", "1,1"]);
+  bed.take({ services: [{ ...WEB, prefersSameNode: true }] });
+  t.deepEqual(weights(), ["1,0", "1,0"]);
+  bed.take({ endpoints: [task(11, { ...HERE, address6: "", revision: 9 })] });
+  t.deepEqual(weights(), ["1,0", "1"]);
+  bed.take({ services: [WEB] });
+  t.deepEqual(weights(), ["1,1", "1"]);
+});
 
 test("each address family fails open by itself", (t) => {
   const endpoints = [task(11, { address6: "" }), task(12, CUT_OFF)];

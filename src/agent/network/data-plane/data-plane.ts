@@ -66,7 +66,7 @@ export class DataPlane {
     this.traffic = new SandboxTraffic(kernel);
     this.#encrypted = new EncryptedNetworks(kernel.ipsec);
     this.wanted = new WantedState(options, kernel, addresses, keys);
-    this.#shared = new SharedDestinations(this.wanted.rows);
+    this.#shared = new SharedDestinations(this.wanted.rows, options.nodeId);
   }
 
   /** Accepts a change; {@link flush} applies it to the kernel. */

@@ -173,11 +173,12 @@ function algorithmItem({ serviceId, name, algorithm, text }: MissingAlgorithm): 
   });
 }
 
-function whyOutOfRotation({ state, rotation }: Endpoint): string {
+function whyOutOfRotation({ state, rotation, isUnreachable }: Endpoint): string {
   if (state === EndpointState.ENDPOINT_DRAINING && rotation?.isStopping === false) {
     return rotation.role === RotationRole.ROLE_UNHEALTHY ? "unhealthy" : "unconfirmed";
   }
-  return state === EndpointState.ENDPOINT_DRAINING ? "draining" : "unreachable";
+  if (state === EndpointState.ENDPOINT_DRAINING) return "draining";
+  return isUnreachable ? "unreachable" : "not preferred";
 }
 
 /** The kinds of items that all networks with the same encryption share, each with that encryption. */

@@ -5,6 +5,7 @@ import { DESTINATIONS_MAX } from "../../../../ipvs/validation.js";
 import { isIpv6 } from "../../../../overlay/ipv6.js";
 import { EndpointKind, EndpointState, RotationRole } from "../../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
+import { fails } from "../../../model/ingress/check-results.js";
 import { rowPorts } from "../../../model/ports/publish-rows.js";
 import { awaitsHealth, type Endpoint, type ServiceRow } from "../../cluster-view.js";
 import { isBackend, type RowTable, serviceKey } from "../rows/row-table.js";
@@ -23,16 +24,21 @@ export function rowKeyOf(id: string): string {
   return id.endsWith(IPV6_SUFFIX) && id.split("/").length === 3 ? id.slice(0, -IPV6_SUFFIX.length) : id;
 }
 
-/** Returns the backends in the order of their addresses; one that drains or cannot be reached has weight 0. */
-export function destinations(endpoints: Iterable<Endpoint>): readonly Destination[] {
+/**
+ * Returns the backends in the order of their addresses; one that drains or cannot be reached has weight 0.
+ * @param preferredNodeId the node whose tasks get all new connections, as long as one of them serves
+ */
+export function destinations(endpoints: Iterable<Endpoint>, preferredNodeId?: string): readonly Destination[] {
   const backends = [...endpoints].filter(isDestination);
-  return weighted(backends, "address").sort((a, b) => addressNumber(a.address) - addressNumber(b.address));
+  return weighted(backends, "address", preferredNodeId).sort(
+    (a, b) => addressNumber(a.address) - addressNumber(b.address),
+  );
 }
 
 /** Returns the IPv6 backends in the order of their addresses; endpoints without an IPv6 address are left out. */
-export function destinations6(endpoints: Iterable<Endpoint>): readonly Destination[] {
+export function destinations6(endpoints: Iterable<Endpoint>, preferredNodeId?: string): readonly Destination[] {
   const backends = [...endpoints].filter((endpoint) => isDestination(endpoint) && isIpv6(endpoint.address6));
-  return weighted(backends, "address6").sort((a, b) => (a.address < b.address ? -1 : 1));
+  return weighted(backends, "address6", preferredNodeId).sort((a, b) => (a.address < b.address ? -1 : 1));
 }
 
 function isDestination(endpoint: Endpoint): boolean {
@@ -40,14 +46,24 @@ function isDestination(endpoint: Endpoint): boolean {
 }
 
 /** Fails open: when no active backend seems reachable, the probes may be what is broken, so all stay in rotation. */
-function weighted(backends: readonly Endpoint[], family: "address" | "address6"): Destination[] {
+function weighted(
+  backends: readonly Endpoint[],
+  family: "address" | "address6",
+  preferredNodeId?: string,
+): Destination[] {
   const isActive = ({ state }: Endpoint): boolean => state === EndpointState.ENDPOINT_ACTIVE;
   const hasAlternative = backends.some((backend) => isActive(backend) && !backend.isUnreachable);
-  return backends.slice(0, DESTINATIONS_MAX).map((backend) => {
-    const destination =
-      hasAlternative && backend.isUnreachable
-        ? { address: backend[family], weight: 0, isUnreachable: true }
-        : { address: backend[family], weight: isActive(backend) ? 1 : 0 };
+  const isPreferred = (backend: Endpoint): boolean =>
+    backend.nodeId === preferredNodeId && isActive(backend) && !backend.checks?.results.some(fails);
+  const listed = backends.slice(0, DESTINATIONS_MAX);
+  const hasPreferred = listed.some(isPreferred);
+  const shareOf = (backend: Endpoint): Omit<Destination, "address"> => {
+    if (hasAlternative && backend.isUnreachable) return { weight: 0, isUnreachable: true };
+    if (!isActive(backend)) return { weight: 0 };
+    return hasPreferred && !isPreferred(backend) ? { weight: 0, isSpare: true } : { weight: 1 };
+  };
+  return listed.map((backend) => {
+    const destination = { address: backend[family], ...shareOf(backend) };
     return backend.rotation?.role === RotationRole.ROLE_PRIMARY ? { ...destination, abortsClients: true } : destination;
   });
 }
@@ -60,15 +76,23 @@ export class SharedDestinations {
   readonly #byKey = new Map<string, readonly Destination[]>();
   readonly #byKey6 = new Map<string, readonly Destination[]>();
 
-  constructor(readonly rows: RowTable) {}
+  /** @param nodeId this node, whose tasks a service may prefer */
+  constructor(
+    readonly rows: RowTable,
+    readonly nodeId?: string,
+  ) {}
 
   of(key: string): readonly Destination[] {
-    return getOrAdd(this.#byKey, key, () => destinations(this.rows.endpointsOfService(key).values()));
+    return getOrAdd(this.#byKey, key, () =>
+      destinations(this.rows.endpointsOfService(key).values(), this.#preferredNode(key)),
+    );
   }
 
   /** Returns the destinations of a service by their IPv6 addresses. */
   of6(key: string): readonly Destination[] {
-    return getOrAdd(this.#byKey6, key, () => destinations6(this.rows.endpointsOfService(key).values()));
+    return getOrAdd(this.#byKey6, key, () =>
+      destinations6(this.rows.endpointsOfService(key).values(), this.#preferredNode(key)),
+    );
   }
 
   /**
@@ -88,6 +112,10 @@ export class SharedDestinations {
       this.#byKey.delete(key);
       this.#byKey6.delete(key);
     }
+  }
+
+  #preferredNode(key: string): string | undefined {
+    return this.rows.services.get(key)?.prefersSameNode ? this.nodeId : undefined;
   }
 }
 

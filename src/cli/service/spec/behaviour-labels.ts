@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { PRE_START_LABEL, writePreStart } from "../../../model/hooks/pre-start.js";
 import { PLATFORMS_LABEL, PROGRESS_DEADLINE_LABEL, STRATEGY_LABEL } from "../../../model/labels/spec-labels.js";
-import { ALGORITHM_LABEL, ALGORITHMS } from "../../../model/network/load-balancing.js";
+import { ALGORITHM_LABEL, ALGORITHMS, PREFER_LABEL, PREFERENCES } from "../../../model/network/load-balancing.js";
 import {
   DNS_STARTING_TASKS_LABEL,
   DRAIN_TIMEOUT_FORM,
@@ -70,6 +70,10 @@ export function addTrafficFlags(command: Command): void {
       "How a task is chosen for a connection (round-robin, source-hash, or least-connections with IPVS; default: round-robin)",
     )
     .option(
+      "--load-balancer-prefer <node>",
+      "Whose tasks a node chooses first for a connection (any-node, same-node; default: any-node)",
+    )
+    .option(
       "--drain-timeout <duration>",
       "Time for a stopping task's connections to finish while another task serves (default: 15s)",
     )
@@ -87,6 +91,7 @@ export function readBehaviourLabels(flags: FlagReader): (labels: NamedValues) =>
     [AT_MOST_ONE_LABEL]: flags.switched("--at-most-one")?.toString(),
     [PRE_START_LABEL]: readSteps(flags),
     [ALGORITHM_LABEL]: flags.value("--load-balancer-algorithm", oneOf(...ALGORITHMS)),
+    [PREFER_LABEL]: flags.value("--load-balancer-prefer", oneOf(...PREFERENCES)),
     [DRAIN_TIMEOUT_LABEL]: flags.value("--drain-timeout", checkedDrainTimeout),
     [DNS_STARTING_TASKS_LABEL]: flags.switched("--dns-starting-tasks")?.toString(),
     [PLATFORMS_LABEL]: platforms === "any" ? "" : platforms?.map(platformText).join(","),
