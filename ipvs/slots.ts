@@ -20,13 +20,15 @@ const HASHED_SHARE = 16;
 
 const FNV_BASIS = 0x811c9dc5;
 
+type Backends = Pick<VirtualService, "destinations" | "algorithm" | "virtual">;
+
 /**
  * Builds the row of slots of a service in one namespace. A destination with weight 0 has no slot.
  *
  * Every namespace starts at the beginning of its own row. The rows differ by namespace (by the address that clients there call
  * from), because otherwise the first connection out of each of a hundred sandboxes would go to the same destination.
  */
-export function slotsOf(service: VirtualService): readonly string[] {
+export function slotsOf(service: Backends): readonly string[] {
   if (service.algorithm === "source-hash") return hashedSlots(service.destinations);
   const ordered = inNamespaceOrder(service).filter(({ weight }) => weight > 0);
   if (ordered.length === 0) return [];
@@ -68,7 +70,7 @@ export function slotsAfter(before: readonly (string | undefined)[], service: Vir
  * Sorts the destinations into this namespace's order, which does not depend on the order in which they are given. With source
  * hash, all namespaces have the same.
  */
-export function inNamespaceOrder(service: VirtualService): readonly Destination[] {
+export function inNamespaceOrder(service: Backends): readonly Destination[] {
   const { destinations } = service;
   if (destinations.length < 2) return destinations;
   const salt = saltOf(service);
@@ -78,7 +80,7 @@ export function inNamespaceOrder(service: VirtualService): readonly Destination[
     .map(({ destination }) => destination);
 }
 
-function saltOf({ virtual, algorithm }: VirtualService): number {
+function saltOf({ virtual, algorithm }: Backends): number {
   return hash(algorithm === "source-hash" ? "" : (virtual?.sourceAddress ?? ""), FNV_BASIS);
 }
 

@@ -9,11 +9,14 @@
  *
  *   chain call   { type filter hook output priority mangle - 1;     meta mark set ip daddr map @virtual-marks
  *                                                                   meta l4proto udp meta mark set ip daddr map @virtual-udp-marks }
- *   chain pass   { type filter hook prerouting priority mangle - 1; the same rules, each after iifname != { "eth*", "ov*" } }
- *   chain arrive { type filter hook prerouting priority mangle - 1; fib daddr type local
+ *   chain arrive { type filter hook prerouting priority mangle - 1; the same rules, each after iifname != { "eth*", "ov*" }
+ *                                                                   fib daddr type local
  *                                                                   meta mark set meta l4proto . th dport map @published-marks }
  * }
  * ```
+ *
+ * Each chain begins with `tcp flags & syn == 0 accept`, because IPVS finds a known connection without a mark. Every
+ * datagram is marked, since IPVS may have forgotten its flow.
  *
  * The sets and chains that refuse packets are those of the nf_tables driver: see nftables/layout.ts.
  */
@@ -25,6 +28,7 @@ import type { Family } from "../family.js";
 import { PROTOCOL_NUMBERS } from "../frontends.js";
 import { chainsIntact, keyText, rulesByChain, sameSet } from "../nftables/kernel-table.js";
 import {
+  ACCEPT_LATER_SEGMENTS,
   destinationAddressOf,
   FROM_BEHIND,
   keyTypeOf,
@@ -39,8 +43,6 @@ import { frontendsOfSets, MARK_SETS, type MarkSet, NO_SETS, type SetChange, type
 
 /** Just before the mangle table, so that the rules of an older agent that takes over the namespace have the last word. */
 const PRIORITY = nft.PRIORITY_MANGLE - 1;
-/** User data that tells nft(8) how to print the marks: type 1 (byte order of the values), 4 bytes, 1 (the host's). */
-const HOST_ENDIAN_VALUE = Uint8Array.of(1, 4, 1, 0, 0, 0);
 /** IPVS takes these packets only after the input hook's filters. */
 const MARKED_FROM_BEHIND: readonly Expression[] = [
   ...FROM_BEHIND,
@@ -111,7 +113,7 @@ function tableOf(family: Family): TableId {
 }
 
 function setsOf(family: Family): SetDefinition[] {
-  const map = { flags: nft.NFT_SET_MAP, dataType: nft.KEY_TYPE_MARK, dataLength: 4, userdata: HOST_ENDIAN_VALUE };
+  const map = { flags: nft.NFT_SET_MAP, dataType: nft.KEY_TYPE_MARK, dataLength: 4, userdata: nft.HOST_ENDIAN_VALUE };
   return MARK_SETS[family].map(({ name, key, hasMarks }, index) => ({
     ...tableOf(family),
     name,
@@ -126,7 +128,7 @@ function chainsOf(family: Family): StaticChain[] {
   const table = tableOf(family);
   const chain = (name: string, hook: Hook, ...rules: StaticChain["rules"]): StaticChain => ({
     chain: { ...table, name, base: { type: "filter", hook, priority: PRIORITY } },
-    rules,
+    rules: [ACCEPT_LATER_SEGMENTS, ...rules],
   });
   const address = destinationAddressOf(family);
   const udp = protocolIs("eq", PROTOCOL_NUMBERS.udp);
@@ -134,11 +136,11 @@ function chainsOf(family: Family): StaticChain[] {
     [address, ...markBy("virtual-marks")],
     [...udp, address, ...markBy("virtual-udp-marks")],
   ];
+  const passing = marking.map((rule) => [...FROM_BEHIND, ...rule]);
   return [
     ...refusingChains(table, family, [MARKED_FROM_BEHIND]),
     chain("call", "output", ...marking),
-    chain("pass", "prerouting", ...marking.map((rule) => [...FROM_BEHIND, ...rule])),
-    chain("arrive", "prerouting", [...LOCAL_PORT, ...markBy("published-marks")]),
+    chain("arrive", "prerouting", ...passing, [...LOCAL_PORT, ...markBy("published-marks")]),
   ];
 }
 

@@ -17,6 +17,7 @@ const ESTIMATOR_THREADS: readonly [number, number] = [6, 2];
  * - `conn_reuse_mode`: what happens when a client reuses the port of a finished connection. 1 schedules it anew, so that a
  *   draining destination gets no new connections. Before 5.9 that dropped the first packet and cost a second, so 0 is the lesser
  *   evil there.
+ * - `snat_reroute`: would route an answer a second time, and without the link on which it has arrived.
  * - `run_estimation`: estimates packet rates, which are not used here.
  * @param release the kernel's release, as `uname -r` prints it
  */
@@ -25,6 +26,7 @@ export function ipvsSettings(release: string): readonly Sysctl[] {
     ["net/ipv4/vs/conntrack", "1"],
     ["net/ipv4/vs/expire_nodest_conn", "1"],
     ["net/ipv4/vs/expire_quiescent_template", "1"],
+    ["net/ipv4/vs/snat_reroute", "0"],
     ["net/ipv4/vs/conn_reuse_mode", isAtLeast(release, REUSE_WITHOUT_LOSS) ? "1" : "0"],
     ...(isAtLeast(release, ESTIMATOR_THREADS) ? [["net/ipv4/vs/run_estimation", "0"] as const] : []),
   ];
@@ -60,7 +62,8 @@ export function setTimeouts(ipvs: IpvsSocket, chosen: Partial<IpvsTimeouts> = {}
   return differing;
 }
 
-function isAtLeast(release: string, [major, minor]: readonly [number, number]): boolean {
+/** @param release as `uname -r` prints it */
+export function isAtLeast(release: string, [major, minor]: readonly [number, number]): boolean {
   const [, foundMajor, foundMinor] = /^(\d+)\.(\d+)/.exec(release) ?? [];
   return Number(foundMajor) > major || (Number(foundMajor) === major && Number(foundMinor) >= minor);
 }

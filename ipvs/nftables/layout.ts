@@ -14,7 +14,8 @@
  *   chain call   { type nat hook output priority dstnat;     meta l4proto != icmp ip daddr vmap @virtual-services }
  *   chain pass   { type nat hook prerouting priority dstnat; iifname != { "eth*", "ov*" } meta l4proto != icmp ip daddr vmap @virtual-services }
  *   chain arrive { type nat hook prerouting priority dstnat; fib daddr type local meta l4proto . th dport vmap @published-services }
- *   chain refuse { type filter hook input priority filter;   ip daddr @virtual-addresses goto refuse-now
+ *   chain refuse { type filter hook input priority filter;   tcp flags & syn == 0 accept
+ *                                                            ip daddr @virtual-addresses goto refuse-now
  *                                                            ct state new meta l4proto . th dport @refused-ports goto refuse-now }
  *   chain refuse-now { meta l4proto icmp return; meta l4proto tcp reject with tcp reset; reject }
  * }
@@ -42,6 +43,7 @@ import {
   type SetDefinition,
   type TableId,
 } from "../../native-bindings/nftables/objects.js";
+import { matchSyn } from "../../netns/packet-filter/nftables-match.js";
 import type { Family } from "../family.js";
 import { NEIGHBOUR_LINKS, SHARED_NEIGHBOUR_LINKS } from "../frontends.js";
 
@@ -87,12 +89,6 @@ export function markOfChain(name: string): number | undefined {
 }
 
 const PORT_TYPE = concatenatedType(nft.KEY_TYPE_INET_PROTOCOL, nft.KEY_TYPE_INET_SERVICE);
-
-/**
- * User data that tells nft(8) the byte order of the keys, which it would otherwise print in the wrong order: type 0 (byte order
- * of the key), 4 bytes, 1 (the host's).
- */
-const HOST_ENDIAN_KEY = Uint8Array.of(0, 4, 1, 0, 0, 0);
 
 /** The numbers that differ between the address families. */
 interface FamilyNumbers {
@@ -163,7 +159,7 @@ function makeLayout(family: Family): Layout {
       keyLength: 4,
       dataType: addressType,
       dataLength: addressBytes,
-      userdata: HOST_ENDIAN_KEY,
+      userdata: nft.HOST_ENDIAN_KEY,
     }),
     serviceRule: (mark, slots, isHashed = false) => [
       ...(isHashed ? hashedSlot(NUMBERS[family], firstSlotOf(mark), slots) : [countedSlot(firstSlotOf(mark), slots)]),
@@ -178,7 +174,7 @@ function countedSlot(offset: number, modulus: number): Expression {
 }
 
 /** Any number would do, but it must never change: all nodes and releases have to send a client to the same backend. */
-const HASH_SEED = 0x74737761;
+export const HASH_SEED = 0x74737761;
 
 function hashedSlot(
   { sourceOffset, addressBytes: length }: FamilyNumbers,
@@ -228,6 +224,13 @@ const DESTINATION_PORT: Expression = {
 export function protocolIs(operator: "eq" | "neq", protocol: number): Expression[] {
   return [PROTOCOL, { kind: "cmp", source: first, operator, value: Uint8Array.of(protocol) }];
 }
+
+/** Ends a chain for the TCP segments that open no connection, which are most packets. */
+export const ACCEPT_LATER_SEGMENTS: readonly Expression[] = [
+  ...protocolIs("eq", nft.IPPROTO_TCP),
+  ...matchSyn(false),
+  { kind: "verdict", verdict: { kind: "accept" } },
+];
 
 const goto = (chain: string): Expression => ({ kind: "verdict", verdict: { kind: "goto", chain } });
 
@@ -294,6 +297,8 @@ export function refusingChains(
     {
       chain: { ...table, name: "refuse", base: { type: "filter", hook: "input", priority: nft.PRIORITY_FILTER } },
       rules: [
+        // No socket has such a connection, so the kernel resets it itself.
+        ACCEPT_LATER_SEGMENTS,
         [destinationAddressOf(family), { kind: "lookup", set: "virtual-addresses", source: first }, goto("refuse-now")],
         REFUSED_PORTS,
       ],

@@ -55,6 +55,7 @@ export const CT_STATE_NEW = 0x8;
 export const CT_STATE_UNTRACKED = 0x40;
 
 /** Bits of a register that `ct status` was loaded into: IPS_* of linux/netfilter/nf_conntrack_common.h. */
+export const CT_STATUS_ASSURED = 0x4;
 export const CT_STATUS_CONFIRMED = 0x8;
 export const CT_STATUS_DST_NAT = 0x20;
 
@@ -103,3 +104,10 @@ export const KEY_TYPE_INTEGER = 4;
 export const ELEMENT_LIST_MAX_BYTES = 0xffff;
 /** The largest size of the user data of a rule, set or element. */
 export const USERDATA_MAX_BYTES = 256;
+
+/**
+ * User data of a set that tells nft(8) the byte order of its keys (type 0) or values (type 1), which it would otherwise
+ * print in the wrong order: the type, 4 bytes, and 1 for the host's order.
+ */
+export const HOST_ENDIAN_KEY: Uint8Array = Uint8Array.of(0, 4, 1, 0, 0, 0);
+export const HOST_ENDIAN_VALUE: Uint8Array = Uint8Array.of(1, 4, 1, 0, 0, 0);

@@ -12,6 +12,7 @@ import {
   type PacketHook,
   type PacketMatch,
   type PacketRule,
+  PacketRuleError,
   type PacketRules,
 } from "./rules.js";
 import { HOOK_STAGES, type HookStage, hookStageOf } from "./stage.js";
@@ -50,10 +51,25 @@ export function compileIptables(rules: PacketRules): IptablesRule[] {
 }
 
 function* compileRule(rule: PacketRule): Generator<IptablesRule> {
-  if (rule.action.kind === "zone" || rule.action.kind === "notrack") return;
-  const place = hookStageOf(rule);
-  if (!place) throw new Error(`rule ${rule.key} was not validated`);
   const { key, match, action, family = "ip" } = rule;
+  if (action.kind === "zone" || action.kind === "notrack" || action.kind === "skip") return;
+  if (
+    action.kind === "dnat-slots" ||
+    action.kind === "count" ||
+    match.sourcePorts ||
+    match.lacksSyn ||
+    match.isAssured
+  ) {
+    throw new PacketRuleError(key, "it needs nf_tables");
+  }
+  if (action.kind === "connection-mark-by-mac") {
+    for (const [sourceMac, value] of Object.entries(action.marks)) {
+      yield* compileRule({ ...rule, match: { ...match, sourceMac }, action: { kind: "connection-mark", value } });
+    }
+    return;
+  }
+  const place = hookStageOf({ ...rule, stage: undefined });
+  if (!place) throw new Error(`rule ${rule.key} was not validated`);
   const targets = compileAction(action, family, match.icmp6 ? "ipv6-icmp" : match.protocol);
   for (const addresses of addressWords(match, family)) {
     for (const ports of portWords(match)) {
@@ -88,7 +104,10 @@ interface Target {
 }
 
 function compileAction(
-  action: Exclude<PacketAction, { kind: "zone" | "notrack" }>,
+  action: Exclude<
+    PacketAction,
+    { kind: "zone" | "notrack" | "skip" | "count" | "dnat-slots" | "connection-mark-by-mac" }
+  >,
   family: "ip" | "ip6",
   protocol: string | undefined,
 ): Target[] {

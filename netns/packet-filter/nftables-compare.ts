@@ -3,6 +3,7 @@ import { describeExpression } from "../../native-bindings/nftables/expression-te
 import type { Chain, ChainBase } from "../../native-bindings/nftables/objects.js";
 import { compareByKey, inOrder, type KeyedText } from "./compare.js";
 import type { CompiledTable } from "./nftables-compile.js";
+import { describeMap, MAP_NAME } from "./nftables-maps.js";
 import { portKey } from "./nftables-match.js";
 import type { RuleDrift } from "./rules.js";
 
@@ -12,7 +13,7 @@ export interface ObservedTable {
   readonly dormant: boolean;
   readonly chains: readonly Chain[];
   /** The rules in the order of their chains; `text` describes expressions and port sets. */
-  readonly rules: readonly KeyedText[];
+  readonly rules: readonly (KeyedText & { readonly handle?: bigint })[];
 }
 
 export function compareTables(wanted: readonly CompiledTable[], found: readonly ObservedTable[]): RuleDrift[] {
@@ -45,13 +46,15 @@ function compareTable(wanted: CompiledTable | undefined, found: ObservedTable | 
 
 export function wantedTexts(table: CompiledTable): KeyedText[] {
   return inOrder(
-    table.rules.map(({ key, chain, expressions, portSet }) => ({
+    table.rules.map(({ key, chain, expressions, portSet, map }) => ({
       key,
       chain,
       text: expressions
         .map((expression) =>
-          describeExpression(expression, () =>
-            describePortSet(portSet ? portSet.ports.map((port) => portKey(portSet.protocol, port)) : []),
+          describeExpression(expression, (name) =>
+            name === MAP_NAME
+              ? describeMap(map?.elements ?? [])
+              : describePortSet(portSet ? portSet.ports.map((port) => portKey(portSet.protocol, port)) : []),
           ),
         )
         .join("; "),

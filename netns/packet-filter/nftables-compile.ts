@@ -6,6 +6,7 @@ import * as nft from "../../native-bindings/nftables/constants.js";
 import type { Expression, Verdict } from "../../native-bindings/nftables/expression.js";
 import type { ChainBase } from "../../native-bindings/nftables/objects.js";
 import { maskOf, parsePrefix } from "./address-prefix.js";
+import { compileMapAction, type MapAction, type RuleMap } from "./nftables-maps.js";
 import {
   ADDRESS_OFFSETS,
   ALL_BITS,
@@ -14,6 +15,7 @@ import {
   hostBytes,
   matchMark,
   matchProtocol,
+  matchSyn,
   ORIGINAL,
   type PortSet,
   portBytes,
@@ -27,6 +29,7 @@ export interface CompiledRule {
   readonly chain: string;
   readonly expressions: readonly Expression[];
   readonly portSet?: PortSet;
+  readonly map?: RuleMap;
 }
 
 export interface CompiledTable {
@@ -39,8 +42,8 @@ export interface CompiledTable {
 const SECOND_REGISTER = 2;
 /** Offset of the last two bytes of a frame's source address. For an overlay endpoint they follow from its IP address. */
 const MAC_END_OFFSET = 10;
-/** Numbers of RFC 9293. */
-const TCP = { flagsOffset: 13, syn: 0x02, mssOption: 2 } as const;
+/** The TCP option for the maximum segment size (RFC 9293). */
+const MSS_OPTION = 2;
 
 /**
  * Compiles all rules.
@@ -111,6 +114,11 @@ function* compileRule(
     yield* restoreBits(key, inner, action.mask!);
     return;
   }
+  if (action.kind === "dnat-slots" || action.kind === "connection-mark-by-mac") {
+    const mapped = compileMapAction(action, family);
+    yield { ...base, map: mapped.map, expressions: [...expressions, ...mapped.expressions] };
+    return;
+  }
   yield { ...base, expressions: [...expressions, ...compileAction(action, family)] };
 }
 
@@ -134,7 +142,10 @@ function* restoreBits(key: string, chain: string, mask: number): Generator<Compi
   }
 }
 
-function compileAction(action: Exclude<PacketAction, { kind: "reject" }>, family: "ip" | "ip6"): Expression[] {
+function compileAction(
+  action: Exclude<PacketAction, { kind: "reject" } | MapAction>,
+  family: "ip" | "ip6",
+): Expression[] {
   switch (action.kind) {
     case "zone":
       return [
@@ -190,6 +201,10 @@ function compileAction(action: Exclude<PacketAction, { kind: "reject" }>, family
       ];
     case "clamp-mss":
       return clampMss(action.bytes);
+    case "count":
+      return [{ kind: "counter" }];
+    case "skip":
+      return [verdict({ kind: "accept" })];
     case "drop":
     case "accept":
       return [verdict({ kind: action.kind })];
@@ -206,11 +221,9 @@ function clampMss(bytes: number | undefined): Expression[] {
         ]
       : [{ kind: "immediate", destination: REGISTER, value: portBytes(bytes) }];
   return [
-    { kind: "payload", base: "transport", offset: TCP.flagsOffset, length: 1, destination: REGISTER },
-    bitwise(Buffer.from([TCP.syn]), Buffer.alloc(1)),
-    { kind: "cmp", source: REGISTER, operator: "neq", value: Buffer.alloc(1) },
+    ...matchSyn(true),
     ...size,
-    { kind: "exthdr", source: REGISTER, type: TCP.mssOption, offset: 2, length: 2, header: "tcp" },
+    { kind: "exthdr", source: REGISTER, type: MSS_OPTION, offset: 2, length: 2, header: "tcp" },
   ];
 }
 

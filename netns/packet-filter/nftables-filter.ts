@@ -1,6 +1,6 @@
 /**
  * The nf_tables back-end, which writes the tables `ip tswarm` and `ip6 tswarm` over netlink. Reading them costs a few dumps. A
- * change replaces a table in one transaction, so a packet meets either only old or only new rules.
+ * change replaces the rules that differ in one transaction, so a packet meets either only old or only new rules.
  */
 import { NftBatch } from "../../native-bindings/nftables/batch.js";
 import { decodeComment } from "../../native-bindings/nftables/comment.js";
@@ -11,8 +11,9 @@ import { NftSocket, NftTransactionError } from "../../native-bindings/nftables/s
 import { splitByKernel } from "./kernel-families.js";
 import { compareTables, describePortSet, type ObservedTable } from "./nftables-compare.js";
 import { type CompiledTable, compileRules } from "./nftables-compile.js";
+import { describeMap } from "./nftables-maps.js";
 import { removeTable, writeTables } from "./nftables-write.js";
-import type { PacketFilter, PacketRules, RuleDrift } from "./rules.js";
+import type { PacketFilter, PacketRules, RuleDrift, RuleFamily } from "./rules.js";
 import { validateRules } from "./validate.js";
 
 export const DEFAULT_TABLE = "tswarm";
@@ -49,10 +50,12 @@ export class NftablesFilter implements PacketFilter {
     using socket = NftSocket.open();
     for (let attempt = 1; ; attempt++) {
       const found = this.#readTables(socket);
-      const changed = compareTables(compiled, found).filter(({ state }) => state !== "present").length;
+      const drift = compareTables(compiled, found);
+      const kept = new Set(drift.flatMap(({ key, state }) => (state === "present" ? key : [])));
+      const changed = drift.length - kept.size;
       if (changed === 0) return { changed };
       try {
-        socket.commit(this.#changes(compiled, found));
+        socket.commit(this.#changes(compiled, found, kept));
         return { changed };
       } catch (error) {
         // Other programs may have written since the tables were read: an object to change no longer exists, or one to add exists
@@ -74,6 +77,21 @@ export class NftablesFilter implements PacketFilter {
     return [...compareTables(compileRules(effective), this.#readTables(socket)), ...moot];
   }
 
+  /** @throws NetlinkError, NetlinkTransportError, SystemCallError */
+  counts(family: RuleFamily): ReadonlyMap<string, { readonly packets: number; readonly bytes: number }> {
+    using socket = NftSocket.open();
+    const counts = new Map<string, { packets: number; bytes: number }>();
+    for (const { userdata, expressions } of socket.rules(this.#id(family))) {
+      const counter = expressions.at(-1);
+      if (counter?.kind !== "counter") continue;
+      const key = decodeComment(userdata) ?? "";
+      // A list of ports may have become several rules.
+      const { packets = 0, bytes = 0 } = counts.get(key) ?? {};
+      counts.set(key, { packets: packets + Number(counter.packets), bytes: bytes + Number(counter.bytes) });
+    }
+    return counts;
+  }
+
   #split(wanted: PacketRules): ReturnType<typeof splitByKernel> {
     return splitByKernel(this.#hasZones ? wanted : wanted.filter(({ action }) => action.kind !== "zone"));
   }
@@ -89,11 +107,11 @@ export class NftablesFilter implements PacketFilter {
     socket.commit(batch);
   }
 
-  #changes(compiled: readonly CompiledTable[], found: readonly ObservedTable[]): NftBatch {
+  #changes(compiled: readonly CompiledTable[], found: readonly ObservedTable[], kept: ReadonlySet<string>): NftBatch {
     const batch = new NftBatch();
     const unwanted = found.filter(({ family }) => !compiled.some((table) => table.family === family));
     for (const { family } of unwanted) removeTable(batch, this.#id(family));
-    writeTables(batch, this.#table, compiled, found);
+    writeTables(batch, this.#table, compiled, found, kept);
     return batch;
   }
 
@@ -112,7 +130,7 @@ export class NftablesFilter implements PacketFilter {
   #readTables(socket: NftSocket): ObservedTable[] {
     return this.#ourTables(socket).map(({ family, dormant }) => {
       const id = this.#id(family);
-      const nameSet = (name: string) => describePortSet(keysOf(socket.elements({ ...id, name })));
+      const nameSet = (name: string) => describeElements(socket.elements({ ...id, name }));
       return {
         family,
         dormant,
@@ -120,6 +138,7 @@ export class NftablesFilter implements PacketFilter {
         rules: socket.rules(id).map(({ chain, handle, userdata, expressions }) => ({
           key: decodeComment(userdata) ?? `unknown:${chain}:${handle}`,
           chain,
+          handle,
           text: expressions.map((expression) => describeExpression(expression, nameSet)).join("; "),
         })),
       };
@@ -127,6 +146,8 @@ export class NftablesFilter implements PacketFilter {
   }
 }
 
-function keysOf(elements: readonly SetElement[]): Uint8Array[] {
-  return elements.flatMap(({ key }) => (key ? [key] : []));
+function describeElements(elements: readonly SetElement[]): string {
+  return elements[0]?.value
+    ? describeMap(elements)
+    : describePortSet(elements.flatMap(({ key }) => (key ? [key] : [])));
 }

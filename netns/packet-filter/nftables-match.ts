@@ -47,57 +47,83 @@ export interface PortSet {
 const MIN_RUN_PORTS = 64;
 
 /** Compiles a match to alternatives, of which no packet meets two: one for each long run of ports, and one for the rest. */
-export function compileMatches(match: PacketMatch, family: "ip" | "ip6"): ReturnType<typeof compileMatch>[] {
-  const runs = match.destinationPorts ? portRuns(match.destinationPorts) : [];
+export function compileMatches(match: PacketMatch, family: "ip" | "ip6"): CompiledMatch[] {
+  const runs = portRuns(match.sourcePorts ?? match.destinationPorts ?? []);
   const isLong = ([first, last]: PortRun) => last - first + 1 >= MIN_RUN_PORTS;
   if (!runs.some(isLong)) return [compileMatch(match, family)];
-  const { expressions } = compileMatch({ ...match, destinationPorts: undefined }, family);
-  const ranges = runs.filter(isLong).map(([first, last]) => ({
-    expressions: [...expressions, loadPort(2), compare("gte", portBytes(first)), compare("lte", portBytes(last))],
-  }));
+  const ranges = runs.filter(isLong).map(([first, last]) => {
+    const range = [loadPort(portOffset(match)), compare("gte", portBytes(first)), compare("lte", portBytes(last))];
+    return { expressions: conditions(match, family, range) };
+  });
   const rest = runs
     .filter((run) => !isLong(run))
     .flatMap(([first, last]) => Array.from({ length: last - first + 1 }, (_, offset) => first + offset));
-  return rest.length > 0 ? [compileMatch({ ...match, destinationPorts: rest }, family), ...ranges] : ranges;
+  return rest.length > 0 ? [compileMatch(match, family, rest), ...ranges] : ranges;
+}
+
+interface CompiledMatch {
+  readonly expressions: Expression[];
+  readonly portSet?: PortSet;
 }
 
 export function compileMatch(
   match: PacketMatch,
   family: "ip" | "ip6" = "ip",
-): { expressions: Expression[]; portSet?: PortSet } {
-  const expressions = [
+  listed = match.sourcePorts ?? match.destinationPorts,
+): CompiledMatch {
+  const ports = [...new Set(listed)].sort((a, b) => a - b);
+  const offset = portOffset(match);
+  if (ports.length <= 1) {
+    const port = ports.flatMap((one) => [loadPort(offset), compare("eq", portBytes(one))]);
+    return { expressions: conditions(match, family, port) };
+  }
+  const expressions = conditions(match, family, [
+    { kind: "meta", key: "l4proto", destination: slot(0) },
+    { kind: "payload", base: "transport", offset, length: 2, destination: slot(1) },
+    { kind: "lookup", set: PORT_SET_NAME, source: slot(0) },
+  ]);
+  return { expressions, portSet: { protocol: PROTOCOL_NUMBERS[match.protocol!], ports } };
+}
+
+function portOffset({ sourcePorts }: PacketMatch): number {
+  return sourcePorts ? 0 : 2;
+}
+
+/** Returns the conditions with the cheapest first: a link's name has to be copied, and a local address looked up. */
+function conditions(match: PacketMatch, family: "ip" | "ip6", ports: readonly Expression[]): Expression[] {
+  return [
+    ...matchAddress(family, "source", match.source, "eq"),
+    ...matchAddress(family, "destination", match.destination, "eq"),
+    ...(match.mark ? matchMark("meta", match.mark.value, match.mark.mask ?? ALL_BITS) : []),
+    ...(match.connectionMark ? matchMark("ct", match.connectionMark.value, match.connectionMark.mask ?? ALL_BITS) : []),
+    ...matchState(match.connectionState),
+    ...(match.isAssured ? matchBits("status", nft.CT_STATUS_ASSURED) : []),
+    ...(match.isTranslated ? matchBits("status", nft.CT_STATUS_DST_NAT) : []),
+    ...matchOriginalDestination(family, match.originalDestination),
+    ...(match.protocol ? matchProtocol(match.protocol) : []),
+    ...matchIcmp6(match.icmp6),
+    ...(match.lacksSyn ? matchSyn(false) : []),
+    ...(match.sourcePort === undefined ? [] : [loadPort(0), compare("eq", portBytes(match.sourcePort))]),
+    ...ports,
+    ...matchAddress(family, "source", match.notSource, "neq"),
+    ...matchAddress(family, "destination", match.notDestination, "neq"),
     ...matchInterface("iifname", match.inInterface, "eq"),
     ...matchInterface("iifname", match.notInInterface, "neq"),
     ...matchInterface("oifname", match.outInterface, "eq"),
     ...matchInterface("oifname", match.notOutInterface, "neq"),
     ...matchMac(match.sourceMac),
-    ...matchAddress(family, "source", match.source, "eq"),
-    ...matchAddress(family, "source", match.notSource, "neq"),
-    ...matchAddress(family, "destination", match.destination, "eq"),
-    ...matchAddress(family, "destination", match.notDestination, "neq"),
-    ...matchOriginalDestination(family, match.originalDestination),
     ...matchLocal(nft.NFTA_FIB_F_SADDR, match.sourceLocal),
     ...matchLocal(nft.NFTA_FIB_F_DADDR, match.destinationLocal),
-    ...(match.mark ? matchMark("meta", match.mark.value, match.mark.mask ?? ALL_BITS) : []),
-    ...(match.connectionMark ? matchMark("ct", match.connectionMark.value, match.connectionMark.mask ?? ALL_BITS) : []),
-    ...matchState(match.connectionState),
-    ...(match.isTranslated ? matchBits("status", nft.CT_STATUS_DST_NAT) : []),
-    ...(match.protocol ? matchProtocol(match.protocol) : []),
-    ...matchIcmp6(match.icmp6),
   ];
-  if (match.sourcePort !== undefined) expressions.push(loadPort(0), compare("eq", portBytes(match.sourcePort)));
-  if (!match.destinationPorts) return { expressions };
-  const ports = [...new Set(match.destinationPorts)].sort((a, b) => a - b);
-  if (ports.length === 1) {
-    expressions.push(loadPort(2), compare("eq", portBytes(ports[0]!)));
-    return { expressions };
-  }
-  expressions.push(
-    { kind: "meta", key: "l4proto", destination: slot(0) },
-    { kind: "payload", base: "transport", offset: 2, length: 2, destination: slot(1) },
-    { kind: "lookup", set: PORT_SET_NAME, source: slot(0) },
-  );
-  return { expressions, portSet: { protocol: PROTOCOL_NUMBERS[match.protocol!], ports } };
+}
+
+/** Tests the flag SYN of a packet that is known to be TCP (RFC 9293). */
+export function matchSyn(isSet: boolean): Expression[] {
+  return [
+    { kind: "payload", base: "transport", offset: 13, length: 1, destination: REGISTER },
+    bitwise(Buffer.from([0x02]), Buffer.alloc(1)),
+    compare(isSet ? "neq" : "eq", Buffer.alloc(1)),
+  ];
 }
 
 function matchInterface(key: MetaKey, name: string | undefined, operator: "eq" | "neq"): Expression[] {
@@ -106,14 +132,19 @@ function matchInterface(key: MetaKey, name: string | undefined, operator: "eq" |
   return [{ kind: "meta", key, destination: REGISTER }, compare(operator, bytes)];
 }
 
+/** Loads the source MAC address of an Ethernet frame. */
+export const SOURCE_MAC: readonly Expression[] = [
+  { kind: "meta", key: "iiftype", destination: REGISTER },
+  compare("eq", hostBytes(ARPHRD_ETHER, 2)),
+  { kind: "payload", base: "link", offset: 6, length: 6, destination: REGISTER },
+];
+
+export function macBytes(mac: string): Buffer {
+  return Buffer.from(mac.replaceAll(":", ""), "hex");
+}
+
 function matchMac(mac: string | undefined): Expression[] {
-  if (mac === undefined) return [];
-  return [
-    { kind: "meta", key: "iiftype", destination: REGISTER },
-    compare("eq", hostBytes(ARPHRD_ETHER, 2)),
-    { kind: "payload", base: "link", offset: 6, length: 6, destination: REGISTER },
-    compare("eq", Buffer.from(mac.replaceAll(":", ""), "hex")),
-  ];
+  return mac === undefined ? [] : [...SOURCE_MAC, compare("eq", macBytes(mac))];
 }
 
 function matchAddress(

@@ -3,8 +3,9 @@ import type { NftBatch } from "../../native-bindings/nftables/batch.js";
 import * as nft from "../../native-bindings/nftables/constants.js";
 import { concatenatedType, type TableId } from "../../native-bindings/nftables/objects.js";
 import { describeHook, type ObservedTable } from "./nftables-compare.js";
-import { type CompiledTable, keyUserdata } from "./nftables-compile.js";
-import { PORT_SET_NAME, type PortSet, portKey } from "./nftables-match.js";
+import { type CompiledRule, type CompiledTable, keyUserdata } from "./nftables-compile.js";
+import { MAP_NAME, type RuleMap } from "./nftables-maps.js";
+import { type PortSet, portKey } from "./nftables-match.js";
 
 /** Removes a table whether or not it exists: it is added first, so that the deletion works in both cases. */
 export function removeTable(batch: NftBatch, table: TableId): void {
@@ -16,39 +17,58 @@ export function removeTable(batch: NftBatch, table: TableId): void {
  * old one at the same hook, and a packet between the two at the moment of the commit would meet the rules of neither. Rules
  * within a chain change for all packets at once.
  * @param found the existing tables with this name
+ * @param kept the keys of the rules that are there as wanted, and in the wanted order. They keep their counts and turns.
  */
 export function writeTables(
   batch: NftBatch,
   name: string,
   tables: readonly CompiledTable[],
   found: readonly ObservedTable[],
+  kept: ReadonlySet<string> = new Set(),
 ): void {
-  let setId = 0;
   for (const table of tables) {
     const id = { family: table.family, table: name };
-    const existing = found.find(({ family }) => family === table.family);
-    prepareChains(batch, id, table, existing);
-    for (const { key, chain, expressions, portSet } of table.rules) {
-      const userdata = keyUserdata(key);
-      if (!portSet) {
-        batch.addRule({ ...id, chain, expressions, userdata });
-        continue;
+    const existing = found.find(({ family, dormant }) => family === table.family && !dormant);
+    const staying = existing?.rules.filter(({ key }) => kept.has(key)) ?? [];
+    if (!existing) removeTable(batch, id);
+    else if (staying.length === 0) batch.flushTable(id);
+    else {
+      for (const { key, chain, handle } of existing.rules) {
+        if (!kept.has(key)) batch.deleteRule({ ...id, chain, handle: handle! });
       }
-      const ownSet = ++setId;
-      addPortSet(batch, id, ownSet, portSet);
-      const withSet = expressions.map((step) => (step.kind === "lookup" ? { ...step, setId: ownSet } : step));
-      batch.addRule({ ...id, chain, expressions: withSet, userdata });
+    }
+    prepareChains(batch, id, table, existing);
+    for (const rule of table.rules) {
+      const next = staying.findIndex(({ chain }) => chain === rule.chain);
+      if (kept.has(rule.key)) staying.splice(next, 1);
+      else addRule(batch, id, rule, staying[next]?.handle);
     }
   }
 }
 
-/** Prepares the wanted chains at their hooks, without rules. */
+/** @param before the handle of the rule that follows; undefined at the end of the chain */
+function addRule(
+  batch: NftBatch,
+  id: TableId,
+  { key, chain, portSet, map, ...rule }: CompiledRule,
+  before?: bigint,
+): void {
+  const expressions = rule.expressions.map((step) => {
+    if (step.kind !== "lookup") return step;
+    const { elements, ...types } = step.set === MAP_NAME ? map! : portElements(portSet!);
+    const set = { ...id, name: step.set, id: batch.messageCount + 1 };
+    const flags = nft.NFT_SET_ANONYMOUS | nft.NFT_SET_CONSTANT | (step.set === MAP_NAME ? nft.NFT_SET_MAP : 0);
+    batch.addSet({ ...set, ...types, flags, size: elements.length }).addElements(set, elements);
+    return { ...step, setId: set.id };
+  });
+  const place = before === undefined ? "append" : "insert";
+  batch.addRule({ ...id, chain, expressions, userdata: keyUserdata(key), position: before }, { place });
+}
+
+/** Prepares the wanted chains at their hooks. Those that have to go must be empty. */
 function prepareChains(batch: NftBatch, id: TableId, wanted: CompiledTable, existing: ObservedTable | undefined): void {
-  const usable = existing && !existing.dormant;
-  if (usable) batch.flushTable(id);
-  else removeTable(batch, id);
   batch.addTable(id);
-  const kept = new Map((usable ? existing.chains : []).map((chain) => [chain.name, chain]));
+  const kept = new Map((existing?.chains ?? []).map((chain) => [chain.name, chain]));
   for (const [name, chain] of kept) {
     if (wanted.chains.has(name) && describeHook(wanted.chains.get(name)) === describeHook(chain.base)) continue;
     batch.deleteChain({ ...id, name });
@@ -60,18 +80,7 @@ function prepareChains(batch: NftBatch, id: TableId, wanted: CompiledTable, exis
   }
 }
 
-function addPortSet(batch: NftBatch, table: TableId, setId: number, { protocol, ports }: PortSet): void {
-  const set = { ...table, name: PORT_SET_NAME, id: setId };
-  batch
-    .addSet({
-      ...set,
-      flags: nft.NFT_SET_ANONYMOUS | nft.NFT_SET_CONSTANT,
-      keyType: concatenatedType(nft.KEY_TYPE_INET_PROTOCOL, nft.KEY_TYPE_INET_SERVICE),
-      keyLength: 8,
-      size: ports.length,
-    })
-    .addElements(
-      set,
-      ports.map((port) => ({ key: portKey(protocol, port) })),
-    );
+function portElements({ protocol, ports }: PortSet): RuleMap {
+  const keyType = concatenatedType(nft.KEY_TYPE_INET_PROTOCOL, nft.KEY_TYPE_INET_SERVICE);
+  return { keyType, keyLength: 8, elements: ports.map((port) => ({ key: portKey(protocol, port) })) };
 }

@@ -32,6 +32,10 @@ export interface PacketMatch {
    */
   readonly destinationPorts?: readonly number[];
   readonly sourcePort?: number;
+  /** Source ports, of which any may match; not together with other ports. Only with nf_tables. */
+  readonly sourcePorts?: readonly number[];
+  /** Matches only TCP segments without the flag SYN; `protocol` is required. Only with nf_tables. */
+  readonly lacksSyn?: true;
   /** The name of an interface; in this field and the next three, a `*` at the end stands for any rest. */
   readonly inInterface?: string;
   readonly notInInterface?: string;
@@ -46,7 +50,12 @@ export interface PacketMatch {
   readonly connectionState?: readonly ("new" | "established" | "related" | "invalid")[];
   /** Matches only connections whose destination was translated. */
   readonly isTranslated?: true;
+  /** Matches only connections that have completed their handshake, or have had an answer and more. Only with nf_tables. */
+  readonly isAssured?: true;
 }
+
+/** The kinds of rules, in the order in which a hook evaluates them: see stage.ts. */
+export type Stage = "raw" | "mark" | "nat" | "filter";
 
 /** The netfilter hook at which a rule is evaluated. Rules for address translation see only the first packet of a connection. */
 export type PacketHook = "prerouting" | "input" | "forward" | "output" | "postrouting";
@@ -65,11 +74,17 @@ export type PacketAction =
   | { readonly kind: "notrack" }
   /** Rewrites the destination address. Hooks prerouting and output. */
   | { readonly kind: "dnat"; readonly address: string; readonly port?: number }
+  /**
+   * Rewrites the destination address to that of a slot. Connections take the slots in turn, or with `hashSeed` by the
+   * hash of their source address. One whose slot is empty goes on to the next rule. Hooks prerouting and output; only
+   * with nf_tables.
+   */
+  | { readonly kind: "dnat-slots"; readonly slots: readonly (string | undefined)[]; readonly hashSeed?: number }
   /** Redirects the packet to a port of this namespace. Hooks prerouting and output. */
   | { readonly kind: "redirect"; readonly port: number }
   /** Rewrites the source address to that of the output interface. Hook postrouting. */
   | { readonly kind: "masquerade" }
-  /** Rewrites the source address. Hook postrouting. */
+  /** Rewrites the source address. Hooks input and postrouting. */
   | { readonly kind: "snat"; readonly address: string }
   /** Moves the source address into a prefix, and keeps its remaining bits. Hook postrouting. */
   | { readonly kind: "map-source"; readonly prefix: string }
@@ -77,6 +92,8 @@ export type PacketAction =
   | { readonly kind: "mark"; readonly value: number; readonly mask?: number }
   /** Sets the connection's mark. Hooks prerouting, input, forward and output. */
   | { readonly kind: "connection-mark"; readonly value: number; readonly mask?: number }
+  /** Sets the connection's mark by the frame's source MAC address, if that is listed. Hook prerouting. */
+  | { readonly kind: "connection-mark-by-mac"; readonly marks: Readonly<Record<string, number>> }
   /** Copies the connection's mark to the packet. Hooks prerouting, input and output. */
   | { readonly kind: "restore-mark"; readonly mask?: number }
   /**
@@ -88,7 +105,11 @@ export type PacketAction =
   | { readonly kind: "reject" }
   | { readonly kind: "drop" }
   /** Skips our remaining filter rules at this hook for the packet. */
-  | { readonly kind: "accept" };
+  | { readonly kind: "accept" }
+  /** Skips the remaining rules of the stage, to save time. None of them may concern the packet: iptables leaves it out. */
+  | { readonly kind: "skip" }
+  /** Counts the packet for {@link PacketFilter.counts}. Only with nf_tables. */
+  | { readonly kind: "count" };
 
 export interface PacketRule {
   /** Identifies the rule: unique in its namespace and stable over restarts; at most 96 characters of [a-z0-9_.:/-]. */
@@ -96,6 +117,11 @@ export interface PacketRule {
   /** The address family, `ip` by default. A namespace has tables or chains only for the families of its rules. */
   readonly family?: "ip" | "ip6";
   readonly hook: PacketHook;
+  /**
+   * With nf_tables, the stage that has the rule instead of its action's own. Each stage that has rules is a chain, which
+   * costs every packet time. Address translation cannot be moved.
+   */
+  readonly stage?: Stage;
   readonly match: PacketMatch;
   readonly action: PacketAction;
 }
@@ -124,6 +150,8 @@ export interface PacketFilter {
   apply(wanted: PacketRules): { readonly changed: number };
   /** Compares the rules with `wanted` without writing anything. */
   observe(wanted: PacketRules): readonly RuleDrift[];
+  /** Returns what the rules with the action `count` have counted, by their keys. A rule that is rewritten begins at 0. */
+  counts?(family: RuleFamily): ReadonlyMap<string, { readonly packets: number; readonly bytes: number }>;
   /** Removes all our rules, chains and tables. */
   clear(): void;
 }

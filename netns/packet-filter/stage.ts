@@ -4,9 +4,9 @@
  * connection tracking, and before any address is rewritten), address translation, and filtering. In prerouting and postrouting,
  * filtering comes right after the marks, because no later place exists there in both back-ends.
  */
-import type { PacketAction, PacketHook, PacketRule } from "./rules.js";
+import type { PacketAction, PacketHook, PacketRule, Stage } from "./rules.js";
 
-export type Stage = "raw" | "mark" | "nat" | "filter";
+export type { Stage };
 
 /** One stage at one netfilter hook. Each has a chain of its own. */
 export interface HookStage {
@@ -50,6 +50,7 @@ export const HOOK_STAGES: readonly HookStage[] = [
   hookStage("nat", "output", -101, "nat", "nat"),
   hookStage("nat", "postrouting", 100, "nat", "nat"),
   hookStage("filter", "input", 0, "filter", "filter"),
+  hookStage("nat", "input", 100, "nat", "nat"),
   hookStage("filter", "forward", 0, "filter", "filter"),
   hookStage("filter", "output", 0, "filter", "filter"),
 ];
@@ -59,9 +60,11 @@ const STAGES: Readonly<Record<PacketAction["kind"], Stage>> = {
   notrack: "raw",
   mark: "mark",
   "connection-mark": "mark",
+  "connection-mark-by-mac": "mark",
   "restore-mark": "mark",
   "clamp-mss": "mark",
   dnat: "nat",
+  "dnat-slots": "nat",
   redirect: "nat",
   masquerade: "nat",
   snat: "nat",
@@ -69,10 +72,12 @@ const STAGES: Readonly<Record<PacketAction["kind"], Stage>> = {
   reject: "filter",
   drop: "filter",
   accept: "filter",
+  skip: "filter",
+  count: "filter",
 };
 
 /** Returns the stage in which a rule is evaluated; undefined when its hook has none for its action. */
 export function hookStageOf(rule: PacketRule): HookStage | undefined {
-  const stage = STAGES[rule.action.kind];
+  const stage = rule.stage ?? STAGES[rule.action.kind];
   return HOOK_STAGES.find((candidate) => candidate.stage === stage && candidate.hook === rule.hook);
 }

@@ -7,6 +7,7 @@ import {
   PacketRuleError,
   type PacketRules,
 } from "./rules.js";
+import { hookStageOf } from "./stage.js";
 
 const KEY = /^[a-z0-9_.:/-]{1,96}$/;
 /** Names that mean exactly one interface in both back-ends; iptables reads a `+` at the end as "any name with this prefix". */
@@ -19,17 +20,21 @@ const HOOKS_OF: Readonly<Record<PacketAction["kind"], readonly PacketHook[]>> = 
   zone: ["prerouting"],
   notrack: ["prerouting", "output"],
   dnat: ["prerouting", "output"],
+  "dnat-slots": ["prerouting", "output"],
   redirect: ["prerouting", "output"],
   masquerade: ["postrouting"],
-  snat: ["postrouting"],
+  snat: ["input", "postrouting"],
   "map-source": ["postrouting"],
   mark: ["prerouting", "input", "output"],
   "connection-mark": ["prerouting", "input", "forward", "output"],
+  "connection-mark-by-mac": ["prerouting"],
   "clamp-mss": ["prerouting", "forward"],
   "restore-mark": ["prerouting", "input", "output"],
   reject: ["input", "forward", "output"],
   drop: ["prerouting", "input", "forward", "output", "postrouting"],
   accept: ["prerouting", "input", "forward", "output", "postrouting"],
+  skip: ["prerouting", "input", "forward", "output", "postrouting"],
+  count: ["prerouting", "input", "forward", "output", "postrouting"],
 };
 const INCOMING: readonly PacketHook[] = ["prerouting", "input", "forward"];
 const OUTGOING: readonly PacketHook[] = ["forward", "output", "postrouting"];
@@ -61,6 +66,7 @@ function* faultsOf(rule: PacketRule): Generator<string> {
   const hooks = HOOKS_OF[action.kind];
   if (!hooks) yield `unknown action ${String((action as { kind: unknown }).kind)}`;
   else if (!hooks.includes(hook)) yield `${action.kind} does not work in ${hook}, only in ${hooks.join(", ")}`;
+  else if (rule.stage && !hookStageOf(rule)) yield `${hook} has no stage ${rule.stage}`;
   if (!Object.hasOwn(FAMILY_NAMES, family)) yield `unknown family ${String(family)}`;
   if (action.kind === "clamp-mss" && action.bytes === undefined && hook !== "forward")
     yield `clamp-mss needs a size in ${hook}`;
@@ -81,6 +87,17 @@ function* actionFaults(action: PacketAction, match: PacketMatch, family: Family)
       if (action.port !== undefined) {
         if (!isPort(action.port, 1)) yield `dnat to invalid port ${action.port}`;
         if (!match.protocol) yield "dnat to a port needs a protocol to match";
+      }
+      return;
+    case "dnat-slots":
+      if (!action.slots.some(Boolean)) yield "dnat-slots has no address";
+      for (const address of new Set(action.slots)) if (address) yield* addressFaults("dnat to", address, family);
+      return;
+    case "connection-mark-by-mac":
+      if (Object.keys(action.marks).length === 0) yield "connection-mark-by-mac has no address";
+      for (const [mac, value] of Object.entries(action.marks)) {
+        if (!MAC.test(mac)) yield `invalid MAC address ${mac}`;
+        yield* markFaults(action.kind, { value });
       }
       return;
     case "redirect":
@@ -135,6 +152,11 @@ function* matchFaults(match: PacketMatch, hook: PacketHook, family: Family): Gen
     if (!match.protocol) yield "sourcePort needs a protocol";
     if (!isPort(match.sourcePort, 0)) yield `invalid source port ${match.sourcePort}`;
   }
+  if (match.sourcePorts) {
+    if (!match.protocol || match.destinationPorts) yield "sourcePorts need a protocol, and no destinationPorts";
+    if (match.sourcePorts.length === 0 || invalidPort(match.sourcePorts) !== undefined) yield "invalid sourcePorts";
+  }
+  if (match.lacksSyn && match.protocol !== "tcp") yield "lacksSyn needs the protocol tcp";
   yield* interfaceFaults(match, hook);
   if (match.sourceMac !== undefined) {
     if (!MAC.test(match.sourceMac)) yield `invalid sourceMac ${match.sourceMac}`;

@@ -62,6 +62,8 @@ for (const cast of Object.values(FAMILY_FIXTURES)) {
       t.deepEqual(seen?.sort(), [
         "tcp . 80 . 0x00000000",
         "tcp . 80 . 0x0000012c",
+        // Only the first segment needs its mark.
+        "tcp . 8080 . 0x00000000",
         "tcp . 8080 . 0x0000012c",
         "udp . 80 . 0x05f5e22c",
       ]);
