@@ -79,6 +79,9 @@ export function expectedHost(wanted: NodeWanted, nodeId: string): ExpectedNamesp
 
 function gatewayPort(sandbox: Sandbox, bridge: GatewayBridge, nodeId: string): ExpectedLink {
   const place = sandboxNamespace(nodeId, sandbox.id);
+  const isolated = bridge.isolated ?? true;
+  // Where bridged frames pass the packet filter, a translated one stays on the bridge instead of being routed.
+  const hairpin = !isolated && sandbox.gateway!.callsItself;
   return {
     kind: "link",
     name: gatewayPortName(nodeId, place),
@@ -86,7 +89,7 @@ function gatewayPort(sandbox: Sandbox, bridge: GatewayBridge, nodeId: string): E
     up: true,
     mtu: bridge.mtu,
     master: bridge.name,
-    port: { ...GATEWAY_PORT, isolated: bridge.isolated ?? true },
+    port: { ...GATEWAY_PORT, isolated, ...(hairpin && { hairpin }) },
     peer: { place, link: sandbox.gateway!.name },
     sandboxId: sandbox.id,
   };

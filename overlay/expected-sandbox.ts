@@ -79,11 +79,10 @@ export function expectedSandbox(sandbox: Sandbox, wanted: NodeWanted, nodeId: st
     links,
     addresses,
     routes,
-    rules: sandbox.returnRoutes.map(({ mark, mask, table, via }) => ({
+    rules: sandbox.returnRoutes.map(({ mark, mask, table, via, incomingLink }) => ({
       kind: "rule",
       priority: RETURN_RULE_PRIORITY,
-      mark,
-      mask,
+      ...(incomingLink ? { mark: 0, mask: 0, incomingLink } : { mark, mask }),
       table,
       ...(isIpv6(via) && { isIpv6: true }),
     })),

@@ -62,6 +62,8 @@ export interface PortAttributes {
   readonly learning: boolean;
   readonly unicastFlood: boolean;
   readonly multicastFlood: boolean;
+  /** Whether a frame may leave by the port at which it has arrived. */
+  readonly hairpin?: boolean;
   /** Whether the port takes only frames from addresses that the bridge has for it. Wanted only where it has none, so that all are dropped. */
   readonly locked?: boolean;
 }
@@ -96,6 +98,8 @@ export interface RuleObject {
   readonly mark: number;
   readonly mask: number;
   readonly table: number;
+  /** With it, the rule selects by this link alone; its mark and mask are 0. */
+  readonly incomingLink?: string;
   readonly isIpv6?: boolean;
 }
 
@@ -154,8 +158,11 @@ export function keyOf(object: KernelObject): string {
       return `${object.prefix} dev ${object.link}`;
     case "route":
       return `${object.destination} table ${object.table}${object.metric === 0 ? "" : ` metric ${object.metric}`}`;
-    case "rule":
-      return `${object.priority}: fwmark 0x${object.mark.toString(16)}/0x${object.mask.toString(16)} lookup ${object.table}${object.isIpv6 ? " for IPv6" : ""}`;
+    case "rule": {
+      const { priority, mark, mask, incomingLink, table, isIpv6 } = object;
+      const selector = incomingLink ? `iif ${incomingLink}` : `fwmark 0x${mark.toString(16)}/0x${mask.toString(16)}`;
+      return `${priority}: ${selector} lookup ${table}${isIpv6 ? " for IPv6" : ""}`;
+    }
     case "fdb":
       return object.table === "self" && isGroupMac(object.mac)
         ? `${object.mac} dev ${object.link} dst ${object.tunnel}`

@@ -17,7 +17,7 @@ import {
 } from "../native-bindings/route/index.js";
 import { sysctlFile } from "../netns/sysctl.js";
 import type { ActualLink, ActualNamespace } from "./actual-state.js";
-import { isReturnRule } from "./administered.js";
+import { isReturnRule, isReturnTable } from "./administered.js";
 import { droppedReceived } from "./cleartext-drop.js";
 import { MAIN_TABLE, normalSysctl, RETURN_RULE_PRIORITY } from "./expected-state.js";
 import { hasOwnIpv6, ipv6SwitchOf } from "./ipv6-settings.js";
@@ -164,6 +164,7 @@ function toLink(
         learning: port.learning ?? false,
         unicastFlood: port.unicastFlood ?? false,
         multicastFlood: port.multicastFlood ?? false,
+        ...(port.hairpin && { hairpin: true }),
       },
     }),
   };
@@ -215,7 +216,7 @@ function toRoute(route: Route, nameOf: ReadonlyMap<number, string>): RouteObject
 }
 
 /**
- * Finds the rules that select by mark alone, and have our priority or lead to a return table. Of the kernel's rules and those of other programs, only the
+ * Finds the rules that select by mark or link alone, and have our priority or lead to a return table. Of the kernel's rules and those of other programs, only the
  * place of the first counts.
  */
 function findRules(
@@ -229,8 +230,11 @@ function findRules(
     const byMark = [source, destination, incomingLink, outgoingLink].every((selector) => selector === undefined);
     const isReturn = byMark && isReturnRule(rule);
     if (priority > 0 && !isReturn) firstOtherRule = Math.min(firstOtherRule, priority);
-    if (mark !== undefined && (isReturn || (byMark && priority === RETURN_RULE_PRIORITY))) {
-      const family = rule.family === AF_INET6 && { isIpv6: true };
+    const family = rule.family === AF_INET6 && { isIpv6: true };
+    const byLink = incomingLink && [mark, source, destination, outgoingLink].every((one) => one === undefined);
+    if (byLink && priority === RETURN_RULE_PRIORITY && isReturnTable(table ?? 0)) {
+      rules.push({ kind: "rule", priority, mark: 0, mask: 0, incomingLink, table: table!, ...family });
+    } else if (mark !== undefined && (isReturn || (byMark && priority === RETURN_RULE_PRIORITY))) {
       rules.push({ kind: "rule", priority, mark, mask: mask ?? 0xffffffff, table: table ?? 0, ...family });
     }
   }

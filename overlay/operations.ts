@@ -145,8 +145,13 @@ function anyRouteLike(
   };
 }
 
-function ruleOf({ priority, mark, mask, table, isIpv6 }: RuleObject): Rule {
-  return { priority, mark, mask, table, ...(isIpv6 && { family: AF_INET6 }) };
+function ruleOf({ priority, mark, mask, table, incomingLink, isIpv6 }: RuleObject): Rule {
+  return {
+    priority,
+    ...(incomingLink ? { incomingLink } : { mark, mask }),
+    table,
+    ...(isIpv6 && { family: AF_INET6 }),
+  };
 }
 
 function fdbOf({ mac, link, table }: FdbObject, indexOf: (link: string) => number) {

@@ -80,6 +80,8 @@ export interface GatewayInterface {
   readonly addressPrefix6?: string;
   /** Preferred source address of the IPv6 default route. */
   readonly sourceAddress6?: string;
+  /** Whether the host may translate the sandbox's own connections back to it. */
+  readonly callsItself?: boolean;
 }
 
 /** Routes the answers to marked connections back through the gateway that the connections came from. */
@@ -90,6 +92,8 @@ export interface ReturnRoute {
   /** The gateway. Its family is that of the route and of its rule; each family has its own marks and tables. */
   readonly via: string;
   readonly interfaceName: string;
+  /** With it, the route takes all that arrives on this link to be forwarded, and the mark only names the route. */
+  readonly incomingLink?: string;
 }
 
 export interface Sandbox {

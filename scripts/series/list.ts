@@ -9,6 +9,7 @@ export type Series = "test" | "promises" | "timed" | "soak" | "replication" | "l
 export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>> = {
   /** `npm run test:promises`. docs/testing.md says what each file stands for. */
   promises: [
+    "agent/mesh/released-mesh",
     "backups/checks",
     "backups/disaster",
     "cluster/absent-daemons",
@@ -187,7 +188,12 @@ export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
     "simulation-deployments/real/cluster",
   ],
   "9a3bfbf0": ["cluster/full-upgrade", "up/older-cluster"],
-  "088627d5": ["cluster/upgrade-under-load", "simulation-deployments/projects/many-seeds", "up/older-cluster"],
+  "088627d5": [
+    "agent/mesh/released-mesh",
+    "cluster/upgrade-under-load",
+    "simulation-deployments/projects/many-seeds",
+    "up/older-cluster",
+  ],
 };
 
 /** What takes longest begins first: begun last, it would run alone while the other cores have nothing to do. */

@@ -49,7 +49,9 @@ async function answer(line: string): Promise<unknown> {
     | DataPlaneChange
     | { kind: "observe" }
     | { kind: "teardown" }
-    | { kind: "relay" };
+    | { kind: "relay" }
+    | { kind: "count" };
+  if (question.kind === "count") return client.count();
   if (question.kind === "relay") return relay.update().then(() => []);
   if (question.kind === "rows") rows.apply(question.update);
   if (question.kind === "task") tasks.set(question.task.id, question.task);

@@ -15,7 +15,10 @@ import { rounds } from "../../soak.js";
 import { type Exchange, retransmissions, serve, succeeds } from "./differential/exchange.js";
 import { type Family, HOST_ADDRESSES, Internet, nft, type Path } from "./differential/internet.js";
 import {
-  hostOf,
+  hostsOf,
+  mayReach,
+  type Placement,
+  place,
   publishServices,
   SERVICE_NAMES,
   SERVICES,
@@ -24,7 +27,7 @@ import {
 } from "./differential/services.js";
 import { type MeshHosts, withMeshHosts } from "./mesh-hosts.js";
 
-interface Trial extends Path, Pick<Exchange, "protocol" | "requestBytes" | "answerBytes"> {
+interface Trial extends Path, Placement, Pick<Exchange, "protocol" | "requestBytes" | "answerBytes"> {
   readonly service: ServiceName;
   readonly family: Family;
   readonly address: keyof typeof HOST_ADDRESSES;
@@ -52,6 +55,8 @@ const PLAIN: Trial = {
   uplinkMtu: 1500,
   dropsIcmp: true,
   reloads: false,
+  tasks: "remote",
+  prefersSameNode: false,
 };
 /** These are tried with every seed. */
 const FIXED: readonly Partial<Trial>[] = [
@@ -69,6 +74,13 @@ const FIXED: readonly Partial<Trial>[] = [
   { protocol: "udp", address: "second uplink", clientMtu: 1280, dropsIcmp: false, answerBytes: 1340 },
   { protocol: "udp", reloads: true },
   { protocol: "udp", service: "hostnative", family: 6, reloads: true },
+  { tasks: "local", uplinkMtu: 1400, requestBytes: 5000, answerBytes: 5000 },
+  { tasks: "local", address: "second uplink" },
+  { tasks: "local", family: 6 },
+  { tasks: "local", service: "native", family: 6, uplinkMtu: 1400, requestBytes: 5000, answerBytes: 5000 },
+  { tasks: "local", answerBytes: 5000, clientMtu: 1280, dropsIcmp: false, reloads: true },
+  { tasks: "both", prefersSameNode: true, service: "macvlan" },
+  { tasks: "remote", prefersSameNode: true },
 ];
 
 function randomTrial(random: () => number): Trial {
@@ -86,6 +98,8 @@ function randomTrial(random: () => number): Trial {
     uplinkMtu: pick(1500, 1500, 1492, 1400),
     dropsIcmp: pick(true, false),
     reloads: random() < 0.1,
+    tasks: pick("remote", "local", "both"),
+    prefersSameNode: pick(true, false),
   };
 }
 
@@ -123,7 +137,7 @@ async function attempt(
     });
     await until("the rules are back", () => nft(namespace, "list tables").includes("ip6 tswarm\n"));
   }
-  const ends = [internet.far, namespace, hostOf(mesh, service).sandbox(service)];
+  const ends = [internet.far, namespace, ...hostsOf(mesh, service).map((host) => host.sandbox(service))];
   const count = (): number => (protocol === "tcp" ? ends.reduce((sum, name) => sum + retransmissions(name), 0) : 0);
   const before = count();
   return (await succeeds(internet.far, exchange, LIMITS_MS[side])) ? count() - before : undefined;
@@ -142,9 +156,16 @@ function compare(
     // Only a UDP socket that is bound to an address answers from it.
     for (const address of Object.values(HOST_ADDRESSES).flatMap(Object.values))
       t.teardown(await serve(namespace, { address, port: OWN_PORT }));
+    /** The index of the host whose task has had the last request. */
+    let reached = 0;
     for (const name of SERVICE_NAMES) {
-      for (const address of ["0.0.0.0", "::"])
-        t.teardown(await serve(hostOf(mesh, name).sandbox(name), { address, port: TARGET_PORT }));
+      for (const [at, host] of hostsOf(mesh, name).entries()) {
+        const note = (): void => {
+          reached = at;
+        };
+        for (const address of ["0.0.0.0", "::"])
+          t.teardown(await serve(host.sandbox(name), { address, port: TARGET_PORT }, note));
+      }
     }
     const random = seededRandom();
     const trials = [
@@ -158,11 +179,13 @@ function compare(
       const own = await attempt(mesh, internet, trial, "own");
       if (own === undefined) continue;
       compared++;
+      await place(mesh, trial);
       let published: number | undefined = Number.POSITIVE_INFINITY;
       for (let left = ATTEMPTS; left > 0 && published !== undefined && published > own; left--)
         published = await attempt(mesh, internet, trial, "published");
       if (published === undefined) faults.push(`no answer: ${JSON.stringify(trial)}`);
       else if (published > own) faults.push(`${published} retransmissions: ${JSON.stringify(trial)}`);
+      else if (!mayReach(trial.service, reached, trial)) faults.push(`the wrong task: ${JSON.stringify(trial)}`);
       if (faults.length === FIXED.length) break;
     }
     t.deepEqual(faults, []);

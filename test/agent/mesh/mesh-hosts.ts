@@ -8,6 +8,7 @@ import { createInterface } from "node:readline";
 import { sandboxNamespace } from "../../../overlay/names.js";
 import { type FabricHost, HostFabric, inNamespaceCommand } from "../../../scripts/fabric/host-fabric.js";
 import type {
+  CountedTraffic,
   DataPlaneChange,
   DataPlaneFacts,
   DataPlaneOptions,
@@ -27,8 +28,9 @@ type HostSetting = PacketFilterSetting | Partial<DataPlaneOptions>;
 
 export class MeshHost {
   readonly nodeId: string;
-  readonly #process: ChildProcess;
-  readonly #answers: AsyncIterator<string>;
+  readonly #arguments: readonly string[];
+  #process!: ChildProcess;
+  #answers!: AsyncIterator<string>;
   facts!: DataPlaneFacts;
 
   constructor(
@@ -39,13 +41,29 @@ export class MeshHost {
   ) {
     const own = typeof setting === "string" ? { packetFilter: setting } : setting;
     this.nodeId = nodeId;
-    const [program, ...args] = inNamespaceCommand(host.namespace, [
-      process.execPath,
-      CHILD,
+    this.#arguments = [
       nodeId,
       stateDir,
       JSON.stringify({ packetFilter: "auto", tunnelAddress: host.address, lookIntervalMs: LOOK_INTERVAL_MS, ...own }),
-    ]);
+    ];
+    this.#start(CHILD);
+  }
+
+  /** Replaces the data plane by one that knows nothing yet, and leaves the kernel as it is. @param build that of a release */
+  async restart(build?: string): Promise<void> {
+    await this.#stop();
+    this.#start(build ? join(build, "test/agent/mesh/data-plane-host-child.js") : CHILD);
+    await this.ready();
+  }
+
+  async #stop(): Promise<void> {
+    const ended = once(this.#process, "exit");
+    this.#process.stdin!.end();
+    await ended;
+  }
+
+  #start(child: string): void {
+    const [program, ...args] = inNamespaceCommand(this.host.namespace, [process.execPath, child, ...this.#arguments]);
     this.#process = spawn(program!, args, { stdio: ["pipe", "pipe", "inherit"] });
     this.#answers = createInterface({ input: this.#process.stdout! })[Symbol.asyncIterator]();
   }
@@ -67,6 +85,11 @@ export class MeshHost {
     return (await this.#ask({ kind: "observe" })) as ObserveResult;
   }
 
+  /** Returns the traffic since the last call. */
+  async count(): Promise<CountedTraffic> {
+    return (await this.#ask({ kind: "count" })) as CountedTraffic;
+  }
+
   /** Relays the IPv6 clients of the ports that are published now. */
   async startRelay(): Promise<void> {
     await this.#ask({ kind: "relay" });
@@ -85,9 +108,7 @@ export class MeshHost {
   async end(): Promise<void> {
     if (this.#process.exitCode !== null) return;
     await this.teardown();
-    const ended = once(this.#process, "exit");
-    this.#process.stdin!.end();
-    await ended;
+    await this.#stop();
   }
 
   /** The name of a sandbox's namespace. */

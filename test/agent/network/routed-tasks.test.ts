@@ -1,5 +1,6 @@
 /** Tests what the agent and the leader's relay make of a routed task. */
 import test from "ava";
+import { macFromAddress } from "../../../overlay/mac-address.js";
 import { readTask } from "../../../src/agent/network/local-task.js";
 import { taskEndpoints } from "../../../src/agent/network/rows/endpoint-rows.js";
 import { RETURN_NODES_MAX } from "../../../src/agent/network/rules/mesh-return.js";
@@ -94,12 +95,13 @@ test("every node's ingress sandbox is admitted, also beyond those that have retu
       id: `${at}/ingress`,
       kind: EndpointKind.ENDPOINT_INGRESS_GATEWAY,
       address: `10.0.${1 + (at >> 8)}.${at & 255}`,
+      mac: macFromAddress(`10.0.${1 + (at >> 8)}.${at & 255}`),
     }),
   );
   const ingress = { interfaceName: "eth0", address: "10.0.0.7", subnet: "10.0.0.0/16" };
   const marked = (httpPort?: number) =>
-    sandboxRules({ ingress, ingressPorts: [], hostPorts: [], gateways, httpPort }).filter(
-      ({ match }) => match.sourceMac,
+    sandboxRules({ ingress, ingressPorts: [], hostPorts: [], gateways, httpPort }).flatMap(({ action }) =>
+      action.kind === "connection-mark-by-mac" ? Object.keys(action.marks) : [],
     ).length;
   t.deepEqual([marked(8000), marked()], [gateways.length, RETURN_NODES_MAX]);
 });

@@ -37,8 +37,8 @@ test("a published task translates its port, marks the return path, and rejects o
     [
       ["port/tcp/8080", "redirect"],
       ["return/zone", "zone"],
-      ["return/note/10.0.0.2", "connection-mark"],
-      ["return/note/10.0.0.3", "connection-mark"],
+      ["return/noted", "skip"],
+      ["return/note", "connection-mark-by-mac"],
       ["return/restore", "restore-mark"],
       ["ingress/established", "accept"],
       ["ingress/allow/tcp", "accept"],
@@ -76,7 +76,9 @@ test("marks of return routes and of the rules that set them are the same", (t) =
     hostPorts: [],
     gateways,
   });
-  const marks = rules.flatMap((rule) => (rule.action.kind === "connection-mark" ? [rule.action.value] : []));
+  const marks = rules.flatMap((rule) =>
+    rule.action.kind === "connection-mark-by-mac" ? Object.values(rule.action.marks) : [],
+  );
   t.deepEqual(
     routes.map((route) => route.mark),
     marks,
@@ -116,6 +118,8 @@ test("the host forwards published ports to the ingress sandbox, drops 127/8 from
   t.deepEqual(
     rules.map((rule) => rule.key),
     [
+      "forward/assured",
+      "input/others",
       "tunnel/untracked/prerouting",
       "tunnel/untracked/output",
       "bridge/loopback",

@@ -168,7 +168,13 @@ function start(): void {
   // What the kernel refuses here, the next resync tries again and reports.
   const endReloadWatch = watchReloads({
     onChange: () => repairs.watch(!plane.isDirty, "", () => plane.repairHostRules()),
-    onQuiet: () => plane.repairHostFirewall(),
+    onQuiet: () => {
+      plane.repairHostFirewall();
+      flush();
+      // The changed rules may name the ingress sandbox, which ends the direct paths.
+      report(plane.flush());
+    },
+    version: () => kernel.hostRuleset?.version,
   });
 
   port.on("message", (message: ToDataPlane) => {
@@ -195,7 +201,8 @@ function start(): void {
       case "load-balancer":
         // Sandboxes that are about to go are cleared by the driver that has written to them.
         flush();
-        report(plane.followLoadBalancer(message.choice));
+        // The direct paths follow the driver.
+        report([...plane.followLoadBalancer(message.choice), ...plane.flush()]);
         post({ kind: "switched", facts: facts() });
         reportUnused();
         if (plane.isDirty) scheduleRetry();

@@ -11,6 +11,9 @@ import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
 import type { NodeWanted, Sandbox } from "../../../../overlay/wanted.js";
 import { bareAddress } from "../../../model/network/address.js";
 import type { ServiceRow } from "../../cluster-view.js";
+import { lostTargets, unkeptTargets } from "../direct/direct-flows.js";
+import type { DirectPaths } from "../direct/direct-paths.js";
+import { NOT_TCP } from "../direct/direct-plan.js";
 import { ENCRYPTION, EncryptedNetworks } from "../encryption/encrypted-networks.js";
 import type { NetworkKeyStore } from "../encryption/network-key-store.js";
 import type { GatewayAddresses } from "../gateway-addresses.js";
@@ -23,7 +26,7 @@ import { changedUdpPorts, sameRules, stillWanted } from "../rules/host-rule-chan
 import { INGRESS_SANDBOX, ingressAttachment } from "../wanted/node-wanted.js";
 import { RowFilter } from "../wanted/row-filter.js";
 import { ServiceMarks } from "../wanted/service-marks.js";
-import { key6Of, SharedDestinations } from "../wanted/virtual-services.js";
+import { key6Of, rowKeyOf, SharedDestinations } from "../wanted/virtual-services.js";
 import { WantedState } from "../wanted/wanted-state.js";
 import { problemsOf, tunnelProblems } from "./attempts.js";
 import type {
@@ -51,6 +54,10 @@ export class DataPlane {
    */
   #phase: "restoring" | "running" | "down" = "restoring";
   #hostRules: PacketRules = [];
+  /** The direct paths whose connections the host may have. */
+  #direct: DirectPaths = new Map();
+  /** The gateway addresses to which an earlier run may have sent connections, until the first pass. */
+  #inherited: readonly string[] = [];
   /** The changes of containers that are still to be made, by sandbox id. */
   readonly #containerChanges = new Map<string, ContainerChange>();
   /** The wanted links of the last pass. */
@@ -108,7 +115,7 @@ export class DataPlane {
         this.#dirty.networkKeys = true;
         return;
       case "restored":
-        if (this.#phase === "restoring") this.#phase = "running";
+        if (this.#phase === "restoring") this.#beginRunning();
         this.wanted.releaseAddresses();
         this.#dirty.everything = true;
     }
@@ -183,6 +190,8 @@ export class DataPlane {
   /** Adds what the load balancer of a sandbox has counted to {@link traffic}. */
   collectTraffic(sandboxId: string): void {
     this.traffic.collect(sandboxId, this.#sandboxes.get(sandboxId));
+    const task = this.wanted.meshTask(sandboxId);
+    if (task && this.#phase === "running") this.traffic.collectDirect(task);
   }
 
   /**
@@ -193,6 +202,7 @@ export class DataPlane {
     if (this.#phase === "down") return [];
     const kernel = this.#kernel;
     kernel.followLoadBalancer?.(choice);
+    if (this.#phase === "running") this.#settleDirect();
     return [...this.#sandboxes].flatMap(([sandboxId, { balancer: old }]) => {
       if (old?.name === kernel.facts.loadBalancer) return [];
       this.collectTraffic(sandboxId);
@@ -257,6 +267,12 @@ export class DataPlane {
     return [...this.#encrypted.clear(), ...problemsOf("host", () => this.#kernel.tunnel?.trim(undefined, true))];
   }
 
+  #beginRunning(): void {
+    this.#phase = "running";
+    this.#inherited = this.wanted.meshGatewayAddresses();
+    for (const task of this.wanted.meshTasks()) this.traffic.collectDirect(task, true);
+  }
+
   /** Takes the tasks and rows that have arrived into the wanted state, as far as they contradict nothing. */
   #settle(): void {
     for (const { taskId, text, before } of this.wanted.conflicts()) {
@@ -269,6 +285,18 @@ export class DataPlane {
       if (this.wanted.followIpv6()) this.#dirty.everything = true;
     };
     this.#refusals.push(...problemsOf("host", followIpv6));
+    this.#settleDirect();
+  }
+
+  #settleDirect(): void {
+    const before = this.wanted.direct;
+    this.wanted.followDirect(this.#shared);
+    const after = this.wanted.direct;
+    for (const id of before === after ? [] : [...before.keys(), ...after.keys()]) {
+      if (before.get(id) === after.get(id)) continue;
+      this.#dirty.serviceKeys.add(rowKeyOf(id));
+      this.#dirty.networkIds.add(id.split("/")[1]!);
+    }
   }
 
   #settleRows(): void {
@@ -321,6 +349,7 @@ export class DataPlane {
       sources6,
       meshNetworkId,
       balancesNativePorts: () => this.wanted.balancesNativePorts,
+      direct: () => this.wanted.direct,
       marks: this.#marks,
       shared: this.#shared,
       rows: this.wanted.rows,
@@ -339,6 +368,7 @@ export class DataPlane {
     const task = this.wanted.tasks.get(taskId);
     if (!task) return;
     this.collectTraffic(taskId);
+    this.traffic.forget(taskId);
     this.wanted.tasks.delete(taskId);
     this.#sandboxes.delete(taskId);
     this.#containerChanges.delete(taskId);
@@ -378,7 +408,7 @@ export class DataPlane {
       ),
     );
     if (!verify) problems.push(...this.#reconcileSandboxes(dirty));
-    problems.push(...this.#applyHostRules(hostWanted, verify));
+    problems.push(...this.#applyHostRules(hostWanted, verify), ...this.#endDirectFlows());
     if (dirty.everything || verify)
       problems.push(...problemsOf("host", () => inside("host", () => hostFirewall.apply())));
     if (dirty.everything || dirty.goneSandboxIds.size > 0) {
@@ -483,6 +513,7 @@ export class DataPlane {
     return problemsOf("host", () => {
       this.#kernel.inside("host", () => {
         const { changed } = packetFilter.apply(rules);
+        if (changed > 0) this.#kernel.hostRuleset?.noteCommit();
         if (changed > 0 && sameRules(rules, this.#hostRules)) this.#kernel.repairs?.note("rules", changed);
         const wereMissing = verify ? changed > 0 : changed >= rules.length;
         if (wereMissing) this.#kernel.forgetMissedFlows?.(rules);
@@ -493,11 +524,20 @@ export class DataPlane {
     });
   }
 
+  #endDirectFlows(): readonly DataPlaneProblem[] {
+    return problemsOf("host", () => {
+      const { direct } = this.wanted;
+      const inherited =
+        this.#inherited.length > 0 ? unkeptTargets(this.#inherited, this.wanted.meshTcpPorts(), direct) : [];
+      this.#kernel.endDirectFlows?.([...lostTargets(this.#direct, direct), ...inherited]);
+      [this.#direct, this.#inherited] = [direct, []];
+    });
+  }
+
   #releaseMarks(keys: Iterable<string>): void {
     for (const key of keys) {
       if (this.wanted.rows.services.has(key)) continue;
-      this.#marks.release(key);
-      this.#marks.release(key6Of(key));
+      for (const id of [key, key6Of(key)]) for (const suffix of ["", NOT_TCP]) this.#marks.release(id + suffix);
     }
   }
 }

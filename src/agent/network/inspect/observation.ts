@@ -51,8 +51,9 @@ export function observeNode(
       kernel.ipsec.observe(plane.wanted.ipsec(), localIpsecNetworks(plane)).map(ipsecItem),
     ),
   );
+  const flows = (plane.wanted.direct.size > 0 && kernel.countDirectFlows?.()) || new Map<string, number>();
   for (const sandboxId of plane.sandboxIds()) {
-    items.push(...observed(kernel, { sandboxId }, () => sandboxItems(plane, kernel, sandboxId)));
+    items.push(...observed(kernel, { sandboxId }, () => sandboxItems(plane, kernel, sandboxId, flows)));
   }
   const { rows } = plane.wanted;
   const services = request.networkId === "" ? rows.services : rows.servicesOf(request.networkId);
@@ -67,11 +68,35 @@ export function observeNode(
   };
 }
 
-function sandboxItems(plane: DataPlane, kernel: KernelPort, sandboxId: string): readonly ObservedItem[] {
+function sandboxItems(
+  plane: DataPlane,
+  kernel: KernelPort,
+  sandboxId: string,
+  flows: ReadonlyMap<string, number>,
+): readonly ObservedItem[] {
   const place = sandboxName(plane, sandboxId);
   const rules = kernel.packetFilter?.observe(plane.wanted.sandboxRules(sandboxId)) ?? [];
   const balanced = plane.balancer(sandboxId)?.observe(plane.wantedServices(sandboxId)) ?? [];
-  return [...ruleItems(place, rules), ...balanced.map((drift) => balancerItem(place, drift, plane))];
+  return [
+    ...ruleItems(place, rules),
+    ...balanced.map((drift) => balancerItem(place, withDirect(drift, plane, flows), plane)),
+  ];
+}
+
+/** Adds what the host sends straight to a task to its destination in the ingress sandbox. */
+function withDirect(
+  drift: DestinationDrift,
+  { wanted }: DataPlane,
+  flows: ReadonlyMap<string, number>,
+): DestinationDrift {
+  const path = wanted.direct.get(drift.serviceId);
+  const address = path?.kept.get(drift.part);
+  if (!path || !address) return drift;
+  const connections = path.ports.reduce(
+    (sum, { port }) => sum + (flows.get(`${address} ${port}`) ?? 0),
+    drift.connections ?? 0,
+  );
+  return { ...drift, connections, ...(path.direct.has(drift.part) && { weight: 1 }) };
 }
 
 /** Observes one namespace. A namespace that is missing is itself the drift, so its rules and services need no item each. */
@@ -190,7 +215,7 @@ const ENCRYPTION_OF_KIND: ReadonlyMap<string, Encryption> = new Map([
 ]);
 
 /** The keys of the rules that publish ports, on the host and in the sandboxes of tasks. */
-const PORT_RULE = /^(ip6\/)?(mesh|host-port|only|loopback|relay|port|ingress|return|lan|egress)\//;
+const PORT_RULE = /^(ip6\/)?(mesh|direct|host-port|only|loopback|relay|port|ingress|return|lan|egress)\//;
 
 /**
  * Filters the items of a request. The rules of published ports concern the ingress network. Other rules and links of

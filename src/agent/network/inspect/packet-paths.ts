@@ -7,7 +7,21 @@ import { rowPorts } from "../../../model/ports/publish-rows.js";
 import type { Endpoint } from "../../cluster-view.js";
 import type { DataPlane } from "../data-plane/data-plane.js";
 import type { DataPlaneOptions } from "../data-plane/data-plane-protocol.js";
+import type { Detour } from "../direct/direct-plan.js";
 import { serviceKey } from "../rows/row-table.js";
+import { key6Of } from "../wanted/virtual-services.js";
+
+const DETOURS: Readonly<Record<Detour, string>> = {
+  "no-nftables": "the node does not use nf_tables",
+  ipvs: "the load balancer is IPVS",
+  "source-nat": "the cluster has Docker's nodes, or too many nodes",
+  "host-rules": "a rule of the host's firewall names the ingress sandbox's address",
+  "no-gateway": "the task has no link to the gateway bridge",
+  lan: "the task is on a macvlan or ipvlan network",
+  administered: "the task administers its network",
+  "port-clash": "a port in host mode has the published port as its target",
+  "other-ports": "the task does not have all of the service's ports yet",
+};
 
 export function packetPaths(plane: DataPlane, request: ObserveRequest, options: DataPlaneOptions): string[] {
   const paths: string[] = [];
@@ -21,12 +35,22 @@ export function packetPaths(plane: DataPlane, request: ObserveRequest, options: 
     const choice = choices(tasks, ({ address }) => address, options.nodeId);
     const vni = plane.wanted.networks.get(row.networkId)?.vni;
     const choice6 = choices(tasks, ({ address6 }) => address6, options.nodeId);
+    const families = plane.wanted.isNative(row) ? (["address", "address6"] as const) : (["address"] as const);
     for (const port of portRanges(ports)) {
-      const on = addressesPrefix(port.addresses) || ":";
-      const path = (family: string, ends: string) =>
-        `${on}${publishedText(port)}/${port.protocol.toLowerCase()}${family} → ${options.bridgeName} → ingress sandbox → ${row.name} → VXLAN ${vni ?? "?"} → ${ends} → :${targetText(port)}`;
-      paths.push(path("", choice));
-      if (plane.wanted.isNative(row)) paths.push(path(" over IPv6", choice6));
+      for (const family of families) {
+        const protocol = port.protocol.toLowerCase();
+        const start = `${addressesPrefix(port.addresses) || ":"}${publishedText(port)}/${protocol}${family === "address" ? "" : " over IPv6"} → ${options.bridgeName}`;
+        const id = family === "address" ? serviceKey(row) : key6Of(serviceKey(row));
+        const { direct, detours } = (protocol === "tcp" && plane.wanted.direct.get(id)) || {};
+        const ends = (some: readonly Endpoint[]) =>
+          `${choices(some, (task) => task[family], options.nodeId)} → :${targetText(port)}`;
+        const straight = tasks.filter((task) => direct?.has(task[family]));
+        const others = tasks.filter((task) => !straight.includes(task));
+        const why = [...new Set(detours?.values())].map((detour) => ` (not direct: ${DETOURS[detour]})`).join("");
+        if (straight.length > 0) paths.push(`${start} → direct → ${row.name} → ${ends(straight)}`);
+        if (straight.length > 0 && others.length === 0) continue;
+        paths.push(`${start} → ingress sandbox → ${row.name} → VXLAN ${vni ?? "?"} → ${ends(others)}${why}`);
+      }
     }
     if (row.virtualAddress !== "" && ports.length === 0) {
       paths.push(`${row.name} → ${row.virtualAddress} → in the caller's sandbox → VXLAN ${vni ?? "?"} → ${choice}`);

@@ -14,9 +14,11 @@ import type {
   NameFiles,
 } from "../data-plane/data-plane-protocol.js";
 import type { Repairs } from "../data-plane/repairs.js";
+import type { DirectTarget } from "../direct/direct-flows.js";
 import type { TunnelNeeds } from "../encryption/tunnel-wanted.js";
 import type { LanSource } from "../rules/sandbox-rules.js";
 import type { HostReachReader } from "./host-reach.js";
+import type { HostRuleset } from "./host-ruleset.js";
 import type { SourceRouting } from "./source-routing.js";
 
 /** The part of the node's links that a pass reconciles. */
@@ -145,6 +147,8 @@ export interface KernelPort {
   /** The packet filter; absent where no back-end works. */
   readonly packetFilter?: PacketFilter;
   readonly hostFirewall: HostFirewallPort;
+  /** Absent unless the packet filter is nf_tables. */
+  readonly hostRuleset?: Pick<HostRuleset, "version" | "noteCommit" | "names">;
   /** Absent where no container is attached. */
   readonly containers?: ContainerPort;
   readonly ipsec: IpsecPort;
@@ -158,6 +162,10 @@ export interface KernelPort {
   forgetUdpFlows(destinationPorts: ReadonlySet<number>): void;
   /** Ends the UDP flows in the thread's namespace that these rules would have translated. */
   forgetMissedFlows?(rules: PacketRules): void;
+  /** Ends the connections that the host has sent straight to these tasks. */
+  endDirectFlows?(targets: readonly DirectTarget[]): void;
+  /** Counts those connections, by the task's address and the port with a space between. */
+  countDirectFlows?(): ReadonlyMap<string, number>;
   /** Closes the sockets and namespaces that are kept open. */
   close?(): void;
 }

@@ -15,6 +15,7 @@ import { bridgedFramesAreFiltered, hostRoutes } from "../../../../overlay/underl
 import { attempt } from "../../../async/attempt.js";
 import type { BalancerFacts, DataPlaneFacts, DataPlaneOptions } from "../data-plane/data-plane-protocol.js";
 import type { Repairs } from "../data-plane/repairs.js";
+import { countDirectFlows, endDirectFlows } from "../direct/direct-flows.js";
 import { encryptionSupport } from "../encryption/encryption-support.js";
 import { openTunnelPort } from "../encryption/tunnel-port.js";
 import { BRIDGE_SUBNETS, freeSubnet } from "../gateway-addresses.js";
@@ -22,6 +23,7 @@ import { missedBy } from "../rules/untranslated-flows.js";
 import { DriftWatch } from "./drift-watch.js";
 import { hostFirewallPort } from "./host-firewall-port.js";
 import { HostReachReader } from "./host-reach.js";
+import { HostRuleset } from "./host-ruleset.js";
 import type { IpsecPort, KernelPort } from "./kernel-port.js";
 import { readLanSources } from "./lan-sources.js";
 import { loopbackPrograms } from "./loopback-programs.js";
@@ -79,6 +81,7 @@ export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"
       place === "host" ? work() : namespaces.get(sandboxNamespace(nodeId, place.sandboxId)).inside(work),
     forgetUdpFlows,
     forgetMissedFlows,
+    ...(hasNftables && { hostRuleset: new HostRuleset(), endDirectFlows, countDirectFlows }),
     close: () => {
       watch.close();
       sourceRouting.close();

@@ -2,8 +2,11 @@
 import { applyWithAborts } from "../../../../ipvs/aborts.js";
 import type { LoadBalancer, VirtualService } from "../../../../ipvs/load-balancer.js";
 import { hasChanges, serviceChanges } from "../../../../ipvs/service-changes.js";
+import { LastResult } from "../../../async/last-result.js";
 import { portRanges, publishedText } from "../../../model/ports/port-ranges.js";
 import type { ServiceRow } from "../../cluster-view.js";
+import type { DirectPaths } from "../direct/direct-paths.js";
+import { withoutDirect } from "../direct/direct-plan.js";
 import { type RowTable, serviceKey } from "../rows/row-table.js";
 import { withAlgorithm } from "../wanted/algorithms.js";
 import { isBalancedNatively } from "../wanted/native-ports.js";
@@ -26,6 +29,8 @@ export interface SandboxServicesOptions {
   readonly meshNetworkId: string | undefined;
   /** Whether the ingress sandbox has IPv6 now, and a driver that balances it. */
   readonly balancesNativePorts?: () => boolean;
+  /** Returns the node's direct paths, which the ingress sandbox leaves to the host. */
+  readonly direct?: () => DirectPaths;
   readonly marks: ServiceMarks;
   readonly shared: SharedDestinations;
   readonly rows: RowTable;
@@ -34,6 +39,9 @@ export interface SandboxServicesOptions {
 export class SandboxServices {
   readonly #options: SandboxServicesOptions;
   readonly #services: NamespaceServices;
+  readonly #list = new LastResult<readonly VirtualService[]>();
+  /** What is left of each service for the ingress sandbox. A service is built again when its direct path changes. */
+  readonly #rests = new WeakMap<VirtualService, readonly VirtualService[]>();
   /** The list that the driver was given last. */
   #applied: readonly VirtualService[] | undefined;
   #hasFailed = false;
@@ -53,7 +61,9 @@ export class SandboxServices {
   }
 
   get list(): readonly VirtualService[] {
-    return this.#services.list;
+    const { list } = this.#services;
+    if (this.#options.meshNetworkId === undefined) return list;
+    return this.#list.get([list], () => list.flatMap((service) => this.#restOf(service)));
   }
 
   concerns(networkIds: ReadonlySet<string>): boolean {
@@ -101,11 +111,20 @@ export class SandboxServices {
   heal(): number {
     const { balancer } = this.#options;
     if (!balancer) return 0;
-    const drifted = balancer.observe(this.#services.list).some((item) => item.state !== "present");
+    const drifted = balancer.observe(this.list).some((item) => item.state !== "present");
     if (drifted) return this.apply();
     // A backend of weight 0 may be in no table, so its removal shows no drift; but its connections have to end.
     if (this.list.length > 0 && this.list !== this.#applied) this.apply();
     return 0;
+  }
+
+  #restOf(service: VirtualService): readonly VirtualService[] {
+    const { direct, marks } = this.#options;
+    const tasks = direct?.().get(service.id)?.direct;
+    const rest =
+      this.#rests.get(service) ?? (tasks?.size ? withoutDirect(service, tasks, (id) => marks.of(id)) : [service]);
+    this.#rests.set(service, rest);
+    return rest;
   }
 
   #networkIds(): readonly string[] {

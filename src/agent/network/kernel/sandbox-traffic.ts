@@ -1,15 +1,25 @@
 /** Gathers what the load balancers of all sandboxes have counted. */
-import { TrafficSums } from "../../../../ipvs/traffic-counter.js";
+
+import { tracksConnections } from "../../../../ipvs/connection-table.js";
+import type { TrafficCounts } from "../../../../ipvs/load-balancer.js";
+import { growth, TrafficSums } from "../../../../ipvs/traffic-counter.js";
+import { pairedIpv6 } from "../../../../overlay/paired-ipv6.js";
 import type { CountedTraffic } from "../data-plane/data-plane-protocol.js";
+import type { MeshTask } from "../direct/direct-paths.js";
+import { DIRECT_COUNTERS } from "../direct/direct-rules.js";
+import { serviceKey } from "../rows/row-table.js";
+import { key6Of } from "../wanted/virtual-services.js";
 import type { KernelPort } from "./kernel-port.js";
 import type { SandboxServices } from "./sandbox-services.js";
 
 export class SandboxTraffic {
-  readonly #kernel: Pick<KernelPort, "inside">;
+  readonly #kernel: Pick<KernelPort, "inside" | "packetFilter">;
   readonly #sums = new TrafficSums();
+  /** What the rules of direct paths had counted when they were last read, by task and family. */
+  readonly #direct = new Map<string, Partial<Record<"ip" | "ip6", TrafficCounts>>>();
   #problem = "";
 
-  constructor(kernel: Pick<KernelPort, "inside">) {
+  constructor(kernel: Pick<KernelPort, "inside" | "packetFilter">) {
     this.#kernel = kernel;
   }
 
@@ -24,6 +34,46 @@ export class SandboxTraffic {
     } catch (error) {
       this.#problem = error instanceof Error ? error.message : String(error);
     }
+  }
+
+  /**
+   * Reads what a task's sandbox has counted of its direct path.
+   * @param isBaseline whether an earlier run has counted it, so that it is only noted
+   */
+  collectDirect({ task, networkId, address }: MeshTask, isBaseline = false): void {
+    const filter = this.#kernel.packetFilter;
+    if (!filter?.counts) return;
+    const read = (family: "ip" | "ip6"): void => {
+      const counts = filter.counts!(family);
+      const of = (key: string) => counts.get(family === "ip" ? key : `ip6/${key}`) ?? { packets: 0, bytes: 0 };
+      const now = {
+        connections: of(DIRECT_COUNTERS.connections).packets,
+        requestBytes: of(DIRECT_COUNTERS.requests).bytes,
+        responseBytes: of(DIRECT_COUNTERS.responses).bytes,
+      };
+      const before = isBaseline ? now : this.#direct.get(task.id)?.[family];
+      this.#direct.set(task.id, { ...this.#direct.get(task.id), [family]: now });
+      const key = serviceKey({ serviceId: task.serviceId, networkId });
+      this.#sums.add(family === "ip" ? key : key6Of(key), family === "ip" ? address : pairedIpv6(address), {
+        connections: growth(before?.connections, now.connections),
+        requestBytes: growth(before?.requestBytes, now.requestBytes),
+        responseBytes: growth(before?.responseBytes, now.responseBytes),
+      });
+    };
+    try {
+      this.#kernel.inside({ sandboxId: task.id }, () => {
+        if (!isBaseline && !tracksConnections()) return;
+        read("ip");
+        if (task.hasNativePorts) read("ip6");
+      });
+    } catch (error) {
+      // A new task has no sandbox yet.
+      if (!isBaseline) this.#problem = error instanceof Error ? error.message : String(error);
+    }
+  }
+
+  forget(sandboxId: string): void {
+    this.#direct.delete(sandboxId);
   }
 
   /** Returns what was collected since the last call. */

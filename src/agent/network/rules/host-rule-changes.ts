@@ -3,11 +3,22 @@
  */
 import type { PacketRule, PacketRules } from "../../../../netns/packet-filter/rules.js";
 
-/** Returns the rules of `before` that `after` still has, in their new form: they may stay while the others are removed. */
+/** The beginning of the keys of the rules that send connections straight to tasks. */
+export const DIRECT_SHARE = "direct/share/";
+
+/**
+ * Returns the rules of `before` that `after` still has, in their new form: they may stay while the others are removed.
+ * A direct path keeps its old form, because a new task's sandbox may not be ready.
+ */
 export function stillWanted(before: PacketRules, after: PacketRules): PacketRules {
   if (before === after) return after;
-  const old = new Map(before.map((rule) => [rule.key, rule.match.destinationPorts]));
-  return after.filter((rule) => old.has(rule.key)).map((rule) => narrowPorts(rule, old.get(rule.key)));
+  const byKey = new Map(before.map((rule) => [rule.key, rule]));
+  return after.flatMap((rule) => {
+    const old = byKey.get(rule.key);
+    if (!old) return [];
+    if (!rule.key.includes(DIRECT_SHARE)) return narrowPorts(rule, old.match.destinationPorts);
+    return JSON.stringify(old.match) === JSON.stringify(rule.match) ? old : [];
+  });
 }
 
 /** Limits a port list that grows to its old ports, until the new ones have a destination. */

@@ -1,16 +1,32 @@
 /** The packet-filter rules of the host's namespace: they let published ports in and sandboxes out. */
 
 import type { Family } from "../../../../ipvs/family.js";
-import type { PacketRule, PacketRules, TransportProtocol } from "../../../../netns/packet-filter/rules.js";
+import { HASH_SEED } from "../../../../ipvs/nftables/layout.js";
+import type {
+  PacketAction,
+  PacketRule,
+  PacketRules,
+  TransportProtocol,
+} from "../../../../netns/packet-filter/rules.js";
 import { isIpv6 } from "../../../../overlay/ipv6.js";
 import { groupBy } from "../../../async/get-or-add.js";
 import type { PublishedPort } from "../local-task.js";
 import { nodePortRules } from "./host-node-ports.js";
 import { relayRules } from "./host-relay-rules.js";
 import { PROXY_ADDRESS, RELAYED_IPV6, type RestrictedTarget, restrictedPortRules } from "./host-restricted-ports.js";
+import { DIRECT_SHARE } from "./host-rule-changes.js";
 import { type Uplink, uplinkRules } from "./host-uplinks.js";
 import { pairedRules } from "./paired-rules.js";
 import { hostSegmentRules } from "./segment-size.js";
+
+/** The share of a service's connections that the host sends straight to its own tasks: see ../direct/direct-plan.ts. */
+export interface DirectService {
+  readonly family: Family;
+  readonly ports: HostRulesInput["meshPorts"];
+  readonly slots: readonly (string | undefined)[];
+  /** Whether the client's address selects the slot. */
+  readonly isHashed: boolean;
+}
 
 export interface HostRulesInput {
   readonly bridge: string;
@@ -28,6 +44,8 @@ export interface HostRulesInput {
   }[];
   /** The ports that tasks of this node publish on this node alone. */
   readonly hostPorts: readonly (PublishedPort & { readonly address: string })[];
+  /** Present wherever the packet filter can have direct paths, also while there is none. */
+  readonly direct?: readonly DirectService[];
   /** Lists the sockets on the loopback that published ports leave to the host's programs. It is called only for protocols that have such ports. */
   readonly loopbackPrograms?: (
     protocol: "tcp" | "udp",
@@ -48,11 +66,13 @@ export function hostRules(input: HostRulesInput): PacketRules {
 
 function ipv4Rules(input: HostRulesInput): PacketRule[] {
   return [
+    ...shortcuts(input.bridge),
     ...tunnels(input.vxlanPort),
     // 127/8 is routable on the bridge so that local clients reach published ports; no packet may come from there.
     {
       key: "bridge/loopback",
       hook: "prerouting",
+      stage: "raw",
       match: { inInterface: input.bridge, destination: "127.0.0.0/8" },
       action: { kind: "drop" },
     },
@@ -73,7 +93,18 @@ function ipv6Rules({ ipv6, ...input }: HostRulesInput): PacketRule[] {
     }),
   );
   const rules = [...tunnels(input.vxlanPort), ...noWayOut, ...bridgeRules({ ...input, ...ipv6 }, "ip6")];
-  return pairedRules([...linkScope(input.bridge), ...rules.map(sparingRelay)]);
+  return pairedRules([...shortcuts(input.bridge), ...linkScope(input.bridge), ...rules.map(sparingRelay)]);
+}
+
+/**
+ * Most packets end at these rules. A handshake is not assured yet, so both of its halves still get their segment size.
+ * Packets for the tunnel's port are not tracked, so its guard sees them all.
+ */
+function shortcuts(bridge: string): PacketRule[] {
+  return [
+    { key: "forward/assured", hook: "forward", match: { isAssured: true }, action: { kind: "skip" } },
+    { key: "input/others", hook: "input", match: { notInInterface: bridge }, action: { kind: "skip" } },
+  ];
 }
 
 /** The bridge's link-local address and groups serve neighbour discovery alone. Programs of the host take whoever reaches them there for a neighbour. */
@@ -102,7 +133,6 @@ function bridgeRules(input: HostRulesInput, family: Family): PacketRule[] {
   return [
     ...hostSegmentRules(input.bridge),
     ...uplinkRules(input.bridge, input.uplinks?.[family] ?? []),
-    // Most packets end here.
     {
       key: "forward/answers",
       hook: "forward",
@@ -110,6 +140,7 @@ function bridgeRules(input: HostRulesInput, family: Family): PacketRule[] {
       action: { kind: "accept" },
     },
     ...hostPortGroups(input.hostPorts).flatMap(hostPort),
+    ...directRules(input, family),
     ...(input.ingressAddress === undefined ? [] : meshPorts(input, input.ingressAddress)),
     ...restrictedPortRules(restrictedTargets(input), family),
     ...nodePortRules(input.bridge, input.vxlanPort, nodes),
@@ -233,6 +264,58 @@ function meshPorts(input: HostRulesInput, ingressAddress: string): PacketRule[] 
     });
   }
   return rules;
+}
+
+/** Each translation that leads a service's clients to the ingress sandbox gets one before it that takes the host's share. */
+function directRules(input: HostRulesInput, family: Family): PacketRule[] {
+  const { bridge, bridgeSubnet, ingressAddress, direct } = input;
+  const tcp = input.meshPorts.flatMap(({ protocol, port }) => (protocol === "tcp" ? port : []));
+  if (!direct || !ingressAddress || tcp.length === 0) return [];
+  const shares = direct.flatMap(({ ports, slots, isHashed, ...service }) => {
+    if (service.family !== family || !slots.some(Boolean)) return [];
+    const own = { ...input, meshPorts: ports, hostPorts: [] };
+    const translations = [...meshPorts(own, ingressAddress), ...restrictedPortRules(restrictedTargets(own), family)];
+    const action: PacketAction = slots.every((address) => address === slots[0])
+      ? { kind: "dnat", address: slots[0]! }
+      : { kind: "dnat-slots", slots, ...(isHashed && { hashSeed: HASH_SEED }) };
+    // The source of the node's own clients is translated later, and the ingress sandboxes hash the result.
+    const isSplit = isHashed && action.kind === "dnat-slots";
+    return translations
+      .filter(({ hook }) => hook === "prerouting" || (hook === "output" && !isSplit))
+      .map(({ hook, match }, at): PacketRule => {
+        const key = `${DIRECT_SHARE}${ports[0]!.port}/${at}`;
+        return { key, hook, match: isSplit ? { ...match, notSource: bridgeSubnet } : match, action };
+      });
+  });
+  return [
+    ...shares,
+    {
+      key: "direct/forward",
+      hook: "forward",
+      match: {
+        outInterface: bridge,
+        notDestination: ingressAddress,
+        protocol: "tcp",
+        destinationPorts: tcp,
+        isTranslated: true,
+      },
+      action: { kind: "accept" },
+    },
+    // Once a connection is forgotten, its task's next segment would leave as a connection of the task, and so revive it.
+    {
+      key: "direct/ended",
+      hook: "forward",
+      match: {
+        inInterface: bridge,
+        notSource: ingressAddress,
+        protocol: "tcp",
+        lacksSyn: true,
+        sourcePorts: tcp,
+        connectionState: ["new", "invalid"],
+      },
+      action: { kind: "drop" },
+    },
+  ];
 }
 
 function restrictedTargets({ hostPorts, meshPorts, ingressAddress }: HostRulesInput): readonly RestrictedTarget[] {

@@ -68,6 +68,7 @@ export function uplinkRules(bridge: string, uplinks: readonly Uplink[]): PacketR
     ({ address, link, mark }): PacketRule => ({
       key: `uplink/note/${mark.toString(16)}`,
       hook: "forward",
+      stage: "filter",
       match: { inInterface: link, outInterface: bridge, originalDestination: address, connectionMark: { value: 0 } },
       action: { kind: "connection-mark", value: mark },
     }),

@@ -1,6 +1,5 @@
 /** The packet-filter rules of a node's ingress sandbox. The load balancer, not these rules, chooses a backend. */
 import type { PacketRule, PacketRules, TransportProtocol } from "../../../../netns/packet-filter/rules.js";
-import { forwardedReplyRule } from "./mesh-return.js";
 
 export interface IngressRulesInput {
   /** The interface on the ingress network. */
@@ -39,7 +38,14 @@ export function ingressRules(input: IngressRulesInput): PacketRules {
     match: { inInterface: input.overlayInterface },
     action: { kind: "mark", value: 0 },
   };
-  return [snat, answersOnly, forwardedReplyRule(input.overlayInterface), notBalanced, ...closedToTasks(input)];
+  const unmarked: PacketRule = {
+    key: "mesh/unmarked",
+    hook: "input",
+    stage: "mark",
+    match: { mark: { value: 0 } },
+    action: { kind: "skip" },
+  };
+  return [snat, answersOnly, unmarked, notBalanced, ...closedToTasks(input)];
 }
 
 /** Keeps tasks from calling a restricted port at this sandbox's address. IPVS would serve them, since what it balances is not forwarded. */

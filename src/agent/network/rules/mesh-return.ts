@@ -10,9 +10,10 @@
  *  routing table     the same number; default route through that ingress sandbox
  * ```
  * What came in through the gateway bridge, at the ingress sandbox or at a port in host mode, leaves there too: the host part of its
- * mark is 0. A route alone would not be enough, because a client's LAN may use the addresses of a network.
+ * mark is 0. A route alone would not be enough, because a client's LAN may use the addresses of a network. The ingress
+ * sandbox needs no mark for that, because it forwards nothing but answers from the ingress network.
  *
- * A task's sandbox needs one rule and one route for each node. Beyond {@link RETURN_NODES_MAX} nodes the ingress sandboxes rewrite
+ * A task's sandbox needs a routing rule and a route for each node. Beyond {@link RETURN_NODES_MAX} nodes the ingress sandboxes rewrite
  * the source instead: the mesh keeps working, but tasks see the address of the ingress sandbox instead of the client's. They do the
  * same while one of Docker's nodes is on the ingress network, since its tasks have no such routes.
  */
@@ -56,16 +57,6 @@ export function gatewayMarkRule(interfaceName: string): PacketRule {
   };
 }
 
-/** Marks the answers of tasks in the ingress sandbox, which forwards them. */
-export function forwardedReplyRule(overlayInterface: string): PacketRule {
-  return {
-    key: "mesh/back",
-    hook: "prerouting",
-    match: { inInterface: overlayInterface },
-    action: { kind: "mark", value: RETURN_FLAG },
-  };
-}
-
 /** Matches the connections that have a return mark. On the ingress network, those are the ones from an ingress sandbox. */
 export const HAS_RETURN_MARK = { connectionMark: { value: RETURN_FLAG, mask: RETURN_FLAG } } as const;
 
@@ -77,6 +68,18 @@ export const RESTORE_MARK: PacketRule = {
   key: "return/restore",
   hook: "output",
   match: HAS_RETURN_MARK,
+  action: { kind: "restore-mark" },
+};
+
+/**
+ * With these two, an accepted socket has its connection's mark, so that its answers are not routed twice. A transparent
+ * proxy needs the marks of its sockets itself, so they are not for a task that administers its sandbox.
+ */
+export const ACCEPT_MARKS: Readonly<Record<string, string>> = { "net/ipv4/tcp_fwmark_accept": "1" };
+export const MARK_HANDSHAKE: PacketRule = {
+  key: "return/handshake",
+  hook: "prerouting",
+  match: { ...HAS_RETURN_MARK, protocol: "tcp" },
   action: { kind: "restore-mark" },
 };
 
@@ -101,31 +104,35 @@ export function returnRoutes(
   });
 }
 
-/** @param limit how many ingress sandboxes get a mark. Those beyond {@link RETURN_NODES_MAX} have no return route, and need none. */
-export function returnMarkRules(
+/**
+ * Returns the rules that give a connection from an ingress sandbox its zone and its mark.
+ * @param limit how many ingress sandboxes get a mark. Those beyond {@link RETURN_NODES_MAX} have no return route, and need none.
+ */
+export function meshMarkRules(
   gateways: readonly Endpoint[],
   ingressSubnet: string,
-  interfaceName: string,
+  inInterface: string,
   limit = RETURN_NODES_MAX,
 ): readonly PacketRule[] {
   if (gateways.length === 0) return [];
-  // A load balancer in front of the nodes may send requests to two of them from the same port at once, and both may pick the same task.
-  const zoneRule: PacketRule = {
-    key: "return/zone",
-    hook: "prerouting",
-    match: { inInterface: interfaceName },
-    action: { kind: "zone" },
-  };
-  const markRules: PacketRule[] = gateways.slice(0, limit).map((gateway) => ({
-    key: `return/note/${gateway.address}`,
-    hook: "prerouting",
-    match: { inInterface: interfaceName, sourceMac: gateway.mac, ...LACKS_RETURN_MARK },
-    action: { kind: "connection-mark", value: returnMark(gateway.address, ingressSubnet) },
-  }));
-  return [zoneRule, ...markRules];
+  const marks: Record<string, number> = {};
+  for (const { mac, address } of gateways.slice(0, limit))
+    marks[mac.toLowerCase()] ??= returnMark(address, ingressSubnet);
+  const hook = "prerouting";
+  return [
+    // A load balancer in front of the nodes may send requests to two of them from the same port at once, and both may pick the same task.
+    { key: "return/zone", hook, match: { inInterface }, action: { kind: "zone" } },
+    { key: "return/noted", hook, stage: "mark", match: HAS_RETURN_MARK, action: { kind: "skip" } },
+    {
+      key: "return/note",
+      hook,
+      match: { inInterface, ...LACKS_RETURN_MARK },
+      action: { kind: "connection-mark-by-mac", marks },
+    },
+  ];
 }
 
-function returnMark(address: string, subnet: string): number {
+export function returnMark(address: string, subnet: string): number {
   const prefixLength = Number(subnet.slice(subnet.indexOf("/") + 1));
   const hostBits = 32 - prefixLength;
   return RETURN_FLAG | (addressNumber(address) % 2 ** hostBits);

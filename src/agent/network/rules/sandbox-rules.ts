@@ -4,15 +4,17 @@ import type { PacketMatch, PacketRule, PacketRules, RuleFamily } from "../../../
 import { groupBy } from "../../../async/get-or-add.js";
 import type { Endpoint } from "../../cluster-view.js";
 import { DNS_PORT } from "../../dns/constants.js";
+import { directRules } from "../direct/direct-rules.js";
 import type { PublishedPort } from "../local-task.js";
 import type { HostReach } from "../wanted/ipv6-egress.js";
 import {
   gatewayMarkRule,
   HAS_RETURN_MARK,
+  MARK_HANDSHAKE,
   MARK_IPV6_ERRORS,
+  meshMarkRules,
   RESTORE_MARK,
   RETURN_NODES_MAX,
-  returnMarkRules,
 } from "./mesh-return.js";
 import { pairedRules } from "./paired-rules.js";
 
@@ -47,6 +49,10 @@ export interface SandboxRulesInput {
   /** Whether IPv6 clients reach the published ports through the kernel. */
   readonly hasNativePorts?: boolean;
   readonly lanSources?: readonly LanSource[];
+  /** The address of the node's ingress sandbox on the ingress network; present if the task can have a direct path. */
+  readonly directFrom?: string;
+  /** Whether accepted sockets get the marks of their connections. */
+  readonly marksSockets?: boolean;
 }
 
 type TargetPort = Pick<PublishedPort, "protocol" | "targetPort">;
@@ -112,11 +118,16 @@ function nativePortRules({ ingress, ...input }: SandboxRulesInput): PacketRule[]
 }
 
 function portRules(input: SandboxRulesInput): PacketRule[] {
-  const { ingress, gateway } = input;
+  const { ingress, gateway, directFrom } = input;
   const rules: PacketRule[] = [];
   if (ingress) rules.push(...portTranslation(ingress.interfaceName, ingress.address, input.ingressPorts));
   rules.push(...returnPathRules(input));
   if (!ingress) return rules;
+  if (gateway && directFrom) {
+    rules.push(
+      ...directRules({ gateway, address: ingress.address, nodeAddress: directFrom, ports: input.ingressPorts }),
+    );
+  }
   rules.push(...onlyPublished(ingress.interfaceName, ingress.address, input));
   if (input.httpPort !== undefined) rules.push(...isolation(ingress.interfaceName));
   if (gateway) {
@@ -139,10 +150,11 @@ function returnPathRules(input: SandboxRulesInput): readonly PacketRule[] {
   // The marks also admit connections to guarded ports, so every node needs one then.
   const limit = guardedPorts(input).length > 0 ? gateways.length : RETURN_NODES_MAX;
   const markRules = [
-    ...(ingress ? returnMarkRules(gateways, ingress.subnet, ingress.interfaceName, limit) : []),
-    ...(gateway && hostPorts.length > 0 ? [gatewayMarkRule(gateway.interfaceName)] : []),
+    ...(ingress ? meshMarkRules(gateways, ingress.subnet, ingress.interfaceName, limit) : []),
+    ...(gateway && (hostPorts.length > 0 || input.directFrom) ? [gatewayMarkRule(gateway.interfaceName)] : []),
   ];
-  return markRules.length === 0 ? [] : [...markRules, RESTORE_MARK];
+  if (markRules.length === 0) return [];
+  return [...markRules, ...(input.marksSockets ? [MARK_HANDSHAKE] : []), RESTORE_MARK];
 }
 
 function resolverRules(): PacketRule[] {
@@ -185,7 +197,7 @@ function onlyPublished(interfaceName: string, address: string, input: SandboxRul
     {
       key: "ingress/established",
       hook: "input",
-      match: { inInterface: interfaceName, connectionState: ["established", "related"] },
+      match: { connectionState: ["established", "related"] },
       action: { kind: "accept" },
     },
   ];

@@ -16,7 +16,7 @@ export function meshSegmentRule(overlayMtu: number, family: RuleFamily): PacketR
 
 /** Returns the rules of the host, whose uplink may be narrower than the gateway bridge. */
 export function hostSegmentRules(bridge: string): PacketRule[] {
-  const rule = { hook: "forward", action: { kind: "clamp-mss" } } as const;
+  const rule = { hook: "forward", stage: "filter", action: { kind: "clamp-mss" } } as const;
   return [
     { ...rule, key: "bridge/mss/in", match: { outInterface: bridge, protocol: "tcp" } },
     { ...rule, key: "bridge/mss/out", match: { inInterface: bridge, protocol: "tcp" } },

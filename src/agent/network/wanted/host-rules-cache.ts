@@ -15,7 +15,8 @@ export class HostRulesCache {
       (["tcp", "udp"] as const).filter((one) => [...meshPorts, ...hostPorts].some(({ protocol }) => protocol === one)),
     );
     const programs = protocols.map((protocol) => loopbackPrograms?.(protocol));
-    const rest = JSON.stringify([input, programs], (_, value) => (lists.includes(value) ? undefined : value));
-    return this.#rules.get([rest, ...lists], () => hostRules(input));
+    const all = [...lists, input.direct];
+    const rest = JSON.stringify([input, programs], (_, value) => (all.includes(value) ? undefined : value));
+    return this.#rules.get([rest, ...all], () => hostRules(input));
   }
 }

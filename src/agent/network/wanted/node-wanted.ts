@@ -1,6 +1,8 @@
 /** Computes the wanted links, addresses and entries of a node, as a pure function of its tasks and of the rows. */
 
+import { release } from "node:os";
 import { BLACKHOLE_INDEX, decryptedNamespace, ENCRYPTED_SOURCE_PORT } from "../../../../ipsec/index.js";
+import { isAtLeast } from "../../../../ipvs/fwmark/settings.js";
 import { IPV6_MTU_MIN } from "../../../../overlay/ipv6.js";
 import { IPV6_FORWARDING, IPV6_OFF_FOR_NEW_LINKS } from "../../../../overlay/ipv6-settings.js";
 import { macFromAddress } from "../../../../overlay/mac-address.js";
@@ -20,10 +22,17 @@ import { EndpointKind } from "../../../api/generated/tswarm/v1/link.js";
 import { bareAddress } from "../../../model/network/address.js";
 import { linkMtu } from "../../../model/network/network-mtu.js";
 import { SANDBOX_SYSCTLS, UNPRIVILEGED_PORT_START } from "../../../model/network/sandbox-sysctls.js";
+import { taskDetour } from "../direct/direct-plan.js";
 import type { LocalAttachment, LocalTask } from "../local-task.js";
 import type { NetworkFacts } from "../network-facts.js";
 import type { RowTable } from "../rows/row-table.js";
-import { gatewayReturnRoute, ingressGateways, REFLECT_MARKS, returnRoutes } from "../rules/mesh-return.js";
+import {
+  ACCEPT_MARKS,
+  gatewayReturnRoute,
+  ingressGateways,
+  REFLECT_MARKS,
+  returnRoutes,
+} from "../rules/mesh-return.js";
 import { type HostReach, hasIpv6Egress } from "./ipv6-egress.js";
 import { carriesIpv6 } from "./ipv6-support.js";
 
@@ -42,6 +51,8 @@ export interface NodeNetworkState {
   readonly hasIpv6: boolean;
   /** Whether the ingress network carries IPv6 on this node, for native ports. */
   readonly hasMeshIpv6?: boolean;
+  /** Whether the packet filter can send connections straight to tasks. */
+  readonly hasDirectPaths?: boolean;
   /** What the host can reach; absent while no task has a way out by IPv6, or native ports. */
   readonly hostReach?: HostReach | undefined;
   readonly networks: ReadonlyMap<string, NetworkFacts>;
@@ -71,7 +82,9 @@ const TASK_SYSCTLS: Readonly<Record<string, string>> = { ...SANDBOX_SYSCTLS, [UN
  * Two connections with the same addresses and ports are distinguished by a new source port on their way in. Before Linux 6.7,
  * early demultiplexing delivers a packet to the socket of its old port, because it looks that up first.
  */
-const PUBLISHED_SYSCTLS: Readonly<Record<string, string>> = { "net/ipv4/tcp_early_demux": "0" };
+const PUBLISHED_SYSCTLS: Readonly<Record<string, string>> = isAtLeast(release(), [6, 7])
+  ? {}
+  : { "net/ipv4/tcp_early_demux": "0" };
 
 /** @param unchanged sandboxes by their ids, which are not worked out again */
 export function nodeWanted(
@@ -217,6 +230,17 @@ export function ingressAttachment(task: LocalTask, networks: ReadonlyMap<string,
   return undefined;
 }
 
+/** Returns whether the sockets that a task accepts get the return marks of their connections. */
+export function marksSockets({ ingressPorts, administersNetwork, shared }: LocalTask): boolean {
+  return ingressPorts.length > 0 && !administersNetwork && !shared;
+}
+
+/** Returns whether a task's sandbox is prepared for a direct path. It stays so while the path is not used, for open connections. */
+export function takesDirect(task: LocalTask, state: NodeNetworkState): boolean {
+  if (!state.hasDirectPaths || !task.ingressPorts.some(({ protocol }) => protocol === "tcp")) return false;
+  return taskDetour(task, hasExternalAccess(task, state.networks) && state.gatewayAddresses.has(task.id)) === undefined;
+}
+
 export function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowTable): Sandbox {
   const gatewayPrefix = hasExternalAccess(task, state.networks) ? state.gatewayAddresses.get(task.id) : undefined;
   const names = interfaceNamesOf(task, gatewayPrefix !== undefined);
@@ -230,7 +254,8 @@ export function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowT
   const meshPrefix6 = ingress && ipv6PrefixOf(ingress.attachment);
   const isOnIpv6 = task.attachments.some((one) => one !== ingress?.attachment && ipv6PrefixOf(one));
   const meshRoutes = ingress ? returnRoutes(gateways, ingress.facts.subnet, names.overlays[0]!) : [];
-  const hostRoutes = gatewayPrefix !== undefined && task.hostPorts.length > 0 ? [gatewayRoute(state, names)] : [];
+  const isCalledByHost = gatewayPrefix !== undefined && (task.hostPorts.length > 0 || takesDirect(task, state));
+  const hostRoutes = isCalledByHost ? [gatewayRoute(state, names)] : [];
   const linksOfIpv4 = [
     ...names.overlays.filter((_, at) => !ipv6PrefixOf(task.attachments[at]!)),
     (!hasGateway6 && names.gateway) || [],
@@ -241,6 +266,7 @@ export function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowT
         ...(task.setsPortStart ? SANDBOX_SYSCTLS : TASK_SYSCTLS),
         ...(state.hasIpv6 && ipv6Settings(task, linksOfIpv4.flat(), isOnIpv6)),
         ...(ingress ? PUBLISHED_SYSCTLS : {}),
+        ...(marksSockets(task) && ACCEPT_MARKS),
         ...(hasGateway6 && task.hasNativePorts && REFLECT_MARKS),
       };
   return {
@@ -257,6 +283,7 @@ export function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowT
             addressPrefix: gatewayPrefix,
             ...(ingress ? { sourceAddress: bareAddress(ingress.attachment.addressPrefix) } : {}),
             ...(hasGateway6 && { addressPrefix6: pairedIpv6(gatewayPrefix) }),
+            ...(isCalledByHost && { callsItself: true }),
             ...(meshPrefix6 && { sourceAddress6: bareAddress(meshPrefix6) }),
           },
         }),
@@ -305,7 +332,7 @@ function ingressSandbox(state: NodeNetworkState): Sandbox | undefined {
       addressPrefix: gatewayPrefix,
       ...(hasMeshIpv6 && { addressPrefix6: pairedIpv6(gatewayPrefix) }),
     },
-    returnRoutes: inFamilies([gatewayRoute(state, names)], hasMeshIpv6),
+    returnRoutes: inFamilies([{ ...gatewayRoute(state, names), incomingLink: names.overlays[0]! }], hasMeshIpv6),
     sysctls: { ...INGRESS_SYSCTLS, ...(hasIpv6 && NO_IPV6), ...(hasMeshIpv6 && INGRESS_IPV6) },
   };
 }

@@ -21,7 +21,7 @@ export function key6Of(key: string): string {
 
 /** Returns the key of the row that a balanced service of either family comes from. */
 export function rowKeyOf(id: string): string {
-  return id.endsWith(IPV6_SUFFIX) && id.split("/").length === 3 ? id.slice(0, -IPV6_SUFFIX.length) : id;
+  return id.split("/", 2).join("/");
 }
 
 /**

@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { IpsecWanted } from "../../../../ipsec/wanted.js";
 import type { ClientPort } from "../../../../netns/host-firewall/traffic-paths.js";
 import type { PacketRules, RuleFamily } from "../../../../netns/packet-filter/rules.js";
+import { pairedIpv6 } from "../../../../overlay/paired-ipv6.js";
 import type { NodeWanted, Sandbox } from "../../../../overlay/wanted.js";
 import { EndpointKind } from "../../../api/generated/tswarm/v1/link.js";
 import { LastResult } from "../../../async/last-result.js";
@@ -17,6 +18,8 @@ import { portRanges } from "../../../model/ports/port-ranges.js";
 import { rowPorts } from "../../../model/ports/publish-rows.js";
 import type { ServiceRow } from "../../cluster-view.js";
 import type { DataPlaneFacts, DataPlaneOptions, IngressFacts } from "../data-plane/data-plane-protocol.js";
+import { type DirectPaths, directPaths, type MeshTask } from "../direct/direct-paths.js";
+import type { Detour } from "../direct/direct-plan.js";
 import { type IpsecState, ipsecWanted, keyAnnouncements } from "../encryption/ipsec-wanted.js";
 import type { NetworkKeyStore } from "../encryption/network-key-store.js";
 import { type TunnelNeeds, tunnelNeeds } from "../encryption/tunnel-wanted.js";
@@ -41,16 +44,20 @@ import {
   ingressAttachment,
   interfaceNames,
   interfaceNamesOf,
+  marksSockets,
   type NodeNetworkState,
   nodeWanted,
   overlayLinkMtu,
+  takesDirect,
 } from "./node-wanted.js";
 import { taskConflicts } from "./task-conflicts.js";
-import { transportProtocol } from "./virtual-services.js";
+import { type SharedDestinations, transportProtocol } from "./virtual-services.js";
 
 /** The capabilities of the kernel that influence the wanted state. */
 export interface KernelTraits {
-  readonly facts: Pick<DataPlaneFacts, "hasIpv6"> & Partial<Pick<DataPlaneFacts, "balancesIpv6">>;
+  readonly facts: Pick<DataPlaneFacts, "hasIpv6"> &
+    Partial<Pick<DataPlaneFacts, "balancesIpv6" | "loadBalancer" | "algorithms">>;
+  readonly hostRuleset?: { names(addresses: readonly string[]): boolean };
   canIsolatePorts(): boolean;
   readonly hostReach?: { read(evenWithIpv4: boolean): HostReach | undefined };
   loopbackPrograms?: HostRulesInput["loopbackPrograms"];
@@ -69,6 +76,8 @@ export class WantedState {
   readonly networks = new Map<string, NetworkFacts>();
   readonly tasks = new Map<string, LocalTask>();
   ingress: IngressFacts | undefined;
+  /** As of the last call of {@link followDirect}. */
+  direct: DirectPaths = new Map();
   /** The keys of encrypted networks. */
   readonly keys: NetworkKeyStore;
   readonly #options: DataPlaneOptions;
@@ -82,6 +91,7 @@ export class WantedState {
   readonly #lanSources = new WeakMap<LocalTask, readonly LanSource[] | undefined>();
   #hostReach: HostReach | undefined;
   readonly #hostRules = new HostRulesCache();
+  readonly #directList = new LastResult<HostRulesInput["direct"]>();
   readonly #allPorts = new PortLists();
   readonly #nativePorts = new PortLists();
 
@@ -131,6 +141,44 @@ export class WantedState {
     const state = this.#nodeState;
     this.#ipv6 = { mesh, bridge: mesh || [...this.tasks.values()].some((task) => hasGatewayIpv6(task, state)) };
     return !isDeepStrictEqual([before, reachBefore], [this.#ipv6, this.#hostReach]);
+  }
+
+  /** Decides which connections the host sends straight to its tasks. */
+  followDirect(shared: SharedDestinations): void {
+    const { algorithms } = this.#traits.facts;
+    const detour = new LastResult<Detour | undefined>();
+    const input = {
+      tasks: this.meshTasks(),
+      shared,
+      nodeDetour: () => detour.get([], () => this.#nodeDetour()),
+      isNative: (row: ServiceRow) => this.isNative(row),
+      isHashed: ({ algorithm }: ServiceRow) => algorithm === "source-hash" && algorithms?.includes(algorithm) === true,
+    };
+    this.direct = directPaths(input, this.direct);
+  }
+
+  meshTasks(): readonly MeshTask[] {
+    return [...this.tasks.keys()].flatMap((id) => this.meshTask(id) ?? []);
+  }
+
+  /** Returns the gateway addresses of those tasks, and of the sandboxes whose tasks are gone. */
+  meshGatewayAddresses(): readonly string[] {
+    return [...this.#addresses.bySandbox].flatMap(([id, prefix]) =>
+      id !== INGRESS_SANDBOX && (!this.tasks.has(id) || this.meshTask(id)) ? bareAddress(prefix) : [],
+    );
+  }
+
+  meshTcpPorts(): readonly number[] {
+    return this.#meshPorts().flatMap(({ protocol, port }) => (protocol === "tcp" ? port : []));
+  }
+
+  /** Returns a task that has ports in the routing mesh. */
+  meshTask(taskId: string): MeshTask | undefined {
+    const task = this.tasks.get(taskId);
+    const { attachment } = (task?.ingressPorts.length && this.ingress && ingressAttachment(task, this.networks)) || {};
+    if (!task || !attachment) return undefined;
+    const [gatewayAddress] = hasExternalAccess(task, this.networks) ? this.#bridgeAddressOf(task) : [];
+    return { task, networkId: attachment.networkId, address: bareAddress(attachment.addressPrefix), gatewayAddress };
   }
 
   /** Whether the ingress sandbox balances IPv6 clients. Otherwise the relay serves them on all ports of the routing mesh. */
@@ -186,7 +234,8 @@ export class WantedState {
       bridge: this.#options.bridgeName,
       vxlanPort: this.#options.vxlanPort,
       bridgeSubnet: this.#addresses.subnet,
-      ingressAddress: this.ingress && bareAddress(this.#addresses.bySandbox.get(INGRESS_SANDBOX) ?? ""),
+      ingressAddress: this.#ingressAddress,
+      direct: this.#traits.hostRuleset && this.#directList.get([this.direct], () => [...this.direct.values()]),
       meshPorts: this.#meshPorts(),
       nodes: this.#otherNodes(),
       uplinks: this.#traits.sourceRouting?.uplinks,
@@ -230,6 +279,19 @@ export class WantedState {
       if (endpoint.kind === EndpointKind.ENDPOINT_INGRESS_GATEWAY) text += `${endpoint.address} ${endpoint.mac};`;
     }
     return text;
+  }
+
+  get #ingressAddress(): string | undefined {
+    return this.ingress && bareAddress(this.#addresses.bySandbox.get(INGRESS_SANDBOX) ?? "");
+  }
+
+  #nodeDetour(): Detour | undefined {
+    const { facts, hostRuleset } = this.#traits;
+    if (facts.loadBalancer === "ipvs") return "ipvs";
+    if (!hostRuleset || facts.loadBalancer !== "nftables") return "no-nftables";
+    if (!this.#keepsClientAddress()) return "source-nat";
+    const address = this.#ingressAddress!;
+    return hostRuleset.names(this.#ipv6.mesh ? [address, pairedIpv6(address)] : [address]) ? "host-rules" : undefined;
   }
 
   #readHostReach(): HostReach | undefined {
@@ -289,6 +351,7 @@ export class WantedState {
       },
       hasIpv6: this.#traits.facts.hasIpv6,
       hasMeshIpv6: this.#ipv6.mesh,
+      hasDirectPaths: this.#traits.hostRuleset !== undefined,
       hostReach: this.#hostReach,
       vxlanPort: this.#options.vxlanPort,
       ...(this.#options.tunnelAddress === undefined ? {} : { tunnelAddress: this.#options.tunnelAddress }),
@@ -336,6 +399,9 @@ export class WantedState {
       hostPorts: task.hostPorts,
       hasNativePorts: task.hasNativePorts,
       lanSources: this.#lanSources.get(task),
+      marksSockets: marksSockets(task),
+      ...(this.ingress &&
+        takesDirect(task, this.#nodeState) && { directFrom: bareAddress(this.ingress.addressPrefix) }),
       ...(task.http && { httpPort: task.http.port, otherHttpPorts: portNumbers(task.http).slice(1) }),
       gateways: ingress ? ingressGateways(this.rows.endpointsOf(ingress.facts.id).values()) : [],
     });

@@ -16,10 +16,13 @@ export interface Exchange {
 const RESEND_MS = 50;
 
 /** @returns a function that stops the server */
-export async function serve(namespaceName: string, local: LocalAddress): Promise<() => void> {
+export async function serve(namespaceName: string, local: LocalAddress, onRequest?: () => void): Promise<() => void> {
   using namespace = openNamespace(namespaceName);
   const isWhole = (request: Buffer): boolean => request.length >= 8 && request.length === request.readUInt32BE(0);
-  const answerTo = (request: Buffer): Buffer => Buffer.alloc(request.readUInt32BE(4));
+  const answerTo = (request: Buffer): Buffer => {
+    onRequest?.();
+    return Buffer.alloc(request.readUInt32BE(4));
+  };
   const stop = new AbortController();
   const tcp = await listenTcp(namespace, local, (connection) => {
     let request = Buffer.alloc(0);

@@ -1,0 +1,114 @@
+/** Works out the direct paths of a node from its tasks and the rows. It holds no kernel state and writes none. */
+import { isDeepStrictEqual } from "node:util";
+import type { Family } from "../../../../ipvs/family.js";
+import { pairedIpv6 } from "../../../../overlay/paired-ipv6.js";
+import { groupBy } from "../../../async/get-or-add.js";
+import { rowPorts } from "../../../model/ports/publish-rows.js";
+import type { ServiceRow } from "../../cluster-view.js";
+import type { LocalTask } from "../local-task.js";
+import { serviceKey } from "../rows/row-table.js";
+import type { DirectService } from "../rules/host-rules.js";
+import { key6Of, type SharedDestinations, transportProtocol } from "../wanted/virtual-services.js";
+import { type Detour, directSlots, taskDetour } from "./direct-plan.js";
+
+/** A task of this node with published ports, and its bare IPv4 addresses on the ingress network and the gateway bridge. */
+export interface MeshTask {
+  readonly task: LocalTask;
+  readonly networkId: string;
+  readonly address: string;
+  readonly gatewayAddress: string | undefined;
+}
+
+/** One family of a service with TCP ports and a task on this node. Its maps are keyed by the tasks' ingress addresses. */
+export interface DirectPath extends DirectService {
+  readonly family: Family;
+  /** The gateway addresses of the tasks that get new connections on this path. */
+  readonly direct: ReadonlyMap<string, string>;
+  /** The gateway addresses of the tasks that may keep the connections that they have. */
+  readonly kept: ReadonlyMap<string, string>;
+  readonly detours: ReadonlyMap<string, Detour>;
+}
+
+export interface DirectInput {
+  readonly tasks: readonly MeshTask[];
+  readonly shared: SharedDestinations;
+  /** Returns why the node has no direct path at all. It is called only where a task could have one. */
+  readonly nodeDetour: () => Detour | undefined;
+  /** Whether IPv6 clients reach the ports of a service through the kernel. */
+  readonly isNative: (row: ServiceRow) => boolean;
+  readonly isHashed: (row: ServiceRow) => boolean;
+}
+
+/** By the ids of the balanced services. */
+export type DirectPaths = ReadonlyMap<string, DirectPath>;
+
+/** @returns the objects of `before` for all that has not changed */
+export function directPaths(input: DirectInput, before: DirectPaths): DirectPaths {
+  const paths = new Map<string, DirectPath>();
+  for (const [key, tasks] of groupBy(input.tasks, ({ task, networkId }) => serviceKey({ ...task, networkId }))) {
+    const row = input.shared.rows.services.get(key);
+    if (!row || tcpPortsOf(row).length === 0) continue;
+    const hasIpv6 = tasks.some(({ task }) => task.hasNativePorts);
+    for (const family of hasIpv6 ? (["ip", "ip6"] as const) : (["ip"] as const)) {
+      const id = family === "ip" ? key : key6Of(key);
+      const path = directPath(row, family, tasks, input, before.get(id));
+      paths.set(id, isDeepStrictEqual(path, before.get(id)) ? before.get(id)! : path);
+    }
+  }
+  return paths.size === before.size && [...paths].every(([id, path]) => before.get(id) === path) ? before : paths;
+}
+
+function directPath(
+  row: ServiceRow,
+  family: Family,
+  tasks: readonly MeshTask[],
+  input: DirectInput,
+  before: DirectPath | undefined,
+): DirectPath {
+  const inFamily = (address: string): string => (family === "ip" ? address : pairedIpv6(address));
+  const destinations = family === "ip" ? input.shared.of(serviceKey(row)) : input.shared.of6(serviceKey(row));
+  const byAddress = new Map(tasks.map((one) => [inFamily(one.address), one]));
+  const ports = tcpPortsOf(row);
+  const [direct, kept, detours] = [new Map<string, string>(), new Map<string, string>(), new Map<string, Detour>()];
+  for (const { address, weight } of destinations) {
+    const { task, gatewayAddress } = byAddress.get(address) ?? {};
+    if (!task) continue;
+    const detour = detourOf(task, gatewayAddress !== undefined, row) ?? input.nodeDetour();
+    if (detour) detours.set(address, detour);
+    else if (weight > 0 && (family === "ip" || input.isNative(row))) direct.set(address, inFamily(gatewayAddress!));
+    const mayHaveConnections = direct.has(address) || (before?.kept.has(address) ?? true);
+    if (gatewayAddress && mayHaveConnections) kept.set(address, inFamily(gatewayAddress));
+  }
+  const isHashed = input.isHashed(row);
+  const algorithm = isHashed ? "source-hash" : "round-robin";
+  const slots = direct.size === 0 ? [] : directSlots({ destinations, algorithm }, direct);
+  return { family, ports, isHashed, slots, direct, kept, detours };
+}
+
+/** A range has thousands of ports, so what follows from them is kept with the row and the task. */
+const knownPorts = new WeakMap<ServiceRow, DirectService["ports"]>();
+const knownDetours = new WeakMap<LocalTask, { readonly row: ServiceRow; readonly detour: Detour | undefined }>();
+
+function tcpPortsOf(row: ServiceRow): DirectService["ports"] {
+  const ports =
+    knownPorts.get(row) ??
+    rowPorts(row).flatMap(({ protocol, publishedPort: port, addresses }) =>
+      transportProtocol(protocol) === "tcp" ? { protocol: "tcp" as const, port, addresses } : [],
+    );
+  knownPorts.set(row, ports);
+  return ports;
+}
+
+function detourOf(task: LocalTask, hasGateway: boolean, row: ServiceRow): Detour | undefined {
+  if (!hasGateway) return taskDetour(task, false);
+  const known = knownDetours.get(task);
+  if (known?.row === row) return known.detour;
+  const own = new Set(
+    task.ingressPorts.flatMap(({ protocol, publishedPort }) => (protocol === "tcp" ? publishedPort : [])),
+  );
+  // Its sandbox guards only the ingress network against a port that the task does not publish yet.
+  const detour =
+    taskDetour(task, true) ?? (tcpPortsOf(row).every(({ port }) => own.has(port)) ? undefined : "other-ports");
+  knownDetours.set(task, { row, detour });
+  return detour;
+}
