@@ -9,6 +9,7 @@ import {
   type RowUpdate,
   type ServiceRow,
 } from "../api/generated/tswarm/v1/link.js";
+import { fails } from "../model/ingress/check-results.js";
 
 export type { ServiceRow };
 
@@ -33,6 +34,14 @@ export function awaitsHealth({ state, rotation }: Endpoint): boolean {
 export function preferReachable(endpoints: readonly Endpoint[]): readonly Endpoint[] {
   const reachable = endpoints.filter(({ isUnreachable }) => !isUnreachable);
   return reachable.length > 0 ? reachable : endpoints;
+}
+
+/**
+ * Returns whether a task serves well enough to get all that its node sends to the service.
+ * @param preferredNodeId undefined for a service without a preference
+ */
+export function isPreferred({ nodeId, state, checks }: Endpoint, preferredNodeId: string | undefined): boolean {
+  return nodeId === preferredNodeId && state === EndpointState.ENDPOINT_ACTIVE && !checks?.results.some(fails);
 }
 
 export interface ClusterView {

@@ -10,13 +10,14 @@ import {
 } from "../api/generated/docker/swarmkit/v1/types.js";
 import { PRE_STOP_FAILURE_LABEL, pausesOnPreStop } from "./hooks/early-pre-stop.js";
 import { hooksOf } from "./hooks/lifecycle-hooks.js";
+import { serviceRouting } from "./ingress/http-routes.js";
 import { isLanNetwork } from "./network/lan-networks.js";
-import { algorithmOf } from "./network/load-balancing.js";
+import { algorithmOf, PREFER_LABEL, prefersSameNode } from "./network/load-balancing.js";
 import { PREDEFINED_NETWORKS, predefinedNetwork } from "./network/node-local-networks.js";
 import { SANDBOX_SYSCTLS, sysctlPath } from "./network/sandbox-sysctls.js";
 import { asksForNativeIpv6, hasNativeIpv6, NATIVE_IPV6_LABEL } from "./ports/native-ipv6.js";
 import { portRanges, publishedText, targetText } from "./ports/port-ranges.js";
-import { readinessWithoutEffect } from "./readiness/readiness-checks.js";
+import { hasSinglePrimary, readinessWithoutEffect } from "./readiness/readiness-checks.js";
 import { isJob, serviceNetworks } from "./service-spec.js";
 import { containerOf } from "./workload.js";
 
@@ -41,7 +42,8 @@ export function settingsWithoutEffect(spec: ServiceSpec, networks: readonly Netw
 /** Returns whether {@link settingsWithoutEffect} needs the cluster's networks for a specification. */
 export function dependsOnNetworks(spec: ServiceSpec): boolean {
   const hasHostPorts = spec.endpoint?.ports.some(({ publishMode }) => publishMode === PublishMode.HOST);
-  return serviceNetworks(spec).some(({ aliases }) => aliases.length > 0 || hasHostPorts || ofSysctls(spec).length > 0);
+  const concernsAll = hasHostPorts || prefersSameNode(spec) || ofSysctls(spec).length > 0;
+  return serviceNetworks(spec).some(({ aliases }) => aliases.length > 0 || concernsAll);
 }
 
 function* ofNetworks(spec: ServiceSpec, networks: readonly Network[]): Iterable<string> {
@@ -49,12 +51,14 @@ function* ofNetworks(spec: ServiceSpec, networks: readonly Network[]): Iterable<
   const ports = spec.endpoint?.ports ?? [];
   let local: string | undefined;
   let lan: string | undefined;
+  let hasOverlay = false;
   // A port in ingress mode puts the tasks on the ingress network, which is never internal.
   let isCutOff = attachments.length > 0 && ports.every(({ publishMode }) => publishMode === PublishMode.HOST);
   for (const { target, aliases, addresses, driverAttachmentOpts } of attachments) {
     const network = networks.find((one) => one.id === target || one.spec?.annotations?.name === target);
     const predefined = network ? predefinedNetwork(network) : PREDEFINED_NETWORKS.find((name) => name === target);
     local ??= predefined;
+    hasOverlay ||= predefined === undefined && !isLanNetwork(network?.spec);
     if (!network?.spec?.internal) isCutOff = false;
     if (isLanNetwork(network?.spec) && !network?.spec?.internal) lan ??= network?.spec?.annotations?.name;
     for (const alias of predefined ? aliases : [])
@@ -64,6 +68,7 @@ function* ofNetworks(spec: ServiceSpec, networks: readonly Network[]): Iterable<
       yield `the driver option ${option} has no effect on a service's network: remove it`;
   }
   if (local === undefined) yield* ofSysctls(spec);
+  if (prefersSameNode(spec)) yield* ofPreference(spec, hasOverlay);
   for (const port of portRanges(ports)) {
     const { publishMode, publishedPort, targetPort } = port;
     if (publishMode !== PublishMode.HOST) continue;
@@ -86,6 +91,19 @@ function* ofAlgorithm(spec: ServiceSpec): Iterable<string> {
   const algorithm = algorithmOf(spec);
   if (algorithm === "round-robin" || spec.endpoint?.mode !== Mode.DNSRR) return;
   yield `the algorithm ${algorithm} has no effect in endpoint mode dnsrr, where clients choose a task: use vip, or round-robin`;
+}
+
+function* ofPreference(spec: ServiceSpec, hasOverlay: boolean): Iterable<string> {
+  const hasMeshPort = spec.endpoint?.ports.some(({ publishMode }) => publishMode !== PublishMode.HOST);
+  const isEntered = hasMeshPort || serviceRouting(spec)?.target !== undefined;
+  const noEffect = `label ${PREFER_LABEL} has no effect`;
+  if (hasSinglePrimary(spec.task)) yield `${noEffect} with a single primary, which gets all connections`;
+  else if (isEntered) {
+    if (algorithmOf(spec) !== "source-hash") return;
+    yield `with label ${PREFER_LABEL}, source-hash keeps a client with one task only while it calls the same node`;
+  } else if (spec.endpoint?.mode === Mode.DNSRR)
+    yield `${noEffect} in endpoint mode dnsrr, where clients choose a task`;
+  else if (!hasOverlay) yield `${noEffect} without an overlay network, a port in ingress mode or an HTTP route`;
 }
 
 function* ofNativePorts(spec: ServiceSpec): Iterable<string> {

@@ -82,6 +82,8 @@ const SAMPLES: Readonly<Record<Feature, ServiceSpec | null>> = {
   "route-conditions": labelled({ ...ROUTE, "tswarm.http.deny": "true" }),
   "proxy-protocol": null,
   "route-checks": labelled({ ...ROUTE, "tswarm.http.check": "/health" }),
+  // An older leader only balances over all tasks, which gets a warning.
+  "same-node": null,
   "route-fallbacks": labelled({ ...ROUTE, "tswarm.http.fallback": "sorry" }),
 };
 
@@ -126,6 +128,21 @@ async function startProject(t: ExecutionContext) {
   writeFileSync(join(folder, "compose.yaml"), JSON.stringify({ services }));
   return { ...shop, up: `-f ${folder}/compose.yaml up --resolve-image never --verify 0s` };
 }
+
+test("a preference for the same node gets a warning where an earlier release ignores it", async (t) => {
+  const { cluster, run } = await startShop(t);
+  const create = (name: string) =>
+    run(
+      `service create --detach --name ${name} -p 80 --load-balancer-prefer same-node --no-resolve-image --image web:1`,
+    );
+  await report(cluster, FEATURES);
+  t.notRegex((await create("new")).stderr, /prefer/);
+  await report(cluster, featuresOf("0.5.0", "1.0.0"));
+  const { status, stderr } = await create("old");
+  t.is(status, 0);
+  t.regex(stderr, /prefer is unknown to tswarm on host1, so it has no effect on any node: run "tsctl upgrade"/);
+  t.notRegex((await run("service update --detach --label-add a=b old")).stderr, /prefer/);
+});
 
 test("no command writes anything that a leader of 0.4.0 would ignore", async (t) => {
   const { cluster, run, deploy, up } = await startProject(t);

@@ -182,6 +182,7 @@ const refusals: readonly (readonly [string, Record<string, unknown>, readonly st
     ["x"],
     /^--load-balancer-algorithm: .*source-hash/,
   ],
+  ["bad preference", { name: "web", loadBalancerPrefer: "local" }, ["x"], /^--load-balancer-prefer: .*same-node/],
   ["bad drain timeout", { name: "web", drainTimeout: "2h" }, ["x"], /^--drain-timeout: "2h" is not a duration from 0/],
   ["bad replicas", { name: "web", replicas: "-1" }, ["x"], /^--replicas/],
   ["port twice", { name: "web", publish: ["80:80", "80:81"] }, ["x"], /^--publish: port 80\/tcp is published twice/],

@@ -1,5 +1,7 @@
 /** Tests that load balancers and DNS leave dead tasks and unreachable nodes, with both drivers. The manager is frozen meanwhile, so it cannot help. */
 
+import type { ExecutionContext } from "ava";
+import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { VXLAN_PORT } from "../../scripts/fabric/host-fabric.js";
 import { passed } from "../../scripts/fabric/poll.js";
 import { kernelTest } from "../kernel/kernel-test.js";
@@ -13,6 +15,36 @@ const ALL = [H1, H2, H3];
 /** Twice as long as it takes to find a dead node. */
 const NOTICE_MS = 1700;
 
+/** Turns the preference on, replaces all tasks under load, and turns it off. */
+async function preferSameNode(t: ExecutionContext, cluster: Cluster, rotation: Rotation): Promise<void> {
+  const update = (flags: string) => cluster.outcomeMeanwhile(`service update --verify 0s ${flags} web`.split(" "));
+  const held = await rotation.hold(H1, H3);
+  t.like(await update("--load-balancer-prefer same-node"), { status: 0 });
+  for (const host of ALL) await rotation.until([host], [host], ALL.length);
+  t.is(await ask(held), H3, "a task that is not preferred keeps its connections");
+  held.destroy();
+  t.regex(cluster.outcome(["net", "inspect", "shop"]).stdout, / 0 +\d+ +not preferred$/m);
+
+  let isUpdating = true;
+  const updated = update("--force --update-monitor 100ms").finally(() => (isUpdating = false));
+  const answers = new Set<string>();
+  while (isUpdating) {
+    const socket = rotation.connectTo(H1);
+    answers.add(await ask(socket));
+    socket.destroy();
+  }
+  t.like(await updated, { status: 0 });
+  t.deepEqual(
+    [...answers].filter((one) => !ALL.includes(one)),
+    [],
+    "no connection fails while the own task is replaced",
+  );
+  rotation.findTasks();
+  await rotation.until([H1], [H1], ALL.length);
+  t.like(await update("--load-balancer-prefer any-node"), { status: 0 });
+  await rotation.until(ALL, ALL);
+}
+
 for (const driver of ["nftables", "ipvs"] as const) {
   kernelTest.serial(
     `with ${driver}, new connections avoid a closed tunnel, a dead task and a host without power, but not a frozen agent`,
@@ -23,6 +55,7 @@ for (const driver of ["nftables", "ipvs"] as const) {
         cluster.control(["network", "create", "shop"]);
         const rotation = new Rotation(cluster);
         await rotation.until(ALL, ALL);
+        await preferSameNode(t, cluster, rotation);
         const held = await rotation.hold(H1, H3);
         t.teardown(() => void held.destroy());
         cluster.pauseManager(H1);

@@ -61,11 +61,15 @@ class Site {
   }
 
   /** Returns the different versions and statuses that six requests through each node get. */
-  async answers(port = 80, ...flags: readonly string[]): Promise<string> {
+  answers(port = 80, ...flags: readonly string[]): Promise<string> {
+    return this.answersAt(bed().nodes, port, ...flags);
+  }
+
+  async answersAt(nodes: readonly string[], port: number, ...flags: readonly string[]): Promise<string> {
     const url = `http://${this.name}.test:${port}/?[1-6]`;
     const askAt = (node: string) =>
       bed().curl(...bed().via(node), "-H", "Connection: close", "-w", "%{http_code}\n", ...flags, url);
-    return [...new Set((await Promise.all(bed().nodes.map(askAt))).join("").trim().split("\n"))].sort().join();
+    return [...new Set((await Promise.all(nodes.map(askAt))).join("").trim().split("\n"))].sort().join();
   }
 
   async untilAnswers(expected: string): Promise<void> {
@@ -130,6 +134,30 @@ test("a hung replica leaves the rotation and returns, and all stay when most fai
   site.setFault(other, "502");
   await site.untilAnswers("1 500,1 502");
   t.deepEqual(site.taskIds, [hung, other]);
+});
+
+test("with same-node, each node uses its own task, and the other one's while its own fails", async (t) => {
+  const site = await new Site("near").serve("--mode global -p 8081:8000 --load-balancer-prefer same-node");
+  const own = running(bed().cluster, "near").find(({ node }) => node === "host1")!.id;
+  // Both statuses pass the check, and tell the tasks apart.
+  site.setFault(own, "404");
+  const untilAnswers = (node: string, port: number, expected: string) =>
+    bed().cluster.until(`${node}:${port} answers ${expected}`, async () => {
+      return (await site.answersAt([node], port)) === expected;
+    });
+  for (const port of [80, 8081]) {
+    await untilAnswers("host1", port, "1 404");
+    await untilAnswers("host2", port, "1 200");
+  }
+  site.setFault(own, "500");
+  await untilAnswers("host1", 80, "1 200");
+  await untilAnswers("host1", 8081, "1 200,1 500");
+  site.setFault(own, "404");
+  await untilAnswers("host1", 80, "1 404");
+  const before = site.taskIds;
+  await site.update("--load-balancer-prefer any-node");
+  await untilAnswers("host1", 80, "1 200,1 404");
+  t.deepEqual(site.taskIds, before);
 });
 
 test("a failed update without a passing old task pauses, and the next one is not held back", async (t) => {

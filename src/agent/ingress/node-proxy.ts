@@ -203,7 +203,7 @@ export class NodeProxy {
     const { directory, ingress, node } = this.#options;
     const rows = [...directory.view().endpoints.values()];
     const network = ingress();
-    const servers = proxyServers(rows, network, node);
+    const servers = proxyServers(rows, network, node, directory.view().services);
     this.#unreachable = rows.filter((row) => row.isUnreachable && row.http && row.networkId === network?.id);
     if (!isDeepStrictEqual(servers, this.#servers)) this.#servers = servers;
     this.#hasNewRows = false;

@@ -4,8 +4,9 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import { resultOf } from "../../model/ingress/check-history.js";
 import { fails, isMajority } from "../../model/ingress/check-results.js";
 import { portNumbers, withPorts } from "../../model/ingress/http-targets.js";
-import { type Endpoint, preferReachable } from "../cluster-view.js";
+import { type Endpoint, isPreferred, preferReachable, type ServiceRow } from "../cluster-view.js";
 import type { NetworkFacts } from "../network/network-facts.js";
+import { serviceKey } from "../network/rows/row-table.js";
 import { type RowContext, usableRows } from "../network/wanted/usable-rows.js";
 import type { ProxyWanted, WantedServer } from "./wanted.js";
 
@@ -17,11 +18,13 @@ const ID = /^[A-Za-z0-9]{1,64}$/;
 /**
  * Returns the servers of each service that has any, in the order of their task ids.
  * @param ingress the ingress network; undefined while the node is on none
+ * @param services the rows that say which services prefer the node's own tasks, by their keys
  */
 export function proxyServers(
   rows: Iterable<Endpoint>,
   ingress: Pick<NetworkFacts, "id" | "subnet" | "gatewayPrefix"> | undefined,
   node: Omit<RowContext, "network">,
+  services?: ReadonlyMap<string, ServiceRow>,
 ): Servers {
   const endpoints = [...rows].filter(({ networkId }) => networkId === ingress?.id);
   const byService = new Map<string, Endpoint[]>();
@@ -34,7 +37,10 @@ export function proxyServers(
       .flatMap((row, _, serving) => {
         const failing = portsOutOfRotation(row, serving);
         const target = withPorts(row.http!, (port) => isPort(port) && !failing.includes(port));
-        return target ? { taskId: row.taskId, address: row.address, ...target } : [];
+        if (!target) return [];
+        const server = { taskId: row.taskId, address: row.address, ...target };
+        const preferredNodeId = services?.get(serviceKey(row))?.prefersSameNode ? node.nodeId : undefined;
+        return isPreferred(row, preferredNodeId) ? { ...server, isPreferred: true } : server;
       })
       .sort((a, b) => (a.taskId < b.taskId ? -1 : 1));
   return new Map([...byService].map(([serviceId, active]) => [serviceId, serversOf(active)]));

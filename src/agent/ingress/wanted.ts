@@ -7,6 +7,8 @@ export interface WantedServer extends HttpTarget {
   readonly taskId: string;
   /** The task's IPv4 address on the ingress network. */
   readonly address: string;
+  /** A backend that has such servers uses no others. */
+  readonly isPreferred?: boolean;
 }
 
 export interface ProxyWanted {

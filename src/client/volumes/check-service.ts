@@ -16,6 +16,7 @@ import { type Connection, RpcError } from "../connection.js";
 import { dockerWarnings } from "../docker-warnings.js";
 import { listNetworks, listNodes } from "../objects.js";
 import { unknownToOlderLeader } from "../older-leader.js";
+import { olderNodeWarnings } from "../older-nodes.js";
 import { outdatedError, unlessOutdated } from "./pins.js";
 import { bindWarnings } from "./unpinned-warnings.js";
 
@@ -47,13 +48,14 @@ export async function volumeWarnings(
   change: ServiceChange,
   options: CheckOptions,
 ): Promise<readonly string[]> {
-  const [ofLeader, ofImage, ofBinds, ofDocker] = await Promise.all([
+  const [ofLeader, ofImage, ofBinds, ofDocker, ofOlder] = await Promise.all([
     askLeader(connection, change, options),
     imageWarnings(change, options),
     bindWarnings(connection, change.spec, change.current?.spec),
     dockerWarnings(connection, change.spec, change.current?.spec),
+    olderNodeWarnings(connection, change.spec, change.current?.spec),
   ]);
-  return [...ofLeader, ...ofImage, ...ofBinds, ...ofDocker];
+  return [...ofLeader, ...ofImage, ...ofBinds, ...ofDocker, ...ofOlder];
 }
 
 /** Returns the cluster's networks if warnings about the specification depend on them, and none otherwise. @throws RpcError */

@@ -20,7 +20,7 @@ import {
 } from "../labels/spec-labels.js";
 import { askedEgress, CONTAINER_EGRESS_LABEL } from "../network/ipv6-egress.js";
 import { hasOwnSettings, isLanNetwork } from "../network/lan-networks.js";
-import { driverChoiceOf } from "../network/load-balancing.js";
+import { driverChoiceOf, PREFER_LABEL, prefersSameNode } from "../network/load-balancing.js";
 import { DNS_STARTING_TASKS_LABEL, DRAIN_TIMEOUT_LABEL, publishesStartingTasks } from "../network/service-traffic.js";
 import { NATIVE_IPV6_LABEL } from "../ports/native-ipv6.js";
 import { PUBLISH_LABEL } from "../ports/publish-label.js";
@@ -191,6 +191,7 @@ function* ofLabels(spec: ServiceSpec | undefined): Iterable<DockerLimit> {
   if (labels[DRAIN_TIMEOUT_LABEL] !== undefined) {
     yield harmless("node", `the label ${DRAIN_TIMEOUT_LABEL}`, "Docker's nodes drain a task for 2 s");
   }
+  if (prefersSameNode(spec)) yield harmless("caller", `the label ${PREFER_LABEL}`, "Docker's nodes use all tasks");
   if (publishesStartingTasks(spec)) {
     yield harmless("node", `the label ${DNS_STARTING_TASKS_LABEL}`, "Docker's nodes publish only healthy tasks");
   }

@@ -106,6 +106,7 @@ export const FEATURES = [
   "proxy-protocol",
   "route-fallbacks",
   "route-checks",
+  "same-node",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

@@ -1,12 +1,13 @@
 /** Tests what a node's proxy makes of the leader's updates and of the rows. */
 import test from "ava";
 import type { Endpoint } from "../../../src/agent/cluster-view.js";
+import { taskServers } from "../../../src/agent/ingress/haproxy/layout.js";
 import { ProxyFeed } from "../../../src/agent/ingress/proxy-feed.js";
 import { proxyServers } from "../../../src/agent/ingress/proxy-servers.js";
 import { ProxyUpdate } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { EndpointKind, EndpointState } from "../../../src/api/generated/tswarm/v1/link.js";
 import { BROKEN_LATER, PASSING } from "../../check-results.js";
-import { endpoint } from "../network/rows.js";
+import { endpoint, serviceRow } from "../network/rows.js";
 
 const INGRESS = { id: "n1", subnet: "10.0.1.0/24", gatewayPrefix: "10.0.1.1/24" };
 const DRAINING = { state: EndpointState.ENDPOINT_DRAINING };
@@ -47,6 +48,29 @@ for (const [title, rows, taskIds] of CASES) {
     const servers = proxyServers(rows.map((over, index) => row(index, over)).reverse(), INGRESS, { nodeId: "node-a" });
     t.deepEqual(
       [...servers.values()].flat().map(({ taskId }) => taskId),
+      [...taskIds],
+    );
+  });
+}
+
+const HERE = { nodeId: "here" };
+const OTHER_PORT = { http: { port: 81, isH2c: false } };
+
+for (const [title, rows, taskIds] of [
+  ["only the node's own tasks get requests", [HERE, {}, HERE], ["t0", "t2"]],
+  ["all do on a node without a task", [{}, {}], ["t0", "t1"]],
+  ["the others do while the own task drains", [{ ...HERE, ...DRAINING }, {}], ["t1"]],
+  ["the others do while it fails its check", [{ ...HERE, ...FAILS }, PASSES], ["t1"]],
+  ["all do when most fail", [{ ...HERE, ...FAILS }, FAILS, PASSES], ["t0", "t1", "t2"]],
+  ["the others do if it lacks the route's port", [{ ...HERE, ...OTHER_PORT }, {}], ["t1"]],
+] as const) {
+  test(`servers with same-node: ${title}`, (t) => {
+    const services = new Map([["s1/n1", serviceRow({ prefersSameNode: true })]]);
+    const endpoints = rows.map((over, index) => row(index, over));
+    const tasks = proxyServers(endpoints, INGRESS, HERE, services).get("s1");
+    const names = taskServers(tasks, { target: { port: 80, isH2c: false }, isMain: false });
+    t.deepEqual(
+      [...names].map((name) => name.split(":")[0]),
       [...taskIds],
     );
   });

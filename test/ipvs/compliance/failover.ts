@@ -103,6 +103,28 @@ export function failoverTests(declare: Declare, driver: DriverUnderTest, cast: F
       conversation.close();
     }
   });
+
+  declare(
+    "a spare backend gets no new connections with any algorithm, and keeps its flows until it drains",
+    async (t) => {
+      await using shop = await openTrafficBed(driver, cast);
+      const destinations = draining.destinations.map((one) => ({ ...one, isSpare: one.weight === 0 }));
+      for (const algorithm of shop.balancer.algorithms ?? []) {
+        shop.apply({ ...service([WEB[0]]), algorithm });
+        const udp = await UdpCaller.open(shop.client, VIP, 80);
+        const conversation = await Conversation.open(shop.client, VIP, 80);
+        t.is(await udp.outcome(), "web-1");
+        shop.apply({ ...draining, destinations, algorithm });
+        const later = await UdpCaller.open(shop.client, VIP, 80);
+        const fresh = [await later.outcome(), await outcome(shop.client, VIP, 80), await outcome(shop.client, VIP, 80)];
+        t.deepEqual(fresh, ["web-2", "web-2", "web-2"], algorithm);
+        t.deepEqual([await udp.outcome(), await conversation.say("still")], ["web-1", "web-1: still"], algorithm);
+        shop.apply({ ...draining, algorithm });
+        t.is(await udp.outcome(), "web-2", algorithm);
+        for (const one of [udp, later, conversation]) one.close();
+      }
+    },
+  );
 }
 
 /** TCP_CONNTRACK_SYN_SENT of include/uapi/linux/netfilter/nf_conntrack_tcp.h. */

@@ -63,6 +63,18 @@ const tables = [
     remove: [],
   },
   {
+    title: "a weight is raised before the last other one falls to 0",
+    before: [web(300, { [A]: 1, [B]: 0 }), web(301, { [A]: 0, [B]: 1 })],
+    after: [web(300, { [A]: 0, [B]: 1 }), web(301, { [A]: 1, [B]: 0 })],
+    build: [
+      `set destination ${B}:0 weight 1 of IPVS service fwmark 300`,
+      `set destination ${A}:0 weight 0 of IPVS service fwmark 300`,
+      `set destination ${A}:0 weight 1 of IPVS service fwmark 301`,
+      `set destination ${B}:0 weight 0 of IPVS service fwmark 301`,
+    ],
+    remove: [],
+  },
+  {
     title: "draining needs none",
     before: [web(300, { [A]: 1, [B]: 1 })],
     after: [web(300, { [A]: 0, [B]: 1 })],

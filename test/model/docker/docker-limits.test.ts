@@ -34,6 +34,8 @@ test("a service is limited by what only tswarm has", (t) => {
     [service({ "tswarm.backup.schedule": "@daily" }), "node cannot"],
     [service({ "tswarm.http.host": "shop.example.com", "tswarm.http.port": "80" }), "node cannot"],
     [service({ "tswarm.load-balancer.algorithm": "source-hash" }), "caller cannot"],
+    [service({ "tswarm.load-balancer.prefer": "same-node" }), "caller ignores"],
+    [service({ "tswarm.load-balancer.prefer": "any-node" }), ""],
     [service({ "tswarm.placement.strategy": "binpack", "tswarm.drain-timeout": "1m" }), "manager ignores,node ignores"],
     [service({}, {}, ["node.platform.arch == amd64"]), "manager cannot"],
     [service({}, { mounts: [VOLUME] }), "manager ignores"],

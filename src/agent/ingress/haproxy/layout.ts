@@ -125,12 +125,14 @@ export function taskServers(
   refusals: string[] = [],
 ): Set<string> {
   const names = new Set<string>();
+  // The choice is made for each backend, because a preferred task may lack the port of one route.
+  const preferred = new Set<string>();
   for (const task of tasks ?? []) {
     const server = chosenServer(task, choice);
-    if (server && isServer(server)) names.add(serverName(server));
+    if (server && isServer(server)) (task.isPreferred ? preferred : names).add(serverName(server));
     else if (server) refusals.push(invalid("the server", serverName(server)));
   }
-  return names;
+  return preferred.size > 0 ? preferred : names;
 }
 
 function summarize(placement: Placement) {

@@ -5,9 +5,8 @@ import { DESTINATIONS_MAX } from "../../../../ipvs/validation.js";
 import { isIpv6 } from "../../../../overlay/ipv6.js";
 import { EndpointKind, EndpointState, RotationRole } from "../../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
-import { fails } from "../../../model/ingress/check-results.js";
 import { rowPorts } from "../../../model/ports/publish-rows.js";
-import { awaitsHealth, type Endpoint, type ServiceRow } from "../../cluster-view.js";
+import { awaitsHealth, type Endpoint, isPreferred, type ServiceRow } from "../../cluster-view.js";
 import { isBackend, type RowTable, serviceKey } from "../rows/row-table.js";
 import { addressNumber } from "../rules/mesh-return.js";
 
@@ -53,14 +52,12 @@ function weighted(
 ): Destination[] {
   const isActive = ({ state }: Endpoint): boolean => state === EndpointState.ENDPOINT_ACTIVE;
   const hasAlternative = backends.some((backend) => isActive(backend) && !backend.isUnreachable);
-  const isPreferred = (backend: Endpoint): boolean =>
-    backend.nodeId === preferredNodeId && isActive(backend) && !backend.checks?.results.some(fails);
   const listed = backends.slice(0, DESTINATIONS_MAX);
-  const hasPreferred = listed.some(isPreferred);
+  const hasPreferred = listed.some((backend) => isPreferred(backend, preferredNodeId));
   const shareOf = (backend: Endpoint): Omit<Destination, "address"> => {
     if (hasAlternative && backend.isUnreachable) return { weight: 0, isUnreachable: true };
     if (!isActive(backend)) return { weight: 0 };
-    return hasPreferred && !isPreferred(backend) ? { weight: 0, isSpare: true } : { weight: 1 };
+    return hasPreferred && !isPreferred(backend, preferredNodeId) ? { weight: 0, isSpare: true } : { weight: 1 };
   };
   return listed.map((backend) => {
     const destination = { address: backend[family], ...shareOf(backend) };

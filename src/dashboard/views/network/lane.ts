@@ -4,7 +4,7 @@ import type { Service, Task } from "../../../api/generated/docker/swarmkit/v1/ob
 import type { TrafficAmounts } from "../../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
 import { byName } from "../../../client/objects.js";
-import { algorithmOf } from "../../../model/network/load-balancing.js";
+import { algorithmOf, prefersSameNode } from "../../../model/network/load-balancing.js";
 import { addAmounts, bytesOf } from "../../../model/network/traffic.js";
 import { byUrgency, needsAttention, type Status, type Tone } from "../tone.js";
 import { rateOf, rounded } from "../traffic/traffic-source.js";
@@ -76,10 +76,11 @@ class LaneBuilder {
     const hostBoxes = this.#hostBoxes(hosts);
     const tunnels = this.#tunnels(from, to, hostBoxes);
     const balancerBoxes = this.#balancerBoxes(balancers);
+    const preference = prefersSameNode(service.spec) ? ", same node first" : "";
     return {
       serviceId: service.id,
       name: service.spec?.annotations?.name ?? service.id,
-      algorithm: balancerIds.size > 0 ? algorithmOf(service.spec).replaceAll("-", " ") : "",
+      algorithm: balancerIds.size > 0 ? algorithmOf(service.spec).replaceAll("-", " ") + preference : "",
       status: this.#status(balancerBoxes, hostBoxes, tunnels),
       rate: this.#rate(...this.#ways.map(({ balanced }) => `way ${balanced?.networkId}`)),
       entries: this.#ways.map(({ key, title, detail, balanced }) => ({
