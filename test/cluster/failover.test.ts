@@ -5,6 +5,7 @@ import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { VXLAN_PORT } from "../../scripts/fabric/host-fabric.js";
 import { passed } from "../../scripts/fabric/poll.js";
 import { kernelTest } from "../kernel/kernel-test.js";
+import { missingProbe } from "../kernel/probes.js";
 import { ask, Rotation } from "./rotation.js";
 import { withCluster } from "./with-cluster.js";
 
@@ -58,6 +59,8 @@ for (const driver of ["nftables", "ipvs"] as const) {
         await preferSameNode(t, cluster, rotation);
         const held = await rotation.hold(H1, H3);
         t.teardown(() => void held.destroy());
+        const waiting = await rotation.hold(H1, H3, "connectFrom");
+        t.teardown(() => void waiting.destroy());
         cluster.pauseManager(H1);
 
         process.kill(cluster.pid(H3), "SIGSTOP");
@@ -78,6 +81,7 @@ for (const driver of ["nftables", "ipvs"] as const) {
         open();
         await rotation.until(ALL, ALL);
         t.is(await ask(held), H3, "an established connection outlives the outage");
+        t.is(await ask(waiting), H3, "so does one to the virtual IP");
 
         rotation.kill(H2);
         await rotation.until([H1, H3], [H1, H3]);
@@ -86,10 +90,14 @@ for (const driver of ["nftables", "ipvs"] as const) {
 
         await cluster.powerOff(H3);
         await rotation.until([H1], [H1]);
+        t.false(waiting.destroyed, "a task that is only unreachable keeps its connections");
 
         cluster.continueManager(H1);
         await cluster.until("host3 is down", () => /host3 +Down/.test(cluster.outcome(["node", "ls"]).stdout));
         t.is(await ask(held), "ECONNRESET");
+        if (missingProbe(["ending-sockets"])) return;
+        await cluster.until("a caller that sends nothing has lost its connection", () => waiting.destroyed);
+        t.like(waiting.errored, { code: "ECONNABORTED" });
       });
     },
   );

@@ -64,12 +64,18 @@ export class Rotation {
     return connectTcp(namespace, { address: this.#cluster.host(host).address, port: 8080 });
   }
 
+  /** Connects from the task of a host to the virtual IP. */
+  connectFrom(host: string): Socket {
+    using sandbox = openNamespace(sandboxOfTask(this.#taskIds.get(host)!));
+    return connectTcp(sandbox, { address: this.#virtualIp, port: 80 });
+  }
+
   /** Returns a connection through one host to the task of another. */
-  async hold(entry: string, host: string): Promise<Socket> {
+  async hold(entry: string, host: string, way: "connectTo" | "connectFrom" = "connectTo"): Promise<Socket> {
     let socket: Socket | undefined;
     await this.#cluster.until(`${entry} connects to ${host}`, async () => {
       socket?.destroy();
-      socket = this.connectTo(entry);
+      socket = this[way](entry);
       return (await ask(socket, POLL_TIMEOUT_MS)) === host;
     });
     return socket!;
@@ -102,7 +108,7 @@ export class Rotation {
     using sandbox = openNamespace(sandboxOfTask(this.#taskIds.get(entry)!));
     const [port, virtualIp, addresses] = await Promise.all([
       this.#isPublished ? this.#answers(() => this.connectTo(entry)) : [],
-      this.#answers(() => connectTcp(sandbox, { address: this.#virtualIp, port: 80 })),
+      this.#answers(() => this.connectFrom(entry)),
       resolveIn(sandbox.fd, "tasks.web", POLL_TIMEOUT_MS),
     ]);
     return { port, virtualIp, addresses: addresses?.length };

@@ -20,6 +20,11 @@ table bridge probe {
   chain out { type filter hook postrouting priority 0; meta mark set 1; }
 }`;
 
+/** ss says nothing if the kernel cannot end a socket, so this looks whether the socket is still there. */
+const ENDS_SOCKET = `require("node:net").createServer().listen(80, "0.0.0.0", () => {
+  process.exit(require("node:child_process").execSync("ss -HKlt >/dev/null; ss -Hlt").length > 0 ? 1 : 0);
+});`;
+
 const PROBES = {
   "network-namespaces": () => inNamespace("true"),
   bridge: () =>
@@ -41,6 +46,7 @@ const PROBES = {
   "ipvs-nftables": () => allOf("ipvs", "nftables"),
   "load-balancer": () => oneOf("nftables", "ipvs"),
   conntrack: () => inNamespace("conntrack -L"),
+  "ending-sockets": () => inNamespace(`"${process.execPath}" -`, ENDS_SOCKET),
   dummy: () => inNamespace("ip link add d0 type dummy"),
   ipv6: () => inNamespace("ip link set lo up && ip -6 address add fd00::1/64 dev lo"),
   esp: () =>

@@ -1,6 +1,7 @@
 /** Tests which IPv4 and IPv6 services a sandbox balances after each change. */
 import test from "ava";
 import fc from "fast-check";
+import { planAborts } from "../../../ipvs/aborts.js";
 import type { VirtualService } from "../../../ipvs/load-balancer.js";
 import { SandboxServices } from "../../../src/agent/network/kernel/sandbox-services.js";
 import { type RowChange, RowTable } from "../../../src/agent/network/rows/row-table.js";
@@ -126,14 +127,20 @@ const CUT_OFF = { isUnreachable: true };
 const DRAINS = { state: EndpointState.ENDPOINT_DRAINING };
 const SERVES = { weight: 1 };
 const WAITS = { weight: 0 };
-const AVOIDED = { weight: 0, isUnreachable: true };
+const ABORTS = { abortsClients: true };
+const AVOIDED = { weight: 0, isUnreachable: true, ...ABORTS };
+const TRIED = { ...SERVES, ...ABORTS };
 
 for (const [title, backends, expected] of [
   ["an unreachable backend gets no new connections", [{}, CUT_OFF], [SERVES, AVOIDED]],
   ["a draining backend can be unreachable too", [{}, { ...DRAINS, ...CUT_OFF }, DRAINS], [SERVES, AVOIDED, WAITS]],
-  ["all backends stay in rotation when none is reachable", [CUT_OFF, CUT_OFF], [SERVES, SERVES]],
-  ["a draining backend is no alternative to an unreachable one", [DRAINS, CUT_OFF], [WAITS, SERVES]],
-  ["failing open does not bring a draining backend back", [{ ...DRAINS, ...CUT_OFF }, CUT_OFF], [WAITS, SERVES]],
+  ["all backends stay in rotation when none is reachable", [CUT_OFF, CUT_OFF], [TRIED, TRIED]],
+  ["a draining backend is no alternative to an unreachable one", [DRAINS, CUT_OFF], [WAITS, TRIED]],
+  [
+    "failing open does not bring a draining backend back",
+    [{ ...DRAINS, ...CUT_OFF }, CUT_OFF],
+    [{ ...WAITS, ...ABORTS }, TRIED],
+  ],
 ] as const) {
   test(title, (t) => {
     const endpoints = backends.map((over, index) => task(11 + index, over));
@@ -180,8 +187,28 @@ test("the preference follows the service's row, and each address family falls ba
 test("each address family fails open by itself", (t) => {
   const endpoints = [task(11, { address6: "" }), task(12, CUT_OFF)];
   t.deepEqual(destinations(endpoints)[1], { address: "10.0.1.12", ...AVOIDED });
-  t.deepEqual(destinations6(endpoints), [{ address: "fd00:1::12", ...SERVES }]);
+  t.deepEqual(destinations6(endpoints), [{ address: "fd00:1::12", ...TRIED }]);
 });
+
+for (const [title, others, states, aborted] of [
+  ["a task that is given up while unreachable", [task(12)], [CUT_OFF, undefined], true],
+  ["the only task, if it is given up while unreachable", [], [CUT_OFF, undefined], true],
+  ["a task whose host dies while it drains", [task(12)], [DRAINS, { ...DRAINS, ...CUT_OFF }, undefined], true],
+  ["a task that is only unreachable", [task(12)], [CUT_OFF], false],
+  ["a task that is reached again before it goes", [], [CUT_OFF, {}, undefined], false],
+  ["a task that an update replaces", [task(12)], [DRAINS, undefined], false],
+] as const) {
+  test(`connections are ${aborted ? "" : "not "}aborted to ${title}`, (t) => {
+    const bed = new Bed();
+    bed.take({ services: [WEB], endpoints: [task(11), ...others] });
+    const aborts = states.flatMap((over) => {
+      const before = bed.services.list;
+      bed.take({ removedEndpointIds: ["t11/n1"], endpoints: over ? [task(11, over)] : [] });
+      return [...planAborts(before, bed.services.list)].map(([address, lost]) => `${address} ${lost[0]!.address}`);
+    });
+    t.deepEqual(aborts, aborted ? ["10.0.1.2 10.0.1.11", "fd00:1::2 fd00:1::11"] : []);
+  });
+}
 
 const anyChange = fc.oneof(
   fc.record({

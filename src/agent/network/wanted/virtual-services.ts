@@ -61,7 +61,9 @@ function weighted(
   };
   return listed.map((backend) => {
     const destination = { address: backend[family], ...shareOf(backend) };
-    return backend.rotation?.role === RotationRole.ROLE_PRIMARY ? { ...destination, abortsClients: true } : destination;
+    // A task that is given up while it cannot be reached never closes its connections.
+    const abortsClients = backend.isUnreachable || backend.rotation?.role === RotationRole.ROLE_PRIMARY;
+    return abortsClients ? { ...destination, abortsClients } : destination;
   });
 }
 
