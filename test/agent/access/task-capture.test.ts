@@ -7,15 +7,22 @@ import { close, encodeSocketAddress, sendto } from "../../../native-bindings/lib
 import { createNamespace, inNamespace, removeNamespace } from "../../../netns/index.js";
 import { boundDescriptor, connectTcp } from "../../../netns/sockets.js";
 import { sandboxNamespace } from "../../../overlay/names.js";
+import { MAX_FILTER_PORTS } from "../../../src/agent/access/capture/filter.js";
 import { taskCapture } from "../../../src/agent/access/capture/task-capture.js";
 import type { TaskController } from "../../../src/agent/runtime/contract.js";
 import { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import {
+  type PortConfig,
+  PortConfig_Protocol as Protocol,
+  PortConfig_PublishMode as PublishMode,
+} from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import {
   CaptureBegin,
   CaptureInput,
   CaptureOutput,
   CaptureOutput_End as End,
 } from "../../../src/api/generated/tswarm/v1/task_capture.js";
+import { SANDBOX_OF_LABEL } from "../../../src/model/labels/task-label.js";
 import { PREDEFINED_LABEL } from "../../../src/model/network/node-local-networks.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
 import { tshark } from "../../tshark.js";
@@ -24,9 +31,13 @@ const ANY = { needs: [] } as const;
 const HOST = { network: { spec: { annotations: { name: "host", labels: { [PREDEFINED_LABEL]: "true" } } } } };
 let sandboxes = 0;
 
-function nodeWithTask(t: ExecutionContext, { onHost = false, noHostAccess = false } = {}) {
+function nodeWithTask(
+  t: ExecutionContext,
+  { onHost = false, noHostAccess = false, ports = [] as Partial<PortConfig>[] } = {},
+) {
   const id = `${sandboxes++}x${process.pid}`.padEnd(25, "c");
-  const task = Task.fromPartial({ id, nodeId: id, networks: onHost ? [HOST] : [] });
+  const task = Task.fromPartial({ id, nodeId: id, networks: onHost ? [HOST] : [], endpoint: { ports } });
+  const sidecar = Task.fromPartial({ id: "sidecar", nodeId: id, annotations: { labels: { [SANDBOX_OF_LABEL]: id } } });
   const name = sandboxNamespace(id, id);
   const namespace = createNamespace(name);
   t.teardown(() => {
@@ -35,7 +46,12 @@ function nodeWithTask(t: ExecutionContext, { onHost = false, noHostAccess = fals
   });
   const state = { isRunning: true };
   const controller = () => ({ isRunning: async () => state.isRunning }) as TaskController;
-  const handler = taskCapture({ tasks: () => [task], controller, noHostAccess, managers: () => ["10.0.0.1:2377"] });
+  const handler = taskCapture({
+    tasks: () => [task, sidecar],
+    controller,
+    noHostAccess,
+    managers: () => ["10.0.0.1:2377"],
+  });
 
   /** Nothing listens, so each datagram is followed by an ICMP error. */
   function udp(address: string, port: number, bytes = 1, count = 1): void {
@@ -117,6 +133,38 @@ kernelTest("the kernel selects ports and peers of both families, with their ICMP
     const packets = wanted.reduce((sum, index) => sum + 2 * 2 ** index, 0);
     t.is((await stop()).packets, packets, JSON.stringify(begin).slice(0, 80));
   }
+});
+
+kernelTest("either number of a published port selects both", ANY, async (t) => {
+  const range = (length: number, port: (at: number) => Partial<PortConfig>) =>
+    Array.from({ length }, (_, at) => port(at));
+  const { udp, capture } = nodeWithTask(t, {
+    ports: [
+      { publishedPort: 8080, targetPort: 80 },
+      { publishedPort: 8081, targetPort: 80 },
+      { publishedPort: 80, targetPort: 81 },
+      { publishedPort: 5353, targetPort: 53, protocol: Protocol.UDP, publishMode: PublishMode.HOST },
+      ...range(1000, (at) => ({ publishedPort: 20_000 + at, targetPort: 10_000 + at })),
+      ...range(MAX_FILTER_PORTS - 1, (at) => ({ publishedPort: 30_000 + at, targetPort: 90 })),
+    ],
+  });
+  const sent = [80, 81, 8080, 8081, 53, 5353, 10_007, 20_007, 20_008, 30_100];
+  const peers = Array.from({ length: 199 }, (_, at) => `::${at + 1}`);
+  const cases: readonly (readonly [Partial<CaptureBegin>, readonly number[]])[] = [
+    [{ ports: [80] }, [80, 81, 8080, 8081]],
+    [{ ports: [8080] }, [80, 8080]],
+    [{ ports: [8080], taskId: "sidecar" }, [80, 8080]],
+    [{ ports: [5353] }, [53, 5353]],
+    [{ ports: [10_007] }, [10_007, 20_007]],
+    [{ ports: [90], peers: [...peers, "127.0.0.1"] }, [30_100]],
+  ];
+  for (const [begin, wanted] of cases) {
+    const { stop } = await capture(begin);
+    for (const [index, port] of sent.entries()) udp("127.0.0.1", port, 1, 2 ** index);
+    const packets = wanted.reduce((sum, port) => sum + 2 * 2 ** sent.indexOf(port), 0);
+    t.is((await stop()).packets, packets, JSON.stringify(begin).slice(0, 80));
+  }
+  await t.throwsAsync(capture({ ports: [90, 7] }), { message: /these are 121 ports, and a capture takes 120/ });
 });
 
 kernelTest("a capture ends at its limits, with its task and with its caller", ANY, async (t) => {

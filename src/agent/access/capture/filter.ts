@@ -9,6 +9,9 @@ import { groupBy } from "../../../async/get-or-add.js";
 /** TCP, UDP and SCTP, whose headers begin with the two ports. */
 const PROTOCOLS_WITH_PORTS = [6, 17, 132];
 
+/** The comparisons of more ports would be beyond the reach of a jump. */
+export const MAX_FILTER_PORTS = 120;
+
 interface Family {
   readonly addressBytes: number;
   /** Offsets in the IP header. The destination follows the source. */
@@ -64,7 +67,7 @@ const IPV6: Family = {
   findPorts: [bpf.loadConstant(40), ...bpf.addToIndex],
 };
 
-/** @param peers addresses of 4 or 16 bytes. Both lists must be within CAPTURE_LIMITS. */
+/** @param peers addresses of 4 or 16 bytes. Their number must be within CAPTURE_LIMITS. */
 export function captureFilter(ports: readonly number[], peers: readonly Buffer[]): Program {
   if (ports.length + peers.length === 0) return [bpf.accept];
   const ofFamily = (family: Family): Program =>

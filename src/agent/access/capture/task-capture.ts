@@ -18,6 +18,8 @@ import { abortable, pause } from "../../../async/timeout.js";
 import { unlessMissing } from "../../../host/missing-file.js";
 import { taskLabel } from "../../../model/labels/task-label.js";
 import { CAPTURE_LIMITS } from "../../../model/network/capture-limits.js";
+import { assignedPorts } from "../../../model/ports/publish-rows.js";
+import { ownerTaskId } from "../../../model/sidecars.js";
 import { formatBytes } from "../../../model/text/format.js";
 import {
   aborted,
@@ -29,7 +31,7 @@ import {
 import { type CallHandler, type CallStream, streamHandler } from "../../calls/call-handler.js";
 import type { TaskController } from "../../runtime/contract.js";
 import { namespaceOf } from "../forward-call.js";
-import { captureFilter } from "./filter.js";
+import { captureFilter, MAX_FILTER_PORTS } from "./filter.js";
 import { SNAPSHOT_BYTES } from "./pcap.js";
 import { sendPackets } from "./send-packets.js";
 
@@ -115,8 +117,11 @@ async function openSocket({ taskId, ports, peers }: CaptureBegin, options: TaskC
   const namespace = path ? unlessMissing(() => openSync(path, "r")) : undefined;
   if (!task || namespace === undefined) throw notFound(`task ${task ? taskLabel(task) : taskId} is not running`);
   try {
-    if (fstatSync(namespace).ino === statSync("/proc/self/ns/net").ino) checkOnHost(task, ports, options);
-    const filter = captureFilter(ports, peers.map(ipToBytes));
+    const isOnHost = fstatSync(namespace).ino === statSync("/proc/self/ns/net").ino;
+    if (isOnHost) checkOnHost(task, ports, options);
+    // A sidecar gets the clients of the task whose namespace it shares.
+    const owner = options.tasks().find(({ id }) => id === ownerTaskId(task)) ?? task;
+    const filter = captureFilter(isOnHost ? ports : withBothNumbers(ports, owner), peers.map(ipToBytes));
     return inNamespace(namespace, () =>
       PacketSocket.open({ filter, snapshotBytes: SNAPSHOT_BYTES, bufferBytes: BUFFER_BYTES }),
     );
@@ -126,6 +131,20 @@ async function openSocket({ taskId, ports, peers }: CaptureBegin, options: TaskC
   } finally {
     closeSync(namespace);
   }
+}
+
+/**
+ * Adds the other number of each port that the task publishes. The mesh's clients have the published port on the task's
+ * links, because the sandbox translates it later, while all other clients have the target port.
+ * @throws StatusError
+ */
+function withBothNumbers(ports: readonly number[], task: Task): readonly number[] {
+  const pairs = assignedPorts(task).map(({ publishedPort, targetPort }) => [publishedPort || targetPort, targetPort]);
+  const all = [...new Set([...ports, ...pairs.filter((pair) => pair.some((port) => ports.includes(port))).flat()])];
+  if (all.length <= MAX_FILTER_PORTS) return all;
+  throw invalidArgument(
+    `with their published numbers these are ${all.length} ports, and a capture takes ${MAX_FILTER_PORTS}: specify fewer`,
+  );
 }
 
 /**
