@@ -250,3 +250,28 @@ test("calls beyond the limits are refused", async (t) => {
   await first!.stop();
   await t.notThrowsAsync(bed.follow([]));
 });
+
+test("a connection whose address and port the sandbox translates counts at the program's port", async (t) => {
+  const { CLIENT, WEB } = FAMILY_FIXTURES.ip;
+  const bed = new TrafficBed(t, FAMILY_FIXTURES.ip, PUBLISHED);
+  const inner = "10.255.0.5";
+  bed.db.inside(() => execFileSync("ip", ["address", "add", inner, "dev", "lo"]));
+  nft(
+    bed.db,
+    `table ip test { chain in { type nat hook prerouting priority dstnat; tcp dport 8080 dnat to ${inner}:80; }; }`,
+  );
+  const server = await bed.listen(bed.db, inner, 80, (socket) => socket.on("data", () => socket.resetAndDestroy()));
+  const older = await bed.call(bed.web, WEB[0]!, 8080);
+  t.deepEqual(flowsOf((await bed.sample(["db"]))[0]!), { [`from ${CLIENT} 80/tcp`]: { open: 1 } });
+  const { lines } = await bed.follow(["db"]);
+  await bed.call(bed.web, WEB[0]!, 8080);
+  older.write("crash");
+  await once(older, "error");
+  server.close();
+  await bed.call(bed.web, WEB[0]!, 8080);
+  await until("all three are reported", () => lines().length >= 3);
+  t.deepEqual(
+    lines().sort(),
+    ["CONNECTED", "REFUSED", "RESET"].map((outcome) => `db ${outcome} from ${CLIENT} 80/tcp`),
+  );
+});
