@@ -65,3 +65,20 @@ export function verdict(nodes: readonly NodeObservation[]): string {
       : `${counted(drifted, "object")} drifted on ${counted(driftedNodes, "node")}`;
   return silentNodes === 0 ? drift : `${counted(silentNodes, "node")} did not respond completely; ${drift}`;
 }
+
+/** Returns whether an item is a firewall that stops the packets which the host forwards to or from tasks. */
+export function blocksForwarding(item: ObservedItem): boolean {
+  return item.kind === "firewall" && ["to tasks", "from tasks"].includes(item.key) && isDrifted(item);
+}
+
+/**
+ * Returns the remedy of an item. That of a firewall is one command line for all that the same connections have to pass:
+ * each of the host's firewalls, and both directions of forwarding.
+ * @param items all items of the node
+ */
+export function wholeRemedy(item: ObservedItem, items: readonly ObservedItem[]): string {
+  if (item.kind !== "firewall") return item.remedy;
+  const isAlike = (other: ObservedItem): boolean =>
+    blocksForwarding(item) ? blocksForwarding(other) : other.kind === item.kind && other.key === item.key;
+  return [...new Set(items.filter(isAlike).flatMap(({ remedy }) => remedy || []))].join(" && ");
+}

@@ -107,6 +107,17 @@ const rows: readonly (readonly [string, readonly CompletedProbe[], readonly Node
   ],
 ];
 
+test("what to do about a firewall that drops forwarded packets in both directions", (t) => {
+  const items = ["to", "from"].map((way) => ({
+    kind: "firewall",
+    key: `${way} tasks`,
+    state: ItemState.ITEM_DIFFERENT,
+    remedy: `ufw ${way}`,
+  }));
+  const seen = { ...shut("n2", ""), result: ObserveResult.fromPartial({ items }) };
+  t.like(diagnose([checked(PORT, silent)], [seen], 4789), [{ remedy: "ufw to && ufw from" }]);
+});
+
 test("what to do about a firewall that drops an encrypted network's packets", (t) => {
   const remedyOf = (subject: ProbeSubject) => diagnose([checked(subject, silent, hostsAnswer)], [], 4789)[0]?.remedy;
   t.is(remedyOf(TUNNEL), "allow UDP port 4789 between the hosts, in both directions");

@@ -9,7 +9,7 @@ import { counted } from "../../model/text/format.js";
 import { quote } from "../../model/text/shell-quote.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import type { Connection } from "../connection.js";
-import { isDrifted, itemState, nodeError } from "../drift.js";
+import { isDrifted, itemState, nodeError, wholeRemedy } from "../drift.js";
 import { networkName, serviceName } from "../objects.js";
 import { isDown } from "./facts.js";
 import type { Problem } from "./problem.js";
@@ -82,7 +82,8 @@ export function driftProblems(
     const subject = { kind: "node", id: nodeId, name: hostOf(snapshot, nodeId) } as const;
     const about = { severity: "warning", subject, sinceMs: undefined } as const;
     if (item.kind === "firewall") {
-      const { key, found, remedy } = item;
+      const { key, found } = item;
+      const remedy = wholeRemedy(item, items);
       const isCommand = FIREWALL_COMMAND.test(remedy);
       return {
         ...about,

@@ -91,6 +91,17 @@ test("drift counts when it lasts, and concerns the service", (t) => {
   ]);
 });
 
+test("the command for a firewall has all rules that the same connections need, each once", (t) => {
+  const commandFor = (...blocked: readonly (readonly [key: string, remedy: string])[]) => {
+    const items = blocked.map(([key, remedy]) => ({ kind: "firewall", state: ItemState.ITEM_DIFFERENT, key, remedy }));
+    const seen = [NodeObservation.fromPartial({ nodeId: H1.id, result: { items } })];
+    return splitWords(driftProblems(SNAPSHOT, {}, seen, seen)[0]!.command)?.at(-1);
+  };
+  t.is(commandFor(["to tasks", "ufw a"], ["from tasks", "ufw b"], ["tunnels", "ufw c"]), "ufw a && ufw b");
+  t.is(commandFor(["to tasks", "firewall-cmd a"], ["from tasks", "firewall-cmd a"]), "firewall-cmd a");
+  t.is(commandFor(["tunnels", "nft a"], ["tunnels", "iptables b"], ["IPsec", "nft c"]), "nft a && iptables b");
+});
+
 test("a crash loop does not push the last change off the page", (t) => {
   const event = (message: string, author = "") => ({ timeMs: 0, message, author, warning: false });
   const shown = (messages: readonly string[]) =>

@@ -4,7 +4,7 @@ import type { TrafficPathName } from "../../../../netns/host-firewall/traffic-pa
 import type { NodeObservation, ObservedItem } from "../../../api/generated/tswarm/v1/link.js";
 import { ProbeOutcome as Outcome, type ProbeResult } from "../../../api/generated/tswarm/v1/probe.js";
 import { humanDuration } from "../../../api/time.js";
-import { isDrifted, itemState } from "../../../client/drift.js";
+import { isDrifted, itemState, wholeRemedy } from "../../../client/drift.js";
 import { LOST_TCP, lostTcpRemedy } from "../../../client/lost-tcp.js";
 import { wireguardPort } from "../../../model/network/data-path.js";
 import { lossCause, type MeasuredLoss } from "./losses.js";
@@ -313,8 +313,9 @@ class Diagnosis {
 
   #firewall({ nodeId, toNodeId = nodeId }: CompletedProbe, path: TrafficPathName): Cause | undefined {
     for (const id of new Set([toNodeId, nodeId])) {
-      const blocked = this.#items.get(id)?.find(({ kind, key }) => kind === "firewall" && key === path);
-      if (blocked) return { found: blocked.found, remedy: blocked.remedy };
+      const items = this.#items.get(id) ?? [];
+      const blocked = items.find(({ kind, key }) => kind === "firewall" && key === path);
+      if (blocked) return { found: blocked.found, remedy: wholeRemedy(blocked, items) };
     }
     return undefined;
   }
@@ -329,12 +330,15 @@ class Diagnosis {
   }
 
   #objects(nodeId: string): { readonly text: string; readonly remedy: string } {
-    const [first, ...others] = this.#items.get(nodeId) ?? [];
+    const items = this.#items.get(nodeId) ?? [];
+    const [first, ...others] = items;
     if (!first) return { text: "", remedy: "" };
     const more = others.length > 0 ? ` and ${others.length} more` : "";
     return {
       text: `${first.kind} ${first.key} is ${itemState(first)}${more}`,
-      remedy: first.remedy || '"tsctl net inspect" shows each node\'s kernel state; nodes repair drift within seconds',
+      remedy:
+        wholeRemedy(first, items) ||
+        '"tsctl net inspect" shows each node\'s kernel state; nodes repair drift within seconds',
     };
   }
 }
