@@ -15,7 +15,12 @@ export interface BridgeTraffic {
   readonly bridge: string;
   /** Names of the bridges of other networks on this host, such as `docker0`. Traffic from our bridge must not be accepted there. */
   readonly otherBridges: readonly string[];
+  /** Whether new connections to published ports are left to the policy; see lost-chain.ts. */
+  readonly isOutboundOnly?: boolean;
 }
+
+/** The key of the rule that stands in for the one that opens published ports, so that other programs can tell why. */
+const KEPT_CLOSED = "closed-after-flush";
 
 interface ChainRule {
   readonly key: string;
@@ -23,21 +28,27 @@ interface ChainRule {
   readonly words: readonly string[];
 }
 
-function chainRules({ bridge, otherBridges }: BridgeTraffic): readonly ChainRule[] {
+function chainRules({ bridge, otherBridges, isOutboundOnly }: BridgeTraffic): readonly ChainRule[] {
   const rule = (name: string, target: string, ...match: string[]): ChainRule => {
     const key = `docker-user/${name}`;
     return { key, words: [...match, "-m", "comment", "--comment", key, "-j", target] };
   };
   return [
     // New connections are accepted only after DNAT, so the rules that translate published ports decide which may begin.
-    rule("in", "ACCEPT", "-o", bridge, "-m", "conntrack", "--ctstate", "DNAT"),
+    ...(isOutboundOnly ? [] : [rule("in", "ACCEPT", "-o", bridge, "-m", "conntrack", "--ctstate", "DNAT")]),
     // As one rule with that, this would be lost in a ruleset that nft(8) has saved.
     rule("back", "ACCEPT", "-o", bridge, "-m", "conntrack", "--ctstate", "RELATED,ESTABLISHED"),
     rule("answers", "ACCEPT", "-i", bridge, "-m", "conntrack", "--ctstate", "RELATED,ESTABLISHED"),
     // The engine's own rules decide which packets reach its containers.
     ...otherBridges.map((other) => rule(`not-to/${other}`, "RETURN", "-i", bridge, "-o", other)),
     rule("out", "ACCEPT", "-i", bridge, "!", "-o", bridge),
+    ...(isOutboundOnly ? [rule(KEPT_CLOSED, "RETURN", "-o", bridge)] : []),
   ];
+}
+
+/** Returns whether our chain has the rules for {@link BridgeTraffic.isOutboundOnly}. */
+export function keepsPortsClosed({ chains }: SavedTable): boolean {
+  return (chains.get(ACCEPT_CHAIN) ?? []).some((words) => words.includes(`docker-user/${KEPT_CLOSED}`));
 }
 
 type Rules = readonly (readonly string[])[];
@@ -45,12 +56,16 @@ type Rules = readonly (readonly string[])[];
 /**
  * The places of our jumps among the rules of others. In DOCKER-USER the jump comes after all rules that people added, so that
  * what these refuse stays refused. But such rules often let answers return early, before our jump, so FORWARD has a jump as well,
- * right after the one to DOCKER-USER.
+ * right after the one to DOCKER-USER. Without that one it comes last, where it overrides only the policy.
  */
 const JUMP_POSITIONS: readonly { readonly chain: string; readonly place: (others: Rules) => number }[] = [
   { chain: DOCKER_USER, place: (others) => indexOrEnd(others, "-j RETURN") },
   { chain: "FORWARD", place: (others) => Math.min(indexOrEnd(others, `-j ${DOCKER_USER}`) + 1, others.length) },
 ];
+
+function jumpPositions({ chains }: SavedTable): typeof JUMP_POSITIONS {
+  return JUMP_POSITIONS.filter(({ chain }) => chain !== DOCKER_USER || chains.has(chain));
+}
 
 function indexOrEnd(rules: Rules, text: string): number {
   const index = rules.findIndex((words) => words.join(" ") === text);
@@ -72,7 +87,7 @@ export function compareDockerUser(table: SavedTable, wanted: BridgeTraffic | und
     chain: ACCEPT_CHAIN,
     text: text(ACCEPT_CHAIN, words),
   }));
-  const jumps = JUMP_POSITIONS.flatMap(({ chain, place }): RuleDrift[] => {
+  const jumps = jumpPositions(table).flatMap(({ chain, place }): RuleDrift[] => {
     const rules = table.chains.get(chain) ?? [];
     const key = `docker-user/jump/${chain.toLowerCase()}`;
     const found = rules
@@ -96,7 +111,7 @@ export function compareDockerUser(table: SavedTable, wanted: BridgeTraffic | und
  */
 export function dockerUserInput(table: SavedTable, wanted: BridgeTraffic | undefined): string {
   const lines = ["*filter", `:${ACCEPT_CHAIN} - [0:0]`];
-  for (const { chain, place } of JUMP_POSITIONS) {
+  for (const { chain, place } of jumpPositions(table)) {
     const rules = table.chains.get(chain) ?? [];
     for (const words of rules) if (isJump(words)) lines.push(`-D ${chain} ${words.map(quoted).join(" ")}`);
     if (wanted) lines.push(jumpLine(chain, place, rules));
@@ -113,7 +128,7 @@ export function withDockerUserRules(table: SavedTable, wanted: BridgeTraffic): S
     ACCEPT_CHAIN,
     chainRules(wanted).map(({ words }) => words),
   );
-  for (const { chain, place } of JUMP_POSITIONS) {
+  for (const { chain, place } of jumpPositions(table)) {
     const others = withoutJumps(table.chains.get(chain));
     chains.set(chain, others.toSpliced(place(others), 0, ["-j", ACCEPT_CHAIN]));
   }

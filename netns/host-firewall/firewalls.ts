@@ -11,7 +11,7 @@ import { DEFAULT_CHAIN_PREFIX } from "../packet-filter/iptables-filter.js";
 import { nftablesGeneration, readIptables } from "../packet-filter/iptables-read.js";
 import type { SavedTable, SavedTables } from "../packet-filter/iptables-save.js";
 import { DEFAULT_TABLE } from "../packet-filter/nftables-filter.js";
-import { DOCKER_USER, withDockerUserRules } from "./docker-user-plan.js";
+import { DOCKER_USER, keepsPortsClosed, withDockerUserRules } from "./docker-user-plan.js";
 import type { Firewall, FirewallRule, ProbePacket } from "./evaluate.js";
 import { iptablesFirewall } from "./iptables-evaluate.js";
 import { evaluateExpressions, type ObservedSet, type RulesetContext } from "./nftables-evaluate.js";
@@ -24,6 +24,8 @@ export interface ObservedFirewall extends Firewall {
   readonly hook: Hook;
   /** Whether it sees packets before their destination is translated. */
   readonly isBeforeNat: boolean;
+  /** Whether tswarm leaves published ports to the policy, because a flush has removed rules of the operator. */
+  readonly hasLostRules?: boolean;
 }
 
 /** The rules for one address family. */
@@ -93,6 +95,7 @@ export function firewallsOf(
           table,
           hook,
           isBeforeNat: hook === "prerouting",
+          hasLostRules: hook === "forward" && keepsPortsClosed(rules),
         }),
       ),
     ),
@@ -102,7 +105,7 @@ export function firewallsOf(
 
 /** Returns an engine's table as it will be after the rules for the bridge are added. */
 export function withOurs(table: SavedTable, bridge: string): SavedTable {
-  return withDockerUserRules(table, { bridge, otherBridges: [] });
+  return withDockerUserRules(table, { bridge, otherBridges: [], isOutboundOnly: keepsPortsClosed(table) });
 }
 
 function nftFirewalls(

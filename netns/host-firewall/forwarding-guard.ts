@@ -6,11 +6,11 @@
  * guard sets that policy, so the host is the same whichever of the two starts first. Elsewhere it has rules of its own. For IPv6 it always has them: an
  * engine without IPv6 networks sets no policy, and one would cut off the IPv6 of bridged virtual machines.
  */
-import { existsSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import type { PacketFilter, PacketRules, RuleDrift, RuleFamily } from "../packet-filter/rules.js";
 import { dropBesideEngine, hasEngineChains } from "./engine-policy.js";
 import { forwardingRules } from "./forwarding-rules.js";
 import { configuredForwarding, isForwarding, setForwarding } from "./forwarding-setting.js";
+import { HostRecord } from "./host-record.js";
 import { hasIpv6Guests, hostLinks, otherBridges } from "./other-bridges.js";
 
 /** The names of the guard's table, or of its chains with iptables. */
@@ -31,19 +31,15 @@ export interface ForwardingGuardOptions {
 
 export class ForwardingGuard {
   readonly #options: ForwardingGuardOptions;
-  /** The setting lasts as long as its namespace, so a record of another boot or host says nothing. */
-  readonly #lifetime: string;
+  readonly #record: HostRecord;
   #hasTurnedOn: boolean;
-  #isRecorded: boolean;
   /** False once the filter is known to be empty, which spares reading it. */
   #mayHaveRules = true;
 
   constructor(options: ForwardingGuardOptions) {
     this.#options = options;
-    const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
-    this.#lifetime = `${boot} ${readlinkSync("/proc/thread-self/ns/net")}\n`;
-    this.#isRecorded = existsSync(options.recordFile) && readFileSync(options.recordFile, "utf8") === this.#lifetime;
-    this.#hasTurnedOn = this.#isRecorded;
+    this.#record = new HostRecord(options.recordFile);
+    this.#hasTurnedOn = this.#record.text !== undefined;
   }
 
   /**
@@ -62,16 +58,14 @@ export class ForwardingGuard {
    * @throws as {@link turnOn}
    */
   apply(): void {
-    const { filter, recordFile } = this.#options;
+    const { filter } = this.#options;
     const rules = this.#isWanted() && !this.#leavesToEngine(dropBesideEngine) ? this.#rules() : [];
     if (rules.length > 0 || this.#mayHaveRules) {
       this.#mayHaveRules = true;
       filter.apply(rules);
       this.#mayHaveRules = rules.length > 0;
     }
-    if (!this.#hasTurnedOn || this.#isRecorded) return;
-    writeFileSync(recordFile, this.#lifetime, { mode: 0o600 });
-    this.#isRecorded = true;
+    if (this.#hasTurnedOn) this.#record.write("");
   }
 
   /** Compares the rules with the wanted ones without writing anything. @throws PacketFilterError */
@@ -97,15 +91,14 @@ export class ForwardingGuard {
    * @throws as {@link turnOn}
    */
   turnOff(): boolean {
-    const { bridge, family, recordFile } = this.#options;
+    const { bridge, family } = this.#options;
     if (this.#isWanted()) {
       if (family === "ip6" ? hasIpv6Guests(bridge) : dropBesideEngine() || otherBridges(bridge).length > 0)
         return false;
       setForwarding(false, family);
     }
-    rmSync(recordFile, { force: true });
+    this.#record.remove();
     this.#hasTurnedOn = false;
-    this.#isRecorded = false;
     return true;
   }
 

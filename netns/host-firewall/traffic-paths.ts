@@ -25,6 +25,7 @@ export interface NodeTraffic {
 
 /** Stands in a command for the address of a node, while none is known. */
 const UNKNOWN_NODE = "NODE_ADDRESS";
+const LOST_RULES = "a flush has removed your rules in or before DOCKER-USER";
 
 export type TrafficPathName = "to tasks" | "from tasks" | "tunnels" | "IPsec" | "WireGuard" | "manager";
 
@@ -41,6 +42,8 @@ export interface Obstacle {
   readonly found: string;
   /** The command that lets the packets pass. */
   readonly remedy: string;
+  /** Set where only new connections to published ports are stopped, for {@link ObservedFirewall.hasLostRules}. */
+  readonly hasLostRules?: true;
 }
 
 type Packet = Omit<ProbePacket, "hook">;
@@ -228,7 +231,12 @@ function obstaclesOn(way: Way, firewalls: readonly ObservedFirewall[], outer: re
       const alike = stopped.filter(({ stop }) => stop.chain === chain);
       const { stop } = alike[0]!;
       const admitted = way.sources && alike.map(({ source }) => source ?? UNKNOWN_NODE);
-      return { found: describeBlockingRule(firewall, stop), remedy: remedy(way.opening, firewall, stop, admitted) };
+      const found = describeBlockingRule(firewall, stop);
+      if (!firewall.hasLostRules || stop.rule !== undefined)
+        return { found, remedy: remedy(way.opening, firewall, stop, admitted) };
+      // The flush has also cut off the chains of ufw or firewalld, so their commands would have no effect.
+      const command = remedy(way.opening, { ...firewall, chains: new Map() }, stop);
+      return { found: `${found}, since ${LOST_RULES}`, remedy: command, hasLostRules: true };
     });
   });
 }

@@ -182,6 +182,10 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
     { ...outside(SILENT), report: { forwardingBlockedBy: "policy DROP" } },
     /the firewall of h1 drops the forwarded packets of tasks: blocked by policy DROP/,
   ],
+  "a host that drops only the clients of its ports": [
+    { ...outside(SILENT), report: { forwardingBlockedBy: "policy DROP", hasLostRules: true } },
+    /a firewall on h1 or on the way blocks it, or that host is down/,
+  ],
   "an internal network": [{ ...outside({ outcome: Outcome.NO_ROUTE }), more: IS_CLOSED }, /only on internal networks/],
   "an outside host in the overlay's subnet": [
     { ...outside({ outcome: Outcome.UNREACHABLE }), gives: ["10.0.1.200"] },

@@ -60,7 +60,7 @@ export class NetworkReporter {
 
   report(): Partial<HealthReport> {
     const { names, dataPlane, members } = this.#options;
-    const { blockedBy = "", closedPorts = [], error } = dataPlane.forwarding;
+    const { blockedBy = "", hasLostRules, closedPorts = [], error } = dataPlane.forwarding;
     const view = members();
     const network = {
       closedPorts: [...closedPorts],
@@ -72,6 +72,7 @@ export class NetworkReporter {
       tcpLosses: this.#tcpLosses.report(),
       ...this.#tables.report(),
       forwardingBlockedBy: blockedBy,
+      ...(hasLostRules && { hasLostRules }),
       gossipMissingNodeIds: missingMembers(view),
     };
     return { network, unchecked: [...this.#unchecked, ...(error ? [`the host's firewall: ${error}`] : [])] };

@@ -133,10 +133,47 @@ async function besideEngines(
   inFirst(`iptables -I DOCKER-USER -s ${client.address} -j DROP`);
   t.is(hosts.run(client.namespace, get(first.host.address, 8080, DROPPED)), "error 28", "people's rules hold");
 
+  await afterFlush(t, hosts, engines);
+
   const rules = (host: MeshHost) => hosts.run(host.host.namespace, ["iptables", "-S"]).split("\n");
   for (const host of hosts.hosts) {
     const others = rules(host).filter((rule) => !rule.includes("TSWARM-"));
     await host.teardown();
     t.deepEqual(rules(host), others, "the rules of others are as they were");
   }
+}
+
+/** Only the first host has a rule of the operator in DOCKER-USER. */
+async function afterFlush(
+  t: ExecutionContext,
+  hosts: MeshHosts,
+  engines: ReadonlyMap<MeshHost, Engine>,
+): Promise<void> {
+  const { client } = hosts;
+  const [first, second] = hosts.hosts as readonly [MeshHost, MeshHost];
+  const run = ({ host }: MeshHost, command: string) => hosts.run(host.namespace, ["sh", "-euc", command]);
+  for (const host of hosts.hosts) await host.whilePaused(async () => run(host, "iptables -F; iptables -X"));
+  await untilHealed([second]);
+  const [closed] = await untilSeen(
+    "only the closed ports are left",
+    () => drifted(first),
+    (left) => left.length === 1 && left[0]!.key === "to tasks",
+  );
+  for (const host of hosts.hosts) {
+    t.is(inTask(hosts, host, get(client.address, CLIENT_PORT)), `client ${host.host.address}`);
+    t.regex(run(host, "iptables -S FORWARD"), /^-P FORWARD DROP/);
+  }
+  const answers = ({ host }: MeshHost, options = {}) =>
+    [8080, 8081].map((port) => hosts.run(client.namespace, get(host.address, port, options)).slice(0, 5)).join();
+  t.regex(answers(second), /^web\.[12],web\.2$/);
+  t.is(answers(first, { patienceSeconds: 1 }), "error,error");
+  run(first, closed!.remedy);
+  t.regex(answers(first), /^web\.[12],web\.1$/);
+
+  await Promise.all([...engines.values()].map((engine) => engine.restart()));
+  for (const engine of engines.values()) docker(engine, "start", "web");
+  await untilHealed(hosts.hosts);
+  everythingPasses(t, hosts, "after a flush and a restart");
+  run(first, `iptables -I DOCKER-USER -s ${client.address} -j DROP`);
+  t.is(answers(first, { patienceSeconds: 1 }), "error,error", "the advised rule does not get around a new ban");
 }

@@ -137,6 +137,11 @@ const HOSTS: readonly (readonly [title: string, reported: readonly Reported[], p
   ["TCP is lost in an encrypted tunnel", [losesTcp({ kind: PathKind.PATH_IPSEC }), {}], /filter .*: tsctl net check$/],
   ["TCP is lost behind a name that is none", [losesTcp({ linkName: "a;b" }), {}], /-K INTERFACE .*: tsctl net check$/],
   ["TCP is lost on the way to a removed node", [losesTcp()]],
+  [
+    "a flush has removed the operator's rules",
+    [{ forwardingBlockedBy: "a policy", hasLostRules: true }],
+    /^warning .*: published ports are blocked by a policy: ssh \S+ tsctl doctor$/,
+  ],
   ["IPv6 has too many neighbours", [{ neighbours: { limit: 8, isIpv6: true } }], /^error .*ipv6\S+thresh3=16$/],
 ];
 for (const [title, reported, problem = /^$/] of HOSTS) {

@@ -147,6 +147,8 @@ export interface CountedTraffic {
 /** The rule of the host's firewall that drops the forwarded packets of tasks, or why the firewall cannot be read. */
 export interface Forwarding {
   readonly blockedBy?: string;
+  /** Whether that concerns only published ports, which stay closed because a flush has removed the operator's rules. */
+  readonly hasLostRules?: boolean;
   /** The single ports that it closes. */
   readonly closedPorts?: readonly ClosedPort[];
   readonly error?: string;

@@ -221,7 +221,12 @@ function start(): void {
   });
   post({ kind: "ready", facts: facts() });
   const ports = () => [...ownPorts(options.managerPort), ...plane.wanted.unrestrictedPorts()];
-  void watchForwarding(kernel.hostFirewall, (forwarding) => post({ kind: "forwarding", forwarding }), ports);
+  void watchForwarding(
+    kernel.hostFirewall,
+    (forwarding) => post({ kind: "forwarding", forwarding }),
+    ports,
+    (line) => post({ kind: "log", line }),
+  );
   void runResyncs({
     plane,
     repairs,

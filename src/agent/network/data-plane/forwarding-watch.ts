@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClientPort } from "../../../../netns/host-firewall/traffic-paths.js";
 import { nftablesGeneration, tableNames } from "../../../../netns/packet-filter/iptables-read.js";
+import { GATEWAY_BRIDGE } from "../../../../overlay/names.js";
 import { findClosedPorts } from "../../../host/node-firewall.js";
 import type { HostFirewallPort } from "../kernel/kernel-port.js";
 import type { Forwarding } from "./data-plane-protocol.js";
@@ -22,30 +23,62 @@ export function ownPorts(managerPort: number | undefined): readonly ClientPort[]
   }));
 }
 
+function keptClosedLine(program: string): string {
+  return (
+    `a flush of ${program} has removed your rules in or before DOCKER-USER, so only the outbound traffic of tasks is ` +
+    "restored: restart the Docker Engine and add your rules again, or open the published ports to everybody with " +
+    `"${program} -I FORWARD -o ${GATEWAY_BRIDGE} -j ACCEPT"`
+  );
+}
+
 export async function watchForwarding(
   firewall: HostFirewallPort,
   onRead: (found: Forwarding) => void,
   portsToWatch: () => readonly ClientPort[] = () => [],
+  log: (line: string) => void = () => {},
 ): Promise<never> {
+  const read = forwardingReader(firewall, portsToWatch, log);
+  for (;;) {
+    await sleep(INTERVAL_MS);
+    const found = read();
+    if (found) onRead(found);
+  }
+}
+
+/** Returns the function for each turn of the watch. It returns undefined while nothing has changed. */
+export function forwardingReader(
+  firewall: HostFirewallPort,
+  portsToWatch: () => readonly ClientPort[],
+  log: (line: string) => void,
+): () => Forwarding | undefined {
   /** The version of the rules and ports with which forwarding was last found to work. */
   let openVersion = "";
-  for (let turn = 0; ; turn++) {
-    await sleep(INTERVAL_MS);
+  let logged: readonly string[] = [];
+  let turns = 0;
+  return () => {
+    const turn = turns++;
     try {
       const legacy = tableNames("legacy", "ip").has("filter") ? Math.floor(turn / LEGACY_TURNS) : "";
       const ports = portsToWatch();
-      const version = JSON.stringify([String(nftablesGeneration()), legacy, ports]);
-      if (version === openVersion) continue;
+      const keptClosedIn = firewall.keptClosedIn?.() ?? [];
+      for (const program of keptClosedIn) if (!logged.includes(program)) log(keptClosedLine(program));
+      logged = keptClosedIn;
+      const version = JSON.stringify([String(nftablesGeneration()), legacy, ports, keptClosedIn]);
+      if (version === openVersion) return undefined;
       const paths = firewall.trafficPaths(new Set()).filter(({ name }) => name === "to tasks" || name === "from tasks");
-      const [obstacle] = paths.flatMap(({ obstacles }) => obstacles);
+      const obstacles = paths.flatMap((path) => path.obstacles);
+      const obstacle = obstacles.find(({ hasLostRules }) => !hasLostRules) ?? obstacles[0];
       openVersion = obstacle ? "" : version;
       // Where nothing is forwarded, single published ports are no news.
       const toCheck = ports.filter(({ targetPort }) => !obstacle || targetPort === 0);
       const closedPorts = findClosedPorts(toCheck).slice(0, MAX_CLOSED_PORTS);
-      onRead({ ...(obstacle && { blockedBy: obstacle.found }), closedPorts });
+      return {
+        ...(obstacle && { blockedBy: obstacle.found, hasLostRules: obstacle.hasLostRules === true }),
+        closedPorts,
+      };
     } catch (error) {
       openVersion = "";
-      onRead({ error: (error as Error).message });
+      return { error: (error as Error).message };
     }
-  }
+  };
 }

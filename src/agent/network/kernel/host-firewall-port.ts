@@ -12,13 +12,15 @@ import type { HostFirewallPort } from "./kernel-port.js";
 
 /** The files in the state folder that say that tswarm has turned forwarding on. They describe the host, so they outlive a membership. */
 const FORWARDING_RECORDS = { ip: "forwarding", ip6: "forwarding6" } as const;
+/** The files there that say what the host's firewall was like while it had the chains of an engine. */
+const ENGINE_RECORDS = { ip: "docker-user", ip6: "docker-user6" } as const;
 
 export function hostFirewallPort(
   { bridgeName, vxlanPort, stateDir }: Pick<DataPlaneOptions, "bridgeName" | "vxlanPort" | "stateDir">,
   filterName: PacketFilterName | undefined,
 ): HostFirewallPort {
   const partsOf = (family: RuleFamily) => ({
-    rules: new DockerUserRules(bridgeName, family),
+    rules: new DockerUserRules(bridgeName, family, join(stateDir, ENGINE_RECORDS[family])),
     guard:
       filterName &&
       new ForwardingGuard({
@@ -51,6 +53,7 @@ export function hostFirewallPort(
       if (isOff) ipv6 = "clean";
     },
     observe: () => inUse().flatMap(({ rules, guard }) => [...rules.observe(), ...(guard?.observe() ?? [])]),
+    keptClosedIn: () => inUse().flatMap(({ rules }) => rules.keptClosedIn),
     trafficPaths: (encryptions, nodes) =>
       checkNodeTraffic({ bridge: bridgeName, vxlanPort, nodes, ...encryptedTraffic(encryptions, vxlanPort) }),
     clear: () => {

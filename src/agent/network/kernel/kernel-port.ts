@@ -58,6 +58,8 @@ export interface HostFirewallPort {
   apply(): void;
   /** Compares the wanted rules with the kernel's, without writing. */
   observe(): readonly RuleDrift[];
+  /** Names the iptables programs in which {@link apply} leaves published ports closed after a flush. It reads nothing. */
+  keptClosedIn?(): readonly string[];
   /**
    * Returns whether the rules of others stop the node's packets all the same.
    * @param encryptions what the node's networks are encrypted with

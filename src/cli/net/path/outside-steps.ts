@@ -7,7 +7,7 @@ import {
 } from "../../../api/generated/tswarm/v1/connection_check.js";
 import { namesFor } from "../../../client/diagnosis/service-names.js";
 import { hostOf, readable, tsctl } from "../../../client/diagnosis/wording.js";
-import { isDrifted } from "../../../client/drift.js";
+import { blocksForwarding, wholeRemedy } from "../../../client/drift.js";
 import { networkName, nodeName, serviceName } from "../../../client/objects.js";
 import { outerAddress } from "../../../model/labels/node-labels.js";
 import { contains, parseAddress, rangeAround } from "../../../model/network/address.js";
@@ -123,13 +123,15 @@ function wayOut(evidence: Evidence, address: string, { outcome, isOnLink, answer
   const atNode = known ?? nodeStep(evidence, address, isRefused);
   if (atNode) return atNode;
   const items = observations.find(({ nodeId }) => nodeId === task.nodeId)?.result?.items ?? [];
-  const rule = items.find((one) => one.kind === "firewall" && /^(?:from|to) tasks$/.test(one.key) && isDrifted(one));
-  const reported = reportOf(evidence, task.nodeId)?.forwardingBlockedBy;
+  const { forwardingBlockedBy, hasLostRules } = reportOf(evidence, task.nodeId) ?? {};
+  // After a flush, only the clients of published ports are stopped.
+  const [rule] = hasLostRules ? [] : items.filter(blocksForwarding);
+  const reported = hasLostRules ? undefined : forwardingBlockedBy;
   const blocked = rule?.found ?? (reported && `blocked by ${readable(snapshot, reported)}`);
   // A rule that rejects looks like a refusal by the server.
   if (blocked && !answersEcho && !isOnLink) {
     const found = `the firewall of ${host} drops the forwarded packets of tasks: ${blocked}`;
-    return lost(found, `on ${host}, run ${rule?.remedy || "tsctl doctor"}`);
+    return lost(found, `on ${host}, run ${(rule && wholeRemedy(rule, items)) || "tsctl doctor"}`);
   }
   if (isRefused) {
     return lost(`${where} refuses: nothing listens there, or a firewall rejects it`, "check the port, and the server");

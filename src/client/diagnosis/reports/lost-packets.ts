@@ -109,7 +109,7 @@ function droppingHosts(snapshot: ClusterSnapshot): readonly Problem[] {
       const affected = networkedServices(snapshot, node);
       found.push({ ...about, ...fault, kind: `node-${what}`, affected, command: onHost(node, fault.command) });
     };
-    const { conntrack, neighbours, forwardingBlockedBy } = network ?? {};
+    const { conntrack, neighbours, forwardingBlockedBy, hasLostRules } = network ?? {};
     if (conntrack) {
       const { used, limit, isPast, halfClosedPercent = 0 } = conntrack;
       const isFull = used >= 0.99 * limit;
@@ -130,7 +130,8 @@ function droppingHosts(snapshot: ClusterSnapshot): readonly Problem[] {
       add("neighbours", { severity: "error", summary, cause, command, isPast });
     }
     if (forwardingBlockedBy) {
-      const cause = `published ports and the outbound traffic of tasks are blocked by ${readable(snapshot, forwardingBlockedBy)}`;
+      const what = hasLostRules ? "published ports" : "published ports and the outbound traffic of tasks";
+      const cause = `${what} are blocked by ${readable(snapshot, forwardingBlockedBy)}`;
       const summary = "its firewall drops forwarded packets";
       add("firewall", { severity: "warning", summary, cause, command: "tsctl doctor" });
     }
