@@ -19,12 +19,14 @@ export async function inMachine(
   group: string,
   before: string,
   clock: "instructions" | "instructions, with daemons" = "instructions",
+  args: readonly string[] = [],
 ): Promise<void> {
   const project = join(import.meta.dirname, "../..");
   mkdirSync(`${project}/build`, { recursive: true });
   const share = mkdtempSync(`${project}/build/bed-${process.pid}-`);
   try {
-    const command = `${before}; ${COUNTED}=1 ${quote(process.execPath)} build/bench/${group}.js >/run/share/figures`;
+    const program = [process.execPath, `build/bench/${group}.js`, ...args].map(quote).join(" ");
+    const command = `${before}; ${COUNTED}=1 ${program} >/run/share/figures`;
     const signal = AbortSignal.timeout(MACHINE_LIMIT_MS);
     const options = { command, share, project, memoryMb: MACHINE_MB, signal };
     const { status, console: said } = await runDebianKernel(options, clock);

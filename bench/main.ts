@@ -14,6 +14,7 @@ const GROUPS = [
   "marking",
   "published-port",
   "routing-mesh",
+  "routing-mesh-release",
   "routed-client",
   "native-ipv6",
   "https",

@@ -1,79 +1,118 @@
 /**
- * Compares the routing mesh with Docker's own: a client outside the cluster calls a published port at one node, and the
- * task runs on another. Docker's mesh needs IPVS, so all sides run on Debian's kernel in QEMU, whose clock counts one
- * nanosecond per instruction. Each side gets new hosts with the same engine, which TEST_ENGINE chooses.
+ * Compares the routing mesh with Docker's own, on the paths of routing-mesh/mesh.ts. Docker's mesh needs IPVS, so all
+ * sides run on Debian's kernel in QEMU, whose clock counts one nanosecond per instruction. Each side gets new hosts.
+ * TEST_ENGINE chooses the engine. Usage: routing-mesh.js [SIDE…] [PATH…]
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { release } from "node:os";
-import { join } from "node:path";
 import { chosenEngine, enginePath } from "../scripts/fabric/engine-choice.js";
 import { quote } from "../src/agent/shell.js";
 import { inMachine, isInMachine } from "./counting-machine.js";
-import { Mesh, type Rates, type Side, TRAFFIC } from "./routing-mesh/mesh.js";
-import { type Figure, median, printFigures, spread } from "./table.js";
+import { ClusterMesh } from "./routing-mesh/cluster-mesh.js";
+import { DataPlaneMesh } from "./routing-mesh/data-plane-mesh.js";
+import { readEngineRules } from "./routing-mesh/engine-rules.js";
+import { LEGEND, medians, ratios, TITLES } from "./routing-mesh/figures.js";
+import { type Mesh, PATHS, type Path, prepareHosts } from "./routing-mesh/mesh.js";
+import { buildTraffic, measure, type Rates, whileStopped } from "./routing-mesh/traffic.js";
+import { type Figure, printFigures } from "./table.js";
 
-const ROUNDS = 5;
-const DRIVERS = ["nftables", "ipvs"] as const;
-const KINDS: readonly { readonly rate: keyof Rates; readonly what: string; readonly digits: number }[] = [
-  { rate: "download", what: "one stream from the task, Gbit/s", digits: 2 },
-  { rate: "upload", what: "one stream to the task, Gbit/s", digits: 2 },
-  { rate: "roundTrips", what: "round trips a second", digits: 0 },
-  { rate: "connections", what: "new connections a second", digits: 0 },
-];
+/** The clock is nearly exact. The median drops the round that a timer of the kernel has met. */
+const ROUNDS = 3;
+/** "daemons" is a whole tswarm cluster. It checks the figures of "nftables", but is slow, and runs only if named. */
+const SIDES = ["docker", "nftables", "ipvs", "daemons"] as const;
+type Side = (typeof SIDES)[number];
+
+/** The paths of each side, with their targets for streams / round trips / new connections. */
+const TARGETS: Readonly<Record<Side, Partial<Record<Path, string>>>> = {
+  docker: { remote: "", local: "", vip: "", preferring: "" },
+  nftables: {
+    remote: "1",
+    local: "1.15 / 1.25 / 1.2",
+    vip: "1.21 / 1.39 / 1.43",
+    large: "0.95",
+    preferring: "1.35 / 1.55 / 1.55",
+  },
+  ipvs: { remote: "0.97", large: "0.95" },
+  daemons: { remote: "", local: "", vip: "", preferring: "" },
+};
+
+const words = process.argv.slice(2);
+const sides = chosen(SIDES, SIDES.slice(0, -1));
+const paths = chosen(PATHS, PATHS);
 
 if (isInMachine) await compare();
 else await boot();
 
+function chosen<T extends string>(all: readonly T[], byDefault: readonly T[]): readonly T[] {
+  const named = all.filter((one) => words.includes(one));
+  return named.length > 0 ? named : byDefault;
+}
+
+function refuse(problem: string): never {
+  console.error(`routing-mesh: ${problem}`);
+  process.exit(2);
+}
+
 async function boot(): Promise<void> {
+  const known: readonly string[] = [...SIDES, ...PATHS];
+  const unknown = words.find((word) => !known.includes(word));
+  if (unknown) refuse(`no side or path ${unknown}; there are ${known.join(", ")}`);
   const missing = ["qemu-system-x86_64", "cpio", "gcc"].filter((program) => spawnSync(program, ["--version"]).error);
-  if (missing.length > 0) {
-    console.error(`routing-mesh: ${missing.join(", ")} not found; install qemu-system-x86, cpio, gcc and libc6-dev`);
-    process.exit(2);
-  }
-  const source = join(import.meta.dirname, "../../bench/routing-mesh/traffic.c");
-  execFileSync("gcc", ["-O2", "-Wall", "-o", TRAFFIC, source], { stdio: "inherit" });
+  if (missing.length > 0) refuse(`${missing.join(", ")} not found; install qemu-system-x86, cpio, gcc and libc6-dev`);
+  buildTraffic();
   process.env.TEST_ENGINE ||= "trixie";
   const before = [
     `export PATH=${quote(enginePath() ?? "")} TEST_ENGINE=${chosenEngine().release}`,
+    `export ENGINE_RULES=${quote(await readEngineRules())}`,
     // dockerd gives containerd 15 seconds to start, which is too short to read it from the host's files as well.
     'cat "$(command -v containerd)" >/dev/null',
   ];
-  await inMachine("routing-mesh", before.join("; "), "instructions, with daemons");
+  await inMachine("routing-mesh", before.join("; "), "instructions, with daemons", words);
 }
 
 async function compare(): Promise<void> {
   const engine = execFileSync("dockerd", ["--version"], { encoding: "utf8" }).trim();
-  console.log(`In QEMU, with a nanosecond for each instruction: Linux ${release()}, ${engine}\n`);
-  const docker = await withMesh("docker", async (mesh) => mesh.measure(ROUNDS));
-  const ours = await withMesh("tswarm", async (mesh) => {
-    const byDriver = new Map<string, readonly Rates[]>();
-    // IPVS comes last, because its hooks stay in a namespace that has used it.
-    for (const driver of DRIVERS) {
-      await mesh.useDriver(driver);
-      byDriver.set(driver, mesh.measure(ROUNDS));
-    }
-    return byDriver;
-  });
-  const figures = KINDS.flatMap(({ rate, what, digits }): Figure[] => {
-    const theirs = docker.map((rates) => rates[rate]);
-    return [
-      { what: `${what}: Docker`, value: spread(theirs, digits) },
-      ...[...ours].map(([driver, rounds]) => {
-        const own = rounds.map((rates) => rates[rate]);
-        const beside = `${(median(own) / median(theirs)).toFixed(3)} of Docker's; target ≥ 1`;
-        return { what: `${what}: ${driver}`, value: spread(own, digits), beside };
-      }),
+  console.log(`In QEMU, with a nanosecond for each instruction: Linux ${release()}, ${engine}\n${LEGEND}\n`);
+  const results = new Map<Side, ReadonlyMap<Path, readonly Rates[]>>();
+  for (const side of sides) results.set(side, await measureSide(side));
+  const figure = (side: Side, path: Path): Figure | [] => {
+    const rounds = results.get(side)?.get(path);
+    if (!rounds) return [];
+    const docker = side === "docker" ? undefined : results.get("docker")?.get(path === "large" ? "remote" : path);
+    const small = path === "large" ? results.get(side)?.get("remote") : undefined;
+    const target = TARGETS[side][path];
+    const beside = [
+      docker && `${ratios(rounds, docker)} of Docker's`,
+      small && `${ratios(rounds, small)} of two nodes and one port`,
+      target && `target ≥ ${target}`,
     ];
-  });
-  printFigures(figures);
+    return { what: `${TITLES[path]}: ${side}`, value: medians(rounds), beside: beside.filter(Boolean).join("; ") };
+  };
+  printFigures(paths.flatMap((path) => sides.flatMap((side) => figure(side, path))));
 }
 
-async function withMesh<T>(side: Side, work: (mesh: Mesh) => Promise<T>): Promise<T> {
-  const mesh = new Mesh(side);
+async function measureSide(side: Side): Promise<ReadonlyMap<Path, readonly Rates[]>> {
+  const own = paths.filter((path) => path in TARGETS[side]);
+  const results = new Map<Path, readonly Rates[]>();
+  if (own.length === 0) return results;
+  const mesh = meshOf(side, own);
   try {
     await mesh.begin();
-    return await work(mesh);
+    for (const path of own) {
+      const call = await mesh.open(path);
+      const rounds = whileStopped([mesh.cluster], () => measure(call, ROUNDS));
+      results.set(path, rounds);
+      // The machine's console is shown if a later step fails.
+      console.error(`${side}, ${path}: ${medians(rounds)}`);
+    }
+    return results;
   } finally {
     await mesh.remove();
   }
+}
+
+function meshOf(side: Side, own: readonly Path[]): Mesh {
+  const cluster = prepareHosts(`m${side.slice(0, 4)}`, own);
+  if (side === "nftables" || side === "ipvs") return new DataPlaneMesh(cluster, side, process.env.ENGINE_RULES!);
+  return new ClusterMesh(cluster, side === "docker" ? side : "tswarm");
 }

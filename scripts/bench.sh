@@ -27,6 +27,7 @@ command -v ssh >/dev/null || bash scripts/setup/install-packages.sh openssh-clie
   bash scripts/setup/install-packages.sh qemu-system-x86 cpio gcc libc6-dev
   bash scripts/setup/fetch-engine.sh trixie
 }
+[[ " $* " != *" routing-mesh-release "* ]] || bash scripts/setup/install-packages.sh gcc libc6-dev
 
 [ "${TEST_ENGINE:-bookworm}" = bookworm ] || bash scripts/setup/fetch-engine.sh "$TEST_ENGINE"
 

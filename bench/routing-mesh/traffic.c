@@ -3,9 +3,11 @@
  * packet during the call that sends it, so nothing waits, and nearly all instructions are the kernel's. A program for
  * Node.js would spend as many itself, and so hide the differences between two paths.
  *
- * usage: traffic CLIENT_NAMESPACE TASK_NAMESPACE ADDRESS PUBLISHED_PORT TARGET_PORT ROUNDS
+ * usage: traffic ROUNDS LENGTH ADDRESS PORT TARGET_PORT CLIENT_NAMESPACE TASK_NAMESPACE...
  *
- * The namespaces are paths. Each round prints a line of JSON. With no rounds, it only checks that the port answers.
+ * The namespaces are paths. LENGTH multiplies the work of a round, which is split evenly among as many connections as
+ * there are tasks, so that round robin gives each task its share. Each round prints a line of JSON. With no rounds, it
+ * only prints how many of the tasks answer.
  */
 #define _GNU_SOURCE
 #include <arpa/inet.h>
@@ -13,17 +15,20 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
-enum { STREAM_BYTES = 128 << 20, ROUND_TRIPS = 2000, CONNECTIONS = 500, WAIT_SECONDS = 3 };
+enum { STREAM_BYTES = 24 << 20, ROUND_TRIPS = 300, CONNECTIONS = 120, WAIT_SECONDS = 3, MOST_TASKS = 8 };
 
 static char block[128 << 10];
 static struct sockaddr_in published;
-static int listener;
+static struct pollfd listeners[MOST_TASKS];
+static int tasks;
+static long length;
 
 static long check(long result, const char *call) {
   if (result < 0) err(1, "%s", call);
@@ -54,13 +59,22 @@ static int limited_socket(void) {
 }
 
 struct connection {
-  int client, server;
+  int client, server, task;
 };
+
+static int called_task(void) {
+  if (tasks == 1) return 0;
+  if (check(poll(listeners, tasks, WAIT_SECONDS * 1000), "poll") == 0) errx(1, "no task has got the connection");
+  int task = 0;
+  while (!listeners[task].revents) task++;
+  return task;
+}
 
 static struct connection open_connection(void) {
   int client = limited_socket();
   check(connect(client, (struct sockaddr *)&published, sizeof published), "connect");
-  return (struct connection){client, check(accept(listener, NULL, NULL), "accept")};
+  int task = called_task();
+  return (struct connection){client, check(accept(listeners[task].fd, NULL, NULL), "accept"), task};
 }
 
 /* The server closes first, as a web server does. */
@@ -88,49 +102,73 @@ static struct connection open_without_delay(void) {
   return connection;
 }
 
-static double gigabits(int is_upload) {
-  struct connection connection = open_without_delay();
-  double start = now();
-  if (is_upload) pass(connection.client, connection.server, STREAM_BYTES);
-  else pass(connection.server, connection.client, STREAM_BYTES);
-  double seconds = now() - start;
-  close_connection(connection);
-  return STREAM_BYTES * 8.0 / seconds / 1e9;
+static void upload(struct connection connection) {
+  pass(connection.client, connection.server, STREAM_BYTES * length / tasks);
 }
 
-static double round_trips(void) {
-  struct connection connection = open_without_delay();
-  double start = now();
-  for (int count = 0; count < ROUND_TRIPS; count++) {
+static void download(struct connection connection) {
+  pass(connection.server, connection.client, STREAM_BYTES * length / tasks);
+}
+
+static void round_trips(struct connection connection) {
+  for (long count = ROUND_TRIPS * length / tasks; count > 0; count--) {
     pass(connection.client, connection.server, 1);
     pass(connection.server, connection.client, 1);
   }
-  double seconds = now() - start;
-  close_connection(connection);
-  return ROUND_TRIPS / seconds;
 }
 
-static double connections(void) {
+static double seconds_of(void (*share)(struct connection)) {
+  double seconds = 0;
+  for (int count = 0; count < tasks; count++) {
+    struct connection connection = open_without_delay();
+    double start = now();
+    share(connection);
+    seconds += now() - start;
+    close_connection(connection);
+  }
+  return seconds;
+}
+
+static double seconds_of_connections(void) {
   double start = now();
-  for (int count = 0; count < CONNECTIONS; count++) close_connection(open_connection());
-  return CONNECTIONS / (now() - start);
+  for (long count = CONNECTIONS * length; count > 0; count--) close_connection(open_connection());
+  return now() - start;
 }
 
-int main(int count, char **words) {
-  if (count != 7) errx(2, "the arguments are two namespaces, an address, two ports and the number of rounds");
-  published = (struct sockaddr_in){AF_INET, htons(atoi(words[4])), {inet_addr(words[3])}};
-  struct sockaddr_in target = {AF_INET, htons(atoi(words[5])), {INADDR_ANY}};
-  enter(words[2]);
-  listener = limited_socket();
+static int answering_tasks(void) {
+  unsigned seen = 0;
+  for (int count = 0; count < tasks; count++) {
+    struct connection connection = open_connection();
+    seen |= 1 << connection.task;
+    close_connection(connection);
+  }
+  return __builtin_popcount(seen);
+}
+
+static void listen_in(const char *namespace, int port) {
+  struct sockaddr_in target = {AF_INET, htons(port), {INADDR_ANY}};
+  enter(namespace);
+  int listener = limited_socket();
   turn_on(listener, SOL_SOCKET, SO_REUSEADDR);
   check(bind(listener, (struct sockaddr *)&target, sizeof target), "bind");
   check(listen(listener, SOMAXCONN), "listen");
-  enter(words[1]);
-  close_connection(open_connection());
-  for (int round = atoi(words[6]); round > 0; round--) {
-    printf("{\"upload\": %f, ", gigabits(1));
-    printf("\"download\": %f, ", gigabits(0));
-    printf("\"roundTrips\": %f, ", round_trips());
-    printf("\"connections\": %f}\n", connections());
+  listeners[tasks++] = (struct pollfd){listener, POLLIN};
+}
+
+int main(int count, char **words) {
+  if (count < 8 || count > 7 + MOST_TASKS) errx(2, "wrong number of arguments; see the usage in traffic.c");
+  int rounds = atoi(words[1]);
+  length = atoi(words[2]);
+  published = (struct sockaddr_in){AF_INET, htons(atoi(words[4])), {inet_addr(words[3])}};
+  for (int word = 7; word < count; word++) listen_in(words[word], atoi(words[5]));
+  enter(words[6]);
+  int answering = answering_tasks();
+  if (rounds == 0) printf("%d\n", answering);
+  double gigabits = STREAM_BYTES * length * 8 / 1e9;
+  for (; rounds > 0; rounds--) {
+    printf("{\"upload\": %f, ", gigabits / seconds_of(upload));
+    printf("\"download\": %f, ", gigabits / seconds_of(download));
+    printf("\"roundTrips\": %f, ", ROUND_TRIPS * length / seconds_of(round_trips));
+    printf("\"connections\": %f}\n", CONNECTIONS * length / seconds_of_connections());
   }
 }

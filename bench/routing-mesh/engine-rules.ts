@@ -1,0 +1,21 @@
+/** Copies an engine's rules to other hosts: forwarded packets pass them, but an engine is slow to start in QEMU. */
+import { execFileSync } from "node:child_process";
+import { type FabricHost, inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
+import { HOSTS, prepareHosts } from "./mesh.js";
+
+/** Starts an engine on a new host. @returns what iptables-save prints there */
+export async function readEngineRules(): Promise<string> {
+  const cluster = prepareHosts("mrules", []);
+  try {
+    await cluster.engines.start([cluster.host(HOSTS[0])]);
+    return cluster.run(HOSTS[0], ["iptables-save"]);
+  } finally {
+    await cluster.remove();
+  }
+}
+
+export function writeEngineRules({ namespace }: FabricHost, rules: string): void {
+  const script = "sysctl -qw net.ipv4.ip_forward=1 net.bridge.bridge-nf-call-iptables=1 && iptables-restore";
+  const [program, ...args] = inNamespaceCommand(namespace, ["sh", "-c", script]);
+  execFileSync(program!, args, { input: rules });
+}

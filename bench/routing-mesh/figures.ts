@@ -1,0 +1,28 @@
+/** Words the rates of a path for the tables. */
+import { median } from "../table.js";
+import type { Path } from "./mesh.js";
+import type { Rates } from "./traffic.js";
+
+const KINDS = ["download", "upload", "roundTrips", "connections"] as const;
+
+export const LEGEND =
+  "Medians: Gbit/s from the task / Gbit/s to the task / round trips a second / new connections a second";
+
+export const TITLES: Readonly<Record<Path, string>> = {
+  remote: "through a node without the task",
+  local: "through the task's node",
+  vip: "from a task to a virtual IP on another node",
+  large: "through a node without the task, 50 nodes and 30 ports",
+  preferring: "three nodes with a task on each, preferring the own",
+};
+
+export function medians(rounds: readonly Rates[]): string {
+  const values = KINDS.map((kind) => median(rounds.map((rates) => rates[kind])));
+  return values.map((value, index) => value.toFixed(index < 2 ? 2 : 0)).join(" / ");
+}
+
+/** Divides each round by the same round of the baseline, which has met a similar load if they were interleaved. */
+export function ratios(rounds: readonly Rates[], baseline: readonly Rates[]): string {
+  const values = KINDS.map((kind) => median(rounds.map((rates, index) => rates[kind] / baseline[index]![kind])));
+  return values.map((value) => value.toFixed(3)).join(" / ");
+}
