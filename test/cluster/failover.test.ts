@@ -24,7 +24,9 @@ async function preferSameNode(t: ExecutionContext, cluster: Cluster, rotation: R
   for (const host of ALL) await rotation.until([host], [host], ALL.length);
   t.is(await ask(held), H3, "a task that is not preferred keeps its connections");
   held.destroy();
-  t.regex(cluster.outcome(["net", "inspect", "shop"]).stdout, / 0 +\d+ +not preferred$/m);
+  await cluster.until("net inspect shows a task that is not preferred", () =>
+    / 0 +\d+ +not preferred$/m.test(cluster.outcome(["net", "inspect", "shop"]).stdout),
+  );
 
   let isUpdating = true;
   const updated = update("--force --update-monitor 100ms").finally(() => (isUpdating = false));
