@@ -3,12 +3,13 @@ import { execFileSync } from "node:child_process";
 import { type FabricHost, inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
 import { HOSTS, prepareHosts } from "./mesh.js";
 
-/** Starts an engine on a new host. @returns what iptables-save prints there */
+/** Starts an engine on a new host. @returns its rules, for iptables-restore */
 export async function readEngineRules(): Promise<string> {
   const cluster = prepareHosts("mrules", []);
   try {
     await cluster.engines.start([cluster.host(HOSTS[0])]);
-    return cluster.run(HOSTS[0], ["iptables-save"]);
+    // It also lists built-in chains that do not exist. Restoring those would add hooks, which cost 1 %.
+    return cluster.run(HOSTS[0], ["iptables-save"]).replace(/^:\w+ ACCEPT .*\n/gm, "");
   } finally {
     await cluster.remove();
   }
