@@ -98,6 +98,18 @@ export function parseRule(message: NetlinkMessage): Rule {
   };
 }
 
+/** A rule whose expressions are parsed on request. */
+export interface LazyRule extends Pick<Rule, "userdata"> {
+  readonly handle: bigint;
+  expressions(): Rule["expressions"];
+}
+
+export function parseLazyRule(message: NetlinkMessage): LazyRule {
+  const { attributes } = parseNftMessage(message);
+  const handle = required(attributes, 3, "handle", readU64be);
+  return { handle, userdata: attributes.get(7), expressions: () => parseRule(message).expressions };
+}
+
 export function parseSet(message: NetlinkMessage): SetDefinition {
   const { family, attributes } = parseNftMessage(message);
   const description = attributes.get(9);

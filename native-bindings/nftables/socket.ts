@@ -27,7 +27,16 @@ import { NetlinkSocket, parseAcknowledgement } from "../netlink/socket.js";
 import { forceBuffer } from "../netlink/transport.js";
 import { beginNftMessage, type NftBatch } from "./batch.js";
 import * as nft from "./constants.js";
-import { parseChain, parseElements, parseGeneration, parseRule, parseSet, parseTable } from "./object-reader.js";
+import {
+  type LazyRule,
+  parseChain,
+  parseElements,
+  parseGeneration,
+  parseLazyRule,
+  parseRule,
+  parseSet,
+  parseTable,
+} from "./object-reader.js";
 import type { Chain, Family, Rule, SetDefinition, SetElement, Table, TableId } from "./objects.js";
 
 /** The kernel refused a transaction, and none of its changes were applied. */
@@ -152,10 +161,19 @@ export class NftSocket implements Disposable {
    * has none.
    */
   rules(table: TableId, chain?: string): Rule[] {
+    return this.#dumpRules(table, chain).map(parseRule);
+  }
+
+  /** Does the same for a caller that needs few of the expressions, which take most of the time. */
+  lazyRules(table: TableId, chain?: string): LazyRule[] {
+    return this.#dumpRules(table, chain).map(parseLazyRule);
+  }
+
+  #dumpRules(table: TableId, chain: string | undefined): NetlinkMessage[] {
     return this.#dump(`list rules of ${table.family} ${table.table}`, nft.NFT_MSG_GETRULE, table.family, (writer) => {
       writer.attrString(1, table.table);
       if (chain !== undefined) writer.attrString(2, chain);
-    }).map(parseRule);
+    });
   }
 
   /**

@@ -13,7 +13,7 @@ import { compareTables, describePortSet, type ObservedTable } from "./nftables-c
 import { type CompiledTable, compileRules } from "./nftables-compile.js";
 import { describeMap } from "./nftables-maps.js";
 import { removeTable, writeTables } from "./nftables-write.js";
-import type { PacketFilter, PacketRules, RuleDrift, RuleFamily } from "./rules.js";
+import type { PacketFilter, PacketRules, RuleDrift } from "./rules.js";
 import { validateRules } from "./validate.js";
 
 export const DEFAULT_TABLE = "tswarm";
@@ -75,21 +75,6 @@ export class NftablesFilter implements PacketFilter {
     const { effective, moot } = this.#split(wanted);
     using socket = NftSocket.open();
     return [...compareTables(compileRules(effective), this.#readTables(socket)), ...moot];
-  }
-
-  /** @throws NetlinkError, NetlinkTransportError, SystemCallError */
-  counts(family: RuleFamily): ReadonlyMap<string, { readonly packets: number; readonly bytes: number }> {
-    using socket = NftSocket.open();
-    const counts = new Map<string, { packets: number; bytes: number }>();
-    for (const { userdata, expressions } of socket.rules(this.#id(family))) {
-      const counter = expressions.at(-1);
-      if (counter?.kind !== "counter") continue;
-      const key = decodeComment(userdata) ?? "";
-      // A list of ports may have become several rules.
-      const { packets = 0, bytes = 0 } = counts.get(key) ?? {};
-      counts.set(key, { packets: packets + Number(counter.packets), bytes: bytes + Number(counter.bytes) });
-    }
-    return counts;
   }
 
   #split(wanted: PacketRules): ReturnType<typeof splitByKernel> {

@@ -47,7 +47,7 @@ export function writeTables(
 }
 
 /** @param before the handle of the rule that follows; undefined at the end of the chain */
-function addRule(
+export function addRule(
   batch: NftBatch,
   id: TableId,
   { key, chain, portSet, map, ...rule }: CompiledRule,

@@ -108,7 +108,7 @@ export type PacketAction =
   | { readonly kind: "accept" }
   /** Skips the remaining rules of the stage, to save time. None of them may concern the packet: iptables leaves it out. */
   | { readonly kind: "skip" }
-  /** Counts the packet for {@link PacketFilter.counts}. Only with nf_tables. */
+  /** Counts the packet: see nftables-counts.ts. Only with nf_tables. */
   | { readonly kind: "count" };
 
 export interface PacketRule {
@@ -150,8 +150,6 @@ export interface PacketFilter {
   apply(wanted: PacketRules): { readonly changed: number };
   /** Compares the rules with `wanted` without writing anything. */
   observe(wanted: PacketRules): readonly RuleDrift[];
-  /** Returns what the rules with the action `count` have counted, by their keys. A rule that is rewritten begins at 0. */
-  counts?(family: RuleFamily): ReadonlyMap<string, { readonly packets: number; readonly bytes: number }>;
   /** Removes all our rules, chains and tables. */
   clear(): void;
 }

@@ -14,6 +14,7 @@ import type { ServiceRow } from "../../cluster-view.js";
 import { lostTargets, unkeptTargets } from "../direct/direct-flows.js";
 import type { DirectPaths } from "../direct/direct-paths.js";
 import { NOT_TCP } from "../direct/direct-plan.js";
+import { differOnlyInShares } from "../direct/host-shares.js";
 import { ENCRYPTION, EncryptedNetworks } from "../encryption/encrypted-networks.js";
 import type { NetworkKeyStore } from "../encryption/network-key-store.js";
 import type { GatewayAddresses } from "../gateway-addresses.js";
@@ -507,13 +508,17 @@ export class DataPlane {
   }
 
   #applyHostRules(rules: PacketRules, verify: boolean): readonly DataPlaneProblem[] {
-    const { packetFilter } = this.#kernel;
+    const { packetFilter, hostRuleset } = this.#kernel;
     if (!packetFilter || (!verify && sameRules(rules, this.#hostRules))) return [];
+    if (!verify && differOnlyInShares(this.#hostRules, rules) && hostRuleset?.update(this.#hostRules, rules)) {
+      this.#hostRules = rules;
+      return [];
+    }
     const udpPorts = changedUdpPorts(this.#hostRules, rules);
     return problemsOf("host", () => {
       this.#kernel.inside("host", () => {
         const { changed } = packetFilter.apply(rules);
-        if (changed > 0) this.#kernel.hostRuleset?.noteCommit();
+        if (changed > 0) hostRuleset?.noteCommit();
         if (changed > 0 && sameRules(rules, this.#hostRules)) this.#kernel.repairs?.note("rules", changed);
         const wereMissing = verify ? changed > 0 : changed >= rules.length;
         if (wereMissing) this.#kernel.forgetMissedFlows?.(rules);

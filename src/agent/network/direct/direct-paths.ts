@@ -7,7 +7,7 @@ import { rowPorts } from "../../../model/ports/publish-rows.js";
 import type { ServiceRow } from "../../cluster-view.js";
 import type { LocalTask } from "../local-task.js";
 import { serviceKey } from "../rows/row-table.js";
-import type { DirectService } from "../rules/host-rules.js";
+import type { HostRulesInput } from "../rules/host-rules.js";
 import { key6Of, type SharedDestinations, transportProtocol } from "../wanted/virtual-services.js";
 import { type Detour, directSlots, taskDetour } from "./direct-plan.js";
 
@@ -20,8 +20,13 @@ export interface MeshTask {
 }
 
 /** One family of a service with TCP ports and a task on this node. Its maps are keyed by the tasks' ingress addresses. */
-export interface DirectPath extends DirectService {
+export interface DirectPath {
   readonly family: Family;
+  readonly ports: HostRulesInput["meshPorts"];
+  /** See {@link directSlots}. */
+  readonly slots: readonly (string | undefined)[];
+  /** Whether the client's address selects the slot. */
+  readonly isHashed: boolean;
   /** The gateway addresses of the tasks that get new connections on this path. */
   readonly direct: ReadonlyMap<string, string>;
   /** The gateway addresses of the tasks that may keep the connections that they have. */
@@ -86,10 +91,10 @@ function directPath(
 }
 
 /** A range has thousands of ports, so what follows from them is kept with the row and the task. */
-const knownPorts = new WeakMap<ServiceRow, DirectService["ports"]>();
+const knownPorts = new WeakMap<ServiceRow, DirectPath["ports"]>();
 const knownDetours = new WeakMap<LocalTask, { readonly row: ServiceRow; readonly detour: Detour | undefined }>();
 
-function tcpPortsOf(row: ServiceRow): DirectService["ports"] {
+function tcpPortsOf(row: ServiceRow): DirectPath["ports"] {
   const ports =
     knownPorts.get(row) ??
     rowPorts(row).flatMap(({ protocol, publishedPort: port, addresses }) =>

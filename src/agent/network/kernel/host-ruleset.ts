@@ -1,6 +1,11 @@
-/** Follows the rules of other programs in the host's namespace, which the thread must be in. */
+/** Tells the changes of other programs in the host's nf_tables from ours. The thread must be in the host's namespace. */
+
+import { NftSocket } from "../../../../native-bindings/nftables/socket.js";
 import { legacyIptablesNames, nftablesNames } from "../../../../netns/host-firewall/named-addresses.js";
-import { nftablesGeneration } from "../../../../netns/packet-filter/iptables-read.js";
+import { DEFAULT_TABLE } from "../../../../netns/packet-filter/nftables-filter.js";
+import { updateRules } from "../../../../netns/packet-filter/nftables-update.js";
+import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
+import { attempt } from "../../../async/attempt.js";
 import { LastResult } from "../../../async/last-result.js";
 
 /** The share of the time that reading them may take, since a block list may be long and change all the time. */
@@ -11,17 +16,28 @@ const LEGACY_INTERVAL_MS = 30_000;
 export class HostRuleset {
   readonly #inNftables = new LastResult<boolean>();
   readonly #inLegacy = new LastResult<boolean>();
+  /** It stays open, because closing a socket blocks after a rule was deleted. */
+  readonly #socket = NftSocket.open();
   #ownCommits = 0;
   #last = { isNamed: false, untilMs: 0 };
 
-  /** Changes with every transaction of nf_tables, except for those that {@link noteCommit} was told of. */
+  /** Changes with every transaction of nf_tables, except for ours. */
   get version(): number {
-    return (nftablesGeneration() ?? 0) - this.#ownCommits;
+    return this.#socket.generation() - this.#socket.commits - this.#ownCommits;
   }
 
-  /** Call it after one transaction of our own. */
+  /** Call it after one transaction of our own through another socket. */
   noteCommit(): void {
     this.#ownCommits++;
+  }
+
+  /** Changes a few of our rules without reading the others. @returns false when all have to be compared after all */
+  update(before: PacketRules, wanted: PacketRules): boolean {
+    return attempt(() => updateRules(this.#socket, DEFAULT_TABLE, before, wanted)) ?? false;
+  }
+
+  close(): void {
+    this.#socket.close();
   }
 
   /** Returns whether a rule names one of the addresses. Rules that cannot be read may do so. */

@@ -54,6 +54,7 @@ export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"
   // From now on it remembers whether the host has had IPv4.
   hostReach.read(false);
   const sourceRouting = new SourceRouting(options.bridgeName);
+  const hostRuleset = hasNftables ? new HostRuleset() : undefined;
   const namespaces = new OpenNamespaces();
   const watch = new DriftWatch(nodeId, namespaces, () => hasNftables || current.loadBalancer === "nftables");
   return {
@@ -81,9 +82,10 @@ export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"
       place === "host" ? work() : namespaces.get(sandboxNamespace(nodeId, place.sandboxId)).inside(work),
     forgetUdpFlows,
     forgetMissedFlows,
-    ...(hasNftables && { hostRuleset: new HostRuleset(), endDirectFlows, countDirectFlows }),
+    ...(hostRuleset && { hostRuleset, endDirectFlows, countDirectFlows }),
     close: () => {
       watch.close();
+      hostRuleset?.close();
       sourceRouting.close();
     },
   };

@@ -1,8 +1,10 @@
 /** Gathers what the load balancers of all sandboxes have counted. */
 
 import { tracksConnections } from "../../../../ipvs/connection-table.js";
+import { KernelSockets } from "../../../../ipvs/kernel-sockets.js";
 import type { TrafficCounts } from "../../../../ipvs/load-balancer.js";
 import { growth, TrafficSums } from "../../../../ipvs/traffic-counter.js";
+import { readCounts } from "../../../../netns/packet-filter/nftables-counts.js";
 import { pairedIpv6 } from "../../../../overlay/paired-ipv6.js";
 import type { CountedTraffic } from "../data-plane/data-plane-protocol.js";
 import type { MeshTask } from "../direct/direct-paths.js";
@@ -13,13 +15,13 @@ import type { KernelPort } from "./kernel-port.js";
 import type { SandboxServices } from "./sandbox-services.js";
 
 export class SandboxTraffic {
-  readonly #kernel: Pick<KernelPort, "inside" | "packetFilter">;
+  readonly #kernel: Pick<KernelPort, "inside" | "hostRuleset">;
   readonly #sums = new TrafficSums();
   /** What the rules of direct paths had counted when they were last read, by task and family. */
   readonly #direct = new Map<string, Partial<Record<"ip" | "ip6", TrafficCounts>>>();
   #problem = "";
 
-  constructor(kernel: Pick<KernelPort, "inside" | "packetFilter">) {
+  constructor(kernel: Pick<KernelPort, "inside" | "hostRuleset">) {
     this.#kernel = kernel;
   }
 
@@ -41,15 +43,15 @@ export class SandboxTraffic {
    * @param isBaseline whether an earlier run has counted it, so that it is only noted
    */
   collectDirect({ task, networkId, address }: MeshTask, isBaseline = false): void {
-    const filter = this.#kernel.packetFilter;
-    if (!filter?.counts) return;
+    if (!this.#kernel.hostRuleset) return;
     const read = (family: "ip" | "ip6"): void => {
-      const counts = filter.counts!(family);
-      const of = (key: string) => counts.get(family === "ip" ? key : `ip6/${key}`) ?? { packets: 0, bytes: 0 };
+      using sockets = new KernelSockets();
+      const count = readCounts(sockets.nft, family);
+      const prefix = family === "ip" ? "" : "ip6/";
       const now = {
-        connections: of(DIRECT_COUNTERS.connections).packets,
-        requestBytes: of(DIRECT_COUNTERS.requests).bytes,
-        responseBytes: of(DIRECT_COUNTERS.responses).bytes,
+        connections: count(prefix + DIRECT_COUNTERS.connections, "packets"),
+        requestBytes: count(prefix + DIRECT_COUNTERS.requests, "bytes"),
+        responseBytes: count(prefix + DIRECT_COUNTERS.responses, "bytes"),
       };
       const before = isBaseline ? now : this.#direct.get(task.id)?.[family];
       this.#direct.set(task.id, { ...this.#direct.get(task.id), [family]: now });

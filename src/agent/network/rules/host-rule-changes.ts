@@ -2,9 +2,7 @@
  * Compares two versions of the host's rules: which rules may stay during the change, and which flows get another destination. Pure.
  */
 import type { PacketRule, PacketRules } from "../../../../netns/packet-filter/rules.js";
-
-/** The beginning of the keys of the rules that send connections straight to tasks. */
-export const DIRECT_SHARE = "direct/share/";
+import { isShare } from "../direct/host-shares.js";
 
 /**
  * Returns the rules of `before` that `after` still has, in their new form: they may stay while the others are removed.
@@ -16,7 +14,8 @@ export function stillWanted(before: PacketRules, after: PacketRules): PacketRule
   return after.flatMap((rule) => {
     const old = byKey.get(rule.key);
     if (!old) return [];
-    if (!rule.key.includes(DIRECT_SHARE)) return narrowPorts(rule, old.match.destinationPorts);
+    if (old === rule) return rule;
+    if (!isShare(rule)) return narrowPorts(rule, old.match.destinationPorts);
     return JSON.stringify(old.match) === JSON.stringify(rule.match) ? old : [];
   });
 }
@@ -31,7 +30,8 @@ function narrowPorts(rule: PacketRule, old: readonly number[] | undefined): Pack
 }
 
 export function sameRules(a: PacketRules, b: PacketRules): boolean {
-  return a === b || JSON.stringify(a) === JSON.stringify(b);
+  const isSame = (rule: PacketRule, at: number) => rule === b[at] || JSON.stringify(rule) === JSON.stringify(b[at]);
+  return a === b || (a.length === b.length && a.every(isSame));
 }
 
 /** Returns the UDP ports whose destination changes, or the addresses on which they are published. */

@@ -1,32 +1,19 @@
 /** The packet-filter rules of the host's namespace: they let published ports in and sandboxes out. */
 
 import type { Family } from "../../../../ipvs/family.js";
-import { HASH_SEED } from "../../../../ipvs/nftables/layout.js";
-import type {
-  PacketAction,
-  PacketRule,
-  PacketRules,
-  TransportProtocol,
-} from "../../../../netns/packet-filter/rules.js";
+import type { PacketRule, PacketRules, TransportProtocol } from "../../../../netns/packet-filter/rules.js";
 import { isIpv6 } from "../../../../overlay/ipv6.js";
 import { groupBy } from "../../../async/get-or-add.js";
 import type { PublishedPort } from "../local-task.js";
 import { nodePortRules } from "./host-node-ports.js";
 import { relayRules } from "./host-relay-rules.js";
 import { PROXY_ADDRESS, RELAYED_IPV6, type RestrictedTarget, restrictedPortRules } from "./host-restricted-ports.js";
-import { DIRECT_SHARE } from "./host-rule-changes.js";
 import { type Uplink, uplinkRules } from "./host-uplinks.js";
 import { pairedRules } from "./paired-rules.js";
 import { hostSegmentRules } from "./segment-size.js";
 
-/** The share of a service's connections that the host sends straight to its own tasks: see ../direct/direct-plan.ts. */
-export interface DirectService {
-  readonly family: Family;
-  readonly ports: HostRulesInput["meshPorts"];
-  readonly slots: readonly (string | undefined)[];
-  /** Whether the client's address selects the slot. */
-  readonly isHashed: boolean;
-}
+/** The key of the rule that follows the translations of ports in host mode, and comes before those of the mesh. */
+export const DIRECT_FORWARD = "direct/forward";
 
 export interface HostRulesInput {
   readonly bridge: string;
@@ -44,8 +31,8 @@ export interface HostRulesInput {
   }[];
   /** The ports that tasks of this node publish on this node alone. */
   readonly hostPorts: readonly (PublishedPort & { readonly address: string })[];
-  /** Present wherever the packet filter can have direct paths, also while there is none. */
-  readonly direct?: readonly DirectService[];
+  /** Whether the packet filter can have direct paths. Their own rules are added later: see ../direct/host-shares.ts. */
+  readonly hasDirectPaths?: boolean;
   /** Lists the sockets on the loopback that published ports leave to the host's programs. It is called only for protocols that have such ports. */
   readonly loopbackPrograms?: (
     protocol: "tcp" | "udp",
@@ -140,7 +127,7 @@ function bridgeRules(input: HostRulesInput, family: Family): PacketRule[] {
       action: { kind: "accept" },
     },
     ...hostPortGroups(input.hostPorts).flatMap(hostPort),
-    ...directRules(input, family),
+    ...directRules(input),
     ...(input.ingressAddress === undefined ? [] : meshPorts(input, input.ingressAddress)),
     ...restrictedPortRules(restrictedTargets(input), family),
     ...nodePortRules(input.bridge, input.vxlanPort, nodes),
@@ -266,31 +253,25 @@ function meshPorts(input: HostRulesInput, ingressAddress: string): PacketRule[] 
   return rules;
 }
 
-/** Each translation that leads a service's clients to the ingress sandbox gets one before it that takes the host's share. */
-function directRules(input: HostRulesInput, family: Family): PacketRule[] {
-  const { bridge, bridgeSubnet, ingressAddress, direct } = input;
-  const tcp = input.meshPorts.flatMap(({ protocol, port }) => (protocol === "tcp" ? port : []));
-  if (!direct || !ingressAddress || tcp.length === 0) return [];
-  const shares = direct.flatMap(({ ports, slots, isHashed, ...service }) => {
-    if (service.family !== family || !slots.some(Boolean)) return [];
-    const own = { ...input, meshPorts: ports, hostPorts: [] };
-    const translations = [...meshPorts(own, ingressAddress), ...restrictedPortRules(restrictedTargets(own), family)];
-    const action: PacketAction = slots.every((address) => address === slots[0])
-      ? { kind: "dnat", address: slots[0]! }
-      : { kind: "dnat-slots", slots, ...(isHashed && { hashSeed: HASH_SEED }) };
-    // The source of the node's own clients is translated later, and the ingress sandboxes hash the result.
-    const isSplit = isHashed && action.kind === "dnat-slots";
-    return translations
-      .filter(({ hook }) => hook === "prerouting" || (hook === "output" && !isSplit))
-      .map(({ hook, match }, at): PacketRule => {
-        const key = `${DIRECT_SHARE}${ports[0]!.port}/${at}`;
-        return { key, hook, match: isSplit ? { ...match, notSource: bridgeSubnet } : match, action };
-      });
-  });
+/** Returns the translations that lead the clients of some ports to the ingress sandbox. */
+export function meshTranslations(
+  input: HostRulesInput,
+  ports: HostRulesInput["meshPorts"],
+  family: Family,
+): PacketRule[] {
+  const own = { ...input, meshPorts: ports, hostPorts: [] };
+  const rules = [...meshPorts(own, input.ingressAddress!), ...restrictedPortRules(restrictedTargets(own), family)];
+  const translations = rules.filter(({ action }) => action.kind === "dnat");
+  return family === "ip" ? translations : translations.map(sparingRelay);
+}
+
+/** These rules stay while there is no direct path, for the connections of an earlier one. */
+function directRules({ bridge, ingressAddress, hasDirectPaths, meshPorts }: HostRulesInput): PacketRule[] {
+  const tcp = meshPorts.flatMap(({ protocol, port }) => (protocol === "tcp" ? port : []));
+  if (!hasDirectPaths || !ingressAddress || tcp.length === 0) return [];
   return [
-    ...shares,
     {
-      key: "direct/forward",
+      key: DIRECT_FORWARD,
       hook: "forward",
       match: {
         outInterface: bridge,

@@ -91,7 +91,6 @@ export class WantedState {
   readonly #lanSources = new WeakMap<LocalTask, readonly LanSource[] | undefined>();
   #hostReach: HostReach | undefined;
   readonly #hostRules = new HostRulesCache();
-  readonly #directList = new LastResult<HostRulesInput["direct"]>();
   readonly #allPorts = new PortLists();
   readonly #nativePorts = new PortLists();
 
@@ -230,19 +229,20 @@ export class WantedState {
   }
 
   hostRules(): PacketRules {
-    return this.#hostRules.get({
+    const input: HostRulesInput = {
       bridge: this.#options.bridgeName,
       vxlanPort: this.#options.vxlanPort,
       bridgeSubnet: this.#addresses.subnet,
       ingressAddress: this.#ingressAddress,
-      direct: this.#traits.hostRuleset && this.#directList.get([this.direct], () => [...this.direct.values()]),
+      hasDirectPaths: this.#traits.hostRuleset !== undefined,
       meshPorts: this.#meshPorts(),
       nodes: this.#otherNodes(),
       uplinks: this.#traits.sourceRouting?.uplinks,
       loopbackPrograms: this.#traits.loopbackPrograms,
       hostPorts: this.#hostPorts([...this.tasks.values()]),
       ...(this.#ipv6.bridge && { ipv6: this.#hostIpv6() }),
-    });
+    };
+    return this.#hostRules.get(input, this.direct);
   }
 
   /** Lists the TCP and UDP ports that the host publishes on all of its addresses; of a range, only the first. */
