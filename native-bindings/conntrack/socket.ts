@@ -26,6 +26,8 @@ import { describeTuple, type Tuple } from "./tuple.js";
 const AF_UNSPEC = 0;
 /** Limit of the list-and-delete rounds: a few catch entries that were added meanwhile, and steady traffic cannot keep the loop running. */
 const MAX_DELETE_ROUNDS = 4;
+/** TCP_CONNTRACK_TIME_WAIT of include/uapi/linux/netfilter/nf_conntrack_tcp.h. */
+const TCP_TIME_WAIT = 7;
 /** Number of deletions that are encoded before they are sent, which keeps the buffer at about 256 kB. */
 const DELETE_BATCH_SIZE = 2000;
 
@@ -155,6 +157,8 @@ export class ConntrackSocket implements Disposable {
       const found = this.entries(filter).filter(matches);
       if (found.length === 0 || round === MAX_DELETE_ROUNDS) return { deleted, left: found.length };
       deleted += this.#deleteAll(found, writeConntrackReplyKey);
+      // Each list walks the connections of all namespaces. Those that have ended are no sign of new ones.
+      if (found.every(({ tcpState }) => tcpState === TCP_TIME_WAIT)) return { deleted, left: 0 };
     }
   }
 

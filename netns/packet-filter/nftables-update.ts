@@ -22,10 +22,8 @@ export function updateRules(socket: NftSocket, table: string, before: PacketRule
   const changed = [...added, ...before.filter((rule) => !now.has(rule))];
   const batch = new NftBatch();
   for (const first of changed.filter((rule, at) => changed.findIndex((other) => inOneChain(rule, other)) === at)) {
-    const [had, wants] = [before, wanted].map((rules) => rules.filter((rule) => inOneChain(rule, first))) as [
-      PacketRules,
-      PacketRules,
-    ];
+    const had = before.filter((rule) => inOneChain(rule, first));
+    const wants = wanted.filter((rule) => inOneChain(rule, first));
     const id = { family: first.family ?? "ip", table };
     const chain = baseChainName(hookStageOf(first)!);
     const found = socket.lazyRules(id, chain).map(({ handle, userdata }) => ({ handle, key: decodeComment(userdata) }));

@@ -24,7 +24,7 @@ test("of n connections, each of n tasks gets one from the host or from the ingre
     for (let local = 1; local <= all; local++) {
       const service = serviceOf([...backends(all), { address: "10.0.0.99", weight: 0 }]);
       const direct = firstOf(service.destinations, local);
-      const rest = [...slotsOf(withoutDirect(service, direct, () => 0)[0]!)];
+      const rest = [...slotsOf(withoutDirect(service, { direct, neverBalanced: new Set() }, () => 0)[0]!)];
       const reached = directSlots(service, direct).map((slot) => slot?.replace("172.18", "10.0") ?? rest.shift());
       t.deepEqual(
         reached.sort(),
@@ -43,7 +43,7 @@ test("with source hash the host has the slots of its own tasks, and the ingress 
     slotsOf(service).map((address) => direct.get(address)),
   );
   t.deepEqual(
-    withoutDirect(service, direct, () => 0),
+    withoutDirect(service, { direct, neverBalanced: new Set() }, () => 0),
     [service],
   );
 });
@@ -51,7 +51,11 @@ test("with source hash the host has the slots of its own tasks, and the ingress 
 test("the ingress sandbox still sends other protocols to all tasks", (t) => {
   const [tcp, udp] = [{ protocol: "tcp", port: 53 } as const, { protocol: "udp", port: 53 } as const];
   const service = serviceOf(backends(2), { published: [tcp, udp] });
-  const parts = withoutDirect(service, firstOf(service.destinations, 1), () => 300);
+  const parts = withoutDirect(
+    service,
+    { direct: firstOf(service.destinations, 1), neverBalanced: new Set() },
+    () => 300,
+  );
   t.deepEqual(
     parts.map(({ mark, published, destinations }) => [mark, published, destinations.map(({ weight }) => weight)]),
     [
@@ -72,15 +76,17 @@ interface Case extends Partial<Pick<DirectInput, "nodeDetour">> {
   readonly lacksGateway?: boolean;
   readonly state?: EndpointState;
   readonly ports?: readonly number[];
+  readonly isAlone?: boolean;
 }
 
 function pathsOf(
-  { task, lacksGateway, state, ports = [8080], nodeDetour }: Case,
+  { task, lacksGateway, state, ports = [8080], nodeDetour, isAlone = true }: Case,
   before: DirectPaths = new Map(),
 ): DirectPaths {
   const rows = new RowTable();
   const row = serviceRow({ ports: ports.map((publishedPort) => ({ ...PORT, publishedPort, name: "" })) });
   rows.apply(update({ services: [row], endpoints: [endpoint({ id: "t1/n1", ...(state && { state }) })] }));
+  if (!isAlone) rows.apply(update({ endpoints: [endpoint({ id: "t2/n1", address: "10.0.1.5" })] }));
   const gatewayAddress = lacksGateway ? undefined : "172.18.0.3";
   const tasks = [{ task: { ...TASK, ...task }, networkId: "n1", address: "10.0.1.4", gatewayAddress }];
   const shared = new SharedDestinations(rows);
@@ -131,4 +137,19 @@ test("direct connections end with their task or port, and not with its draining 
     unkept.flatMap(({ family, address }) => (family === "ip" ? address : [])),
     ["172.18.0.4"],
   );
+});
+
+test("the ingress sandbox forgets a direct task only if it has never been one of its backends", (t) => {
+  const [starting, beside] = [{ state: EndpointState.ENDPOINT_CONNECTED }, { isAlone: false }];
+  const stories: readonly (readonly [readonly Case[], boolean])[] = [
+    [[starting, beside], true],
+    [[starting, beside, { ...beside, state: EndpointState.ENDPOINT_DRAINING }], true],
+    [[beside], false],
+    [[starting, {}, beside], false],
+    [[starting, beside, { ...beside, nodeDetour: () => "ipvs" }, beside], false],
+  ];
+  for (const [story, isForgotten] of stories) {
+    const paths = story.reduce<DirectPaths>((before, step) => pathsOf(step, before), new Map());
+    t.is(paths.get("s1/n1")!.neverBalanced.has("10.0.1.4"), isForgotten, JSON.stringify(story));
+  }
 });

@@ -1,6 +1,7 @@
 /** Works out the direct paths of a node from its tasks and the rows. It holds no kernel state and writes none. */
 import { isDeepStrictEqual } from "node:util";
 import type { Family } from "../../../../ipvs/family.js";
+import type { Destination } from "../../../../ipvs/load-balancer.js";
 import { pairedIpv6 } from "../../../../overlay/paired-ipv6.js";
 import { groupBy } from "../../../async/get-or-add.js";
 import { rowPorts } from "../../../model/ports/publish-rows.js";
@@ -9,7 +10,7 @@ import type { LocalTask } from "../local-task.js";
 import { serviceKey } from "../rows/row-table.js";
 import type { HostRulesInput } from "../rules/host-rules.js";
 import { key6Of, type SharedDestinations, transportProtocol } from "../wanted/virtual-services.js";
-import { type Detour, directSlots, taskDetour } from "./direct-plan.js";
+import { type Detour, type DirectTasks, directSlots, isSplit, taskDetour } from "./direct-plan.js";
 
 /** A task of this node with published ports, and its bare IPv4 addresses on the ingress network and the gateway bridge. */
 export interface MeshTask {
@@ -20,18 +21,18 @@ export interface MeshTask {
 }
 
 /** One family of a service with TCP ports and a task on this node. Its maps are keyed by the tasks' ingress addresses. */
-export interface DirectPath {
+export interface DirectPath extends DirectTasks {
   readonly family: Family;
   readonly ports: HostRulesInput["meshPorts"];
   /** See {@link directSlots}. */
   readonly slots: readonly (string | undefined)[];
   /** Whether the client's address selects the slot. */
   readonly isHashed: boolean;
-  /** The gateway addresses of the tasks that get new connections on this path. */
-  readonly direct: ReadonlyMap<string, string>;
   /** The gateway addresses of the tasks that may keep the connections that they have. */
   readonly kept: ReadonlyMap<string, string>;
   readonly detours: ReadonlyMap<string, Detour>;
+  /** The backends on all nodes. */
+  readonly destinations: readonly Destination[];
 }
 
 export interface DirectInput {
@@ -85,9 +86,15 @@ function directPath(
     if (gatewayAddress && mayHaveConnections) kept.set(address, inFamily(gatewayAddress));
   }
   const isHashed = input.isHashed(row);
-  const algorithm = isHashed ? "source-hash" : "round-robin";
-  const slots = direct.size === 0 ? [] : directSlots({ destinations, algorithm }, direct);
-  return { family, ports, isHashed, slots, direct, kept, detours };
+  const service = { destinations, algorithm: isHashed ? "source-hash" : "round-robin" } as const;
+  const slots = direct.size === 0 ? [] : directSlots(service, direct);
+  const spares = isSplit(service, direct) ? direct : undefined;
+  const isUnused = ({ address, weight }: Destination): boolean => {
+    if (!before || !byAddress.has(address) || (weight > 0 && !spares?.has(address))) return false;
+    return before.neverBalanced.has(address) || !before.destinations.some((one) => one.address === address);
+  };
+  const neverBalanced = new Set(destinations.filter(isUnused).map(({ address }) => address));
+  return { family, ports, isHashed, slots, direct, kept, detours, destinations, neverBalanced };
 }
 
 /** A range has thousands of ports, so what follows from them is kept with the row and the task. */

@@ -18,6 +18,16 @@ export type Detour =
   | "port-clash"
   | "other-ports";
 
+/** The tasks of a service on this node, by their ingress addresses. */
+export interface DirectTasks {
+  /** Those that get new connections on the direct path, with their gateway addresses. */
+  readonly direct: ReadonlyMap<string, string>;
+  /** Those to which the ingress sandbox has never sent a TCP connection. It need not search for any when they go. */
+  readonly neverBalanced: ReadonlySet<string>;
+}
+
+type Backends = Pick<VirtualService, "destinations" | "algorithm">;
+
 /** The suffix of the id of the service that balances a row's other protocols, while its TCP ports have a direct path. */
 export const NOT_TCP = "/not-tcp";
 
@@ -40,15 +50,19 @@ export function taskDetour(task: LocalTask, hasGateway: boolean): Detour | undef
  * the host takes k of n connections for its k tasks. With source hash it has the same slots as every ingress sandbox.
  * @param direct the gateway addresses of the tasks that take new connections on this path, by their ingress addresses
  */
-export function directSlots(
-  service: Pick<VirtualService, "destinations" | "algorithm">,
-  direct: ReadonlyMap<string, string>,
-): readonly (string | undefined)[] {
+export function directSlots(service: Backends, direct: ReadonlyMap<string, string>): readonly (string | undefined)[] {
   if (service.algorithm === "source-hash") return slotsOf(service).map((address) => direct.get(address));
   const slots = service.destinations.flatMap(({ weight }): (string | undefined)[] => (weight > 0 ? [undefined] : []));
   for (const [at, address] of [...direct.values()].entries())
     slots[Math.floor((at * slots.length) / direct.size)] = address;
   return slots;
+}
+
+/** Returns whether the ingress sandbox gets the connections that the host leaves, and so must not use the direct tasks. */
+export function isSplit(service: Backends, direct: ReadonlyMap<string, string>): boolean {
+  // A hash that the host has passed on selects one of the others there too.
+  if (direct.size === 0 || service.algorithm === "source-hash") return false;
+  return service.destinations.some(({ address, weight }) => weight > 0 && !direct.has(address));
 }
 
 /**
@@ -58,15 +72,14 @@ export function directSlots(
  */
 export function withoutDirect(
   service: VirtualService,
-  direct: ReadonlyMap<string, string>,
+  { direct, neverBalanced }: DirectTasks,
   markOf: (id: string) => number,
 ): readonly VirtualService[] {
-  const hasOthers = service.destinations.some(({ address, weight }) => weight > 0 && !direct.has(address));
-  // A hash that the host has passed on selects one of the others here too.
-  if (!hasOthers || service.algorithm === "source-hash") return [service];
-  const destinations = service.destinations.map((one) =>
-    direct.has(one.address) ? { ...one, weight: 0, isSpare: true } : one,
-  );
+  const spares = isSplit(service, direct) ? direct : undefined;
+  if (!spares && neverBalanced.size === 0) return [service];
+  const destinations = service.destinations
+    .filter(({ address }) => !neverBalanced.has(address))
+    .map((one) => (spares?.has(one.address) ? { ...one, weight: 0, isSpare: true } : one));
   const others = service.published.filter(({ protocol }) => protocol !== "tcp");
   if (others.length === 0) return [{ ...service, destinations }];
   const id = service.id + NOT_TCP;

@@ -76,7 +76,14 @@ function sandboxItems(
 ): readonly ObservedItem[] {
   const place = sandboxName(plane, sandboxId);
   const rules = kernel.packetFilter?.observe(plane.wanted.sandboxRules(sandboxId)) ?? [];
-  const balanced = plane.balancer(sandboxId)?.observe(plane.wantedServices(sandboxId)) ?? [];
+  const services = plane.wantedServices(sandboxId);
+  // The ingress sandbox does not know the tasks that have had only direct connections.
+  const onlyDirect = services.flatMap(({ id, mark }) =>
+    [...(plane.wanted.direct.get(id)?.neverBalanced ?? [])].map(
+      (part): DestinationDrift => ({ serviceId: id, mark, part, state: "present", weight: 0 }),
+    ),
+  );
+  const balanced = [...(plane.balancer(sandboxId)?.observe(services) ?? []), ...onlyDirect];
   return [
     ...ruleItems(place, rules),
     ...balanced.map((drift) => balancerItem(place, withDirect(drift, plane, flows), plane)),

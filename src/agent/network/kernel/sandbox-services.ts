@@ -120,9 +120,8 @@ export class SandboxServices {
 
   #restOf(service: VirtualService): readonly VirtualService[] {
     const { direct, marks } = this.#options;
-    const tasks = direct?.().get(service.id)?.direct;
-    const rest =
-      this.#rests.get(service) ?? (tasks?.size ? withoutDirect(service, tasks, (id) => marks.of(id)) : [service]);
+    const path = direct?.().get(service.id);
+    const rest = this.#rests.get(service) ?? (path ? withoutDirect(service, path, (id) => marks.of(id)) : [service]);
     this.#rests.set(service, rest);
     return rest;
   }

@@ -375,7 +375,8 @@ export class WantedState {
     const gatewayPrefix = hasExternalAccess(task, this.networks) ? this.#addresses.bySandbox.get(task.id) : undefined;
     const names = interfaceNamesOf(task, gatewayPrefix !== undefined);
     const ingress = ingressAttachment(task, this.networks);
-    const hasIpv6 = hasGatewayIpv6(task, this.#nodeState);
+    const state = this.#nodeState;
+    const hasIpv6 = hasGatewayIpv6(task, state);
     return sandboxRules({
       ...(ingress && {
         ingress: {
@@ -400,8 +401,7 @@ export class WantedState {
       hasNativePorts: task.hasNativePorts,
       lanSources: this.#lanSources.get(task),
       marksSockets: marksSockets(task),
-      ...(this.ingress &&
-        takesDirect(task, this.#nodeState) && { directFrom: bareAddress(this.ingress.addressPrefix) }),
+      ...(this.ingress && takesDirect(task, state) && { directFrom: bareAddress(this.ingress.addressPrefix) }),
       ...(task.http && { httpPort: task.http.port, otherHttpPorts: portNumbers(task.http).slice(1) }),
       gateways: ingress ? ingressGateways(this.rows.endpointsOf(ingress.facts.id).values()) : [],
     });
