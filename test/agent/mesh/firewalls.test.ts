@@ -10,7 +10,7 @@ import { kernelTest } from "../../kernel/kernel-test.js";
 import { nextSource } from "../../kernel/source-port.js";
 import { type Exchange, serve, succeeds } from "./differential/exchange.js";
 import { ip, nft } from "./differential/internet.js";
-import { publishServices, SERVICES, TARGET_PORT } from "./differential/services.js";
+import { place, publishServices, SERVICES, TARGET_PORT } from "./differential/services.js";
 import { type MeshHost, type MeshHosts, withMeshHosts } from "./mesh-hosts.js";
 import { address6 } from "./native-web.js";
 
@@ -42,8 +42,10 @@ async function onlyTranslated(t: ExecutionContext, mesh: MeshHosts): Promise<voi
   ip(client, 6, `route add ${PAIRED_RANGE} via ${address6(first.host)}`);
   for (const [sandbox, link, published, inside] of [
     ["hostnative", "eth0", SERVICES.hostnative.port, TARGET_PORT],
+    ["native", "eth1", SERVICES.native.port, SERVICES.native.port],
     ["ingress", "eth1", SERVICES.native.port, SERVICES.native.port],
   ] as const) {
+    await place(mesh, { tasks: sandbox === "native" ? "local" : "remote", prefersSameNode: false });
     const own = /inet ([\d.]+)/.exec(mesh.run(first.sandbox(sandbox), ["ip", "address", "show", link]))![1]!;
     for (const address of [first.host.address, address6(first.host)])
       await expectPort(t, "open", client, address, published);
@@ -120,7 +122,7 @@ for (const packetFilter of ["nftables", "iptables-nft"] as const) {
         const [first, second] = mesh.hosts as Pair;
         for (const host of mesh.fabric.hosts) ip(host.namespace, 6, `address add ${address6(host)}/64 dev eth0 nodad`);
         await publishServices(mesh, undefined);
-        for (const sandbox of [first.sandbox("hostnative"), second.sandbox("native")]) {
+        for (const sandbox of [first.sandbox("hostnative"), first.sandbox("native"), second.sandbox("native")]) {
           for (const address of ["0.0.0.0", "::"]) t.teardown(await serve(sandbox, { address, port: TARGET_PORT }));
         }
         for (const step of [onlyTranslated, closedNodePorts, reload, recipeForLan]) await step(t, mesh);

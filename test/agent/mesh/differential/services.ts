@@ -109,7 +109,7 @@ export async function publishServices(mesh: MeshHosts, encryption: NetworkFacts[
       ...SERVICE_NAMES.flatMap((name) =>
         hostsOf(mesh, name).includes(host) ? { kind: "task" as const, task: taskOf(name, at) } : [],
       ),
-      rowsOf(mesh, { tasks: "both", prefersSameNode: false }),
+      rowsOf(mesh, { tasks: "remote", prefersSameNode: false }),
       { kind: "restored" },
     );
     // The engine and the VPN client add their links once the task starts.
