@@ -229,7 +229,7 @@ test.serial("an unhealthy task keeps its names and its connections, and returns 
       for (const host of ALL) web.pass(host);
       for (const host of failing) web.fail(host);
       const serving = ALL.filter((host) => !failing.includes(host));
-      await web.rotation.until(ALL, serving.length > 0 ? serving : ["ECONNREFUSED"], 3);
+      await web.rotation.until(ALL, serving.length > 0 ? serving : ["ECONNREFUSED"], 3, serving.length === 0);
       await web.hold(H1, `at-${H3}`, H3);
     }
     t.deepEqual([await ask(pooled), await ask(outside)], [H2, H2]);

@@ -94,11 +94,17 @@ export class Rotation {
   /**
    * Waits until the published port, the virtual IP and DNS lead to the tasks of exactly these hosts, as each of the entries sees them.
    * @param addresses the number of tasks in DNS, if not all of them get traffic
+   * @param reachesItself whether the virtual IP leads each task to itself, as it does while all are unhealthy
    */
-  async until(entries: readonly string[], hosts: readonly string[], addresses = hosts.length): Promise<void> {
-    const wanted = { port: this.#isPublished ? hosts : [], virtualIp: hosts, addresses };
-    const isWanted = (seen: unknown) => isDeepStrictEqual(seen, wanted);
+  async until(
+    entries: readonly string[],
+    hosts: readonly string[],
+    addresses = hosts.length,
+    reachesItself = false,
+  ): Promise<void> {
     for (const entry of entries) {
+      const wanted = { port: this.#isPublished ? hosts : [], virtualIp: reachesItself ? [entry] : hosts, addresses };
+      const isWanted = (seen: unknown) => isDeepStrictEqual(seen, wanted);
       const what = `${entry} uses the tasks of ${hosts.join(", ")}`;
       await untilSeen(what, () => this.#look(entry), isWanted, this.#cluster.polling);
     }
