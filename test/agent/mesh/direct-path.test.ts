@@ -147,6 +147,7 @@ kernelTest.serial("all tasks get even shares, and see the same addresses on both
 
     await service.setRows({ service: { prefersSameNode: true } });
     t.is(await site.shares(4), "aabb");
+    t.regex(await site.paths(), /→ c \S+ by \S+ \(not preferred\)/);
     t.is(await site.throughSandbox(4), "");
     await service.setRows({ service: { prefersSameNode: true }, tasks: { a: DRAINING, b: null } });
     t.is(await site.shares(2), "cc");

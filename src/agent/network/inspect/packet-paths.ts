@@ -4,7 +4,7 @@ import { EndpointKind, type ObserveRequest } from "../../../api/generated/tswarm
 import { addressesPrefix } from "../../../model/ports/host-address.js";
 import { portRanges, publishedText, targetText } from "../../../model/ports/port-ranges.js";
 import { rowPorts } from "../../../model/ports/publish-rows.js";
-import type { Endpoint } from "../../cluster-view.js";
+import { type Endpoint, isPreferred } from "../../cluster-view.js";
 import type { DataPlane } from "../data-plane/data-plane.js";
 import type { DataPlaneOptions } from "../data-plane/data-plane-protocol.js";
 import type { Detour } from "../direct/direct-plan.js";
@@ -32,18 +32,20 @@ export function packetPaths(plane: DataPlane, request: ObserveRequest, options: 
     const tasks = [...plane.wanted.rows.endpointsOfService(serviceKey(row)).values()].filter(
       ({ kind }) => kind === EndpointKind.ENDPOINT_TASK,
     );
-    const choice = choices(tasks, ({ address }) => address, options.nodeId);
+    const preferred = tasks.filter((task) => row.prefersSameNode && isPreferred(task, options.nodeId));
+    const choice = choices(tasks, "address", options.nodeId, preferred);
     const vni = plane.wanted.networks.get(row.networkId)?.vni;
-    const choice6 = choices(tasks, ({ address6 }) => address6, options.nodeId);
+    const choice6 = choices(tasks, "address6", options.nodeId, preferred);
     const families = plane.wanted.isNative(row) ? (["address", "address6"] as const) : (["address"] as const);
     for (const port of portRanges(ports)) {
+      const protocol = port.protocol.toLowerCase();
+      const published = `${addressesPrefix(port.addresses) || ":"}${publishedText(port)}/${protocol}`;
       for (const family of families) {
-        const protocol = port.protocol.toLowerCase();
-        const start = `${addressesPrefix(port.addresses) || ":"}${publishedText(port)}/${protocol}${family === "address" ? "" : " over IPv6"} → ${options.bridgeName}`;
+        const start = `${published}${family === "address" ? "" : " over IPv6"} → ${options.bridgeName}`;
         const id = family === "address" ? serviceKey(row) : key6Of(serviceKey(row));
         const { direct, detours } = (protocol === "tcp" && plane.wanted.direct.get(id)) || {};
         const ends = (some: readonly Endpoint[]) =>
-          `${choices(some, (task) => task[family], options.nodeId)} → :${targetText(port)}`;
+          `${choices(some, family, options.nodeId, preferred)} → :${targetText(port)}`;
         const straight = tasks.filter((task) => direct?.has(task[family]));
         const others = tasks.filter((task) => !straight.includes(task));
         const why = [...new Set(detours?.values())].map((detour) => ` (not direct: ${DETOURS[detour]})`).join("");
@@ -63,12 +65,18 @@ export function packetPaths(plane: DataPlane, request: ObserveRequest, options: 
 }
 
 /** Lists the tasks at which a connection may end, for one address family. */
-function choices(tasks: readonly Endpoint[], addressOf: (task: Endpoint) => string, nodeId: string): string {
+function choices(
+  tasks: readonly Endpoint[],
+  family: "address" | "address6",
+  nodeId: string,
+  preferred: readonly Endpoint[],
+): string {
   const backends = tasks
-    .filter((task) => addressOf(task) !== "")
-    .map(
-      (task) => `${task.taskName} ${addressOf(task)} ${task.nodeId === nodeId ? "here" : `by ${task.tunnelAddress}`}`,
-    )
+    .filter((task) => task[family] !== "")
+    .map((task) => {
+      const spare = preferred.length > 0 && !preferred.includes(task) ? " (not preferred)" : "";
+      return `${task.taskName} ${task[family]} ${task.nodeId === nodeId ? "here" : `by ${task.tunnelAddress}`}${spare}`;
+    })
     .sort();
   return backends.length === 0 ? "refused: no task is ready" : backends.join(" | ");
 }
