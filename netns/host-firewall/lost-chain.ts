@@ -43,6 +43,14 @@ export function wantedIn(
   return hasLostRules ? { ...traffic, isOutboundOnly: true } : traffic;
 }
 
+/** The cause of published ports that stay closed. */
+export const LOST_RULES = "a flush has removed your rules in or before DOCKER-USER, or the jump to them";
+
+/** Returns the commands that open them. A rule that accepts would do so too, but past all rules in DOCKER-USER. */
+export function reopeningCommands(program: string): string {
+  return `${program} -N ${DOCKER_USER} 2>/dev/null || true; ${program} -I FORWARD -j ${DOCKER_USER}`;
+}
+
 /** Returns the rules of FORWARD before its jump to DOCKER-USER; undefined without such a jump. */
 function rulesAheadOfEngine({ chains }: SavedTable): readonly (readonly string[])[] | undefined {
   const rules = chains.get("FORWARD") ?? [];

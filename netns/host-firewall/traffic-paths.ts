@@ -4,6 +4,7 @@ import { AF_INET6 } from "../../native-bindings/libc.js";
 import { RouteSocket } from "../../native-bindings/route/index.js";
 import { type BlockingRule, findBlockingRule, type ProbePacket } from "./evaluate.js";
 import { firewallsAt, firewallsOf, type ObservedFirewall, readRuleset, withOurs } from "./firewalls.js";
+import { LOST_RULES, reopeningCommands } from "./lost-chain.js";
 import { guestBridges, hostLinks, outerAddresses } from "./other-bridges.js";
 import { type AllowedTraffic, remedy } from "./remedy.js";
 
@@ -25,7 +26,6 @@ export interface NodeTraffic {
 
 /** Stands in a command for the address of a node, while none is known. */
 const UNKNOWN_NODE = "NODE_ADDRESS";
-const LOST_RULES = "a flush has removed your rules in or before DOCKER-USER";
 
 export type TrafficPathName = "to tasks" | "from tasks" | "tunnels" | "IPsec" | "WireGuard" | "manager";
 
@@ -234,9 +234,11 @@ function obstaclesOn(way: Way, firewalls: readonly ObservedFirewall[], outer: re
       const found = describeBlockingRule(firewall, stop);
       if (!firewall.hasLostRules || stop.rule !== undefined)
         return { found, remedy: remedy(way.opening, firewall, stop, admitted) };
-      // The flush has also cut off the chains of ufw or firewalld, so their commands would have no effect.
-      const command = remedy(way.opening, { ...firewall, chains: new Map() }, stop);
-      return { found: `${found}, since ${LOST_RULES}`, remedy: command, hasLostRules: true };
+      return {
+        found: `${found}, since ${LOST_RULES}`,
+        remedy: reopeningCommands(firewall.program),
+        hasLostRules: true,
+      };
     });
   });
 }

@@ -67,9 +67,11 @@ interface Incident {
   readonly more?: Partial<Evidence>;
 }
 
+const FIRST_NODE = { ...node("h1"), status: { ...node("h1").status!, addr: "192.0.2.11" } };
+
 function stepsOf({ to = "db:5432", gives = [VIP], results = {}, backends = DBS, ...incident }: Incident) {
   const report = { report: HealthReport.fromPartial({ network: incident.report }), askedMs: 0, answeredMs: 0 };
-  const objects = { nodes: [node("h1"), node("h2")], networks, services, tasks: [CALLER, ...backends] };
+  const objects = { nodes: [FIRST_NODE, node("h2")], networks, services, tasks: [CALLER, ...backends] };
   const snapshot = snapshotOf({ ...objects, reports: new Map([[idOf("h1"), report]]) });
   const question = {
     snapshot,
@@ -185,6 +187,15 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "a host that drops only the clients of its ports": [
     { ...outside(SILENT), report: { forwardingBlockedBy: "policy DROP", hasLostRules: true } },
     /a firewall on h1 or on the way blocks it, or that host is down/,
+  ],
+  "a published port of that host": [
+    {
+      ...outside(SILENT),
+      to: "api.test:15432",
+      gives: ["192.0.2.11"],
+      report: { forwardingBlockedBy: "policy DROP", hasLostRules: true },
+    },
+    /the firewall of h1 closes its published ports: blocked by policy DROP \| on h1, run tsctl doctor/,
   ],
   "an internal network": [{ ...outside({ outcome: Outcome.NO_ROUTE }), more: IS_CLOSED }, /only on internal networks/],
   "an outside host in the overlay's subnet": [

@@ -168,6 +168,7 @@ async function afterFlush(
   t.regex(answers(second), /^web\.[12],web\.2$/);
   t.is(answers(first, { patienceSeconds: 1 }), "error,error");
   run(first, closed!.remedy);
+  await untilHealed([first]);
   t.regex(answers(first), /^web\.[12],web\.1$/);
 
   await Promise.all([...engines.values()].map((engine) => engine.restart()));

@@ -152,10 +152,10 @@ for (const flavour of ["iptables-nft", "iptables-legacy"] as const) {
       pass();
       t.is(run("IPT -S"), normal);
 
-      run(`IPT -I DOCKER-USER ${ban}`);
-      pass();
       // A flush leaves the chains of ufw without effect, so its commands would not help.
       for (const flush of ["IPT -F FORWARD", "IPT -F; IPT -N ufw-user-forward", "IPT -F; IPT -X"]) {
+        run(`IPT -I DOCKER-USER ${ban}`);
+        pass();
         run(flush);
         t.deepEqual([pass(), await isPortOpen()], [[iptables], false], flush);
         const [{ found, remedy, hasLostRules } = { found: "", remedy: "" }, ...more] = obstacles();
@@ -169,9 +169,13 @@ for (const flavour of ["iptables-nft", "iptables-legacy"] as const) {
         if (family === "ip") t.like(reported, { blockedBy: found, hasLostRules: true });
         run(remedy);
         pass();
+        if (flush === "IPT -F FORWARD") {
+          t.false(await isPortOpen(), "a ban that has survived holds again");
+          run(`IPT -D DOCKER-USER ${ban}`);
+        }
         t.deepEqual([obstacles(), await isPortOpen()], [[], true], remedy);
       }
-      run(`IPT -D FORWARD 1; ${START_ENGINE}`);
+      run(`IPT -D FORWARD 1; IPT -F DOCKER-USER; IPT -X DOCKER-USER; ${START_ENGINE}`);
       t.deepEqual([pass(), run("IPT -S"), await isPortOpen()], [[], normal, true]);
 
       run("IPT -F; IPT -X");

@@ -1,8 +1,8 @@
 /** Watches whether the host's firewall drops the forwarded packets of tasks, or closes ports. Reading it may start iptables, so this runs in the data plane's thread. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { LOST_RULES, reopeningCommands } from "../../../../netns/host-firewall/lost-chain.js";
 import type { ClientPort } from "../../../../netns/host-firewall/traffic-paths.js";
 import { nftablesGeneration, tableNames } from "../../../../netns/packet-filter/iptables-read.js";
-import { GATEWAY_BRIDGE } from "../../../../overlay/names.js";
 import { findClosedPorts } from "../../../host/node-firewall.js";
 import type { HostFirewallPort } from "../kernel/kernel-port.js";
 import type { Forwarding } from "./data-plane-protocol.js";
@@ -25,9 +25,8 @@ export function ownPorts(managerPort: number | undefined): readonly ClientPort[]
 
 function keptClosedLine(program: string): string {
   return (
-    `a flush of ${program} has removed your rules in or before DOCKER-USER, so only the outbound traffic of tasks is ` +
-    "restored: restart the Docker Engine and add your rules again, or open the published ports to everybody with " +
-    `"${program} -I FORWARD -o ${GATEWAY_BRIDGE} -j ACCEPT"`
+    `${program}: ${LOST_RULES}, so only the outbound traffic of tasks is restored: open the published ports with ` +
+    `"${reopeningCommands(program)}" or a restart of the Docker Engine, and add your rules again`
   );
 }
 

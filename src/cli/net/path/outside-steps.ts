@@ -164,6 +164,11 @@ function nodeStep(evidence: Evidence, address: string, isRefused: boolean): Step
   for (const service of snapshot.services.values()) {
     const port = service.endpoint?.ports.find(({ publishedPort }) => publishedPort === to.port);
     if (!port) continue;
+    const blockedBy = reportOf(evidence, node.id)?.forwardingBlockedBy;
+    if (blockedBy) {
+      const cause = `the firewall of ${host} closes its published ports: blocked by ${readable(snapshot, blockedBy)}`;
+      return failed("connection", cause, `on ${host}, run tsctl doctor`);
+    }
     const only = restrictionOf(service.spec).addressesOf(port);
     const found = `port ${to.port} of ${host} is published by ${serviceName(service)}${only ? `, only on ${only.join(", ")}` : ", and does not lead to a task"}`;
     const direct = tsctl("net check", callerName(evidence), hostAndPort(serviceName(service), port.targetPort));
