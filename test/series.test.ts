@@ -56,7 +56,10 @@ test("without ../shared and the history, the tests that need them are left out, 
   const { names, leftOut } = select("promises", project);
   t.deepEqual(
     leftOut.map(({ reason }) => reason),
-    Object.keys(NEED_SHARED).map((folder) => `../shared/${folder} is absent`),
+    [
+      ...Object.keys(NEED_SHARED).map((folder) => `../shared/${folder} is absent`),
+      "this clone lacks the commit 088627d5",
+    ],
   );
   t.deepEqual(select("timed", project).leftOut, [
     { names: ["cluster/upgrade-under-load"], reason: "this clone lacks the commit 088627d5" },

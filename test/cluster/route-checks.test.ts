@@ -1,5 +1,5 @@
 /** Tests broken releases and hung replicas on two nodes with proxies. The tests mostly wait, so they run side by side. */
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import type { Outcome } from "../../scripts/fabric/tsctl.js";
@@ -53,7 +53,9 @@ class Site {
 
   /** @param of a task's id or a version @param fault empty for none */
   setFault(of: string, fault: string): void {
-    writeFileSync(join(this.#folder, of), fault);
+    // A check that found the file empty while it is written would pass.
+    writeFileSync(join(this.#folder, "next"), fault);
+    renameSync(join(this.#folder, "next"), join(this.#folder, of));
   }
 
   update(flags: string): Promise<Outcome> {
