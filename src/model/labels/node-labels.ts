@@ -107,6 +107,7 @@ export const FEATURES = [
   "route-fallbacks",
   "route-checks",
   "same-node",
+  "allow-lists",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

@@ -1,9 +1,21 @@
 /** Tells the addresses of the internet from those of private networks. */
 import { contains, type IpRange, includes, parseAddress, parseRange, scopeOf } from "./address.js";
+import { type AddressRun, subtractRuns } from "./ip-ranges.js";
 
 const CARRIERS = "100.64.0.0/10";
 /** The ranges of RFC 1918, that of carriers' NAT which Tailscale uses too (RFC 6598), and the unique local addresses of IPv6 (RFC 4193). */
 const PRIVATE = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", CARRIERS, "fc00::/7"];
+
+/** All of IPv4, IPv6's global unicast range, and NAT64's well-known prefix, which only leads to public addresses. */
+const UNICAST = ["0.0.0.0/0", "2000::/3", "64:ff9b::/96"];
+/** "This network", the loopback, link-local addresses, and the multicast and reserved ranges. */
+const UNROUTED = ["0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"];
+
+/** Returns the addresses of the internet. */
+export function publicRuns(): readonly AddressRun[] {
+  const ranges = (texts: readonly string[]) => texts.map((text) => parseRange(text)!);
+  return subtractRuns(ranges(UNICAST), ranges([...PRIVATE, ...UNROUTED]));
+}
 
 /** Whether strangers may reach an address, or see its packets. Every range that is not known to be private counts as public. */
 export function isPublicAddress(text: string): boolean {

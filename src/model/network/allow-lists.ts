@@ -1,0 +1,209 @@
+/**
+ * The two lists of addresses that a service may have: the clients of its published ports, and the destinations of its
+ * tasks outside of its networks. They share one syntax: `203.0.113.0/24, 192.0.2.7:5432, [2001:db8::/32]:53/udp`.
+ * The module is pure.
+ */
+import { groupBy } from "../../async/get-or-add.js";
+import { MAX_PORT, PROTOCOLS, rangeEnds } from "../ports/ports.js";
+import { formatRange, parseAddress, rangeOf } from "./address.js";
+import { type AddressRun, mergeRuns, subtractRuns } from "./ip-ranges.js";
+import { publicRuns } from "./public-address.js";
+
+export const ALLOW_FROM_LABEL = "tswarm.allow-from";
+export const ALLOW_TO_LABEL = "tswarm.allow-to";
+/** The dispatcher adds these two to a task whose destinations include `public`: see {@link clusterEdgeOf}. */
+export const NODE_ADDRESSES_LABEL = "tswarm.node-addresses";
+export const PROXY_PORTS_LABEL = "tswarm.proxy-ports";
+
+export type AllowLabel = typeof ALLOW_FROM_LABEL | typeof ALLOW_TO_LABEL;
+
+type TransportProtocol = keyof typeof PROTOCOLS;
+
+export const MAX_ENTRIES = 16_384;
+/** Each different port or range of ports costs a node a rule for each family. */
+export const MAX_PORT_GROUPS = 64;
+/** Parsing a long list takes time, and many steps ask about the same one. */
+const CACHED_LISTS = 256;
+/** `[ADDRESS]`, a word, or an IPv4 address or prefix; then optionally `:PORTS` or `:PORTS/PROTOCOL`. */
+const ENTRY = /^(?:\[([^\]]+)\]|([^:[\]]+))(?::([^/:]*)(?:\/(\w*))?)?$/;
+
+/** Some ports: of one protocol, or of TCP, UDP and SCTP alike. */
+export interface PortScope {
+  readonly first: number;
+  readonly last: number;
+  readonly protocol?: TransportProtocol;
+}
+
+export interface AllowEntry {
+  /** The entry as it was written. */
+  readonly text: string;
+  readonly addresses: AddressRun | "public" | "none";
+  /** Absent for all ports and protocols. */
+  readonly ports?: PortScope;
+}
+
+export interface AllowList {
+  readonly entries: readonly AllowEntry[];
+  /** What is wrong with the label. The list then allows nothing. */
+  readonly problem?: string;
+}
+
+export interface TransportPort {
+  readonly protocol: TransportProtocol;
+  readonly port: number;
+}
+
+/** What the word `public` depends on. */
+export interface ClusterEdge {
+  /** All known addresses of all nodes. */
+  readonly nodeAddresses: readonly string[];
+  /** The ports at which the nodes serve the HTTPS proxy; none while it is off. */
+  readonly proxyPorts: readonly TransportPort[];
+}
+
+/** Some destinations that a list allows. */
+export interface Grant {
+  readonly addresses: readonly AddressRun[];
+  readonly ports?: PortScope;
+}
+
+class ListError extends Error {}
+
+const parsed = new Map<string, AllowList>();
+
+/** Reads the value of a label. The result for one text is usually the same object. */
+export function readAllowList(label: AllowLabel, text: string): AllowList {
+  const key = `${label}=${text}`;
+  const list = parsed.get(key) ?? parseList(label, text);
+  parsed.delete(key);
+  parsed.set(key, list);
+  if (parsed.size > CACHED_LISTS) parsed.delete(parsed.keys().next().value!);
+  return list;
+}
+
+/** Returns the list that some labels hold; undefined without that label. */
+export function allowListOf(label: AllowLabel, labels: Readonly<Record<string, string>> = {}): AllowList | undefined {
+  return labels[label] === undefined ? undefined : readAllowList(label, labels[label]);
+}
+
+export function entryTexts(text: string): readonly string[] {
+  return text.split(/[\s,]+/).filter((entry) => entry !== "");
+}
+
+/** Whether an entry is about a port. Without a port, as for ICMP, only an entry for all ports is. */
+export function coversPort(scope: PortScope | undefined, port: TransportPort | undefined): boolean {
+  if (!scope || !port) return !scope;
+  return (scope.protocol ?? port.protocol) === port.protocol && port.port >= scope.first && port.port <= scope.last;
+}
+
+/** Returns the clients of a published port; undefined if no entry is about that port, which leaves it open to all. */
+export function clientsOf(list: AllowList | undefined, port: TransportPort): readonly AddressRun[] | undefined {
+  const entries = list?.entries.filter(({ ports }) => coversPort(ports, port)) ?? [];
+  return entries.length === 0 ? undefined : mergeRuns(entries.flatMap(ownRun));
+}
+
+export function allowsClient(list: AllowList | undefined, port: TransportPort, address: string): boolean {
+  const clients = clientsOf(list, port);
+  return !clients || hasAddress(clients, address);
+}
+
+/** Returns what a list of destinations allows, with one grant for each scope of ports. */
+export function grantsOf(list: AllowList, { nodeAddresses, proxyPorts }: ClusterEdge): readonly Grant[] {
+  const nodes = nodeAddresses.flatMap((address) => rangeOf(address) ?? []);
+  const parts = list.entries.flatMap((entry): Grant[] => {
+    const { addresses, ports } = entry;
+    if (addresses !== "public") return [{ addresses: ownRun(entry), ports }];
+    const proxies = proxyPorts
+      .filter((port) => coversPort(ports, port))
+      .map(({ protocol, port }) => ({ addresses: nodes, ports: { first: port, last: port, protocol } }));
+    return [{ addresses: subtractRuns(publicRuns(), nodes), ports }, ...proxies];
+  });
+  return [...groupBy(parts, ({ ports }) => scopeText(ports)).values()]
+    .map((group) => ({ addresses: mergeRuns(group.flatMap(({ addresses }) => addresses)), ports: group[0]!.ports }))
+    .filter(({ addresses }) => addresses.length > 0);
+}
+
+export function allowsDestination(grants: readonly Grant[], address: string, port?: TransportPort): boolean {
+  return grants.some(({ addresses, ports }) => coversPort(ports, port) && hasAddress(addresses, address));
+}
+
+/** Reads an assigned task's labels: addresses with commas, and ports such as `443/tcp` with commas. */
+export function clusterEdgeOf(labels: Readonly<Record<string, string>> = {}): ClusterEdge {
+  const proxyPorts = entryTexts(labels[PROXY_PORTS_LABEL] ?? "").map((text) => {
+    const [port, protocol] = text.split("/");
+    return { protocol: protocol as TransportProtocol, port: Number(port) };
+  });
+  return { nodeAddresses: entryTexts(labels[NODE_ADDRESSES_LABEL] ?? ""), proxyPorts };
+}
+
+/** Writes ports as they stand after an entry's colon: `443`, `8000-8010/udp`; nothing for all ports. */
+export function scopeText(ports: PortScope | undefined): string {
+  if (!ports) return "";
+  const { first, last, protocol } = ports;
+  return `${first}${last === first ? "" : `-${last}`}${protocol ? `/${protocol}` : ""}`;
+}
+
+export function hasAddress(runs: readonly AddressRun[], address: string): boolean {
+  const ip = parseAddress(address);
+  return runs.some(({ family, first, last }) => family === ip?.family && ip.value >= first && ip.value <= last);
+}
+
+function ownRun({ addresses }: AllowEntry): readonly AddressRun[] {
+  return typeof addresses === "string" ? [] : [addresses];
+}
+
+function parseList(label: AllowLabel, text: string): AllowList {
+  try {
+    const texts = entryTexts(text);
+    if (texts.length === 0) throw new ListError("it is empty: list addresses such as 203.0.113.0/24, or write none");
+    if (texts.length > MAX_ENTRIES) throw new ListError(`it has more than ${MAX_ENTRIES} entries: use wider prefixes`);
+    const entries = texts.map((entry) => parseEntry(label, entry));
+    if (new Set(entries.map(({ ports }) => scopeText(ports))).size > MAX_PORT_GROUPS) {
+      throw new ListError(`it has more than ${MAX_PORT_GROUPS} different ports: use ranges such as 8000-8010`);
+    }
+    return { entries };
+  } catch (error) {
+    if (!(error instanceof ListError)) throw error;
+    return { entries: [{ text: "none", addresses: "none" }], problem: `label ${label}: ${error.message}` };
+  }
+}
+
+/** @throws ListError */
+function parseEntry(label: AllowLabel, text: string): AllowEntry {
+  const wrong = (reason: string) => new ListError(`${JSON.stringify(text.slice(0, 80))} ${reason}`);
+  // An IPv6 address needs no brackets unless a port follows.
+  const [, six, other, portText, protocol] = ENTRY.exec(text) ?? ["", text];
+  const addresses = parseAddresses(six ?? other!, wrong);
+  if (addresses === "public" && label === ALLOW_FROM_LABEL) {
+    throw wrong("is only for destinations: write 0.0.0.0/0 and ::/0 for all clients");
+  }
+  if (portText === undefined) return { text, addresses };
+  if (addresses === "none" && label === ALLOW_TO_LABEL) throw wrong("takes no port: list only what is allowed");
+  const [first, last] = rangeEnds(portText) ?? [0, 0];
+  if (first < 1 || last < first || last > MAX_PORT) {
+    throw wrong(`has no port from 1 to ${MAX_PORT} or range such as 8000-8010 after its colon`);
+  }
+  const name = protocol?.toLowerCase();
+  if (name !== undefined && !Object.hasOwn(PROTOCOLS, name))
+    throw wrong("has an unknown protocol: use tcp, udp or sctp");
+  return { text, addresses, ports: { first, last, ...(name && { protocol: name as TransportProtocol }) } };
+}
+
+function parseAddresses(text: string, wrong: (reason: string) => Error): AllowEntry["addresses"] {
+  const word = text.toLowerCase();
+  if (word === "none" || word === "public") return word;
+  const range = rangeOf(text);
+  if (!range) {
+    const isName = /^[a-z*][\w.*-]*$/.test(word);
+    const forms = "such as 192.0.2.7, 203.0.113.0/24:5432 or [2001:db8::/32]:53/udp";
+    throw wrong(
+      isName ? `is a name: only addresses are supported, ${forms}` : `is not an address or a prefix, ${forms}`,
+    );
+  }
+  if (range.first !== parseAddress(text)?.value) {
+    throw wrong(`has host bits set: use ${formatRange(range)}, or the address alone`);
+  }
+  if (range.first === 0n && !text.includes("/")) throw wrong(`is no host's address: write ${text}/0 for all`);
+  if (range.family === 6 && range.first >> 32n === 0xffffn) throw wrong("is an IPv4 address: write it without ::ffff:");
+  return range;
+}
