@@ -1,6 +1,7 @@
 /**
  * Drops the frames that a sandbox sends in another's name. A container has CAP_NET_RAW by default, and what it writes to a packet socket passes no rule
  * of its own namespace. It could otherwise take the MAC address of an ingress sandbox, or attract a neighbour's packets by ARP.
+ * On the gateway bridge, it could get around the host's rules for its address.
  *
  * ```
  * table netdev tswarm-sources {
@@ -18,7 +19,8 @@ import { type Expression, slot } from "../native-bindings/nftables/expression.js
 import type { Chain, TableId } from "../native-bindings/nftables/objects.js";
 import { NftSocket, NftTransactionError } from "../native-bindings/nftables/socket.js";
 import { inNamespace, namespaceExists, openNamespace } from "../netns/index.js";
-import { networkNamespace, portName, sandboxNamespace } from "./names.js";
+import { macFromAddress } from "./mac-address.js";
+import { gatewayPortName, networkNamespace, portName, sandboxNamespace } from "./names.js";
 import type { NodeWanted, OverlayInterface } from "./wanted.js";
 
 const TABLE: TableId = { family: "netdev", table: "tswarm-sources" };
@@ -37,11 +39,21 @@ const ACCEPT: Expression = { kind: "verdict", verdict: { kind: "accept" } };
 /** What a kernel answers whose nf_tables lacks the family netdev. */
 const UNSUPPORTED: readonly string[] = ["EOPNOTSUPP", "EAFNOSUPPORT"];
 
+const LINK_LOCAL = Buffer.of(0xfe, 0x80);
+
+/** The interface at the other end of a guarded port. */
+interface Source extends Pick<OverlayInterface, "mac" | "addressPrefix" | "addressPrefix6"> {
+  /** Whether it has a link-local address, from which the kernel asks whether a neighbour is still there. */
+  readonly hasLinkLocal?: boolean;
+}
+
 /** The guards of a node's bridge ports. They need nf_tables. */
 export class SourceGuards {
   readonly #nodeId: string;
   /** The networks that had guarded ports in the last pass. Newer kernels keep the chain of a port that has gone. */
   #networkIds: readonly string[] = [];
+  /** The guarded ports of the gateway bridge; undefined until those of an earlier run are gone. */
+  #gateways: ReadonlyMap<string, Source> | undefined;
   #isSupported = true;
 
   constructor(nodeId: string) {
@@ -49,7 +61,7 @@ export class SourceGuards {
   }
 
   /**
-   * Guards the interfaces that ask for it, which have to exist, and no others.
+   * Guards the interfaces that ask for it, which have to exist, and no others. The thread must be in the host's namespace.
    * @returns how many chains were written or removed
    * @throws NftTransactionError, NetlinkError, NetlinkTransportError, SystemCallError
    */
@@ -60,7 +72,7 @@ export class SourceGuards {
         .map((one) => [portName(sandboxNamespace(this.#nodeId, id), one.name), one] as const),
     );
     const networkIds = [...new Set(guarded.map(([, { networkId }]) => networkId))];
-    let changed = 0;
+    let changed = this.#guardGateways(sandboxes);
     for (const id of this.#isSupported ? new Set([...networkIds, ...this.#networkIds]) : []) {
       const name = networkNamespace(this.#nodeId, id);
       if (!namespaceExists(name)) continue;
@@ -75,11 +87,37 @@ export class SourceGuards {
     this.#networkIds = networkIds;
     return changed;
   }
+
+  /** Restores the guards on the gateway bridge, which a flush of the host's rules removes. @returns as {@link apply} */
+  repairGateways(): number {
+    return this.#gateways?.size ? guardPorts(this.#gateways) : 0;
+  }
+
+  #guardGateways(sandboxes: NodeWanted["sandboxes"]): number {
+    const ports = new Map<string, Source>();
+    for (const { id, gateway } of sandboxes) {
+      if (!gateway?.isGuarded) continue;
+      const mac = macFromAddress(gateway.addressPrefix.split("/")[0]!);
+      ports.set(gatewayPortName(this.#nodeId, sandboxNamespace(this.#nodeId, id)), {
+        ...gateway,
+        mac,
+        hasLinkLocal: true,
+      });
+    }
+    const changed = ports.size > 0 || this.#gateways?.size !== 0 ? guardPorts(ports) : 0;
+    this.#gateways = ports;
+    return changed;
+  }
 }
 
 /** Brings the table in the thread's namespace to these ports, each with the interface at its other end. */
-function guardPorts(ports: ReadonlyMap<string, OverlayInterface>): number {
+function guardPorts(ports: ReadonlyMap<string, Source>): number {
   using socket = NftSocket.open();
+  if (ports.size === 0) {
+    const exists = socket.tables(TABLE.family).some(({ table }) => table === TABLE.table);
+    if (exists) socket.commit(new NftBatch().deleteTable(TABLE));
+    return 0;
+  }
   const chains = socket.chains(TABLE.family).filter(({ table }) => table === TABLE.table);
   const rules = chains.length > 0 ? socket.rules(TABLE) : [];
   const isRight = ({ name, base }: Chain) => {
@@ -109,7 +147,12 @@ function guardPorts(ports: ReadonlyMap<string, OverlayInterface>): number {
 }
 
 /** Returns the rules of a port by their comments. */
-function rulesOf({ mac, addressPrefix, addressPrefix6 }: OverlayInterface): ReadonlyMap<string, readonly Expression[]> {
+function rulesOf({
+  mac,
+  addressPrefix,
+  addressPrefix6,
+  hasLinkLocal,
+}: Source): ReadonlyMap<string, readonly Expression[]> {
   const address = addressPrefix.slice(0, addressPrefix.indexOf("/"));
   const ownMac = macToBytes(mac);
   const ownAddress = ipToBytes(address);
@@ -122,13 +165,23 @@ function rulesOf({ mac, addressPrefix, addressPrefix6 }: OverlayInterface): Read
     [`IPv4 from ${address}`, rule(IPV4, OFFSETS.ipv4, ownAddress)],
     [`ARP from ${address}`, rule(ARP, OFFSETS.arp, ownMac, ownAddress)],
     ...(addressPrefix6 === undefined ? [] : ipv6RulesOf(ownMac, addressPrefix6.slice(0, addressPrefix6.indexOf("/")))),
+    ...(addressPrefix6 !== undefined && hasLinkLocal
+      ? [["solicitation from fe80::", probeRuleOf(ownMac)] as const]
+      : []),
   ]);
+}
+
+function probeRuleOf(mac: Buffer): readonly Expression[] {
+  return [
+    ...bytesAt("link", OFFSETS.ethernet, Buffer.concat([mac, IPV6])),
+    ...bytesAt("network", OFFSETS6.source, LINK_LOCAL),
+    ...icmp(NEIGHBOUR.solicitation),
+    ACCEPT,
+  ];
 }
 
 function ipv6RulesOf(mac: Buffer, address: string): readonly (readonly [string, readonly Expression[]])[] {
   const own = ipToBytes(address);
-  const byteAt = (offset: number, value: number) => bytesAt("network", offset, Buffer.of(value));
-  const icmp = (type: number) => [...byteAt(OFFSETS6.nextHeader, NEXT_HEADERS.icmp), ...byteAt(OFFSETS6.type, type)];
   const source = [
     ...bytesAt("link", OFFSETS.ethernet, Buffer.concat([mac, IPV6])),
     ...bytesAt("network", OFFSETS6.source, own),
@@ -140,6 +193,14 @@ function ipv6RulesOf(mac: Buffer, address: string): readonly (readonly [string, 
     solicitation: icmp(NEIGHBOUR.solicitation),
     advertisement: [...icmp(NEIGHBOUR.advertisement), ...bytesAt("network", OFFSETS6.target, own)],
   }).map(([name, matches]) => [`${name} from ${address}`, [...source, ...matches, ACCEPT]]);
+}
+
+function icmp(type: number): readonly Expression[] {
+  return [...byteAt(OFFSETS6.nextHeader, NEXT_HEADERS.icmp), ...byteAt(OFFSETS6.type, type)];
+}
+
+function byteAt(offset: number, value: number): readonly Expression[] {
+  return bytesAt("network", offset, Buffer.of(value));
 }
 
 function bytesAt(

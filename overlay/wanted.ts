@@ -82,6 +82,8 @@ export interface GatewayInterface {
   readonly sourceAddress6?: string;
   /** Whether the host may translate the sandbox's own connections back to it. */
   readonly callsItself?: boolean;
+  /** Whether the bridge takes only packets with the interface's own addresses as their source; see source-guard.ts. */
+  readonly isGuarded?: boolean;
 }
 
 /** Routes the answers to marked connections back through the gateway that the connections came from. */

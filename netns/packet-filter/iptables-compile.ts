@@ -56,6 +56,9 @@ function* compileRule(rule: PacketRule): Generator<IptablesRule> {
   if (
     action.kind === "dnat-slots" ||
     action.kind === "count" ||
+    action.kind === "record" ||
+    match.connection ||
+    match.isReset ||
     match.sourcePorts ||
     match.lacksSyn ||
     match.isAssured
@@ -106,7 +109,7 @@ interface Target {
 function compileAction(
   action: Exclude<
     PacketAction,
-    { kind: "zone" | "notrack" | "skip" | "count" | "dnat-slots" | "connection-mark-by-mac" }
+    { kind: "zone" | "notrack" | "skip" | "count" | "record" | "dnat-slots" | "connection-mark-by-mac" }
   >,
   family: "ip" | "ip6",
   protocol: string | undefined,

@@ -1,6 +1,7 @@
 /** Compares the kernel's nf_tables rules with the wanted ones, rule by rule. All functions are pure. */
 import { describeExpression } from "../../native-bindings/nftables/expression-text.js";
 import type { Chain, ChainBase } from "../../native-bindings/nftables/objects.js";
+import { isNamedSet } from "./address-set.js";
 import { compareByKey, inOrder, type KeyedText } from "./compare.js";
 import type { CompiledTable } from "./nftables-compile.js";
 import { describeMap, MAP_NAME } from "./nftables-maps.js";
@@ -14,6 +15,8 @@ export interface ObservedTable {
   readonly chains: readonly Chain[];
   /** The rules in the order of their chains; `text` describes expressions and port sets. */
   readonly rules: readonly (KeyedText & { readonly handle?: bigint })[];
+  /** The names of the named sets. They are read only before a change. */
+  readonly sets?: readonly string[];
 }
 
 export function compareTables(wanted: readonly CompiledTable[], found: readonly ObservedTable[]): RuleDrift[] {
@@ -51,11 +54,11 @@ export function wantedTexts(table: CompiledTable): KeyedText[] {
       chain,
       text: expressions
         .map((expression) =>
-          describeExpression(expression, (name) =>
-            name === MAP_NAME
-              ? describeMap(map?.elements ?? [])
-              : describePortSet(portSet ? portSet.ports.map((port) => portKey(portSet.protocol, port)) : []),
-          ),
+          describeExpression(expression, (name) => {
+            if (isNamedSet(name)) return name;
+            if (name === MAP_NAME) return describeMap(map?.elements ?? []);
+            return describePortSet(portSet ? portSet.ports.map((port) => portKey(portSet.protocol, port)) : []);
+          }),
         )
         .join("; "),
     })),

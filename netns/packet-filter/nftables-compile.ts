@@ -3,9 +3,10 @@
 import { ipToBytes } from "../../native-bindings/address-text.js";
 import { encodeComment } from "../../native-bindings/nftables/comment.js";
 import * as nft from "../../native-bindings/nftables/constants.js";
-import type { Expression, Verdict } from "../../native-bindings/nftables/expression.js";
+import { type Expression, slot, type Verdict } from "../../native-bindings/nftables/expression.js";
 import type { ChainBase } from "../../native-bindings/nftables/objects.js";
 import { maskOf, parsePrefix } from "./address-prefix.js";
+import { ADDRESS_KEYS, type NamedSet, recordSet } from "./address-set.js";
 import { compileMapAction, type MapAction, type RuleMap } from "./nftables-maps.js";
 import {
   ADDRESS_OFFSETS,
@@ -30,6 +31,8 @@ export interface CompiledRule {
   readonly expressions: readonly Expression[];
   readonly portSet?: PortSet;
   readonly map?: RuleMap;
+  /** The named sets that the rule uses. Each is worked out only if it has to be written. */
+  readonly sets?: readonly { readonly name: string; definition(): NamedSet }[];
 }
 
 export interface CompiledTable {
@@ -93,14 +96,27 @@ function* compileRule(
 ): Generator<CompiledRule> {
   const { key, match, action, family = "ip" } = rule;
   const chain = baseChainName(requireHookStage(rule));
-  const base = { key, chain, ...(portSet ? { portSet } : {}) };
+  const sets = [match.connection?.callerNotIn ?? [], match.connection?.destinationIn ?? []].flat();
+  const base = { key, chain, ...(portSet ? { portSet } : {}), ...(sets.length > 0 && { sets }) };
+  if (action.kind === "record") {
+    const set = recordSet(key, family);
+    const steps = record(set.name, action.side, family);
+    yield {
+      ...base,
+      sets: [...sets, { name: set.name, definition: () => set }],
+      expressions: [...expressions, ...steps],
+    };
+    return;
+  }
   if (action.kind === "reject") {
     const unreachable: Expression = {
       kind: "reject",
       type: "icmp",
       code: family === "ip6" ? nft.ICMPV6_PORT_UNREACH : nft.ICMP_PORT_UNREACH,
     };
-    if (match.protocol === undefined && !match.icmp6) {
+    if (action.byIcmp) {
+      yield { ...base, expressions: [...expressions, unreachable] };
+    } else if (match.protocol === undefined && !match.icmp6) {
       yield { ...base, expressions: [...expressions, ...matchProtocol("tcp"), TCP_RESET] };
       yield { ...base, expressions: [...expressions, unreachable] };
     } else {
@@ -120,6 +136,18 @@ function* compileRule(
     return;
   }
   yield { ...base, expressions: [...expressions, ...compileAction(action, family)] };
+}
+
+/** The counter comes first, because a set that is full ends the rule. */
+function record(set: string, side: "source" | "destination", family: "ip" | "ip6"): Expression[] {
+  const length = ADDRESS_KEYS[family].keyLength;
+  return [
+    { kind: "counter" },
+    { kind: "payload", base: "network", offset: ADDRESS_OFFSETS[family][side], length, destination: slot(0) },
+    { kind: "meta", key: "l4proto", destination: slot(length / 4) },
+    { kind: "payload", base: "transport", offset: 2, length: 2, destination: slot(length / 4 + 1) },
+    { kind: "dynset", set, operation: "update", source: slot(0), counter: true },
+  ];
 }
 
 /** Yields the names of regular chains: `restore-1`, `restore-2` … */
@@ -143,7 +171,7 @@ function* restoreBits(key: string, chain: string, mask: number): Generator<Compi
 }
 
 function compileAction(
-  action: Exclude<PacketAction, { kind: "reject" } | MapAction>,
+  action: Exclude<PacketAction, { kind: "reject" | "record" } | MapAction>,
   family: "ip" | "ip6",
 ): Expression[] {
   switch (action.kind) {

@@ -2,12 +2,14 @@
  * The nf_tables back-end, which writes the tables `ip tswarm` and `ip6 tswarm` over netlink. Reading them costs a few dumps. A
  * change replaces the rules that differ in one transaction, so a packet meets either only old or only new rules.
  */
+import { NetlinkError } from "../../native-bindings/netlink/errors.js";
 import { NftBatch } from "../../native-bindings/nftables/batch.js";
 import { decodeComment } from "../../native-bindings/nftables/comment.js";
 import * as nft from "../../native-bindings/nftables/constants.js";
 import { describeExpression } from "../../native-bindings/nftables/expression-text.js";
 import type { SetElement, TableId } from "../../native-bindings/nftables/objects.js";
 import { NftSocket, NftTransactionError } from "../../native-bindings/nftables/socket.js";
+import { isNamedSet } from "./address-set.js";
 import { splitByKernel } from "./kernel-families.js";
 import { compareTables, describePortSet, type ObservedTable } from "./nftables-compare.js";
 import { type CompiledTable, compileRules } from "./nftables-compile.js";
@@ -55,12 +57,14 @@ export class NftablesFilter implements PacketFilter {
       const changed = drift.length - kept.size;
       if (changed === 0) return { changed };
       try {
-        socket.commit(this.#changes(compiled, found, kept));
+        const withSets = found.map((table) => ({ ...table, sets: this.#namedSets(socket, table.family) }));
+        socket.commit(this.#changes(compiled, withSets, kept));
         return { changed };
       } catch (error) {
         // Other programs may have written since the tables were read: an object to change no longer exists, or one to add exists
         // already.
-        const outdated = error instanceof NftTransactionError && OUTDATED.has(error.code);
+        const isKernels = error instanceof NftTransactionError || error instanceof NetlinkError;
+        const outdated = isKernels && OUTDATED.has(error.code);
         if (!outdated || attempt === TRIES) throw error;
       }
     }
@@ -112,10 +116,14 @@ export class NftablesFilter implements PacketFilter {
     });
   }
 
+  #namedSets(socket: NftSocket, family: "ip" | "ip6"): readonly string[] {
+    return socket.sets(this.#id(family)).flatMap(({ name }) => (isNamedSet(name) ? name : []));
+  }
+
   #readTables(socket: NftSocket): ObservedTable[] {
     return this.#ourTables(socket).map(({ family, dormant }) => {
       const id = this.#id(family);
-      const nameSet = (name: string) => describeElements(socket.elements({ ...id, name }));
+      const nameSet = (name: string) => (isNamedSet(name) ? name : describeElements(socket.elements({ ...id, name })));
       return {
         family,
         dormant,

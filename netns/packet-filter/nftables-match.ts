@@ -8,7 +8,7 @@ import * as nft from "../../native-bindings/nftables/constants.js";
 import { type Expression, type MetaKey, slot } from "../../native-bindings/nftables/expression.js";
 import { maskOf, parsePrefix } from "./address-prefix.js";
 import { type PortRun, portRuns } from "./port-runs.js";
-import { NEIGHBOUR_DISCOVERY_TYPES, type PacketMatch, type TransportProtocol } from "./rules.js";
+import { type ConnectionMatch, NEIGHBOUR_DISCOVERY_TYPES, type PacketMatch, type TransportProtocol } from "./rules.js";
 
 /** The register that every match and action uses; no value is kept from one step to the next. */
 export const REGISTER = 1;
@@ -30,6 +30,13 @@ const STATE_BITS = {
 export const ADDRESS_OFFSETS = { ip: { source: 12, destination: 16 }, ip6: { source: 8, destination: 24 } } as const;
 /** A connection's original direction: IP_CT_DIR_ORIGINAL of include/uapi/linux/netfilter/nf_conntrack_tuple_common.h. */
 export const ORIGINAL = 0;
+const REPLY = 1;
+/** The flags of a TCP segment (RFC 9293). */
+const TCP_FLAGS = { syn: 0x02, reset: 0x04 } as const;
+const CONNECTION_KEYS = {
+  ip: { source: "sourceIp", destination: "destinationIp" },
+  ip6: { source: "sourceIp6", destination: "destinationIp6" },
+} as const;
 /** The hardware type of Ethernet in include/uapi/linux/if_arp.h. */
 const ARPHRD_ETHER = 1;
 
@@ -103,6 +110,8 @@ function conditions(match: PacketMatch, family: "ip" | "ip6", ports: readonly Ex
     ...(match.protocol ? matchProtocol(match.protocol) : []),
     ...matchIcmp6(match.icmp6),
     ...(match.lacksSyn ? matchSyn(false) : []),
+    ...(match.isReset ? matchFlag("reset", true) : []),
+    ...matchConnection(family, match),
     ...(match.sourcePort === undefined ? [] : [loadPort(0), compare("eq", portBytes(match.sourcePort))]),
     ...ports,
     ...matchAddress(family, "source", match.notSource, "neq"),
@@ -114,14 +123,54 @@ function conditions(match: PacketMatch, family: "ip" | "ip6", ports: readonly Ex
     ...matchMac(match.sourceMac),
     ...matchLocal(nft.NFTA_FIB_F_SADDR, match.sourceLocal),
     ...matchLocal(nft.NFTA_FIB_F_DADDR, match.destinationLocal),
+    ...matchSets(family, match.connection),
   ];
 }
 
-/** Tests the flag SYN of a packet that is known to be TCP (RFC 9293). */
+function matchConnection(family: "ip" | "ip6", { connection = {}, protocol }: PacketMatch): Expression[] {
+  const { isReply, ports, leadsTo } = connection;
+  const steps: Expression[] = [];
+  if (isReply !== undefined) {
+    steps.push({ kind: "ct", key: "direction", destination: REGISTER }, compare("eq", Buffer.of(Number(isReply))));
+  }
+  if (ports) {
+    const [first, last] = [portBytes(ports[0]), portBytes(ports[1])];
+    // nft(8) lists a rule that resets without the packet's protocol, and could not read the port back without this one.
+    steps.push(
+      { kind: "ct", key: "protocol", destination: REGISTER },
+      compare("eq", Buffer.of(PROTOCOL_NUMBERS[protocol!])),
+    );
+    steps.push({ kind: "ct", key: "destinationPort", direction: ORIGINAL, destination: REGISTER });
+    steps.push(...(first.equals(last) ? [compare("eq", first)] : [compare("gte", first), compare("lte", last)]));
+  }
+  const prefix = leadsTo === undefined ? undefined : parsePrefix(leadsTo, family);
+  if (prefix) {
+    steps.push({ kind: "ct", key: CONNECTION_KEYS[family].source, direction: REPLY, destination: REGISTER });
+    steps.push(bitwise(maskOf(prefix), Buffer.alloc(prefix.address.length)), compare("eq", prefix.address));
+  }
+  return steps;
+}
+
+function matchSets(family: "ip" | "ip6", { callerNotIn, destinationIn }: ConnectionMatch = {}): Expression[] {
+  const lookUp = (side: "source" | "destination", set: string): Expression[] => [
+    { kind: "ct", key: CONNECTION_KEYS[family][side], direction: ORIGINAL, destination: REGISTER },
+    { kind: "lookup", set, source: REGISTER, ...(side === "source" && { invert: true }) },
+  ];
+  return [
+    ...(callerNotIn ? lookUp("source", callerNotIn.name) : []),
+    ...(destinationIn ? lookUp("destination", destinationIn.name) : []),
+  ];
+}
+
+/** Tests the flag SYN of a packet that is known to be TCP. */
 export function matchSyn(isSet: boolean): Expression[] {
+  return matchFlag("syn", isSet);
+}
+
+function matchFlag(flag: keyof typeof TCP_FLAGS, isSet: boolean): Expression[] {
   return [
     { kind: "payload", base: "transport", offset: 13, length: 1, destination: REGISTER },
-    bitwise(Buffer.from([0x02]), Buffer.alloc(1)),
+    bitwise(Buffer.of(TCP_FLAGS[flag]), Buffer.alloc(1)),
     compare(isSet ? "neq" : "eq", Buffer.alloc(1)),
   ];
 }
@@ -165,7 +214,7 @@ function matchAddress(
 
 function matchOriginalDestination(family: "ip" | "ip6", address: string | undefined): Expression[] {
   if (address === undefined) return [];
-  const key = family === "ip" ? "destinationIp" : "destinationIp6";
+  const key = CONNECTION_KEYS[family].destination;
   return [{ kind: "ct", key, direction: ORIGINAL, destination: REGISTER }, compare("eq", ipToBytes(address))];
 }
 

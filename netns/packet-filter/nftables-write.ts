@@ -2,6 +2,7 @@
 import type { NftBatch } from "../../native-bindings/nftables/batch.js";
 import * as nft from "../../native-bindings/nftables/constants.js";
 import { concatenatedType, type TableId } from "../../native-bindings/nftables/objects.js";
+import { isNamedSet } from "./address-set.js";
 import { describeHook, type ObservedTable } from "./nftables-compare.js";
 import { type CompiledRule, type CompiledTable, keyUserdata } from "./nftables-compile.js";
 import { MAP_NAME, type RuleMap } from "./nftables-maps.js";
@@ -38,6 +39,7 @@ export function writeTables(
       }
     }
     prepareChains(batch, id, table, existing);
+    prepareSets(batch, id, table, existing?.sets ?? [], kept);
     for (const rule of table.rules) {
       const next = staying.findIndex(({ chain }) => chain === rule.chain);
       if (kept.has(rule.key)) staying.splice(next, 1);
@@ -54,7 +56,7 @@ export function addRule(
   before?: bigint,
 ): void {
   const expressions = rule.expressions.map((step) => {
-    if (step.kind !== "lookup") return step;
+    if (step.kind !== "lookup" || isNamedSet(step.set)) return step;
     const { elements, ...types } = step.set === MAP_NAME ? map! : portElements(portSet!);
     const set = { ...id, name: step.set, id: batch.messageCount + 1 };
     const flags = nft.NFT_SET_ANONYMOUS | nft.NFT_SET_CONSTANT | (step.set === MAP_NAME ? nft.NFT_SET_MAP : 0);
@@ -77,6 +79,24 @@ function prepareChains(batch: NftBatch, id: TableId, wanted: CompiledTable, exis
   for (const [name, base] of wanted.chains) {
     const samePolicy = (kept.get(name)?.base?.policy ?? "accept") === "accept";
     if (!kept.has(name) || !samePolicy) batch.addChain({ ...id, name, ...(base ? { base } : {}) });
+  }
+}
+
+/** A set stays only under a rule that stays. Without one, another program may have changed it. */
+function prepareSets(
+  batch: NftBatch,
+  id: TableId,
+  { rules }: CompiledTable,
+  existing: readonly string[],
+  kept: ReadonlySet<string>,
+): void {
+  const staying = new Set(rules.flatMap(({ key, sets = [] }) => (kept.has(key) ? sets.map(({ name }) => name) : [])));
+  for (const name of existing) if (!staying.has(name)) batch.deleteSet({ ...id, name });
+  for (const set of rules.flatMap(({ sets = [] }) => sets)) {
+    if (staying.has(set.name)) continue;
+    staying.add(set.name);
+    const { elements, ...definition } = set.definition();
+    batch.addSet({ ...id, ...definition, id: batch.messageCount + 1 }).addElements({ ...id, name: set.name }, elements);
   }
 }
 

@@ -2,6 +2,8 @@
  * Describes packet filter rules as data. There are two back-ends: nf_tables over netlink, and iptables-restore.
  * Both write only to tables or chains of their own, and leave all other rules of the machine alone.
  */
+import type { AddressSet } from "./address-set.js";
+import type { PortRun } from "./port-runs.js";
 
 /** The ICMPv6 types of a neighbour solicitation and a neighbour advertisement (RFC 4861). */
 export const NEIGHBOUR_DISCOVERY_TYPES = [135, 136] as const;
@@ -52,6 +54,22 @@ export interface PacketMatch {
   readonly isTranslated?: true;
   /** Matches only connections that have completed their handshake, or have had an answer and more. Only with nf_tables. */
   readonly isAssured?: true;
+  /** Matches only TCP segments with the flag RST; `protocol` is required. Only with nf_tables. */
+  readonly isReset?: true;
+  /** Only with nf_tables. */
+  readonly connection?: ConnectionMatch;
+}
+
+/** Conditions on a packet's connection as it was opened. Without `isReply`, packets of both directions match. */
+export interface ConnectionMatch {
+  /** Whether the packet comes from the side that was called. */
+  readonly isReply?: boolean;
+  /** The first and the last port that was called; `protocol` is required. */
+  readonly ports?: PortRun;
+  /** The address or prefix to which the connection leads after all translations. */
+  readonly leadsTo?: string;
+  readonly callerNotIn?: AddressSet;
+  readonly destinationIn?: AddressSet;
 }
 
 /** The kinds of rules, in the order in which a hook evaluates them: see stage.ts. */
@@ -101,15 +119,20 @@ export type PacketAction =
    * `bytes`, it is what fits the routes to both ends, which only forward knows.
    */
   | { readonly kind: "clamp-mss"; readonly bytes?: number }
-  /** Refuses the packet at once: TCP with a reset, other protocols with ICMP port unreachable. Hooks input, forward and output. */
-  | { readonly kind: "reject" }
+  /**
+   * Refuses the packet at once: TCP with a reset, other protocols with ICMP port unreachable. Hooks input, forward and output.
+   * With `byIcmp`, which iptables ignores, TCP gets no reset either.
+   */
+  | { readonly kind: "reject"; readonly byIcmp?: true }
   | { readonly kind: "drop" }
   /** Skips our remaining filter rules at this hook for the packet. */
   | { readonly kind: "accept" }
   /** Skips the remaining rules of the stage, to save time. None of them may concern the packet: iptables leaves it out. */
   | { readonly kind: "skip" }
   /** Counts the packet: see nftables-counts.ts. Only with nf_tables. */
-  | { readonly kind: "count" };
+  | { readonly kind: "count" }
+  /** Counts the packet too, and notes one of its addresses, its protocol and its port for a moment. Only with nf_tables. */
+  | { readonly kind: "record"; readonly side: "source" | "destination" };
 
 export interface PacketRule {
   /** Identifies the rule: unique in its namespace and stable over restarts; at most 96 characters of [a-z0-9_.:/-]. */

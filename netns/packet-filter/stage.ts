@@ -74,6 +74,7 @@ const STAGES: Readonly<Record<PacketAction["kind"], Stage>> = {
   accept: "filter",
   skip: "filter",
   count: "filter",
+  record: "filter",
 };
 
 /** Returns the stage in which a rule is evaluated; undefined when its hook has none for its action. */

@@ -35,6 +35,7 @@ const HOOKS_OF: Readonly<Record<PacketAction["kind"], readonly PacketHook[]>> = 
   accept: ["prerouting", "input", "forward", "output", "postrouting"],
   skip: ["prerouting", "input", "forward", "output", "postrouting"],
   count: ["prerouting", "input", "forward", "output", "postrouting"],
+  record: ["prerouting", "input", "forward", "output", "postrouting"],
 };
 const INCOMING: readonly PacketHook[] = ["prerouting", "input", "forward"];
 const OUTGOING: readonly PacketHook[] = ["forward", "output", "postrouting"];
@@ -157,6 +158,12 @@ function* matchFaults(match: PacketMatch, hook: PacketHook, family: Family): Gen
     if (match.sourcePorts.length === 0 || invalidPort(match.sourcePorts) !== undefined) yield "invalid sourcePorts";
   }
   if (match.lacksSyn && match.protocol !== "tcp") yield "lacksSyn needs the protocol tcp";
+  if (match.isReset && match.protocol !== "tcp") yield "isReset needs the protocol tcp";
+  const { ports, leadsTo } = match.connection ?? {};
+  if (ports && (!match.protocol || invalidPort(ports) !== undefined))
+    yield "a connection needs valid ports and a protocol";
+  if (leadsTo !== undefined && !parsePrefix(leadsTo, family))
+    yield `leadsTo ${leadsTo}: not an ${FAMILY_NAMES[family]} prefix`;
   yield* interfaceFaults(match, hook);
   if (match.sourceMac !== undefined) {
     if (!MAC.test(match.sourceMac)) yield `invalid sourceMac ${match.sourceMac}`;

@@ -135,6 +135,7 @@ export const DEEPER: readonly string[] = [
   "agent/ingress/haproxy/limits",
   "agent/ingress/haproxy/path-matches",
   "agent/ingress/haproxy/paths",
+  "agent/mesh/allow-lists/generated",
   "agent/mesh/differential",
   "agent/other-distributions",
   "cluster/database",

@@ -9,6 +9,7 @@
 import { bareAddress, type IpRange, includes, rangeAround } from "../../model/network/address.js";
 import type { Ipv6Egress } from "../../model/network/ipv6-egress.js";
 import type { ServiceRow } from "../cluster-view.js";
+import type { TaskLists } from "../network/allow-lists/task-lists.js";
 import { CLASS_ANY, CLASS_IN, TYPE } from "./constants.js";
 import { nameKey } from "./name.js";
 import type { Query } from "./query.js";
@@ -47,6 +48,7 @@ export interface SandboxTask {
   readonly ipv6Egress?: Ipv6Egress;
   /** Whether none of its networks in the cluster lets the host ask name servers for it. */
   readonly hasClosedDns?: boolean;
+  readonly allowTo?: TaskLists["allowTo"];
   /** Whether no query of the task may leave the node. */
   readonly isConfined?: boolean;
   /** The ports of the engine's resolver in the sandbox, which is asked first for names that the cluster does not know. */

@@ -1,6 +1,8 @@
 /** Chooses the name servers of a sandbox, and from where each is asked. The module is pure. */
 import { isIPv4 } from "node:net";
 import { contains, parseAddress, rangeAround, scopeOf } from "../../model/network/address.js";
+import { allowsDestination } from "../../model/network/allow-lists.js";
+import { taskGrants } from "../network/allow-lists/task-lists.js";
 import { RESOLVER_ADDRESS } from "./constants.js";
 import { seenFromSandbox, type Upstream, upstreamsAt } from "./resolv-conf.js";
 import type { SandboxNetwork, SandboxTask } from "./sandbox-names.js";
@@ -30,13 +32,16 @@ export function sandboxServers(
 }
 
 /** The engine's own networks may give a standalone container a way out. */
-function isClosed({ hasClosedDns = false, hasWayOut }: SandboxTask): boolean {
-  return hasClosedDns && !hasWayOut;
+function isClosed(task: SandboxTask): boolean {
+  return (task.hasClosedDns === true && !task.hasWayOut) || taskGrants(task)?.length === 0;
 }
 
 function wayTo(address: string, sandbox: NamedSandbox): Pick<Upstream, "namespacePath" | "fromHost"> {
   const { task, namespacePath } = sandbox;
   if (task.administersNetwork || isClosed(task)) return { namespacePath };
+  // The host must not ask in the task's place what its list forbids.
+  const grants = taskGrants(task);
+  if (grants && !allowsDestination(grants, address, { protocol: "udp", port: 53 })) return { namespacePath };
   const network = sandbox.networks.find((one) => isOn(one, address));
   // The ingress network has no name servers, but its default subnet hides those of many LANs, such as 10.0.0.2.
   if (network) return network.ingress ? {} : { namespacePath };

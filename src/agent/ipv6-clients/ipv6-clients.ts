@@ -8,8 +8,11 @@ import { bundlePath } from "../../host/installation.js";
 import { readIfExists } from "../../host/missing-file.js";
 import type { Log } from "../../log/log.js";
 import { stackOf } from "../../log/stack-trace.js";
+import { guardedPorts, type RowPort, rowPorts } from "../../model/ports/publish-rows.js";
 import type { ClusterView } from "../cluster-view.js";
 import type { LocalTask } from "../network/local-task.js";
+import { transportProtocol } from "../network/wanted/virtual-services.js";
+import type { ClientList } from "./client-lists.js";
 import type { ProxiedPorts } from "./port-proxy.js";
 import type { ClosedPorts } from "./proxy-worker.js";
 import { type AddressedPort, GLOBAL_SCOPE, parseIpv6Addresses, restrictedListeners } from "./restricted-listeners.js";
@@ -23,6 +26,8 @@ export interface Ipv6ClientsOptions {
 
 /** The interval for polling the published ports and the host's addresses. A poll is cheap, and IPv6 clients reach a new port at most this late. */
 const POLL_INTERVAL_MS = 1000;
+/** The interval while a port has a list of clients, whose changes must hold within a second. */
+const LIST_INTERVAL_MS = 250;
 /** How long the thread gets to close its sockets. */
 const STOP_LIMIT_MS = 5000;
 const ADDRESSES = "/proc/net/if_inet6";
@@ -39,6 +44,7 @@ export class Ipv6Clients {
   readonly #isRestricting = new LastResult<boolean>();
   #warnings: readonly string[] = [];
   #stopPolling: (() => void) | undefined;
+  #listTimer: NodeJS.Timeout | undefined;
 
   constructor(options: Ipv6ClientsOptions) {
     this.#options = options;
@@ -55,6 +61,7 @@ export class Ipv6Clients {
 
   async stop(): Promise<void> {
     this.#stopPolling?.();
+    clearInterval(this.#listTimer);
     this.#isStopped = true;
     const worker = this.#worker;
     this.#worker = undefined;
@@ -75,18 +82,21 @@ export class Ipv6Clients {
   #poll(): void {
     const { view, tasks } = this.#options;
     const lists = [
-      ...[...view().services.values()].flatMap((row) => [row.ports, row.restricted?.ports ?? []]),
+      ...[...view().services.values()].flatMap((row) => [row.ports, row.restricted?.ports ?? [], guardedPorts(row)]),
       ...tasks().map(({ hostPorts }) => hostPorts),
     ].filter((list) => list.length > 0);
     // Addresses come and go with the links of containers.
     const isRestricting = this.#isRestricting.get(lists, () => restrictedPorts(view(), tasks()).length > 0);
     const table = lists.length > 0 ? (readIfExists(ADDRESSES) ?? "") : "";
-    const ports = this.#wanted.get([isRestricting ? table : hasGlobalAddress(table), ...lists], () => {
+    const labels = tasks().flatMap(({ allowFrom }) => allowFrom ?? []);
+    const ports = this.#wanted.get([isRestricting ? table : hasGlobalAddress(table), ...lists, ...labels], () => {
       const fresh = proxiedPorts(view(), tasks(), table);
       return JSON.stringify(fresh) === JSON.stringify(this.#ports) ? this.#ports : fresh;
     });
     if (ports === this.#ports || this.#isStopped) return;
     this.#ports = ports;
+    clearInterval(this.#listTimer);
+    if (ports.lists) this.#listTimer = setInterval(() => this.#poll(), LIST_INTERVAL_MS).unref();
     this.#worker ??= this.#startWorker();
     this.#worker.postMessage(ports);
   }
@@ -129,7 +139,7 @@ function warningsOf({ taken, overLimit }: ClosedPorts): readonly string[] {
 /** Returns the ports that are published on all addresses. SCTP is left out, because Node.js has no such sockets. Pure. */
 export function publishedPorts({ services }: ClusterView, tasks: readonly LocalTask[]): ProxiedPorts {
   const published = [
-    ...[...services.values()].flatMap((row) => row.ports),
+    ...meshPorts(services).filter(({ addresses }) => !addresses),
     ...tasks.flatMap(({ hostPorts }) => hostPorts.filter((port) => port.hostAddress === undefined && !port.addresses)),
   ];
   const of = (wanted: string) => {
@@ -144,12 +154,34 @@ export function proxiedPorts(view: ClusterView, tasks: readonly LocalTask[], tab
   const open = hasGlobalAddress(table) ? publishedPorts(view, tasks) : NONE;
   const restricted = restrictedPorts(view, tasks);
   const bound = restricted.length === 0 ? [] : restrictedListeners(restricted, parseIpv6Addresses(table));
-  return bound.length === 0 ? open : { ...open, bound };
+  if (open === NONE && bound.length === 0) return NONE;
+  const lists = clientLists(view, tasks);
+  return { ...open, ...(bound.length > 0 && { bound }), ...(lists.length > 0 && { lists }) };
+}
+
+function clientLists({ services }: ClusterView, tasks: readonly LocalTask[]): readonly ClientList[] {
+  const listOf = (allowFrom: string | undefined, ports: readonly AddressedPort[]): ClientList[] => {
+    if (allowFrom === undefined || ports.length === 0) return [];
+    return [
+      {
+        allowFrom,
+        ports: ports.map((one) => ({ protocol: transportProtocol(one.protocol), port: one.publishedPort })),
+      },
+    ];
+  };
+  return [
+    ...[...services.values()].flatMap((row) => listOf(row.guarded?.allowFrom, guardedPorts(row))),
+    ...tasks.flatMap(({ allowFrom, hostPorts }) => listOf(allowFrom, hostPorts)),
+  ];
+}
+
+function meshPorts(services: ClusterView["services"]): readonly RowPort[] {
+  return [...services.values()].flatMap(rowPorts);
 }
 
 function restrictedPorts(view: ClusterView, tasks: readonly LocalTask[]): readonly AddressedPort[] {
   return [
-    ...[...view.services.values()].flatMap((row) => row.restricted?.ports ?? []),
+    ...meshPorts(view.services).filter(({ addresses }) => addresses),
     ...tasks.flatMap(({ hostPorts }) => hostPorts.filter(({ addresses }) => addresses)),
   ];
 }

@@ -8,6 +8,7 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { openFilesLimit } from "../../host/descriptor-limit.js";
 import type { RelayEnds } from "../network/rules/host-relay-rules.js";
+import { type Admits, admission, type ClientList } from "./client-lists.js";
 import { endsFor } from "./client-source.js";
 import type { UdpRelay } from "./udp-relay.js";
 
@@ -16,6 +17,7 @@ export interface ProxiedPorts {
   readonly udp: readonly number[];
   /** The ports that are published on some addresses only. */
   readonly bound?: readonly BoundPort[];
+  readonly lists?: readonly ClientList[];
 }
 
 export interface BoundPort {
@@ -38,6 +40,8 @@ const LISTENERS_PER_TURN = 64;
 const STAYS_CLOSED: ReadonlySet<string | undefined> = new Set(["EADDRNOTAVAIL", "ENODEV", "ENOPROTOOPT"]);
 
 interface Listener {
+  /** Ends the connections of the clients that are no longer admitted. */
+  endRefused(): void;
   close(): void;
 }
 
@@ -46,6 +50,7 @@ export class PortProxy {
   readonly #maxDescriptors: number;
   #udp: UdpRelay | undefined;
   #tcpClients = 0;
+  #admits: Admits = admission();
   #overLimit: string[] = [];
 
   constructor(maxDescriptors = openFilesLimit()) {
@@ -68,7 +73,9 @@ export class PortProxy {
         return [`${one.protocol}/[${one.address}${zone}]:${one.port}`, listen] as const;
       }),
     ]);
+    this.#admits = admission(ports.lists);
     for (const [key, listener] of this.#listeners) {
+      if (ports.lists) listener.endRefused();
       if (wanted.has(key)) continue;
       listener.close();
       this.#listeners.delete(key);
@@ -105,10 +112,18 @@ export class PortProxy {
 
   async #listenTcp(port: number, bound?: BoundPort): Promise<Listener> {
     const connections = new Set<Socket>();
+    const clients = new Set<Socket>();
+    const isRefused = ({ remoteAddress }: Socket) =>
+      remoteAddress && !this.#admits({ protocol: "tcp", port }, remoteAddress);
     const server: Server = createServer({ allowHalfOpen: true, noDelay: true }, (client) => {
       if (this.#tcpClients >= this.#room()) return void client.destroy();
+      if (isRefused(client)) return void client.on("error", () => {}).resetAndDestroy();
       this.#tcpClients++;
-      client.on("close", () => this.#tcpClients--);
+      clients.add(client);
+      client.on("close", () => {
+        this.#tcpClients--;
+        clients.delete(client);
+      });
       join(client, bound !== undefined, port, connections).catch(() => client.resetAndDestroy());
     });
     server.maxConnections = MAX_CONNECTIONS;
@@ -116,6 +131,11 @@ export class PortProxy {
     else server.listen({ fd: await descriptorOf(bound) });
     await once(server, "listening");
     return {
+      endRefused() {
+        // An error resets the other side too.
+        for (const client of clients)
+          if (isRefused(client)) client.resetAndDestroy().emit("error", new Error("not allowed"));
+      },
       close() {
         server.close();
         for (const connection of connections) connection.destroy();
@@ -126,7 +146,7 @@ export class PortProxy {
   async #listenUdp(port: number, bound?: BoundPort): Promise<Listener> {
     this.#udp ??= new (await import("./udp-relay.js")).UdpRelay(() => this.#room());
     const fd = await descriptorOf(bound ?? { protocol: "udp", address: "::", port });
-    return this.#udp.serve(fd, port, bound !== undefined);
+    return this.#udp.serve(fd, port, bound !== undefined, (client) => this.#admits({ protocol: "udp", port }, client));
   }
 }
 

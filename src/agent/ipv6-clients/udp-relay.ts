@@ -38,8 +38,14 @@ export class UdpRelay {
   }
 
   /** Takes over a bound socket. */
-  serve(fd: number, number: number, isRestricted: boolean): { close(): void } {
+  serve(
+    fd: number,
+    number: number,
+    isRestricted: boolean,
+    admits: (client: string) => boolean = () => true,
+  ): { endRefused(): void; close(): void } {
     const server = new Udp6Server(fd, (datagram, path) => {
+      if (!port.clients.has(path) && !admits(clientAddress(path))) return;
       const client = port.clients.get(path) ?? this.#connect(port, path);
       this.#touch(client);
       // The datagram is lost if its client's socket has failed, or was closed meanwhile.
@@ -47,6 +53,9 @@ export class UdpRelay {
     });
     const port: Port = { number, isRestricted, server, clients: new Map() };
     return {
+      endRefused: () => {
+        for (const client of port.clients.values()) if (!admits(clientAddress(client.path))) this.#forget(client);
+      },
       close: () => {
         server.close();
         for (const client of port.clients.values()) this.#forget(client);

@@ -11,6 +11,7 @@ import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js"
 import type { Log } from "../../log/log.js";
 import { storedResults } from "../../model/ingress/check-results.js";
 import { bareAddress, withPrefixLength } from "../../model/network/address.js";
+import { ALLOW_TO_LABEL } from "../../model/network/allow-lists.js";
 import { ingressAttachment } from "../../model/network/ingress-attachment.js";
 import { networkOfNode } from "../../model/network/node-local-networks.js";
 import { assignedPorts } from "../../model/ports/publish-rows.js";
@@ -20,6 +21,7 @@ import type { EndpointDirectory } from "../cluster-view.js";
 import { hostResolverConfig } from "../dns/resolv-conf.js";
 import { TaskError, type TaskSandbox } from "../runtime/contract.js";
 import type { ActivateOptions, DrainOptions, TaskNetwork } from "../worker/sandbox-lifecycle.js";
+import { hasLists, listsOf, readTaskLists, withLists } from "./allow-lists/task-lists.js";
 import type { DataPlaneClient } from "./data-plane/data-plane-client.js";
 import type {
   ContainerChange,
@@ -208,8 +210,13 @@ export class AgentNetwork implements TaskNetwork {
   async connect(assigned: Task, hostname = this.#tasks.get(assigned.id)?.task.hostname): Promise<TaskSandbox> {
     const { namespacePath, expand } = this.#options;
     const task = expand(assigned);
-    const { task: local, networks } = this.readTask(task, hostname);
-    const known = this.#tasks.get(local.id);
+    const { task: read, networks } = this.readTask(task, hostname);
+    const known = this.#tasks.get(read.id);
+    // The worker's record of an adopted task may be older than its last change of a list.
+    const local = known && hasLists(known.task) ? withLists(read, known.task) : read;
+    if (local.allowTo && (local.lan || networkOfNode(task))) {
+      throw new TaskError(`${local.name}: ${ALLOW_TO_LABEL} cannot hold on a network of the node itself`, true);
+    }
     const { silentRoutes, checks } = known?.task ?? {};
     await this.#build({ ...local, ...(silentRoutes && { silentRoutes }), ...(checks && { checks }) }, networks);
     if (known?.state !== EndpointState.ENDPOINT_ACTIVE) {
@@ -219,6 +226,20 @@ export class AgentNetwork implements TaskNetwork {
       await this.#publish(local.id, known.state, 0);
     }
     return { namespacePath: namespacePath(local.id), hostname: local.hostname, ...this.#resolverFiles(task, local) };
+  }
+
+  async setAllowLists({ id, serviceAnnotations }: Task): Promise<void> {
+    const stored = this.#tasks.get(id);
+    const lists = readTaskLists(serviceAnnotations?.labels);
+    if (!stored || isDeepStrictEqual(listsOf(stored.task), lists)) return;
+    const task = withLists(stored.task, lists);
+    this.#tasks.set(id, { ...stored, task });
+    // A restart must not bring the earlier list back once this one was in force.
+    await this.#checkpoint.record();
+    const current = this.#tasks.get(id)?.task;
+    if (!current) return;
+    const applied = this.#options.dataPlane.change({ kind: "task", task: current });
+    await Promise.all([applied.then((problems) => this.#report(problems)), this.#addNames(current)]);
   }
 
   /** Returns the text of the resolv.conf and the hosts file that a task gets. */
@@ -276,6 +297,9 @@ export class AgentNetwork implements TaskNetwork {
     const { dataPlane, facts } = this.#options;
     if (facts.packetFilter === "none") {
       throw new TaskError(`this node has no working packet filter: ${facts.packetFilterReasons.join("; ")}`, true);
+    }
+    if (hasLists(local) && facts.packetFilter !== "nftables") {
+      throw new TaskError(`allow lists need nf_tables, and this node's packet filter is ${facts.packetFilter}`, true);
     }
     if (facts.loadBalancer === "none" && local.attachments.length > 0) {
       throw new TaskError(`this node has no working load balancer: ${facts.loadBalancerReasons.join("; ")}`, true);

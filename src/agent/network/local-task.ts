@@ -26,6 +26,7 @@ import { isConfined } from "../../model/rehearsal.js";
 import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
 import { TaskError } from "../runtime/contract.js";
+import { readTaskLists, type TaskLists } from "./allow-lists/task-lists.js";
 import { type NetworkFacts, readNetwork } from "./network-facts.js";
 
 export interface PublishedPort {
@@ -76,7 +77,7 @@ export interface ContainerNamespace {
   readonly folder: string;
 }
 
-export interface LocalTask {
+export interface LocalTask extends TaskLists {
   readonly id: string;
   readonly name: string;
   readonly slot: number;
@@ -198,6 +199,7 @@ export function readTask(
       ...(lans.length > 0 && { lan: { hasGateway: lans.some(({ spec }) => !spec?.internal) } }),
       ...(task.annotations?.labels[ISOLATED_LABEL] !== undefined && { isIsolated: true, hasClosedDns: true }),
       ...(hasClosedDns(task) && { hasClosedDns: true }),
+      ...readTaskLists(task.serviceAnnotations?.labels),
       attachments,
       ingressPorts: ports(PortConfig_PublishMode.INGRESS),
       hostPorts: ports(PortConfig_PublishMode.HOST),

@@ -54,7 +54,7 @@ export class NetworkCheckpoint {
   rowsChanged(update?: RowUpdate): void {
     // A crash must not bring back the row from before a port was restricted, nor an earlier primary.
     const isVital =
-      update?.services.some(({ restricted, claim }) => restricted || claim) ||
+      update?.services.some(({ restricted, guarded, claim }) => restricted || guarded || claim) ||
       update?.endpoints.some(({ rotation }) => rotation);
     if (isVital) this.#writeRows();
     this.#rowsTimer ??= setTimeout(() => {

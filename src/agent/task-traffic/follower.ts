@@ -49,6 +49,10 @@ export class Follower implements Disposable {
     this.#thread.postMessage(order);
   }
 
+  add(event: ConnectionEvent): void {
+    this.#batch.add(event);
+  }
+
   onLookUp({ taskId: ownerId, name, isFound }: LookUp): void {
     const taskId = this.#taskIds.get(ownerId);
     if (taskId === undefined) return;

@@ -15,8 +15,10 @@ import { invalidArgument, resourceExhausted } from "../../rpc/status-error.js";
 import { type CallHandler, type CallStream, streamHandler, unaryHandler } from "../calls/call-handler.js";
 import { Semaphore } from "../concurrency.js";
 import type { LookUp } from "../dns/missed-names.js";
+import type { RecentRefusal } from "../network/allow-lists/refusals.js";
 import { BATCH_MS } from "./event-batch.js";
 import { Follower } from "./follower.js";
+import { RefusalEvents } from "./refusal-events.js";
 import type { SandboxAddress } from "./sandbox.js";
 import type { SampleJob } from "./traffic-worker.js";
 
@@ -25,6 +27,7 @@ export interface TaskTrafficOptions {
   readonly sandboxOf: (taskId: string) => Promise<SandboxAddress>;
   /** @returns a function that ends the subscription */
   readonly watchLookUps: (listener: (lookUp: LookUp) => void) => () => void;
+  readonly recentRefusals?: (serviceId: string) => Promise<readonly RecentRefusal[]>;
 }
 
 const MAX_TASKS = 256;
@@ -97,6 +100,8 @@ export class TaskTraffic {
     });
     using follower = new Follower();
     using _ = { [Symbol.dispose]: this.#options.watchLookUps((lookUp) => follower.onLookUp(lookUp)) };
+    const { serviceId } = first.value;
+    const refusals = new RefusalEvents();
     let followed: { readonly taskIds: readonly string[]; readonly taskChanges: number } | undefined;
     for (let isFirst = true; !over.aborted; isFirst = false) {
       const taskIds = wanted as readonly string[] | Error;
@@ -107,6 +112,8 @@ export class TaskTraffic {
         follower.follow(found.flatMap((one, at) => (one instanceof Error ? [] : [[taskIds[at]!, one] as const])));
       }
       await follower.listening;
+      const reading = serviceId ? await this.#options.recentRefusals?.(serviceId) : undefined;
+      for (const event of refusals.next(reading ?? [], Date.now())) follower.add(event);
       const response = follower.take();
       if (isFirst) await abortable(send({ events: [], omitted: 0 }), over);
       if (response) await abortable(send(response), over);

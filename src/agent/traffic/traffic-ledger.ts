@@ -67,7 +67,7 @@ export class TrafficLedger {
       const account = getOrAdd<string, Account>(service.accounts, networkId, () => ({
         serviceId,
         networkId,
-        via: row?.ports.length || row?.restricted ? "published-port" : "virtual-ip",
+        via: row?.ports.length || row?.restricted || row?.guarded ? "published-port" : "virtual-ip",
         total: NO_AMOUNTS,
         step: new Map(),
         flows: new Map(),

@@ -113,6 +113,7 @@ export class ManagedTask {
     // What the policy has checked cannot be replaced afterwards.
     this.#current = { ...task, status, ...(this.#deps.refusal && { spec, networks, endpoint }) };
     this.#deps.changed(this.#current, false);
+    this.sandbox.update(task);
     this.wake();
   }
 

@@ -36,6 +36,8 @@ export interface TaskNetwork {
    * @throws TaskError
    */
   connect(task: Task, hostname?: string): Promise<TaskSandbox>;
+  /** Applies the allow lists that a changed assignment has to the task's sandbox, if there is one. */
+  setAllowLists?(task: Task): Promise<void>;
   /** Puts the running task into rotation, in DNS and in the load balancers, once it listens on its ports. Idempotent. */
   activate(task: Task, options?: ActivateOptions): Promise<void>;
   /** Waits as long as the task is out of rotation while another one of its service is in, or until the signal is aborted. */
@@ -91,6 +93,8 @@ export class SandboxLifecycle {
   /** When the task ended by itself while this agent was running. */
   #endedAtMs: number | undefined;
   #releaseFailures = 0;
+  /** The managers' last update of the task, if there was one. */
+  #updated: Task | undefined;
 
   /**
    * Creates the life cycle of one task's sandbox.
@@ -136,8 +140,17 @@ export class SandboxLifecycle {
     this.#hasEnded = false;
     this.#endedAtMs = undefined;
     this.#current = await this.#network.connect(task, hostname);
+    if (this.#updated) await this.#network.setAllowLists?.(this.#updated);
     this.#connected = true;
     return this.#current;
+  }
+
+  /** Takes an update of the task. Only its allow lists change a sandbox that exists. */
+  update(task: Task): void {
+    this.#updated = task;
+    this.#network.setAllowLists?.(task).catch(({ message }: Error) => {
+      this.#deps.log(`${this.#label}: cannot change its allow lists: ${message}`, "warning");
+    });
   }
 
   async activate(task: Task, options?: ActivateOptions): Promise<void> {
@@ -168,6 +181,7 @@ export class SandboxLifecycle {
     for (let failures = 0; !this.#hasEnded; failures++) {
       try {
         this.#current = await this.#network.connect(task());
+        if (this.#updated) await this.#network.setAllowLists?.(this.#updated);
         const onAdmitted = () => this.#watchPorts(task(), "now");
         if (!this.#hasEnded) onConnected();
         if (!this.#hasEnded) await this.#network.activate(task(), { signal: this.#detached.signal, onAdmitted });

@@ -3,7 +3,8 @@
  * tasks outside of its networks. They share one syntax: `203.0.113.0/24, 192.0.2.7:5432, [2001:db8::/32]:53/udp`.
  * The module is pure.
  */
-import { groupBy } from "../../async/get-or-add.js";
+import { getOrAdd, groupBy } from "../../async/get-or-add.js";
+import { LastResult } from "../../async/last-result.js";
 import { MAX_PORT, PROTOCOLS, rangeEnds } from "../ports/ports.js";
 import { formatRange, parseAddress, rangeOf } from "./address.js";
 import { type AddressRun, mergeRuns, subtractRuns } from "./ip-ranges.js";
@@ -70,6 +71,9 @@ export interface Grant {
 class ListError extends Error {}
 
 const parsed = new Map<string, AllowList>();
+const knownScopes = new WeakMap<AllowList, readonly (readonly AllowEntry[])[]>();
+const knownClients = new WeakMap<AllowList, Map<string, readonly AddressRun[]>>();
+const knownGrants = new WeakMap<AllowList, LastResult<readonly Grant[]>>();
 
 /** Reads the value of a label. The result for one text is usually the same object. */
 export function readAllowList(label: AllowLabel, text: string): AllowList {
@@ -96,10 +100,21 @@ export function coversPort(scope: PortScope | undefined, port: TransportPort | u
   return (scope.protocol ?? port.protocol) === port.protocol && port.port >= scope.first && port.port <= scope.last;
 }
 
-/** Returns the clients of a published port; undefined if no entry is about that port, which leaves it open to all. */
+/**
+ * Returns the clients of a published port. Ports that the same entries are about get the same array.
+ * @returns undefined if no entry is about that port, which leaves it open to all
+ */
 export function clientsOf(list: AllowList | undefined, port: TransportPort): readonly AddressRun[] | undefined {
-  const entries = list?.entries.filter(({ ports }) => coversPort(ports, port)) ?? [];
-  return entries.length === 0 ? undefined : mergeRuns(entries.flatMap(ownRun));
+  if (!list) return undefined;
+  const scopes = getOrAdd(knownScopes, list, () => [
+    ...groupBy(list.entries, ({ ports }) => scopeText(ports)).values(),
+  ]);
+  const covering = scopes.filter(([entry]) => coversPort(entry!.ports, port));
+  if (covering.length === 0) return undefined;
+  const known = getOrAdd(knownClients, list, () => new Map());
+  return getOrAdd(known, covering.map(([entry]) => entry!.text).join(), () =>
+    mergeRuns(covering.flat().flatMap(ownRun)),
+  );
 }
 
 export function allowsClient(list: AllowList | undefined, port: TransportPort, address: string): boolean {
@@ -108,7 +123,11 @@ export function allowsClient(list: AllowList | undefined, port: TransportPort, a
 }
 
 /** Returns what a list of destinations allows, with one grant for each scope of ports. */
-export function grantsOf(list: AllowList, { nodeAddresses, proxyPorts }: ClusterEdge): readonly Grant[] {
+export function grantsOf(list: AllowList, edge: ClusterEdge): readonly Grant[] {
+  return getOrAdd(knownGrants, list, () => new LastResult()).get([JSON.stringify(edge)], () => newGrants(list, edge));
+}
+
+function newGrants(list: AllowList, { nodeAddresses, proxyPorts }: ClusterEdge): readonly Grant[] {
   const nodes = nodeAddresses.flatMap((address) => rangeOf(address) ?? []);
   const parts = list.entries.flatMap((entry): Grant[] => {
     const { addresses, ports } = entry;
@@ -143,9 +162,17 @@ export function scopeText(ports: PortScope | undefined): string {
   return `${first}${last === first ? "" : `-${last}`}${protocol ? `/${protocol}` : ""}`;
 }
 
+/** @param runs merged ones, as this module returns them */
 export function hasAddress(runs: readonly AddressRun[], address: string): boolean {
   const ip = parseAddress(address);
-  return runs.some(({ family, first, last }) => family === ip?.family && ip.value >= first && ip.value <= last);
+  for (let [low, high] = [0, runs.length]; ip && low < high; ) {
+    const middle = (low + high) >> 1;
+    const { family, first, last } = runs[middle]!;
+    if (family < ip.family || (family === ip.family && last < ip.value)) low = middle + 1;
+    else if (family > ip.family || first > ip.value) high = middle;
+    else return true;
+  }
+  return false;
 }
 
 function ownRun({ addresses }: AllowEntry): readonly AddressRun[] {

@@ -8,7 +8,9 @@ import {
   PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { RestrictedPort, ServicePort, ServiceRow } from "../../api/generated/tswarm/v1/link.js";
+import type { GuardedPorts, RestrictedPort, ServicePort, ServiceRow } from "../../api/generated/tswarm/v1/link.js";
+import { getOrAdd } from "../../async/get-or-add.js";
+import { ALLOW_FROM_LABEL, allowListOf, clientsOf, type TransportPort } from "../network/allow-lists.js";
 import { hasNativeMeshPort } from "./native-ipv6.js";
 import { PUBLISH_LABEL, portKey, publishingOf, restrictionOf } from "./publish-label.js";
 
@@ -16,13 +18,17 @@ import { PUBLISH_LABEL, portKey, publishingOf, restrictionOf } from "./publish-l
 export interface RowPort extends ServicePort {
   /** The only addresses on which it is published; absent for all. */
   readonly addresses?: readonly string[];
+  /** The list of its clients; absent for a port that admits all. */
+  readonly allowFrom?: string;
 }
+
+const knownGuarded = new WeakMap<GuardedPorts, readonly RowPort[]>();
 
 /** Returns the fields of a service's row on the ingress network. A port that stays closed is in neither. */
 export function meshPortFields({
   spec,
   endpoint,
-}: Pick<Service, "spec" | "endpoint">): Pick<ServiceRow, "ports" | "restricted" | "hasNativeIpv6"> {
+}: Pick<Service, "spec" | "endpoint">): Pick<ServiceRow, "ports" | "restricted" | "guarded" | "hasNativeIpv6"> {
   const { addressesOf } = restrictionOf(spec);
   // The allocator follows the specification in a later write. A port that was removed with its label must not be open until then.
   const [wanted, allocated] = [spec?.endpoint, endpoint?.spec].map((one) => new Set(one?.ports.map(portKey)));
@@ -30,25 +36,42 @@ export function meshPortFields({
     keys.has(portKey(port)) || keys.has(portKey({ ...port, publishedPort: 0 }));
   const ports: ServicePort[] = [];
   const restricted: RestrictedPort[] = [];
+  const guarded: RestrictedPort[] = [];
+  const labels = spec?.annotations?.labels ?? {};
+  const clientList = allowListOf(ALLOW_FROM_LABEL, labels);
   for (const config of endpoint?.ports ?? []) {
     const { protocol, targetPort, publishedPort, name, publishMode } = config;
     if (publishMode !== PublishMode.INGRESS || publishedPort === 0) continue;
     if (isIn(allocated!, config) && !isIn(wanted!, config)) continue;
     const port = { protocol: Protocol[protocol]?.toLowerCase() ?? "", targetPort, publishedPort, name };
     const addresses = addressesOf(config);
-    if (!addresses) ports.push(port);
-    else if (addresses.length > 0) restricted.push({ ...port, addresses });
+    if (addresses?.length === 0) continue;
+    if (clientsOf(clientList, { protocol: port.protocol as TransportPort["protocol"], port: publishedPort })) {
+      guarded.push({ ...port, addresses: addresses ?? [] });
+    } else if (addresses) restricted.push({ ...port, addresses });
+    else ports.push(port);
   }
   return {
     ports,
     ...(restricted.length > 0 && { restricted: { ports: restricted } }),
+    ...(guarded.length > 0 && { guarded: { ports: guarded, allowFrom: labels[ALLOW_FROM_LABEL]! } }),
     ...(hasNativeMeshPort(spec) && { hasNativeIpv6: true }),
   };
 }
 
-/** Returns all ports of a row, open or restricted. */
-export function rowPorts({ ports, restricted }: Pick<ServiceRow, "ports" | "restricted">): readonly RowPort[] {
-  return restricted ? [...ports, ...restricted.ports] : ports;
+/** Returns all ports of a row, open or not. */
+export function rowPorts(row: Pick<ServiceRow, "ports" | "restricted" | "guarded">): readonly RowPort[] {
+  const { ports, restricted, guarded } = row;
+  return restricted || guarded ? [...ports, ...(restricted?.ports ?? []), ...guardedPorts(row)] : ports;
+}
+
+/** Returns the ports of a row that have a list of clients. */
+export function guardedPorts({ guarded }: Pick<ServiceRow, "guarded">): readonly RowPort[] {
+  if (!guarded) return [];
+  const { ports, allowFrom } = guarded;
+  return getOrAdd(knownGuarded, guarded, () =>
+    ports.map(({ addresses, ...port }) => ({ ...port, ...(addresses.length > 0 && { addresses }), allowFrom })),
+  );
 }
 
 /** Returns a task as its node is sent it: restricted ports in host mode are only in its endpoint's specification, from which no older agent opens any. */

@@ -50,7 +50,9 @@ async function answer(line: string): Promise<unknown> {
     | { kind: "observe" }
     | { kind: "teardown" }
     | { kind: "relay" }
-    | { kind: "count" };
+    | { kind: "count" }
+    | { kind: "refusals"; serviceId: string };
+  if (question.kind === "refusals") return client.recentRefusals(question.serviceId);
   if (question.kind === "count") return client.count();
   if (question.kind === "relay") return relay.update().then(() => []);
   if (question.kind === "rows") rows.apply(question.update);

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { sandboxNamespace } from "../../../overlay/names.js";
 import { type FabricHost, HostFabric, inNamespaceCommand } from "../../../scripts/fabric/host-fabric.js";
+import type { RecentRefusal } from "../../../src/agent/network/allow-lists/refusals.js";
 import type {
   CountedTraffic,
   DataPlaneChange,
@@ -88,6 +89,10 @@ export class MeshHost {
   /** Returns the traffic since the last call. */
   async count(): Promise<CountedTraffic> {
     return (await this.#ask({ kind: "count" })) as CountedTraffic;
+  }
+
+  async recentRefusals(serviceId: string): Promise<readonly RecentRefusal[]> {
+    return (await this.#ask({ kind: "refusals", serviceId })) as readonly RecentRefusal[];
   }
 
   /** Relays the IPv6 clients of the ports that are published now. */

@@ -6,6 +6,7 @@ import type { ObserveRequest, ObserveResult } from "../../../api/generated/tswar
 import { bundlePath } from "../../../host/installation.js";
 import type { Log } from "../../../log/log.js";
 import { stackOf } from "../../../log/stack-trace.js";
+import type { RecentRefusal } from "../allow-lists/refusals.js";
 import type {
   CountedTraffic,
   DataPlaneChange,
@@ -44,6 +45,7 @@ export class DataPlaneClient {
   readonly #exit: Promise<unknown>;
   readonly #changes = new Map<number, Waiter<readonly DataPlaneProblem[]>>();
   readonly #observations = new Map<number, Waiter<ObserveResult>>();
+  readonly #readings = new Map<number, Waiter<readonly RecentRefusal[]>>();
   /** Those that wait for a choice of a load balancer to take effect, the oldest first. */
   readonly #switches: ((facts: DataPlaneFacts | undefined) => void)[] = [];
   readonly #counts: ((traffic: CountedTraffic) => void)[] = [];
@@ -137,6 +139,12 @@ export class DataPlaneClient {
     return this.#ask(this.#observations, sequence, { kind: "observe", sequence, request });
   }
 
+  /** Returns what the allow lists of a service have refused in the last seconds. */
+  recentRefusals(serviceId: string): Promise<readonly RecentRefusal[]> {
+    const sequence = ++this.#sequence;
+    return this.#ask(this.#readings, sequence, { kind: "refusals", sequence, serviceId });
+  }
+
   /** Removes every kernel object of this node. Later changes have no effect: only {@link stop} may be called after this. */
   async teardown(): Promise<void> {
     const sequence = ++this.#sequence;
@@ -198,6 +206,10 @@ export class DataPlaneClient {
         this.#observations.get(message.sequence)?.resolve(message.result);
         this.#observations.delete(message.sequence);
         return;
+      case "refused":
+        this.#readings.get(message.sequence)?.resolve(message.refusals);
+        this.#readings.delete(message.sequence);
+        return;
       case "done":
         for (let sequence = this.#done + 1; sequence <= message.sequence; sequence++) {
           this.#changes.get(sequence)?.resolve(message.problems);
@@ -212,9 +224,10 @@ export class DataPlaneClient {
     for (const resolve of this.#counts.splice(0)) resolve(NOTHING_COUNTED);
     if (this.#closed) return;
     this.#closed = error;
-    for (const waiter of [...this.#changes.values(), ...this.#observations.values()]) waiter.reject(error);
-    this.#changes.clear();
-    this.#observations.clear();
+    for (const waiters of [this.#changes, this.#observations, this.#readings]) {
+      for (const waiter of waiters.values()) waiter.reject(error);
+      waiters.clear();
+    }
     this.#ready?.reject(error);
   }
 }

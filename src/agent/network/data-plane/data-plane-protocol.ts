@@ -5,6 +5,7 @@ import type { ConntrackTimeouts } from "../../../../overlay/conntrack-timeouts.j
 import type { ObserveRequest, ObserveResult, RowUpdate } from "../../../api/generated/tswarm/v1/link.js";
 import type { ClosedPort } from "../../../api/generated/tswarm/v1/network_report.js";
 import type { Encryption } from "../../../model/encryption/network-encryption.js";
+import type { RecentRefusal } from "../allow-lists/refusals.js";
 import type { NetworkKey } from "../encryption/network-key-ring.js";
 import type { ContainerNamespace, LocalTask } from "../local-task.js";
 import type { NetworkFacts } from "../network-facts.js";
@@ -82,6 +83,8 @@ export type DataPlaneChange =
 export type ToDataPlane =
   | { readonly kind: "change"; readonly sequence: number; readonly change: DataPlaneChange }
   | { readonly kind: "observe"; readonly sequence: number; readonly request: ObserveRequest }
+  /** Answered by `refused`. */
+  | { readonly kind: "refusals"; readonly sequence: number; readonly serviceId: string }
   /** Answered by `counted`. */
   | { readonly kind: "count" }
   | { readonly kind: "load-balancer"; readonly choice: LoadBalancerSetting }
@@ -121,6 +124,7 @@ export interface DataPlaneFacts extends BalancerFacts {
 }
 
 export type FromDataPlane =
+  | { readonly kind: "refused"; readonly sequence: number; readonly refusals: readonly RecentRefusal[] }
   | { readonly kind: "ready"; readonly facts: DataPlaneFacts }
   /** The oldest `load-balancer` that was not answered yet has taken effect. */
   | { readonly kind: "switched"; readonly facts: DataPlaneFacts }

@@ -12,6 +12,7 @@ import { closePending } from "../../../../ipvs/deferred-close.js";
 import { EndpointState } from "../../../api/generated/tswarm/v1/link.js";
 import type { Endpoint } from "../../cluster-view.js";
 import { enterHostMountNamespace, isUnitProcess } from "../../daemon-unit.js";
+import { recentRefusals } from "../allow-lists/refusals.js";
 import { NetworkKeyStore } from "../encryption/network-key-store.js";
 import { GatewayAddresses, gatewayAddressesFile } from "../gateway-addresses.js";
 import { observeNode } from "../inspect/observation.js";
@@ -193,6 +194,13 @@ function start(): void {
           kind: "observed",
           sequence: message.sequence,
           result: observeNode(plane, kernel, message.request, options),
+        });
+        return;
+      case "refusals":
+        post({
+          kind: "refused",
+          sequence: message.sequence,
+          refusals: recentRefusals(plane.wanted, kernel, message.serviceId),
         });
         return;
       case "count":

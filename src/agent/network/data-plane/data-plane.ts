@@ -6,11 +6,13 @@
  * and links are removed last, when nothing leads to them any more.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import type { LoadBalancer, VirtualService } from "../../../../ipvs/load-balancer.js";
 import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
 import type { NodeWanted, Sandbox } from "../../../../overlay/wanted.js";
 import { bareAddress } from "../../../model/network/address.js";
 import type { ServiceRow } from "../../cluster-view.js";
+import { hasLists, listsOf } from "../allow-lists/task-lists.js";
 import { lostTargets, unkeptTargets } from "../direct/direct-flows.js";
 import type { DirectPaths } from "../direct/direct-paths.js";
 import { NOT_TCP } from "../direct/direct-plan.js";
@@ -61,6 +63,8 @@ export class DataPlane {
   #inherited: readonly string[] = [];
   /** The changes of containers that are still to be made, by sandbox id. */
   readonly #containerChanges = new Map<string, ContainerChange>();
+  /** The tasks whose allow lists have changed while they may have had connections. */
+  readonly #relisted = new Set<string>();
   /** The wanted links of the last pass. */
   #lastPass: NodeWanted | undefined;
   #dirty = new DirtyState();
@@ -304,9 +308,11 @@ export class DataPlane {
     const gatewaysBefore = this.wanted.meshGateways();
     const update = this.#rows.settle(this.wanted.rows, this.wanted.networks);
     const { services } = this.wanted.rows;
-    const changed = [...update.services, ...update.removedServices.map((key) => services.get(serviceKey(key)))];
+    const known = [...update.services, ...update.removedServices].map((key) => services.get(serviceKey(key)));
+    const changed = [...update.services, ...known];
     // The rules of the ingress sandbox name the restricted ports.
-    if (this.wanted.ingress && changed.some((row) => row?.restricted)) this.#dirty.sandboxIds.add(INGRESS_SANDBOX);
+    const isRestricted = (row: ServiceRow | undefined) => row?.restricted || row?.guarded;
+    if (this.wanted.ingress && changed.some(isRestricted)) this.#dirty.sandboxIds.add(INGRESS_SANDBOX);
     const change = this.wanted.rows.apply(update);
     this.#shared.forget(change.serviceKeys);
     for (const key of change.serviceKeys) this.#dirty.serviceKeys.add(key);
@@ -358,6 +364,8 @@ export class DataPlane {
   }
 
   #setTask(task: LocalTask): void {
+    const before = this.wanted.tasks.get(task.id);
+    if (before && !isDeepStrictEqual(listsOf(before), listsOf(task))) this.#relisted.add(task.id);
     this.wanted.setTask(task);
     this.#touchSandbox(
       task.id,
@@ -409,7 +417,8 @@ export class DataPlane {
       ),
     );
     if (!verify) problems.push(...this.#reconcileSandboxes(dirty));
-    problems.push(...this.#applyHostRules(hostWanted, verify), ...this.#endDirectFlows());
+    problems.push(...this.#blamingListed(this.#applyHostRules(hostWanted, verify)), ...this.#endDirectFlows());
+    if (!verify) problems.push(...this.#endForbiddenConnections());
     if (dirty.everything || verify)
       problems.push(...problemsOf("host", () => inside("host", () => hostFirewall.apply())));
     if (dirty.everything || dirty.goneSandboxIds.size > 0) {
@@ -517,6 +526,8 @@ export class DataPlane {
     const udpPorts = changedUdpPorts(this.#hostRules, rules);
     return problemsOf("host", () => {
       this.#kernel.inside("host", () => {
+        // A flush has taken the guards too, on which the rules of allow lists rely.
+        this.#kernel.overlay.repairGatewayGuards?.();
         const { changed } = packetFilter.apply(rules);
         if (changed > 0) hostRuleset?.noteCommit();
         if (changed > 0 && sameRules(rules, this.#hostRules)) this.#kernel.repairs?.note("rules", changed);
@@ -527,6 +538,21 @@ export class DataPlane {
       if (!verify) this.#kernel.debug?.("update the packet-filter rules of the host");
       this.#hostRules = rules;
     });
+  }
+
+  /** A task does not start while the kernel refuses the rules of its allow lists. */
+  #blamingListed(problems: readonly DataPlaneProblem[]): readonly DataPlaneProblem[] {
+    const listed = problems.length > 0 ? [...this.wanted.tasks.values()].filter(hasLists) : [];
+    return [...problems, ...listed.map(({ id }) => ({ place: id, text: problems[0]!.text }))];
+  }
+
+  #endForbiddenConnections(): readonly DataPlaneProblem[] {
+    const changed = [...this.#relisted].flatMap((id) => this.wanted.listedTask(id) ?? []);
+    this.#relisted.clear();
+    const bridgeSubnet = this.wanted.gatewaySubnet;
+    return changed.flatMap((one) =>
+      problemsOf(one.task.id, () => this.#kernel.endForbiddenConnections?.({ ...one, bridgeSubnet })),
+    );
   }
 
   #endDirectFlows(): readonly DataPlaneProblem[] {

@@ -14,6 +14,7 @@ import {
 } from "../../../api/generated/tswarm/v1/link.js";
 import type { Encryption } from "../../../model/encryption/network-encryption.js";
 import type { Endpoint } from "../../cluster-view.js";
+import { countRefusals } from "../allow-lists/refusals.js";
 import type { DataPlane } from "../data-plane/data-plane.js";
 import type { DataPlaneOptions } from "../data-plane/data-plane-protocol.js";
 import { WIREGUARD_ITEM } from "../encryption/tunnel-port.js";
@@ -58,6 +59,7 @@ export function observeNode(
   const { rows } = plane.wanted;
   const services = request.networkId === "" ? rows.services : rows.servicesOf(request.networkId);
   items.push(...missingAlgorithms(services.values(), kernel.facts).map(algorithmItem));
+  const lists = request.networkId === "" ? countRefusals(plane.wanted, kernel, request.serviceId) : [];
   return {
     requestId: request.requestId,
     error: "",
@@ -65,6 +67,7 @@ export function observeNode(
     packetFilter: kernel.facts.packetFilter,
     items: items.filter((item) => concerns(item, request, plane)),
     paths: packetPaths(plane, request, options),
+    ...(lists.length > 0 && { refusals: { lists } }),
   };
 }
 

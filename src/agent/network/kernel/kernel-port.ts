@@ -7,6 +7,7 @@ import type { PacketFilter, PacketRules, RuleDrift } from "../../../../netns/pac
 import type { NodeWanted } from "../../../../overlay/wanted.js";
 import type { ObservedItem } from "../../../api/generated/tswarm/v1/link.js";
 import type { Encryption } from "../../../model/encryption/network-encryption.js";
+import type { ChangedTask } from "../allow-lists/open-connections.js";
 import type {
   DataPlaneFacts,
   DataPlaneProblem,
@@ -42,6 +43,8 @@ export interface OverlayPort {
    * @returns the sandboxes whose rules or routes may have changed; undefined when everything has to be reconciled
    */
   survey?(wanted: NodeWanted): ReadonlySet<string> | undefined;
+  /** Restores the guards of ports on the gateway bridge, as they were last applied. @throws the kernel's refusal */
+  repairGatewayGuards?(): void;
   /** Compares the wanted state with the kernel's, without writing. */
   observe(wanted: NodeWanted): readonly ObservedItem[];
   /** Removes every namespace and link of this node. */
@@ -168,6 +171,8 @@ export interface KernelPort {
   endDirectFlows?(targets: readonly DirectTarget[]): void;
   /** Counts those connections, by the task's address and the port with a space between. */
   countDirectFlows?(): ReadonlyMap<string, number>;
+  /** Ends the connections of a task that its allow lists do not allow. */
+  endForbiddenConnections?(changed: ChangedTask): void;
   /** Closes the sockets and namespaces that are kept open. */
   close?(): void;
 }

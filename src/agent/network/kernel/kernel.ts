@@ -13,6 +13,7 @@ import { droppedReceived } from "../../../../overlay/cleartext-drop.js";
 import { networkNamespace, sandboxNamespace, VXLAN_SENDER } from "../../../../overlay/names.js";
 import { bridgedFramesAreFiltered, hostRoutes } from "../../../../overlay/underlay.js";
 import { attempt } from "../../../async/attempt.js";
+import { endForbiddenConnections } from "../allow-lists/open-connections.js";
 import type { BalancerFacts, DataPlaneFacts, DataPlaneOptions } from "../data-plane/data-plane-protocol.js";
 import type { Repairs } from "../data-plane/repairs.js";
 import { countDirectFlows, endDirectFlows } from "../direct/direct-flows.js";
@@ -82,6 +83,10 @@ export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"
       place === "host" ? work() : namespaces.get(sandboxNamespace(nodeId, place.sandboxId)).inside(work),
     forgetUdpFlows,
     forgetMissedFlows,
+    endForbiddenConnections: (changed) =>
+      endForbiddenConnections(changed, (work) =>
+        namespaces.get(sandboxNamespace(nodeId, changed.task.id)).inside(work),
+      ),
     ...(hostRuleset && { hostRuleset, endDirectFlows, countDirectFlows }),
     close: () => {
       watch.close();

@@ -66,7 +66,9 @@ export function overlayPort({
       return [];
     } catch (error) {
       // No task may start unguarded.
-      const guarded = wanted.sandboxes.filter(({ interfaces }) => interfaces.some(({ isGuarded }) => isGuarded));
+      const guarded = wanted.sandboxes.filter(({ interfaces, gateway }) =>
+        [...interfaces, gateway].some((link) => link?.isGuarded),
+      );
       const places = guarded.length > 0 ? guarded.map(({ id }) => id) : ["host"];
       return places.map((place) => ({ place, text: (error as Error).message }));
     }
@@ -118,16 +120,19 @@ export function overlayPort({
         return undefined;
       }
     },
+    repairGatewayGuards: () => {
+      const changed = guards?.repairGateways() ?? 0;
+      repairs?.note("rules", changed);
+    },
     observe: (wanted) => {
       const all = { ...wanted, ...own };
       return drift(observe(expectedNode(all, nodeId)), all).map(overlayItem);
     },
     removeAll: (wanted) => {
       watch.close();
-      return removeAll(nodeId, wanted.gatewayBridge.name).failures.map(({ place, text }) => ({
-        place: ownerOf(place),
-        text,
-      }));
+      const { failures } = removeAll(nodeId, wanted.gatewayBridge.name);
+      const problems = failures.map(({ place, text }) => ({ place: ownerOf(place), text }));
+      return [...problems, ...guard({ ...wanted, sandboxes: [] }, "all")];
     },
   };
 }

@@ -2,17 +2,20 @@
  * Compares two versions of the host's rules: which rules may stay during the change, and which flows get another destination. Pure.
  */
 import type { PacketRule, PacketRules } from "../../../../netns/packet-filter/rules.js";
+import { isListRule } from "../allow-lists/list-rules.js";
 import { isShare } from "../direct/host-shares.js";
 
 /**
  * Returns the rules of `before` that `after` still has, in their new form: they may stay while the others are removed.
- * A direct path keeps its old form, because a new task's sandbox may not be ready.
+ * A direct path keeps its old form, because a new task's sandbox may not be ready. The rules of allow lists are all
+ * there at once, since some of them may replace others.
  */
 export function stillWanted(before: PacketRules, after: PacketRules): PacketRules {
-  if (before === after) return after;
+  if (before === after || before.length === 0) return before;
   const byKey = new Map(before.map((rule) => [rule.key, rule]));
   return after.flatMap((rule) => {
     const old = byKey.get(rule.key);
+    if (isListRule(rule)) return rule;
     if (!old) return [];
     if (old === rule) return rule;
     if (!isShare(rule)) return narrowPorts(rule, old.match.destinationPorts);

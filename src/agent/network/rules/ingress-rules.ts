@@ -9,7 +9,7 @@ export interface IngressRulesInput {
   readonly gatewayInterface: string;
   readonly gatewaySubnet: string;
   readonly keepClientAddress: boolean;
-  /** The ports of the mesh that are published on some addresses only. */
+  /** The ports of the mesh that are published on some addresses or for some clients only. */
   readonly restrictedPorts?: readonly { readonly protocol: TransportProtocol; readonly port: number }[];
 }
 

@@ -53,6 +53,8 @@ export interface SandboxRulesInput {
   readonly directFrom?: string;
   /** Whether accepted sockets get the marks of their connections. */
   readonly marksSockets?: boolean;
+  /** Returns whether a port has a list of clients. */
+  readonly hasClientList?: (port: PublishedPort) => boolean;
 }
 
 type TargetPort = Pick<PublishedPort, "protocol" | "targetPort">;
@@ -184,10 +186,15 @@ function portTranslation(interfaceName: string, address: string, ports: readonly
 }
 
 /** Returns the ports that admit the nodes' ingress sandboxes, and no task on the ingress network. */
-function guardedPorts({ httpPort, otherHttpPorts = [], ingressPorts }: SandboxRulesInput): readonly TargetPort[] {
-  const restricted = ingressPorts.filter(({ addresses }) => addresses);
+function guardedPorts(input: SandboxRulesInput): readonly TargetPort[] {
+  const { httpPort, otherHttpPorts = [], ingressPorts } = input;
+  const restricted = ingressPorts.filter((port) => isRestricted(port, input));
   const routed = httpPort === undefined ? [] : [httpPort, ...otherHttpPorts];
   return [...restricted, ...routed.map((targetPort) => ({ protocol: "tcp" as const, targetPort }))];
+}
+
+function isRestricted(port: PublishedPort, { hasClientList }: SandboxRulesInput): boolean {
+  return port.addresses !== undefined || hasClientList?.(port) === true;
 }
 
 /** Restricts access from the ingress network to the task's published and guarded ports. */
@@ -216,7 +223,7 @@ function onlyPublished(interfaceName: string, address: string, input: SandboxRul
     };
     add(
       "allow",
-      input.ingressPorts.filter(({ addresses }) => !addresses),
+      input.ingressPorts.filter((port) => !isRestricted(port, input)),
       {},
       "accept",
     );
@@ -224,7 +231,7 @@ function onlyPublished(interfaceName: string, address: string, input: SandboxRul
     // A segment outside of the window has no connection, and so no mark. A reset for it would end a sound connection.
     add("stray", guardedPorts(input), { connectionState: ["invalid"] }, "drop");
     // The rules below refuse TCP and UDP only.
-    const restricted = [...input.ingressPorts, ...input.hostPorts].filter(({ addresses }) => addresses);
+    const restricted = [...input.ingressPorts, ...input.hostPorts].filter((port) => isRestricted(port, input));
     if (protocol === "sctp") add("restricted", restricted, {}, "drop");
   }
   for (const protocol of ["tcp", "udp"] as const) {

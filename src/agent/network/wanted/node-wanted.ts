@@ -284,6 +284,7 @@ export function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowT
             ...(ingress ? { sourceAddress: bareAddress(ingress.attachment.addressPrefix) } : {}),
             ...(hasGateway6 && { addressPrefix6: pairedIpv6(gatewayPrefix) }),
             ...(isCalledByHost && { callsItself: true }),
+            ...(task.allowTo && { isGuarded: true }),
             ...(meshPrefix6 && { sourceAddress6: bareAddress(meshPrefix6) }),
           },
         }),

@@ -102,12 +102,14 @@ class Choice {
     };
     const ports = row.ports.filter(isUsable);
     const restricted = row.restricted && { restricted: { ports: row.restricted.ports.filter(isUsable) } };
+    const guarded = row.guarded && { guarded: { ...row.guarded, ports: row.guarded.ports.filter(isUsable) } };
     const isWhole =
       virtualAddress === row.virtualAddress &&
       virtualAddress6 === row.virtualAddress6 &&
       ports.length === row.ports.length &&
-      restricted?.restricted.ports.length === row.restricted?.ports.length;
-    return isWhole ? row : { ...row, virtualAddress, virtualAddress6, ports, ...restricted };
+      restricted?.restricted.ports.length === row.restricted?.ports.length &&
+      guarded?.guarded.ports.length === row.guarded?.ports.length;
+    return isWhole ? row : { ...row, virtualAddress, virtualAddress6, ports, ...restricted, ...guarded };
   }
 
   #addressProblem(address: string): string | undefined {

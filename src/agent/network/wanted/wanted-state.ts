@@ -17,6 +17,9 @@ import { gatewayCapacity } from "../../../model/network/gateway-subnet.js";
 import { portRanges } from "../../../model/ports/port-ranges.js";
 import { rowPorts } from "../../../model/ports/publish-rows.js";
 import type { ServiceRow } from "../../cluster-view.js";
+import { sandboxDestinationRules } from "../allow-lists/destination-rules.js";
+import { callerOf, HostLists, type ListedTask } from "../allow-lists/host-lists.js";
+import { hasLists, portClients } from "../allow-lists/task-lists.js";
 import type { DataPlaneFacts, DataPlaneOptions, IngressFacts } from "../data-plane/data-plane-protocol.js";
 import { type DirectPaths, directPaths, type MeshTask } from "../direct/direct-paths.js";
 import type { Detour } from "../direct/direct-plan.js";
@@ -91,6 +94,7 @@ export class WantedState {
   readonly #lanSources = new WeakMap<LocalTask, readonly LanSource[] | undefined>();
   #hostReach: HostReach | undefined;
   readonly #hostRules = new HostRulesCache();
+  readonly #hostLists = new HostLists();
   readonly #allPorts = new PortLists();
   readonly #nativePorts = new PortLists();
 
@@ -242,7 +246,24 @@ export class WantedState {
       hostPorts: this.#hostPorts([...this.tasks.values()]),
       ...(this.#ipv6.bridge && { ipv6: this.#hostIpv6() }),
     };
-    return this.#hostRules.get(input, this.direct);
+    const rules = this.#hostRules.get(input, this.direct);
+    if (!this.#holdsLists) return rules;
+    const { bridgeName: bridge, tunnelAddress, boundAddress } = this.#options;
+    return this.#hostLists.before(rules, {
+      bridge,
+      bridgeSubnet: this.#addresses.subnet,
+      ownAddresses: [tunnelAddress ?? [], boundAddress ?? []].flat(),
+      meshRows: this.#meshRows(),
+      tasks: [...this.tasks.keys()].flatMap((id) => this.listedTask(id) ?? []),
+    });
+  }
+
+  /** Returns a task whose allow lists need rules on this node. */
+  listedTask(taskId: string): ListedTask | undefined {
+    const task = this.tasks.get(taskId);
+    if (!task || !hasLists(task) || !this.#holdsLists || !hasExternalAccess(task, this.networks)) return undefined;
+    const [address] = this.#bridgeAddressOf(task);
+    return address === undefined ? undefined : { task, address, hasIpv6: hasGatewayIpv6(task, this.#nodeState) };
   }
 
   /** Lists the TCP and UDP ports that the host publishes on all of its addresses; of a range, only the first. */
@@ -279,6 +300,11 @@ export class WantedState {
       if (endpoint.kind === EndpointKind.ENDPOINT_INGRESS_GATEWAY) text += `${endpoint.address} ${endpoint.mac};`;
     }
     return text;
+  }
+
+  /** Allow lists need nf_tables. Without it, all that they are about stays closed. */
+  get #holdsLists(): boolean {
+    return this.#traits.hostRuleset !== undefined;
   }
 
   get #ingressAddress(): string | undefined {
@@ -327,7 +353,7 @@ export class WantedState {
 
   #hostPorts(tasks: readonly LocalTask[], { host } = this.#allPorts): HostRulesInput["hostPorts"] {
     const lists = tasks
-      .filter(({ hostPorts }) => hostPorts.length > 0)
+      .filter(({ hostPorts, allowFrom }) => hostPorts.length > 0 && (allowFrom === undefined || this.#holdsLists))
       .flatMap((task) => this.#bridgeAddressOf(task).map((address) => [task.hostPorts, address] as const));
     return host.get(lists.flat(), () =>
       lists.flatMap(([ports, address]) => ports.map((port) => ({ address, ...port }))),
@@ -377,7 +403,9 @@ export class WantedState {
     const ingress = ingressAttachment(task, this.networks);
     const state = this.#nodeState;
     const hasIpv6 = hasGatewayIpv6(task, state);
-    return sandboxRules({
+    const clientsOfPort = portClients(task.allowFrom);
+    const isClosed = task.isConfined || (task.allowTo && !this.#holdsLists);
+    const rules = sandboxRules({
       ...(ingress && {
         ingress: {
           interfaceName: names.overlays[0]!,
@@ -393,18 +421,24 @@ export class WantedState {
               address: bareAddress(gatewayPrefix),
               subnet: this.#addresses.subnet,
               ...(this.#hostReach && hasIpv6 && { reach: this.#hostReach }),
-              ...(task.isConfined && { closedFamilies: hasIpv6 ? ["ip", "ip6"] : ["ip"] }),
+              ...(isClosed && { closedFamilies: hasIpv6 ? ["ip", "ip6"] : ["ip"] }),
             },
           }),
       ingressPorts: task.ingressPorts,
       hostPorts: task.hostPorts,
       hasNativePorts: task.hasNativePorts,
+      hasClientList: ({ protocol, publishedPort: port }) => clientsOfPort({ protocol, port }) !== undefined,
       lanSources: this.#lanSources.get(task),
       marksSockets: marksSockets(task),
       ...(this.ingress && takesDirect(task, state) && { directFrom: bareAddress(this.ingress.addressPrefix) }),
       ...(task.http && { httpPort: task.http.port, otherHttpPorts: portNumbers(task.http).slice(1) }),
       gateways: ingress ? ingressGateways(this.rows.endpointsOf(ingress.facts.id).values()) : [],
     });
+    const listed = this.listedTask(sandboxId);
+    const caller = listed && callerOf(listed);
+    return caller
+      ? [...rules, ...sandboxDestinationRules(caller, names.gateway!, ingress && names.overlays[0])]
+      : rules;
   }
 
   #ingressSandboxRules(): PacketRules {
@@ -416,7 +450,9 @@ export class WantedState {
       gatewayInterface: names.gateway!,
       gatewaySubnet: this.#addresses.subnet,
       keepClientAddress: this.#keepsClientAddress(),
-      restrictedPorts: this.#meshPorts().filter(({ addresses }) => addresses),
+      restrictedPorts: this.#meshRows()
+        .flatMap((row) => rowPorts({ ...row, ports: [] }))
+        .map(({ protocol, publishedPort }) => ({ protocol: transportProtocol(protocol), port: publishedPort })),
     });
     const mtu = this.#meshMtu();
     const clamp = (family: RuleFamily) => (mtu === undefined ? [] : [meshSegmentRule(mtu, family)]);
@@ -448,11 +484,13 @@ export class WantedState {
 
   #meshPorts(rows = this.#meshRows(), { mesh } = this.#allPorts): HostRulesInput["meshPorts"] {
     return mesh.get(rows, () =>
-      rows.flatMap(rowPorts).map(({ protocol, publishedPort, addresses }) => ({
-        protocol: transportProtocol(protocol),
-        port: publishedPort,
-        addresses,
-      })),
+      rows
+        .flatMap((row) => rowPorts(this.#holdsLists ? row : { ...row, guarded: undefined }))
+        .map(({ protocol, publishedPort, addresses }) => ({
+          protocol: transportProtocol(protocol),
+          port: publishedPort,
+          addresses,
+        })),
     );
   }
 }

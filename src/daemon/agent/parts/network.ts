@@ -80,10 +80,11 @@ export function traffic({ options, dataPlane, facts, parts }: PartContext): Part
   return { offers, start: () => offers.start(), stop: () => offers.stop() };
 }
 
-export function taskTraffic({ parts }: PartContext): Part {
+export function taskTraffic({ parts, dataPlane }: PartContext): Part {
   const service = new TaskTraffic({
     sandboxOf: (taskId) => findSandbox(taskId, parts.worker, parts.network.tasks),
     watchLookUps: (listener) => parts.names.watchLookUps(listener),
+    recentRefusals: (serviceId) => dataPlane.recentRefusals(serviceId),
   });
   return { handlers: service.handlers, onTaskStatus: () => service.tasksChanged() };
 }

@@ -4,7 +4,11 @@ import { pairedIpv6 } from "../../../../overlay/paired-ipv6.js";
 import type { DataPlaneChange } from "../../../../src/agent/network/data-plane/data-plane-protocol.js";
 import type { LocalTask } from "../../../../src/agent/network/local-task.js";
 import type { NetworkFacts } from "../../../../src/agent/network/network-facts.js";
+import { Service as StoredService } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { EndpointKind, EndpointState } from "../../../../src/api/generated/tswarm/v1/link.js";
+import { ALLOW_FROM_LABEL } from "../../../../src/model/network/allow-lists.js";
+import { PROTOCOLS } from "../../../../src/model/ports/ports.js";
+import { meshPortFields } from "../../../../src/model/ports/publish-rows.js";
 import { endpoint, serviceRow, update } from "../../network/rows.js";
 import type { MeshHost, MeshHosts } from "../mesh-hosts.js";
 import { INGRESS } from "../web-mesh.js";
@@ -35,6 +39,8 @@ const KEYS = [1, 2, 3].map((lamportTime) => ({ lamportTime, key: Buffer.alloc(16
 export interface Placement {
   readonly tasks: "remote" | "local" | "both";
   readonly prefersSameNode: boolean;
+  /** The list of clients of every service. */
+  readonly allowFrom?: string;
 }
 
 const isInMesh = (name: ServiceName): boolean => !("isHostMode" in SERVICES[name]);
@@ -46,7 +52,7 @@ export function hostsOf({ hosts }: MeshHosts, name: ServiceName): readonly MeshH
 
 const addressOf = (name: ServiceName, at: number): string => `10.0.0.${(SERVICES[name].port % 100) + 100 * at}`;
 
-function taskOf(name: ServiceName, at: number): LocalTask {
+export function taskOf(name: ServiceName, at: number): LocalTask {
   const { port, isHostMode, traits }: Service = SERVICES[name];
   const ports = (["tcp", "udp"] as const).map((protocol) => ({
     protocol,
@@ -63,7 +69,7 @@ function taskOf(name: ServiceName, at: number): LocalTask {
 
 let revision = 0;
 
-function rowsOf(mesh: MeshHosts, { tasks, prefersSameNode }: Placement): DataPlaneChange {
+export function rowsOf(mesh: MeshHosts, { tasks, prefersSameNode, allowFrom }: Placement): DataPlaneChange {
   const networkId = INGRESS.id;
   revision++;
   const placed = ({ nodeId, host, facts }: MeshHost, address: string) => {
@@ -83,8 +89,13 @@ function rowsOf(mesh: MeshHosts, { tasks, prefersSameNode }: Placement): DataPla
       const state = serves ? EndpointState.ENDPOINT_ACTIVE : EndpointState.ENDPOINT_CONNECTED;
       endpoints.push(endpoint({ ...placed(host, addressOf(name, at)), serviceId: name, address6, state }));
     }
-    const ports = ingressPorts.map((port) => ({ ...port, name: "" }));
-    return serviceRow({ serviceId: name, name, networkId, virtualAddress: "", ports, hasNativeIpv6, prefersSameNode });
+    const ports = ingressPorts.map((port) => ({ ...port, name: "", protocol: PROTOCOLS[port.protocol] }));
+    const labels = allowFrom === undefined ? {} : { [ALLOW_FROM_LABEL]: allowFrom };
+    const fields = meshPortFields(
+      StoredService.fromPartial({ spec: { annotations: { labels } }, endpoint: { ports } }),
+    );
+    const row = { serviceId: name, name, networkId, virtualAddress: "" };
+    return serviceRow({ ...row, ...fields, hasNativeIpv6, prefersSameNode });
   });
   return { kind: "rows", update: update({ revision, endpoints, services }) };
 }

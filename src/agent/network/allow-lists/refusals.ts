@@ -1,0 +1,78 @@
+/** Reads from the kernel what the allow lists have refused. */
+import { NetlinkError } from "../../../../native-bindings/netlink/errors.js";
+import { NftSocket } from "../../../../native-bindings/nftables/socket.js";
+import { readCounts, readRecords } from "../../../../netns/packet-filter/nftables-counts.js";
+import type { PacketRules, RuleFamily } from "../../../../netns/packet-filter/rules.js";
+import type { ListRefusal } from "../../../api/generated/tswarm/v1/link.js";
+import { attempt } from "../../../async/attempt.js";
+import { getOrAdd, groupBy } from "../../../async/get-or-add.js";
+import type { AllowLabel } from "../../../model/network/allow-lists.js";
+import type { KernelPort, TargetNamespace } from "../kernel/kernel-port.js";
+import type { WantedState } from "../wanted/wanted-state.js";
+import { recordingRules } from "./list-rules.js";
+import { portOf } from "./open-connections.js";
+
+/** The connections with one address and port that a list has refused in the last seconds. */
+export interface RecentRefusal {
+  /** The same in later readings, for as long as the kernel goes on counting. */
+  readonly id: string;
+  readonly label: AllowLabel;
+  /** Empty for the routing mesh. */
+  readonly taskId: string;
+  readonly address: string;
+  /** Empty, with the port 0, for a protocol without ports. */
+  readonly protocol: string;
+  readonly port: number;
+  readonly count: number;
+}
+
+type RecordingRule = ReturnType<typeof recordingRules>[number];
+
+/** @param serviceId empty for all */
+export function countRefusals(wanted: WantedState, kernel: KernelPort, serviceId: string): readonly ListRefusal[] {
+  const counts = readRules(wanted, kernel, serviceId, (socket, rules) => {
+    const readers = new Map<RuleFamily, ReturnType<typeof readCounts>>();
+    return rules.map(({ key, family = "ip", owner: { serviceId, label } }) => {
+      const connections = getOrAdd(readers, family, () => readCounts(socket, family))(key, "packets");
+      return { serviceId, label, connections };
+    });
+  });
+  return [...groupBy(counts, ({ serviceId, label }) => `${serviceId} ${label}`).values()].map((own) => ({
+    ...own[0]!,
+    connections: own.reduce((sum, { connections }) => sum + connections, 0),
+  }));
+}
+
+export function recentRefusals(wanted: WantedState, kernel: KernelPort, serviceId: string): readonly RecentRefusal[] {
+  return readRules(wanted, kernel, serviceId, (socket, rules) =>
+    rules.flatMap(({ key, family = "ip", owner: { label, taskId = "", publishedPorts } }) =>
+      (attempt(() => readRecords(socket, family, key), NetlinkError) ?? []).map((record) => {
+        const { address, packets } = record;
+        const { protocol = "", port = 0 } = portOf(record.protocol, publishedPorts?.[record.port] ?? record.port) ?? {};
+        const id = `${taskId} ${key} ${address} ${record.protocol} ${record.port}`;
+        return { id, label, taskId, address, protocol, port, count: packets };
+      }),
+    ),
+  );
+}
+
+/** A sandbox that is missing has refused nothing; the observation of its rules reports it. */
+function readRules<Item>(
+  wanted: WantedState,
+  kernel: KernelPort,
+  serviceId: string,
+  read: (socket: NftSocket, rules: readonly RecordingRule[]) => readonly Item[],
+): readonly Item[] {
+  const isAsked = (owner: { readonly serviceId: string }) => serviceId === "" || owner.serviceId === serviceId;
+  const callers = [...wanted.tasks.values()].filter((task) => task.allowTo && isAsked(task));
+  const places: readonly (readonly [TargetNamespace, PacketRules])[] = [
+    ["host", wanted.hostRules()],
+    ...callers.map(({ id }) => [{ sandboxId: id }, wanted.sandboxRules(id)] as const),
+  ];
+  return places.flatMap(([place, all]) => {
+    const rules = recordingRules(all).filter(({ owner }) => isAsked(owner));
+    if (rules.length === 0) return [];
+    using socket = attempt(() => kernel.inside(place, () => NftSocket.open()), Error);
+    return socket ? read(socket, rules) : [];
+  });
+}
