@@ -228,9 +228,14 @@ const MANAGER: readonly Folder[] = [
   { folder: "standalone", imports: `${CORE} volumes`, reason: "only a container on the pinned copy is in the way" },
   { folder: "sidecars", imports: `${CORE} volumes`, reason: "the volumes of a sidecar tie its owner to a node" },
   {
+    folder: "allow-lists",
+    imports: `${CORE} ingress volumes`,
+    reason: "the lists cover pre-start steps, and public destinations include the proxy",
+  },
+  {
     folder: "features.ts",
     imports:
-      "feature.ts compose-meaning default-encryption deployments downgrades failure-logs history holds host-gateway hostnames cluster-images images internal-dns ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 project-files protections publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars one-off standalone successors",
+      "feature.ts allow-lists compose-meaning default-encryption deployments downgrades failure-logs history holds host-gateway hostnames cluster-images images internal-dns ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 project-files protections publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars one-off standalone successors",
     reason: "one list names the features",
   },
   {

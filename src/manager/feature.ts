@@ -24,6 +24,7 @@ import type { TaskHooks } from "./orchestrator/task-hooks.js";
 import { NO_TASK_HOOKS } from "./orchestrator/task-hooks.js";
 import type { NeededPlugin } from "./scheduler/plugins.js";
 import type { RestoreHook } from "./state-restore.js";
+import type { TaskAmendment } from "./task-amendment.js";
 import type { WatchRules } from "./watch/watch-stream.js";
 
 export interface FeatureContext extends Pick<ControlContext, "store" | "clock" | "random" | "causeOf" | "log"> {
@@ -101,6 +102,8 @@ export interface Feature<Leader extends LeaderPart = LeaderPart, Member extends 
   readonly tasks?: Partial<Omit<TaskHooks, "neededBy">>;
   /** Returns a plugin that the node of a task must list. What only takes a newer agent belongs in `use`. */
   plugin?(task: Task): NeededPlugin | false;
+  /** Changes tasks on their way to nodes, on every manager. */
+  readonly amendment?: TaskAmendment;
   readonly rpcs?: readonly Rpc<Leader, Member>[];
   leader?(context: LeaderContext): Leader;
   member?(context: MemberContext): Member;

@@ -1,5 +1,6 @@
 /** The one list of the manager's features. Only the code that assembles a manager imports it. */
 
+import { ALLOW_LISTS } from "./allow-lists/feature.js";
 import { BACKUP_MAKERS, BACKUPS } from "./backups/feature.js";
 import { DUMP_LOADS, OFFLINE_LOADS } from "./backups/load-feature.js";
 import { BUDGETS } from "./budgets/feature.js";
@@ -62,6 +63,7 @@ export const FEATURES: Features = combineFeatures([
   DEFAULT_ENCRYPTION,
   LAN_NETWORKS,
   PUBLISH_ADDRESSES,
+  ALLOW_LISTS,
   NATIVE_IPV6,
   INGRESS,
   ROUTE_RULES,

@@ -84,6 +84,9 @@ const SAMPLES: Readonly<Record<Feature, ServiceSpec | null>> = {
   "route-checks": labelled({ ...ROUTE, "tswarm.http.check": "/health" }),
   // An older leader only balances over all tasks, which gets a warning.
   "same-node": null,
+  // Only the node of a task needs it.
+  "allow-lists": null,
+  "allow-list-labels": labelled({ "tswarm.allow-to": "none" }),
   "route-fallbacks": labelled({ ...ROUTE, "tswarm.http.fallback": "sorry" }),
 };
 

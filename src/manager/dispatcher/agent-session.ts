@@ -1,8 +1,10 @@
 /** An agent session is one session of a node with this manager. It sends the node its updates and assignments over one stream, or over two. */
 
-import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { withoutRestrictedHostPorts } from "../../model/ports/publish-rows.js";
 import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { TaskAmendment } from "../task-amendment.js";
 import { AssignmentFeed, type FeedMessage } from "./assignment-feed.js";
 import type { AssignmentWriter, SharedUpdates, Wrapping } from "./assignment-writer.js";
 import type { NodeSession } from "./node-sessions.js";
@@ -21,6 +23,7 @@ export interface AgentSessionOptions {
   readonly store: Store;
   readonly updates: SessionUpdates;
   readonly writer: AssignmentWriter;
+  readonly amendments?: readonly TaskAmendment[] | undefined;
 }
 
 export class AgentSession {
@@ -66,8 +69,16 @@ export class AgentSession {
 
   #feed(outlet: AgentSink, feed: AssignmentFeed, encode: (message: FeedMessage) => Buffer): void {
     this.#assignments = { outlet, feed, encode };
-    const message = this.#options.store.view((read) => feed.complete(read.find("task", "node", this.nodeId), read));
+    const message = this.#options.store.view((read) => {
+      const tasks = read.find("task", "node", this.nodeId).map((task) => this.#amended(task, read));
+      return feed.complete(tasks, read);
+    });
     outlet.send(encode(message));
+  }
+
+  #amended(task: Task, read: StoreReader): Task {
+    const last = this.#assignments?.feed.latest(task.id);
+    return (this.#options.amendments ?? []).reduce((amended, one) => one.amend(amended, read, last), task);
   }
 
   endAssignments(outlet: AgentSink): void {
@@ -82,7 +93,8 @@ export class AgentSession {
 
   /** Notes that a task of the node has changed; the task is undefined when it was deleted. @returns whether there is something to send */
   noteTask(id: string, task: Parameters<AssignmentFeed["note"]>[1]): boolean {
-    return this.#assignments?.feed.note(id, task) ?? false;
+    const amended = task && this.#options.store.view((read) => this.#amended(task, read));
+    return this.#assignments?.feed.note(id, amended) ?? false;
   }
 
   /** Sends all pending messages, except to an outlet that is blocked. */

@@ -67,6 +67,12 @@ export class AssignmentFeed {
     return this.#sent.values();
   }
 
+  /** Returns a task as the node will know it after the next message. */
+  latest(id: string): Task | undefined {
+    const task = this.#pending.get(id) ?? this.#sent.get(id);
+    return task === "gone" ? undefined : task;
+  }
+
   /** Creates the first message. @param tasks all tasks of the node */
   complete(tasks: readonly Task[], read: StoreReader): FeedMessage {
     const assigned = tasks.filter((task) => this.#isAssigned(task));

@@ -13,6 +13,7 @@ import type { StoreEvent } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Dependencies } from "../dependencies.js";
 import type { MemberAddress } from "../manager-list.js";
+import type { TaskAmendment } from "../task-amendment.js";
 import { AgentSession } from "./agent-session.js";
 import { AssignmentWriter } from "./assignment-writer.js";
 import { DebouncedFlusher } from "./debounced-flusher.js";
@@ -30,6 +31,7 @@ export interface DispatcherOptions extends Dependencies<"store" | "clock" | "ran
   readonly managerAddress: string | (() => string);
   /** Returns the members of the log. After they have changed, {@link Dispatcher.refresh} must be called. */
   readonly members?: () => readonly MemberAddress[];
+  readonly amendments?: readonly TaskAmendment[];
 }
 
 /** A node's request for a session that has not been established yet. */
@@ -86,13 +88,13 @@ export class Dispatcher {
   }
 
   start(): void {
-    const { store } = this.#options;
+    const { store, amendments = [] } = this.#options;
     const { end } = store.viewAndWatch(
       (read) => {
         this.#period.resync(read);
         this.#updates.refresh(read);
       },
-      [{ kind: "task" }, { kind: "node" }, { kind: "cluster" }],
+      [{ kind: "task" }, { kind: "node" }, { kind: "cluster" }, ...amendments.flatMap(({ selectors }) => selectors)],
       (events) => this.#handleEvents(events),
     );
     this.#endWatch = end;
@@ -250,13 +252,13 @@ export class Dispatcher {
   }
 
   #open(nodeId: string, origin: SessionOrigin): AgentSession {
-    const { store } = this.#options;
+    const { store, amendments } = this.#options;
     const session = this.#sessions.open(nodeId, SUPERSEDED, origin);
     // The leader may have been told that the earlier session was overdue while this one was being registered.
     if (this.#overdue.nodeIds.has(nodeId)) this.#leader.overdue(nodeId, false);
     this.#closeAgentSession(nodeId);
     this.#overdue.expect(nodeId, this.#period.settings.periodMs);
-    const agentSession = new AgentSession({ session, store, updates: this.#updates, writer: this.#writer });
+    const agentSession = new AgentSession({ session, store, updates: this.#updates, writer: this.#writer, amendments });
     this.#agentSessions.set(nodeId, agentSession);
     return agentSession;
   }
@@ -308,6 +310,16 @@ export class Dispatcher {
       }
     }
     if (hasChanged) this.refresh();
+    this.#amendAgain(events);
+  }
+
+  #amendAgain(events: readonly StoreEvent[]): void {
+    const { store, amendments = [] } = this.#options;
+    const others = events.filter(({ kind }) => kind !== "task");
+    const tasks = store.view((read) =>
+      others.flatMap((event) => amendments.flatMap((one) => one.concerned(event, read))),
+    );
+    for (const task of new Set(tasks)) this.#noteTask(task.nodeId, task.id, task);
   }
 
   #noteTask(nodeId: string, id: string, task: Parameters<AgentSession["noteTask"]>[1]): void {

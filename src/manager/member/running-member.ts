@@ -108,7 +108,8 @@ export class RunningMember {
     );
     const route = new LeaderRoute(raft, channelTo);
     const manager = { managerNodeId: nodeId, managerAddress: address, members: () => raft.members() };
-    this.#dispatcher = new Dispatcher({ store, clock: options.steadyClock, random, identity, ...manager });
+    const amendments = features.all.flatMap(({ amendment }) => amendment ?? []);
+    this.#dispatcher = new Dispatcher({ store, clock: options.steadyClock, random, identity, amendments, ...manager });
     this.#dispatcher.start();
     this.#connector = new LeaderConnector({
       dispatcher: this.#dispatcher,

@@ -11,6 +11,8 @@ import {
 import { SOCKET_MARK_LABEL } from "../../model/docker/docker-socket.js";
 import { ONE_OFFS } from "../../model/labels/node-labels.js";
 import { EXISTING_VOLUMES_LABEL, ONE_OFF_LABEL } from "../../model/labels/task-label.js";
+import { ALLOW_TO_LABEL } from "../../model/network/allow-lists.js";
+import { taskAnnotations } from "../../model/network/task-lists.js";
 import { isProcessLabel, withoutLabelEntries } from "../../model/process/process-labels.js";
 import { ALLOW_LABEL } from "../../model/rehearsal.js";
 import { ownerName } from "../../model/sidecars.js";
@@ -31,7 +33,7 @@ export interface OneOffOptions {
 }
 
 /** Of tswarm's service labels, only these apply. The others give a task routes, ports, backups or a group. */
-const KEPT_LABELS: readonly string[] = [PIN_LABEL, ALLOW_LABEL, SOCKET_MARK_LABEL];
+const KEPT_LABELS: readonly string[] = [PIN_LABEL, ALLOW_LABEL, ALLOW_TO_LABEL, SOCKET_MARK_LABEL];
 /** A process keeps its namespaces open with this, and the command is run in them. */
 const WAIT = ["/bin/sh", "-c", "PATH=/usr/bin:/bin exec sleep infinity"];
 /** The output goes to the caller alone: a console shows data that does not belong in a log. */
@@ -52,7 +54,7 @@ export function oneOffTask(
     [ONE_OFF_LABEL]: service.id,
     ...(existing.length > 0 && { [EXISTING_VOLUMES_LABEL]: existing.join() }),
   };
-  const serviceLabels = Object.entries(service.spec?.annotations?.labels ?? {}).filter(
+  const serviceLabels = Object.entries(taskAnnotations(service.spec?.annotations)?.labels ?? {}).filter(
     ([label]) => !label.startsWith("tswarm.") || KEPT_LABELS.includes(label),
   );
   const task: Task = {

@@ -4,6 +4,7 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type Driver, type JobStatus, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampOf } from "../../api/time.js";
+import { taskAnnotations } from "../../model/network/task-lists.js";
 import { isJob as isJobSpec } from "../../model/service-spec.js";
 import type { StoreReader } from "../../store/tables.js";
 import { withCredentialsOf } from "../registry-credentials.js";
@@ -79,7 +80,7 @@ export function newTask(
       labels: { ...labels },
       indices: [],
     },
-    serviceAnnotations: service.spec?.annotations,
+    serviceAnnotations: taskAnnotations(service.spec?.annotations),
     status: statusAt(undefined, { state: TaskState.NEW, message: "created" }, nowMs),
     desiredState,
     networks: [],

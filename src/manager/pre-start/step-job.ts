@@ -21,6 +21,8 @@ import { PRE_START_OF_LABEL, type PreStartStep } from "../../model/hooks/pre-sta
 import { familiarText, parseImage, withDigest } from "../../model/images/image-reference.js";
 import { IMAGE_IDS_LABEL } from "../../model/images/service-images.js";
 import { PRIVILEGED_LABEL, PULL_LABEL } from "../../model/labels/spec-labels.js";
+import { ALLOW_TO_LABEL } from "../../model/network/allow-lists.js";
+import { storedList } from "../../model/network/task-lists.js";
 import { MAX_NAME_LENGTH } from "../../model/object-name.js";
 import { isProcessLabel, withoutLabelEntries } from "../../model/process/process-labels.js";
 import { ALLOW_LABEL, allowedIn } from "../../model/rehearsal.js";
@@ -82,6 +84,8 @@ export function stepJobSpec(read: StoreReader, service: Service, step: PreStartS
   else if (directories !== undefined) labels[PIN_LABEL] = directories;
   const allowance = allowedIn(service.spec?.annotations);
   if (allowance !== undefined) labels[ALLOW_LABEL] = allowance;
+  const destinations = service.spec?.annotations?.labels[ALLOW_TO_LABEL];
+  if (destinations !== undefined) labels[ALLOW_TO_LABEL] = storedList(destinations);
   if (hasSocketMark(service.spec?.annotations?.labels)) labels[SOCKET_MARK_LABEL] = "tswarm";
   return {
     ...ServiceSpec.fromPartial({

@@ -1,6 +1,7 @@
 /** Keeps the cluster's state and the pending tasks up to date with the store, a little at a time. Events only tell which objects to read again. */
 
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { allowLabelOf } from "../../model/network/task-lists.js";
 import { PIN_LABEL } from "../../model/volumes/volume-directories.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -48,7 +49,8 @@ export class Observer {
     } else if (event.kind === "task") {
       const { object: task, previous } = event;
       this.pending.withVolumes.retry(task.serviceAnnotations?.name ?? "");
-      const isRelabelled = previous !== undefined && isSchedulable(task) && pinLabel(task) !== pinLabel(previous);
+      const isRelabelled =
+        previous !== undefined && isSchedulable(task) && labelDemands(task) !== labelDemands(previous);
       if (isRelabelled) this.pending.delete(task.id, task.nodeId);
       if (isRelabelled || (matters(task, previous) && !(event.action === "update" && this.#isAsDecided(task))))
         this.#taskIds.add(task.id);
@@ -144,9 +146,9 @@ export class Observer {
   }
 }
 
-/** The only demand of a task that can change while it waits. */
-function pinLabel({ serviceAnnotations }: Task): string | undefined {
-  return serviceAnnotations?.labels[PIN_LABEL];
+/** The only demands of a task that can change while it waits. */
+function labelDemands({ serviceAnnotations }: Task): string {
+  return `${allowLabelOf(serviceAnnotations)} ${serviceAnnotations?.labels[PIN_LABEL]}`;
 }
 
 /** Whether a change of a task matters to the scheduler. The steps from ASSIGNED to RUNNING do not, nor does a task that has no addresses yet. */

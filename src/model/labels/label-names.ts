@@ -17,8 +17,8 @@ export const LABEL_NAMES: readonly Label[] = [
   ...named({ places: ["cluster"] }, `tswarm.cert-grace-period tswarm.load-balancer tswarm.default-ipv6-egress
     tswarm.internal-dns tswarm.network-encryption`),
   ...named({ places: ["service"], isInternal: true }, `tswarm.placement.platforms tswarm.migration.hold
-    tswarm.stack.stopped com.tswarm.wide-integers tswarm.pre-start.of tswarm.resolved-images tswarm.stack.variables
-    tswarm.stack.overrides tswarm.docker-socket-default`),
+    tswarm.stack.stopped com.tswarm.wide-integers tswarm.node-addresses tswarm.proxy-ports tswarm.pre-start.of
+    tswarm.resolved-images tswarm.stack.variables tswarm.stack.overrides tswarm.docker-socket-default`),
   ...named({ places: ["cluster"], isInternal: true }, `tswarm.client. tswarm.dashboard-token. tswarm.rehearsal-of`),
   ...named({ places: ["secret", "config"], isInternal: true }, `tswarm.stack.version-of`),
   ...named({ places: ["container"], restrictsAccess: true }, `com.tswarm.ipv6-egress tswarm.network-of`),
@@ -26,6 +26,8 @@ export const LABEL_NAMES: readonly Label[] = [
     tswarm.encrypted-by-default`),
   ...named({ places: ["service"], restrictsAccess: true, reserves: /^(?:com\.)?tswarm[._-]publish/i },
     `tswarm.publish-on`),
+  ...named({ places: ["service"], restrictsAccess: true, reserves: /^(?:com\.)?tswarm[._-]allow/i }, `tswarm.allow-from
+    tswarm.allow-to`),
   ...named({ places: ["service"], reserves: /^tswarm\.http\./ }, `tswarm.http.host tswarm.http.port tswarm.http.path
     tswarm.http.path-match tswarm.http.protocol tswarm.http.weight tswarm.http.certificate tswarm.http.strip-prefix
     tswarm.http.redirect tswarm.http.redirect-status tswarm.http.upstream tswarm.http.upstream-verify

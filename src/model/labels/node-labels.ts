@@ -108,6 +108,7 @@ export const FEATURES = [
   "route-checks",
   "same-node",
   "allow-lists",
+  "allow-list-labels",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

@@ -1,0 +1,124 @@
+/** The lists of addresses in the labels of tasks. They follow those of the service while a task runs. The module is pure. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import {
+  type Annotations,
+  type PortConfig,
+  PortConfig_Protocol as Protocol,
+  PortConfig_PublishMode as PublishMode,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
+import { getOrAdd } from "../../async/get-or-add.js";
+import type { Labels } from "../labels/client-labels.js";
+import { type PortNumbers, type PublishingSpec, portKey } from "../ports/publish-label.js";
+import { ownerName } from "../sidecars.js";
+import {
+  ALLOW_FROM_LABEL,
+  ALLOW_TO_LABEL,
+  type AllowLabel,
+  type AllowList,
+  allowListOf,
+  coversPort,
+  scopeText,
+  type TransportPort,
+} from "./allow-lists.js";
+import { nodeLocalDriver } from "./node-local-networks.js";
+
+export const ALLOW_LABELS: readonly AllowLabel[] = [ALLOW_FROM_LABEL, ALLOW_TO_LABEL];
+
+/** Every change of a task's state writes the whole task to the log, so a longer list is stored in its service alone. */
+const MAX_STORED_LENGTH = 1024;
+/** It stands for such a list. It is no list itself, and so allows nothing if it ever reaches a node. */
+const LONG_LIST = "see-service";
+
+/** Values for some labels; undefined stands for no label. */
+export type LabelValues = Readonly<Record<string, string | undefined>>;
+
+const shortened = new WeakMap<Annotations, Annotations>();
+
+/** Returns the first of the two labels that is there. */
+export function allowLabelOf(annotations: Annotations | undefined): AllowLabel | undefined {
+  return ALLOW_LABELS.find((label) => annotations?.labels[label] !== undefined);
+}
+
+export function listsIn(labels: Labels = {}): LabelValues {
+  return { [ALLOW_FROM_LABEL]: labels[ALLOW_FROM_LABEL], [ALLOW_TO_LABEL]: labels[ALLOW_TO_LABEL] };
+}
+
+/** Returns the same object if it has these values already. */
+export function withLabelValues(annotations: Annotations, values: LabelValues): Annotations {
+  if (Object.keys(values).every((name) => annotations.labels[name] === values[name])) return annotations;
+  const entries = Object.entries({ ...annotations.labels, ...values });
+  const labels = Object.fromEntries(entries.filter((entry): entry is [string, string] => entry[1] !== undefined));
+  return { ...annotations, labels };
+}
+
+export function storedList(text: string): string {
+  return text.length > MAX_STORED_LENGTH ? LONG_LIST : text;
+}
+
+export function storedLists(lists: LabelValues): LabelValues {
+  return Object.fromEntries(Object.entries(lists).map(([label, text]) => [label, text && storedList(text)]));
+}
+
+/** Returns a service's annotations as its stored tasks have them. */
+export function taskAnnotations(service: Annotations | undefined): Annotations | undefined {
+  if (!service || !allowLabelOf(service)) return service;
+  return getOrAdd(shortened, service, () => withLabelValues(service, storedLists(listsIn(service.labels))));
+}
+
+/**
+ * Returns the clients of a task's ports: those of its service. A port in host mode that the service has given up stays
+ * open until the task is replaced, so it is closed if it had a list, which the service can no longer name.
+ */
+export function taskClients(
+  task: Task,
+  spec: PublishingSpec | undefined,
+  previous: PublishingSpec | undefined,
+): string | undefined {
+  const text = spec?.annotations?.labels[ALLOW_FROM_LABEL];
+  const earlier = [task.serviceAnnotations?.labels, previous?.annotations?.labels];
+  if (earlier.every((labels) => labels?.[ALLOW_FROM_LABEL] === undefined)) return text;
+  const given = givenUpPorts(task, spec);
+  if (given.length === 0) return text;
+  const present = allowListOf(ALLOW_FROM_LABEL, spec?.annotations?.labels);
+  const lists = earlier.map((labels) => allowListOf(ALLOW_FROM_LABEL, labels));
+  const closed = given.filter((port) => !isAbout(present, port) && lists.some((list) => isAbout(list, port)));
+  return closed.length === 0 ? text : [text ?? [], portRanges(closed).map((ports) => `none:${ports}`)].flat().join();
+}
+
+/** Says why no node can hold a task to its lists, as the end of a sentence; undefined if it can, or there are none. */
+export function listObstacle(task: Task): string | undefined {
+  if (!allowLabelOf(task.serviceAnnotations)) return undefined;
+  if (ownerName(task.spec) !== undefined) return `in the network of service ${ownerName(task.spec)}`;
+  const local = task.networks.find(({ network }) => nodeLocalDriver(network));
+  return local && `on network ${local.network?.spec?.annotations?.name}`;
+}
+
+export function transportPort({ protocol, publishedPort }: PortNumbers): TransportPort {
+  return { protocol: Protocol[protocol]?.toLowerCase() as TransportPort["protocol"], port: publishedPort };
+}
+
+export function isAbout(list: AllowList | undefined, port: TransportPort): boolean {
+  return list?.entries.some(({ ports }) => coversPort(ports, port)) ?? false;
+}
+
+/** Writes ports as they stand after an entry's colon, with consecutive ones as ranges. */
+export function portRanges(ports: readonly TransportPort[]): readonly string[] {
+  const ranges: { first: number; last: number; protocol: TransportPort["protocol"] }[] = [];
+  for (const { protocol, port } of ports.toSorted((a, b) => a.protocol.localeCompare(b.protocol) || a.port - b.port)) {
+    const range = ranges.at(-1);
+    if (range?.protocol === protocol && port <= range.last + 1) range.last = port;
+    else ranges.push({ first: port, last: port, protocol });
+  }
+  return ranges.map(scopeText);
+}
+
+/** A number that the node has chosen is only in the task's status. */
+function givenUpPorts({ endpoint, status }: Task, spec: PublishingSpec | undefined): readonly TransportPort[] {
+  const open = [...(endpoint?.ports ?? []), ...(status?.portStatus?.ports ?? [])].filter(
+    ({ publishMode, publishedPort }) => publishMode === PublishMode.HOST && publishedPort > 0,
+  );
+  if (open.length === 0) return [];
+  const [wanted, asked] = [spec?.endpoint, endpoint?.spec].map((one) => new Set(one?.ports.map(portKey)));
+  const keyOf = (port: PortConfig) => portKey(asked!.has(portKey(port)) ? port : { ...port, publishedPort: 0 });
+  return open.filter((port) => !wanted!.has(keyOf(port))).map(transportPort);
+}
