@@ -28,6 +28,7 @@ const TARGETS: Readonly<Record<Side, Partial<Record<Path, string>>>> = {
   nftables: {
     remote: "1",
     local: "1.15 / 1.25 / 1.2",
+    listed: "0.97 for new connections",
     vip: "1.21 / 1.39 / 1.43",
     large: "0.95",
     preferring: "1.35 / 1.55 / 1.55",
@@ -78,12 +79,13 @@ async function compare(): Promise<void> {
   const figure = (side: Side, path: Path): Figure | [] => {
     const rounds = results.get(side)?.get(path);
     if (!rounds) return [];
-    const docker = side === "docker" ? undefined : results.get("docker")?.get(path === "large" ? "remote" : path);
-    const small = path === "large" ? results.get(side)?.get("remote") : undefined;
+    const isVariant = path === "large" || path === "listed";
+    const docker = side === "docker" ? undefined : results.get("docker")?.get(isVariant ? "remote" : path);
+    const small = isVariant ? results.get(side)?.get("remote") : undefined;
     const target = TARGETS[side][path];
     const beside = [
       docker && `${ratios(rounds, docker)} of Docker's`,
-      small && `${ratios(rounds, small)} of two nodes and one port`,
+      small && `${ratios(rounds, small)} of two nodes and one open port`,
       target && `target ≥ ${target}`,
     ];
     return { what: `${TITLES[path]}: ${side}`, value: medians(rounds), beside: beside.filter(Boolean).join("; ") };

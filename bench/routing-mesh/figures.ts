@@ -11,6 +11,7 @@ export const LEGEND =
 export const TITLES: Readonly<Record<Path, string>> = {
   remote: "through a node without the task",
   local: "through the task's node",
+  listed: "through a node without the task, 10,000 prefixes in tswarm.allow-from",
   vip: "from a task to a virtual IP on another node",
   large: "through a node without the task, 50 nodes and 30 ports",
   preferring: "three nodes with a task on each, preferring the own",

@@ -6,11 +6,12 @@ import type { Call } from "./traffic.js";
  * In the order in which a side sets them up.
  * - remote: a client outside the cluster calls the published port at the first host, and the task runs on the second
  * - local: it calls the port at the second host
+ * - listed: as remote, with 10,000 prefixes in the list of clients
  * - vip: a task on the first host calls the virtual IP of one on the second
  * - large: as remote, with the rules of 50 nodes and 30 ports
  * - preferring: as remote, but each of three hosts has a task, and the service prefers the called node
  */
-export const PATHS = ["remote", "local", "vip", "large", "preferring"] as const;
+export const PATHS = ["remote", "local", "listed", "vip", "large", "preferring"] as const;
 export type Path = (typeof PATHS)[number];
 
 export const HOSTS = ["host1", "host2", "host3"] as const;

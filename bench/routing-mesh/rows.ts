@@ -25,6 +25,7 @@ export interface Layout {
 }
 
 const LARGE = { nodes: 50, ports: 30 };
+const LISTED_PREFIXES = 10_000;
 const BASES = { ingress: "10.0.0", shop: "10.0.1" };
 
 export const NETWORKS: readonly NetworkFacts[] = Object.entries(BASES).map(([id, base], index) => ({
@@ -51,6 +52,16 @@ export function layoutOf(path: Path, real: readonly Node[]): Layout {
     const { row, tasks } = service("spread", 62, real, PUBLISHED_PORT);
     const preferring = { ...row, prefersSameNode: true };
     return { nodes: real, services: [{ row: preferring, tasks }] };
+  }
+  if (path === "listed") {
+    const others = Array.from(
+      { length: LISTED_PREFIXES - 1 },
+      (_, at) => `${11 + (at % 100)}.${Math.floor(at / 100)}.0.0/24`,
+    );
+    const allowFrom = [...others, entry.tunnelAddress.replace(/\d+$/, "0/24")].join();
+    const guarded = { allowFrom, ports: web.row.ports.map((port) => ({ ...port, addresses: [] })) };
+    const tasks = web.tasks.map(({ node, task }) => ({ node, task: { ...task, allowFrom } }));
+    return { nodes, services: [{ row: { ...web.row, ports: [], guarded }, tasks }] };
   }
   if (path !== "large") return { nodes, services: [web] };
   // No packet goes to these nodes. Their addresses are free ones of the hosts' LAN.

@@ -12,6 +12,7 @@ import type { Log } from "../../log/log.js";
 import { storedResults } from "../../model/ingress/check-results.js";
 import { bareAddress, withPrefixLength } from "../../model/network/address.js";
 import { ALLOW_TO_LABEL } from "../../model/network/allow-lists.js";
+import { hasLists, listsOf, readTaskLists, withLists } from "../../model/network/assigned-lists.js";
 import { ingressAttachment } from "../../model/network/ingress-attachment.js";
 import { networkOfNode } from "../../model/network/node-local-networks.js";
 import { assignedPorts } from "../../model/ports/publish-rows.js";
@@ -21,7 +22,6 @@ import type { EndpointDirectory } from "../cluster-view.js";
 import { hostResolverConfig } from "../dns/resolv-conf.js";
 import { TaskError, type TaskSandbox } from "../runtime/contract.js";
 import type { ActivateOptions, DrainOptions, TaskNetwork } from "../worker/sandbox-lifecycle.js";
-import { hasLists, listsOf, readTaskLists, withLists } from "./allow-lists/task-lists.js";
 import type { DataPlaneClient } from "./data-plane/data-plane-client.js";
 import type {
   ContainerChange,

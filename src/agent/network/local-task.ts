@@ -11,6 +11,7 @@ import { askedTarget, portNumbers } from "../../model/ingress/http-targets.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { ISOLATED_LABEL, taskName } from "../../model/labels/task-label.js";
 import { bareAddress, canonicalPrefix, withPrefixLength } from "../../model/network/address.js";
+import { readTaskLists, type TaskLists } from "../../model/network/assigned-lists.js";
 import { hasClosedDns } from "../../model/network/internal-dns.js";
 import { type Ipv6Egress, ipv6EgressOf } from "../../model/network/ipv6-egress.js";
 import { lanNetworksOf } from "../../model/network/lan-networks.js";
@@ -26,7 +27,6 @@ import { isConfined } from "../../model/rehearsal.js";
 import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
 import { TaskError } from "../runtime/contract.js";
-import { readTaskLists, type TaskLists } from "./allow-lists/task-lists.js";
 import { type NetworkFacts, readNetwork } from "./network-facts.js";
 
 export interface PublishedPort {

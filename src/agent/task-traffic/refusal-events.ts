@@ -4,7 +4,7 @@ import {
   ConnectionEvent_Outcome as Outcome,
 } from "../../api/generated/tswarm/v1/task_traffic.js";
 import { ALLOW_FROM_LABEL } from "../../model/network/allow-lists.js";
-import type { RecentRefusal } from "../network/allow-lists/refusals.js";
+import type { RecentRefusal } from "../network/data-plane/data-plane-protocol.js";
 
 export class RefusalEvents {
   /** The counts of the last reading; undefined before the first, whose refusals are older than the call. */

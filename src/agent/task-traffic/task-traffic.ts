@@ -15,7 +15,7 @@ import { invalidArgument, resourceExhausted } from "../../rpc/status-error.js";
 import { type CallHandler, type CallStream, streamHandler, unaryHandler } from "../calls/call-handler.js";
 import { Semaphore } from "../concurrency.js";
 import type { LookUp } from "../dns/missed-names.js";
-import type { RecentRefusal } from "../network/allow-lists/refusals.js";
+import type { RecentRefusal } from "../network/data-plane/data-plane-protocol.js";
 import { BATCH_MS } from "./event-batch.js";
 import { Follower } from "./follower.js";
 import { RefusalEvents } from "./refusal-events.js";

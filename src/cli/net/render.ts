@@ -1,5 +1,6 @@
 import type { NodeObservation, ObservedItem } from "../../api/generated/tswarm/v1/link.js";
 import { isDrifted, itemState, nodeError, tally, tallyKinds, verdict } from "../../client/drift.js";
+import { counted } from "../../model/text/format.js";
 import { type Column, renderTable, visible } from "../render/table.js";
 import { contrast } from "./readable.js";
 
@@ -100,6 +101,10 @@ function renderNode(
       : `${table(columns, items.slice(0, MAX_ROWS))}  and ${items.length - MAX_ROWS} more (use --all to show them)\n`;
   text += some(DESTINATION_COLUMNS, ofKind(items, "destination"));
   text += some(DNS_COLUMNS, ofKind(items, "dns"));
+  const refusals = (result.refusals?.lists ?? []).map(
+    ({ label, connections }) => `  ${visible(label)} has refused ${counted(connections, "connection")}\n`,
+  );
+  if (refusals.length > 0) text += `\n${refusals.join("")}`;
   if (result.paths.length > 0)
     text += `\n${result.paths.map((path) => `  path: ${visible(options.place(path))}\n`).join("")}`;
   return text;

@@ -1,4 +1,5 @@
 /** Implements `tsctl net inspect SERVICE --watch`. */
+import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import {
   type ConnectionEvent,
   type FollowRequest,
@@ -15,6 +16,8 @@ import { startedTasks } from "../../client/connections/survey.js";
 import { hostOf, shownTaskName } from "../../client/diagnosis/wording.js";
 import { ClientError } from "../../client/failure.js";
 import { Status } from "../../client/rpc/status.js";
+import { hasFeature } from "../../model/labels/node-labels.js";
+import { ALLOW_FROM_LABEL, ALLOW_TO_LABEL } from "../../model/network/allow-lists.js";
 import { networkOfNode } from "../../model/network/node-local-networks.js";
 import { hasEnded } from "../../model/task-states.js";
 import { counted, formatEnum } from "../../model/text/format.js";
@@ -87,11 +90,18 @@ class Watch {
     const service = this.snapshot.services.get(serviceId);
     if (!service) return false;
     const tasks = startedTasks(this.snapshot, service);
-    for (const nodeId of new Set([...tasks.map((task) => task.nodeId), ...this.#calls.keys()])) {
+    // Every node checks the clients of the routing mesh.
+    const hasClientList = service.spec?.annotations?.labels[ALLOW_FROM_LABEL] !== undefined;
+    const checking = [...this.snapshot.nodes.values()].filter(
+      ({ description, status }) =>
+        hasClientList && status?.state === NodeState.READY && hasFeature(description, "allow-lists"),
+    );
+    const nodeIds = [...tasks.map(({ nodeId }) => nodeId), ...checking.map(({ id }) => id), ...this.#calls.keys()];
+    for (const nodeId of new Set(nodeIds)) {
       const taskIds = tasks.flatMap((task) => (task.nodeId === nodeId ? task.id : [])).slice(0, MAX_TASKS_OF_NODE);
       const call = this.#calls.get(nodeId) ?? this.#open(nodeId);
       // Its reader reports a failure.
-      call.then((open) => (open.isBlocked ? undefined : open.send({ nodeId, taskIds }))).catch(() => {});
+      call.then((open) => (open.isBlocked ? undefined : open.send({ nodeId, taskIds, serviceId }))).catch(() => {});
     }
     return true;
   }
@@ -126,17 +136,20 @@ class Watch {
     const { taskId, atMs, isIncoming, protocol, peer, port, name } = event;
     const own = this.snapshot.tasks.get(taskId);
     const task = own ? shownTaskName(this.snapshot, own) : taskId;
+    const host = hostOf(this.snapshot, nodeId);
     const peerName = resolveNames && peer !== "" ? this.#peerOf(peer, nodeId).name : peer;
     const time = new Date(atMs).toISOString();
     const outcome = formatEnum(Outcome, event.outcome).replaceAll(" ", "-");
     if (format === "json") {
-      return `${JSON.stringify({ time, taskId, task, outcome, isIncoming, protocol, peer, peerName, port, name })}\n`;
+      return `${JSON.stringify({ time, taskId, task, outcome, isIncoming, protocol, peer, peerName, port, name, host })}\n`;
     }
-    const [from, to] = isIncoming ? [peerName, task] : [task, peerName];
+    const [from, to] = isIncoming ? [peerName, task || host] : [task, peerName];
+    const list = isIncoming ? ALLOW_FROM_LABEL : ALLOW_TO_LABEL;
+    const result = event.outcome === Outcome.NOT_ALLOWED ? `not in ${list}` : outcome;
     const text =
       event.outcome === Outcome.NAME_NOT_FOUND
         ? `${task} -> ${name}  name not found`
-        : `${from} -> ${endText(to, port, protocol)}  ${outcome}`;
+        : `${from} -> ${protocol === "" ? to : endText(to, port, protocol)}  ${result}`;
     return `${time.slice(11, 23)}  ${visible(text)}\n`;
   }
 

@@ -78,7 +78,7 @@ export function describeAgent(agent: AgentFacts): NodeDescription {
       ...(loadBalancerProblem === undefined ? {} : { [LOAD_BALANCER_PROBLEM_LABEL]: loadBalancerProblem }),
       [PACKET_FILTER_LABEL]: facts.packetFilter,
       [VERSION_LABEL]: BUILD_VERSION,
-      [FEATURES_LABEL]: FEATURES.join(),
+      [FEATURES_LABEL]: FEATURES.filter((name) => name !== "allow-lists" || facts.packetFilter === "nftables").join(),
       [IPV6_LABEL]: ipv6Support(facts),
       [ENCRYPTION_LABEL]: facts.encryption.join() || "none",
       ...(facts.encryptionReasons.length === 0

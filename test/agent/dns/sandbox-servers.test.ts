@@ -15,6 +15,8 @@ const TASKS = {
   "closed, but on the engine's bridge": { hasClosedDns: true, hasWayOut: true },
   VPN: { hasWayOut: true, administersNetwork: true },
   "closed VPN": { hasClosedDns: true, administersNetwork: true },
+  "only public": { hasWayOut: true, allowTo: { list: "public", nodeAddresses: [], proxyPorts: [] } },
+  "no destination": { hasWayOut: true, allowTo: { list: "none", nodeAddresses: [], proxyPorts: [] } },
 } as const;
 
 for (const [kind, source, address, wanted] of [
@@ -36,6 +38,12 @@ for (const [kind, source, address, wanted] of [
   ["VPN", "inherited", "127.0.0.53", "host"],
   ["closed VPN", "inherited", "127.0.0.53", "nowhere"],
   ["closed VPN", "inherited", "192.0.2.53", "sandbox"],
+  ["only public", "own", "192.0.2.53", "sandbox only-to-check"],
+  ["only public", "own", "10.0.0.2", "sandbox"],
+  ["only public", "own", "127.0.0.53", "sandbox"],
+  ["only public", "inherited", "10.0.0.2", "host"],
+  ["no destination", "own", "10.0.1.2", "sandbox"],
+  ["no destination", "inherited", "192.0.2.53", "nowhere"],
 ] as const) {
   test(`${kind}: the ${source} server ${address} is asked from ${wanted}`, (t) => {
     const nameServers = source === "own" ? [address] : [];

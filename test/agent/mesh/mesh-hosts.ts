@@ -7,7 +7,6 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { sandboxNamespace } from "../../../overlay/names.js";
 import { type FabricHost, HostFabric, inNamespaceCommand } from "../../../scripts/fabric/host-fabric.js";
-import type { RecentRefusal } from "../../../src/agent/network/allow-lists/refusals.js";
 import type {
   CountedTraffic,
   DataPlaneChange,
@@ -15,6 +14,7 @@ import type {
   DataPlaneOptions,
   DataPlaneProblem,
   PacketFilterSetting,
+  RecentRefusal,
 } from "../../../src/agent/network/data-plane/data-plane-protocol.js";
 import type { ObserveResult } from "../../../src/api/generated/tswarm/v1/link.js";
 import { probe } from "../../kernel/probes.js";

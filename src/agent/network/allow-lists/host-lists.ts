@@ -1,13 +1,13 @@
 /** Keeps the host's rules of all allow lists, which stay the same objects until a list or a task with one changes. */
 import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
 import { LastResult } from "../../../async/last-result.js";
+import { taskGrants } from "../../../model/network/assigned-lists.js";
 import { guardedPorts } from "../../../model/ports/publish-rows.js";
 import type { ServiceRow } from "../../cluster-view.js";
 import type { LocalTask } from "../local-task.js";
 import { transportProtocol } from "../wanted/virtual-services.js";
 import { type ClientRulesInput, clientRules, type Publisher } from "./client-rules.js";
 import { type Caller, hostDestinationRules } from "./destination-rules.js";
-import { taskGrants } from "./task-lists.js";
 
 /** A task with an allow list and a link to the gateway bridge. */
 export interface ListedTask {

@@ -6,25 +6,11 @@ import type { PacketRules, RuleFamily } from "../../../../netns/packet-filter/ru
 import type { ListRefusal } from "../../../api/generated/tswarm/v1/link.js";
 import { attempt } from "../../../async/attempt.js";
 import { getOrAdd, groupBy } from "../../../async/get-or-add.js";
-import type { AllowLabel } from "../../../model/network/allow-lists.js";
+import type { RecentRefusal } from "../data-plane/data-plane-protocol.js";
 import type { KernelPort, TargetNamespace } from "../kernel/kernel-port.js";
 import type { WantedState } from "../wanted/wanted-state.js";
 import { recordingRules } from "./list-rules.js";
 import { portOf } from "./open-connections.js";
-
-/** The connections with one address and port that a list has refused in the last seconds. */
-export interface RecentRefusal {
-  /** The same in later readings, for as long as the kernel goes on counting. */
-  readonly id: string;
-  readonly label: AllowLabel;
-  /** Empty for the routing mesh. */
-  readonly taskId: string;
-  readonly address: string;
-  /** Empty, with the port 0, for a protocol without ports. */
-  readonly protocol: string;
-  readonly port: number;
-  readonly count: number;
-}
 
 type RecordingRule = ReturnType<typeof recordingRules>[number];
 

@@ -6,7 +6,6 @@ import type { ObserveRequest, ObserveResult } from "../../../api/generated/tswar
 import { bundlePath } from "../../../host/installation.js";
 import type { Log } from "../../../log/log.js";
 import { stackOf } from "../../../log/stack-trace.js";
-import type { RecentRefusal } from "../allow-lists/refusals.js";
 import type {
   CountedTraffic,
   DataPlaneChange,
@@ -17,6 +16,7 @@ import type {
   Forwarding,
   FromDataPlane,
   LoadBalancerSetting,
+  RecentRefusal,
   ResyncOutcome,
   ToDataPlane,
 } from "./data-plane-protocol.js";

@@ -5,7 +5,7 @@ import type { ConntrackTimeouts } from "../../../../overlay/conntrack-timeouts.j
 import type { ObserveRequest, ObserveResult, RowUpdate } from "../../../api/generated/tswarm/v1/link.js";
 import type { ClosedPort } from "../../../api/generated/tswarm/v1/network_report.js";
 import type { Encryption } from "../../../model/encryption/network-encryption.js";
-import type { RecentRefusal } from "../allow-lists/refusals.js";
+import type { AllowLabel } from "../../../model/network/allow-lists.js";
 import type { NetworkKey } from "../encryption/network-key-ring.js";
 import type { ContainerNamespace, LocalTask } from "../local-task.js";
 import type { NetworkFacts } from "../network-facts.js";
@@ -121,6 +121,20 @@ export interface DataPlaneFacts extends BalancerFacts {
   readonly encryptionReasons: readonly string[];
   /** The node's public key for networks that WireGuard encrypts, in Base64; absent where the kernel has no WireGuard. */
   readonly wireguardKey?: string;
+}
+
+/** The connections with one address and port that a list has refused in the last seconds. */
+export interface RecentRefusal {
+  /** The same in later readings, for as long as the kernel goes on counting. */
+  readonly id: string;
+  readonly label: AllowLabel;
+  /** Empty for the routing mesh. */
+  readonly taskId: string;
+  readonly address: string;
+  /** Empty, with the port 0, for a protocol without ports. */
+  readonly protocol: string;
+  readonly port: number;
+  readonly count: number;
 }
 
 export type FromDataPlane =

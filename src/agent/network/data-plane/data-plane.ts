@@ -11,8 +11,8 @@ import type { LoadBalancer, VirtualService } from "../../../../ipvs/load-balance
 import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
 import type { NodeWanted, Sandbox } from "../../../../overlay/wanted.js";
 import { bareAddress } from "../../../model/network/address.js";
+import { hasLists, listsOf } from "../../../model/network/assigned-lists.js";
 import type { ServiceRow } from "../../cluster-view.js";
-import { hasLists, listsOf } from "../allow-lists/task-lists.js";
 import { lostTargets, unkeptTargets } from "../direct/direct-flows.js";
 import type { DirectPaths } from "../direct/direct-paths.js";
 import { NOT_TCP } from "../direct/direct-plan.js";

@@ -82,7 +82,7 @@ function incoming(site: Site, pick: Choose): { call: Call; client: string | unde
   const from = pick(...WORLD[family]);
   const outside = { call: { ...base, namespace: site.world, from }, client: from };
   const local = family === 4 ? site.addressOf(first, 4) : "fd3c:9a51:7be2::1";
-  return pick(
+  return pick<{ call: Call; client: string | undefined }>(
     ...[outside, outside, outside, outside],
     { call: { ...base, namespace: first.host.namespace }, client: undefined },
     { call: { ...base, namespace: second.host.namespace }, client: site.addressOf(second, family) },

@@ -3,9 +3,9 @@ import { once } from "node:events";
 import type { Socket } from "node:net";
 import type { ExecutionContext } from "ava";
 import { connectTcp, listenTcp, openNamespace, openUdpSocket } from "../../../../netns/index.js";
-import type { TaskLists } from "../../../../src/agent/network/allow-lists/task-lists.js";
 import type { DataPlaneOptions } from "../../../../src/agent/network/data-plane/data-plane-protocol.js";
 import type { LocalTask } from "../../../../src/agent/network/local-task.js";
+import type { TaskLists } from "../../../../src/model/network/assigned-lists.js";
 import { anyAddress, nextSourcePort } from "../../../kernel/source-port.js";
 import { type Family, ip } from "../differential/internet.js";
 import {

@@ -9,8 +9,8 @@ import {
   grantsOf,
   readAllowList,
   type TransportPort,
-} from "../../../model/network/allow-lists.js";
-import type { AddressRun } from "../../../model/network/ip-ranges.js";
+} from "./allow-lists.js";
+import type { AddressRun } from "./ip-ranges.js";
 
 export interface TaskLists {
   readonly allowFrom?: string;

@@ -1,0 +1,144 @@
+/** Follows both allow lists from tsctl to the packets, with real daemons. The host "router" stands for the internet. */
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import type { ExecutionContext } from "ava";
+import { taskProcess } from "../../scripts/demo/task-process.js";
+import { type Cluster, CONTROL } from "../../scripts/fabric/cluster.js";
+import { kernelTest } from "../kernel/kernel-test.js";
+import { running, STEADY_LEADER, withCluster } from "./with-cluster.js";
+
+const SOURCE = resolve(import.meta.dirname, "../../../test/cluster");
+const SERVER = [process.execPath, `${SOURCE}/six-server.mjs`];
+const PROBE = [process.execPath, `${SOURCE}/six-probe.mjs`];
+const NEEDS = ["nftables", "ipv6", "vxlan", "load-balancer", "native-speed"] as const;
+const [OFFICE, STRANGER, PRIVATE] = ["203.0.113.7", "198.51.100.9", "172.31.9.9"];
+const HOSTS = ["host1", "host2"] as const;
+const REFUSED = "error ECONNREFUSED";
+
+function setUpHosts(cluster: Cluster): void {
+  const router = cluster.host("router").address;
+  for (const address of [OFFICE, STRANGER, PRIVATE])
+    cluster.run("router", ["ip", "address", "add", address, "dev", "lo"]);
+  for (const host of HOSTS) {
+    cluster.run(host, ["ip", "route", "add", "default", "via", router]);
+    cluster.run(host, ["sh", "-c", `echo nameserver ${router} >/etc/resolv.conf`]);
+  }
+  const file = (name: string) => join(cluster.directory, name);
+  const unused = ["username", "database", "pidfile", "zonelistfile", "xfrdfile"].map((name) => `${name}: ""`);
+  const server = [`ip-address: ${router}`, `xfrdir: ${cluster.directory}`, "logfile: /dev/null", ...unused];
+  const zone = ["zone:", "name: example.net", `zonefile: ${file("zone")}`];
+  writeFileSync(file("zone"), `$TTL 60\n@ SOA ns root 1 60 60 60 60\n@ NS ns\napi A ${OFFICE}\n`);
+  writeFileSync(
+    file("nsd.conf"),
+    ["server:", ...server, "remote-control:", "control-enable: no", ...zone, ""].join("\n"),
+  );
+  cluster.spawn("router", ["nsd", "-d", "-c", file("nsd.conf")]);
+  for (const host of ["router", "host2"]) cluster.spawn(host, ["env", `TASK_NAME=${host}`, ...SERVER]);
+}
+
+/** Returns whether a client gets an answer at the mesh's port of each host, and at the port in host mode. */
+function answers(cluster: Cluster, client: string): readonly boolean[] {
+  const urls = [...HOSTS.map((host) => `${cluster.host(host).address}:8080`), `${cluster.host("host1").address}:8081`];
+  const curl = (url: string) => `curl --silent --max-time 10 --interface ${client} ${url} || true`;
+  return urls.map((url) => cluster.run("router", ["sh", "-c", curl(url)]) === `web ${client}`);
+}
+
+/** Asks as a program of the service's task does. */
+function ask(cluster: Cluster, service: string, ...question: readonly (string | number)[]): unknown {
+  const inside = ["-t", String(taskProcess(running(cluster, service)[0]!.id)), "-n", "-m", "--", ...PROBE];
+  return JSON.parse(execFileSync("nsenter", [...inside, JSON.stringify([question])], { encoding: "utf8" }))[0];
+}
+
+function reaches(cluster: Cluster, host: string): boolean {
+  return ask(cluster, "web", "get", host, 4) !== REFUSED;
+}
+
+async function checkReports(t: ExecutionContext, cluster: Cluster): Promise<void> {
+  const command = [process.execPath, CONTROL, "-s", cluster.socketOf("host1"), "net", "inspect", "web", "--watch"];
+  const watch = cluster.spawn("host1", command);
+  const ended = once(watch, "exit");
+  let text = "";
+  watch.stdout!.on("data", (bytes: Buffer) => {
+    text += bytes.toString();
+  });
+  const lines = [
+    `${STRANGER} -> host2:8080  not in tswarm.allow-from`,
+    `${STRANGER} -> web.1:8081  not in tswarm.allow-from`,
+    `web.1 -> ${PRIVATE}:80  not in tswarm.allow-to`,
+  ];
+  try {
+    await cluster.until("each refusal is printed", () => {
+      answers(cluster, STRANGER);
+      reaches(cluster, PRIVATE);
+      return lines.every((line) => text.includes(`  ${line}\n`));
+    });
+  } finally {
+    t.log(text.split("\n", 12).join("\n"));
+    watch.kill("SIGINT");
+    await ended;
+  }
+  const { status, stdout } = cluster.outcome(["net", "inspect", "web"]);
+  t.is(status, 0);
+  t.is(stdout.match(/tswarm\.allow-from has refused [1-9]\d* connections?\n/g)?.length, 2, stdout);
+  t.regex(stdout, /tswarm\.allow-to has refused [1-9]/);
+}
+
+async function check(t: ExecutionContext, cluster: Cluster): Promise<void> {
+  const create = (name: string, ...more: readonly string[]) => {
+    const place = ["--network", "shop", "--constraint", "node.hostname==host1", "--env", `TASK_NAME=${name}`];
+    cluster.control(["service", "create", "--name", name, ...place, ...more, "--", ...SERVER]);
+  };
+  const update = (...labels: readonly string[]) =>
+    cluster.control(["service", "update", ...labels.flatMap((label) => ["--label-add", `tswarm.${label}`]), "web"]);
+  cluster.control(["network", "create", "shop"]);
+  create("db", "--label", "tswarm.allow-to=public", "--dns", cluster.host("router").address);
+  create("web", "--publish", "8080:80", "--publish", "mode=host,published=8081,target=80");
+  const [first] = running(cluster, "web");
+  await cluster.until("every client is served", () => answers(cluster, STRANGER).every(Boolean));
+  t.true(reaches(cluster, PRIVATE));
+
+  update(`allow-from=${OFFICE}`, "allow-to=public");
+  const holds = () => !answers(cluster, STRANGER).includes(true) && !reaches(cluster, PRIVATE);
+  await cluster.until("the lists hold", holds);
+  t.deepEqual(answers(cluster, OFFICE), [true, true, true]);
+  t.deepEqual(
+    ["api.example.net", "db", cluster.host("host2").address].map((host) => reaches(cluster, host)),
+    [true, true, false],
+  );
+  t.regex(String(ask(cluster, "db", "get", "web", 4)), /^web /, "the service's own networks are not affected");
+  t.regex(String(ask(cluster, "db", "A", "api.example.net")), /^error /, "the list covers the task's name server");
+  await checkReports(t, cluster);
+
+  await cluster.stopDaemon("host1", "SIGKILL");
+  t.deepEqual(answers(cluster, STRANGER), [false, false, false]);
+  await cluster.startDaemon("host1");
+  await cluster.untilReady();
+  t.true(holds());
+
+  update(`allow-from=${STRANGER}:8080`, "allow-to=none");
+  await cluster.until(
+    "the new lists hold",
+    () => answers(cluster, OFFICE).join() === "false,false,true" && !reaches(cluster, OFFICE),
+  );
+  t.deepEqual(answers(cluster, STRANGER), [true, true, true]);
+  t.is(ask(cluster, "web", "A", "api.example.net"), "error ENOTFOUND");
+  t.true(reaches(cluster, "db"));
+  t.deepEqual(
+    running(cluster, "web").map(({ id }) => id),
+    [first!.id],
+  );
+}
+
+kernelTest.serial("a service's lists hold on every node, and change while its task runs", { needs: NEEDS }, (t) =>
+  withCluster(
+    t,
+    "al",
+    { hosts: HOSTS, clients: ["router"], ownMounts: true, daemonArguments: STEADY_LEADER },
+    (cluster) => {
+      setUpHosts(cluster);
+      return check(t, cluster);
+    },
+  ),
+);
