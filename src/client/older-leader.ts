@@ -7,8 +7,10 @@ import { usesBackupLabels } from "../model/backups/labels.js";
 import { BUDGET_LABEL, GROUP_LABEL, groupOf, statedBudget } from "../model/budgets/members.js";
 import { chosenSocket, READ_ONLY_SOCKET_LABEL } from "../model/docker/docker-socket.js";
 import { PRE_START_LABEL, preStartLabel } from "../model/hooks/pre-start.js";
+import { ALLOW_FROM_LABEL, ALLOW_TO_LABEL } from "../model/network/allow-lists.js";
 import { askedEgress, CONTAINER_EGRESS_LABEL } from "../model/network/ipv6-egress.js";
 import { ALGORITHM_LABEL, algorithmOf } from "../model/network/load-balancing.js";
+import { allowLabelOf } from "../model/network/task-lists.js";
 import { hasNativeIpv6, NATIVE_IPV6_LABEL } from "../model/ports/native-ipv6.js";
 import { PUBLISH_LABEL } from "../model/ports/publish-label.js";
 import { PIN_LABEL } from "../model/volumes/volume-directories.js";
@@ -18,6 +20,7 @@ import { containerOf } from "../model/workload.js";
 /** Each has the subject of a sentence, and reads a value that is truthy where the service has the setting. */
 const SETTINGS: readonly (readonly [what: string, read: (spec: ServiceSpec | undefined) => unknown])[] = [
   ["publishing a port on one address", (spec) => spec?.annotations?.labels[PUBLISH_LABEL]],
+  [`the label ${ALLOW_FROM_LABEL} or ${ALLOW_TO_LABEL}`, (spec) => allowLabelOf(spec?.annotations)],
   [`the label ${NATIVE_IPV6_LABEL}=native`, hasNativeIpv6],
   ["a label of backups", usesBackupLabels],
   [`the label ${AT_MOST_ONE_LABEL}=true`, atMostOneSetting],

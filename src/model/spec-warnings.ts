@@ -2,10 +2,14 @@
 import type { Network } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { labelFaults, labelsOfService } from "./labels/label-faults.js";
+import { ALLOW_FROM_LABEL } from "./network/allow-lists.js";
+import { wideningWarnings } from "./network/list-widening.js";
 import { openingWarnings } from "./ports/publish-opening.js";
 import { unguardedCheckWarning } from "./readiness/postgres-checks.js";
 import { settingsWithoutEffect } from "./without-effect.js";
 import { containerOf } from "./workload.js";
+
+const NO_PORTS = `label ${ALLOW_FROM_LABEL} has no effect, as the service publishes no port: only networks keep other tasks out`;
 
 /**
  * Returns a line for each warning that is new.
@@ -22,5 +26,11 @@ export function specWarnings(
   const ignored = settingsWithoutEffect(spec, networks).filter((text) => !known.includes(text));
   const [wasSaid, ofCheck] = [before, spec].map((one) => unguardedCheckWarning(containerOf(one?.task)));
   const ofHealth = ofCheck === undefined || ofCheck === wasSaid ? [] : [ofCheck];
-  return [...new Set(ofLabels), ...openingWarnings(before, spec), ...ignored, ...ofHealth];
+  const opened = [...openingWarnings(before, spec), ...wideningWarnings(before, spec)];
+  const ofList = listsClientsInVain(spec) && !listsClientsInVain(before) ? [NO_PORTS] : [];
+  return [...new Set(ofLabels), ...opened, ...ignored, ...ofHealth, ...ofList];
+}
+
+function listsClientsInVain(spec: ServiceSpec | undefined): boolean {
+  return spec?.annotations?.labels[ALLOW_FROM_LABEL] !== undefined && !spec.endpoint?.ports.length;
 }

@@ -5,8 +5,9 @@ import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Mount_Type as MountType, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { hasFeature } from "../../model/labels/node-labels.js";
+import { type Feature, lacksFeature } from "../../model/labels/node-labels.js";
 import { askedEgress } from "../../model/network/ipv6-egress.js";
+import { allowLabelOf } from "../../model/network/task-lists.js";
 import { serverMounts } from "../../model/volumes/server-mounts.js";
 import { PIN_LABEL } from "../../model/volumes/volume-directories.js";
 import { AT_MOST_ONE_LABEL, VOLUME_SCOPE_LABEL } from "../../model/volumes/volume-use.js";
@@ -80,17 +81,19 @@ async function askLeader(
     if (isRollback && error instanceof RpcError) return { warnings: [error.message] };
     throw error;
   });
-  // A leader of 0.3.0 answers, although it does not know this label.
+  // Leaders of 0.3.0 and later answer, although they may not know these labels.
   const isNewEgress = askedEgress(spec.task) && !askedEgress(current?.spec?.task);
-  if (answer && !(isNewEgress && (await lacksEgress(connection)))) return answer.warnings;
+  const isNewList = allowLabelOf(spec.annotations) && !allowLabelOf(current?.spec?.annotations);
+  const needed = isNewList ? "allow-list-labels" : isNewEgress && "ipv6-egress";
+  if (answer && !(needed && (await managerLacks(connection, needed)))) return answer.warnings;
   if (unknown === undefined) return [];
   if (isRollback) return [outdatedError(unknown).message];
   throw outdatedError(unknown);
 }
 
-async function lacksEgress(connection: Connection): Promise<boolean> {
+async function managerLacks(connection: Connection, feature: Feature): Promise<boolean> {
   const managers = (await listNodes(connection)).filter(({ role }) => role === NodeRole.MANAGER);
-  return managers.some(({ description }) => description && !hasFeature(description, "ipv6-egress"));
+  return managers.some(({ description }) => lacksFeature(description, feature));
 }
 
 function concernsVolumes(spec: ServiceSpec | undefined): boolean {

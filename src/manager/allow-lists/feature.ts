@@ -1,19 +1,28 @@
 /** The lists of the clients that may call a service's ports, and of the destinations that its tasks may call. */
 
-import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { PortConfig_PublishMode as PublishMode } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { harmful } from "../../model/docker/docker-limits.js";
 import { internalLabel, type Label, serviceLabel } from "../../model/labels/label.js";
 import {
   ALLOW_FROM_LABEL,
   ALLOW_TO_LABEL,
+  allowListOf,
   NODE_ADDRESSES_LABEL,
   PROXY_PORTS_LABEL,
 } from "../../model/network/allow-lists.js";
+import { isAbout, transportPort } from "../../model/network/list-ports.js";
+import { wideningWarnings } from "../../model/network/list-widening.js";
 import { allowLabelOf, listObstacle } from "../../model/network/task-lists.js";
+import { CHOSEN } from "../control/hooks.js";
+import { serviceOpenings } from "../events/service-events.js";
 import type { Feature } from "../feature.js";
+import { serviceName } from "../names.js";
 import type { NeededPlugin } from "../scheduler/plugins.js";
 import { PRESENT_LISTS } from "./assignments.js";
+import { checkLists } from "./checks.js";
 import { ListKeeper } from "./list-keeper.js";
+import { reviewLists } from "./warnings.js";
 
 const RESERVED = /^(?:com\.)?tswarm[._-]allow/i;
 const SET_BY_MANAGERS = { parse: () => "only tswarm sets it: leave it out" };
@@ -43,7 +52,16 @@ export const ALLOW_LISTS: Feature = {
       return label && harmful("node", `the label ${label}`, "Docker allows all addresses");
     },
     guardsRollback: true,
+    onReturn: ({ worker, servicesElsewhere }) =>
+      (worker ? servicesElsewhere.filter(guardsMeshPort) : []).map((service) => ({
+        subject: `service ${serviceName(service)}`,
+        text: `Docker's nodes do not open the ports that have a list in ${ALLOW_FROM_LABEL}`,
+        isRefusal: false,
+      })),
   },
+  admission: [{ paths: CHOSEN, check: checkLists }],
+  reviewDryRun: reviewLists,
+  openings: (changes) => serviceOpenings(changes, wideningWarnings),
   plugin: neededFilter,
   amendment: PRESENT_LISTS,
   leader: ({ store }) => ({ reconcilers: [new ListKeeper(store)] }),
@@ -51,7 +69,17 @@ export const ALLOW_LISTS: Feature = {
 
 /** Where a list cannot hold, the task needs what no node has, and so never runs. */
 function neededFilter(task: Task): NeededPlugin | false {
-  if (!allowLabelOf(task.serviceAnnotations)) return false;
+  const label = allowLabelOf(task.serviceAnnotations);
+  if (!label) return false;
   const obstacle = listObstacle(task);
-  return { type: "Feature", name: obstacle ? `allow-lists ${obstacle}` : "allow-lists", excludesDocker: true };
+  const advice = obstacle
+    ? `the label ${label} cannot be enforced ${obstacle}: remove one of the two`
+    : `the label ${label} needs a node with this release of tswarm and nf_tables`;
+  return { type: "Feature", name: `allow-lists ${obstacle ?? ""}`.trim(), excludesDocker: true, advice };
+}
+
+function guardsMeshPort({ spec }: Service): boolean {
+  const list = allowListOf(ALLOW_FROM_LABEL, spec?.annotations?.labels);
+  const ports = spec?.endpoint?.ports ?? [];
+  return ports.some((port) => port.publishMode === PublishMode.INGRESS && isAbout(list, transportPort(port)));
 }

@@ -1,8 +1,10 @@
 /** Stores the revisions of services. Each has a record of its own, so that an update writes one specification and not all of them. */
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type Author, StoredRevision } from "../../api/generated/tswarm/v1/history.js";
 import { CREDENTIALS_FIELD } from "../../model/history/spec-changes.js";
+import { listBytes, MAX_LIST_BYTES } from "../../model/network/task-lists.js";
 import type { StoreReader } from "../../store/tables.js";
 import { specVersionOf } from "../orchestrator/new-task.js";
 import { withoutCredentials } from "../registry-credentials.js";
@@ -28,6 +30,11 @@ export const REVISIONS = new Records(
   recordCodec(StoredRevision),
   keyOf,
 );
+
+/** Lists of addresses have a limit of their own. */
+function maxBytes(spec: ServiceSpec | undefined): number {
+  return MAX_REVISION_BYTES + Math.min(listBytes(spec), MAX_LIST_BYTES);
+}
 
 function keyOf({ serviceId, slot }: Pick<StoredRevision, "serviceId" | "slot">): string {
   return `${serviceId}/${slot}`;
@@ -86,7 +93,7 @@ export function recordRevision(tx: RecordWriter, before: Service, service: Servi
   const revision = { ...last.revision, spec: withoutCredentials(service.spec!) };
   const renewed = { revision, specVersion: service.specVersion };
   if (last.slot === undefined) save(tx, service.id, known.with(-1, renewed));
-  else REVISIONS.put(tx, { ...renewed, serviceId: service.id, slot: last.slot }, MAX_REVISION_BYTES);
+  else REVISIONS.put(tx, { ...renewed, serviceId: service.id, slot: last.slot }, maxBytes(revision.spec));
 }
 
 /** Gives a record to the revisions that have none. */
@@ -97,7 +104,8 @@ function save(tx: RecordWriter, serviceId: string, revisions: readonly KeptRevis
   for (const { revision, specVersion } of revisions.slice(stored.length)) {
     const replaced = stored.length >= MAX_REVISIONS ? leastNeeded(stored, released()) : undefined;
     const record = { serviceId, slot: replaced?.slot ?? stored.length, revision, specVersion };
-    if (REVISIONS.put(tx, record, MAX_REVISION_BYTES)) stored = [...stored.filter((one) => one !== replaced), record];
+    if (REVISIONS.put(tx, record, maxBytes(revision.spec)))
+      stored = [...stored.filter((one) => one !== replaced), record];
   }
 }
 

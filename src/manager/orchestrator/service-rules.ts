@@ -6,6 +6,7 @@ import { type Constraint, nodeMatches, parseConstraints } from "../../model/cons
 import { whyNotOnDocker } from "../../model/docker/docker-limits.js";
 import { serviceRouting } from "../../model/ingress/http-routes.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
+import { allowLabelOf } from "../../model/network/task-lists.js";
 import { hasNativeIpv6 } from "../../model/ports/native-ipv6.js";
 import { restrictsPorts } from "../../model/ports/publish-label.js";
 import { DirtyCheck } from "./dirty.js";
@@ -63,6 +64,7 @@ export class ServiceRules implements SlotRules, ProgressRules {
   fits(node: Node): boolean {
     if (!nodeMatches(this.#constraints, node)) return false;
     if (!isDockerNode(node.description)) return true;
+    if (allowLabelOf(this.service.spec?.annotations)) return false;
     const spec = specOf(this.service);
     this.#avoidsDocker ??=
       whyNotOnDocker(

@@ -46,7 +46,7 @@ export function adviceFor(
       (what) => [what, (nodes: readonly Node[]) => hostAccessAdvice(what, nodes)] as const,
     ),
     ...(refusals[PLUGINS] ? plugins : []).map(
-      (plugin) => [`${plugin.type} ${plugin.name}`, (nodes: readonly Node[]) => pluginAdvice(plugin, nodes)] as const,
+      (plugin) => [JSON.stringify(plugin), (nodes: readonly Node[]) => pluginAdvice(plugin, nodes)] as const,
     ),
     ...(refusals[ENCRYPTION] ? encryptions : []).map(
       (one) => [`encryption ${one}`, (nodes: readonly Node[]) => encryptionAdvice(one, nodes)] as const,
@@ -81,8 +81,8 @@ function someNodeLacks(plugin: NeededPlugin, state: ClusterState): boolean {
 function upgradeAdvice(plugins: readonly NeededPlugin[], state: ClusterState): string | undefined {
   const features = plugins.filter(({ type }) => type === "Feature");
   return getOrAdd(cachedAdvice(state), JSON.stringify(features), () => {
-    const name = features.find((one) => someNodeLacks(one, state))?.name;
-    return name && `some nodes have no tswarm version that supports ${name}: upgrade them`;
+    const lacked = features.find((one) => someNodeLacks(one, state));
+    return lacked && (lacked.advice ?? `some nodes have no tswarm version that supports ${lacked.name}: upgrade them`);
   });
 }
 
@@ -102,6 +102,7 @@ export function pluginAdvice(plugin: NeededPlugin, nodes: readonly Node[]): stri
   const isKnown = [PRIVILEGE_PLUGIN, CONFIG_PLUGIN, "Feature", "Socket"].includes(plugin.type);
   if (!isRuntime && !isLanDriver && !isKnown) return undefined;
   if (nodes.some(({ description }) => hasPlugin(plugin, description))) return undefined;
+  if (plugin.advice) return plugin.advice;
   if (isLanDriver)
     return `no node has the network driver ${plugin.name}: it needs this release of tswarm, and an engine without userns-remap`;
   if (plugin.type === CONFIG_PLUGIN) return `no node has the network configuration ${plugin.name}: ${CONFIG_REMEDY}`;

@@ -28,6 +28,8 @@ export interface NeededPlugin {
   readonly name: string;
   /** Docker's nodes report no features, and count as having one unless this is set. */
   readonly excludesDocker?: boolean | undefined;
+  /** Explains the lack of a feature for which an upgrade may not be enough. */
+  readonly advice?: string;
 }
 
 /** What the features say that a task needs on its node. */

@@ -5,6 +5,8 @@ import { serviceName } from "../../client/objects.js";
 import { dockerLimitsOf } from "../../manager/feature-use.js";
 import { FEATURES } from "../../manager/features.js";
 import { chosenSocket, isSocketMount } from "../../model/docker/docker-socket.js";
+import { allowListOf } from "../../model/network/allow-lists.js";
+import { ALLOW_LABELS } from "../../model/network/task-lists.js";
 import { restrictionOf } from "../../model/ports/publish-label.js";
 import { isCronjobScheduler } from "../../model/schedules/cronjob-labels.js";
 import { containerOf } from "../../model/workload.js";
@@ -19,6 +21,8 @@ export function afterwardsFindings(service: Service): readonly Finding[] {
   const subject = `service ${serviceName(service)}`;
   const { problem } = restrictionOf(spec);
   if (problem !== undefined) return [refusal(subject, `tswarm would close all its ports because of the ${problem}`)];
+  const [ofList] = ALLOW_LABELS.flatMap((label) => allowListOf(label, spec?.annotations?.labels)?.problem ?? []);
+  if (ofList !== undefined) return [refusal(subject, `tswarm would allow no address because of the ${ofList}`)];
   const container = containerOf(spec?.task);
   const getsSocket = container?.mounts.some(isSocketMount) && chosenSocket(container.labels) !== "engine";
   // Holds announce the pins.

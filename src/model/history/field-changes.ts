@@ -6,6 +6,7 @@ import { BACKUP_LABEL } from "../backups/labels.js";
 import { isHookLabel } from "../hooks/lifecycle-hooks.js";
 import { PRE_START_LABEL } from "../hooks/pre-start.js";
 import { isSecretHeader } from "../ingress/http-settings.js";
+import { shownField } from "../network/list-text.js";
 import { formatDuration } from "../text/duration.js";
 import { withoutUrlPasswords } from "../text/url-passwords.js";
 
@@ -66,8 +67,9 @@ export class Fields {
     const changes: FieldChange[] = [];
     const add = (field: string, before = "", after = "") => {
       const hidden = this.#hidden.has(field) || earlier.#hidden.has(field);
-      const shown = (value: string) => (hidden ? "" : withoutUrlPasswords(value));
-      changes.push({ field, before: shown(before), after: shown(after), hidden });
+      const shown = (value: string, other: string) =>
+        hidden ? "" : withoutUrlPasswords(shownField(field, value, other));
+      changes.push({ field, before: shown(before, after), after: shown(after, before), hidden });
     };
     for (const [field, value] of this.#values) {
       const before = earlier.#values.get(field);

@@ -3,27 +3,20 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   type Annotations,
   type PortConfig,
-  PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import type { Labels } from "../labels/client-labels.js";
-import { type PortNumbers, type PublishingSpec, portKey } from "../ports/publish-label.js";
+import { type PublishingSpec, portKey } from "../ports/publish-label.js";
 import { ownerName } from "../sidecars.js";
-import {
-  ALLOW_FROM_LABEL,
-  ALLOW_TO_LABEL,
-  type AllowLabel,
-  type AllowList,
-  allowListOf,
-  coversPort,
-  scopeText,
-  type TransportPort,
-} from "./allow-lists.js";
+import { ALLOW_FROM_LABEL, ALLOW_TO_LABEL, type AllowLabel, allowListOf, type TransportPort } from "./allow-lists.js";
+import { isAbout, scopeTexts, transportPort } from "./list-ports.js";
 import { nodeLocalDriver } from "./node-local-networks.js";
 
 export const ALLOW_LABELS: readonly AllowLabel[] = [ALLOW_FROM_LABEL, ALLOW_TO_LABEL];
 
+/** The limit of both lists together. One entry of the log holds up to four copies: two versions, and their revisions. */
+export const MAX_LIST_BYTES = 256 * 1024;
 /** Every change of a task's state writes the whole task to the log, so a longer list is stored in its service alone. */
 const MAX_STORED_LENGTH = 1024;
 /** It stands for such a list. It is no list itself, and so allows nothing if it ever reaches a node. */
@@ -37,6 +30,10 @@ const shortened = new WeakMap<Annotations, Annotations>();
 /** Returns the first of the two labels that is there. */
 export function allowLabelOf(annotations: Annotations | undefined): AllowLabel | undefined {
   return ALLOW_LABELS.find((label) => annotations?.labels[label] !== undefined);
+}
+
+export function listBytes(spec: PublishingSpec | undefined): number {
+  return ALLOW_LABELS.reduce((sum, label) => sum + (spec?.annotations?.labels[label]?.length ?? 0), 0);
 }
 
 export function listsIn(labels: Labels = {}): LabelValues {
@@ -82,7 +79,7 @@ export function taskClients(
   const present = allowListOf(ALLOW_FROM_LABEL, spec?.annotations?.labels);
   const lists = earlier.map((labels) => allowListOf(ALLOW_FROM_LABEL, labels));
   const closed = given.filter((port) => !isAbout(present, port) && lists.some((list) => isAbout(list, port)));
-  return closed.length === 0 ? text : [text ?? [], portRanges(closed).map((ports) => `none:${ports}`)].flat().join();
+  return closed.length === 0 ? text : [text ?? [], scopeTexts(closed).map((ports) => `none:${ports}`)].flat().join();
 }
 
 /** Says why no node can hold a task to its lists, as the end of a sentence; undefined if it can, or there are none. */
@@ -91,25 +88,6 @@ export function listObstacle(task: Task): string | undefined {
   if (ownerName(task.spec) !== undefined) return `in the network of service ${ownerName(task.spec)}`;
   const local = task.networks.find(({ network }) => nodeLocalDriver(network));
   return local && `on network ${local.network?.spec?.annotations?.name}`;
-}
-
-export function transportPort({ protocol, publishedPort }: PortNumbers): TransportPort {
-  return { protocol: Protocol[protocol]?.toLowerCase() as TransportPort["protocol"], port: publishedPort };
-}
-
-export function isAbout(list: AllowList | undefined, port: TransportPort): boolean {
-  return list?.entries.some(({ ports }) => coversPort(ports, port)) ?? false;
-}
-
-/** Writes ports as they stand after an entry's colon, with consecutive ones as ranges. */
-export function portRanges(ports: readonly TransportPort[]): readonly string[] {
-  const ranges: { first: number; last: number; protocol: TransportPort["protocol"] }[] = [];
-  for (const { protocol, port } of ports.toSorted((a, b) => a.protocol.localeCompare(b.protocol) || a.port - b.port)) {
-    const range = ranges.at(-1);
-    if (range?.protocol === protocol && port <= range.last + 1) range.last = port;
-    else ranges.push({ first: port, last: port, protocol });
-  }
-  return ranges.map(scopeText);
 }
 
 /** A number that the node has chosen is only in the task's status. */

@@ -5,6 +5,7 @@
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { NetworkAttachmentConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { PRE_START_LABEL } from "../hooks/pre-start.js";
+import { ALLOW_FROM_LABEL } from "../network/allow-lists.js";
 import { NATIVE_IPV6_LABEL } from "../ports/native-ipv6.js";
 import { PUBLISH_LABEL } from "../ports/publish-label.js";
 
@@ -13,7 +14,7 @@ export const STOPPED_LABEL = "tswarm.stack.stopped";
 /** A global service has no number of replicas, so it gets a constraint that no node meets. */
 const NOWHERE = "node.id==stopped-for-its-successor";
 /** The labels of ports are invalid without them, and the steps would run for the changed specification. */
-const DROPPED_LABELS: readonly string[] = [PUBLISH_LABEL, NATIVE_IPV6_LABEL, PRE_START_LABEL];
+const DROPPED_LABELS: readonly string[] = [PUBLISH_LABEL, ALLOW_FROM_LABEL, NATIVE_IPV6_LABEL, PRE_START_LABEL];
 
 /** Whether a deployment has stopped the service, and nobody has started it since. */
 export function isStopped(spec: ServiceSpec | undefined): boolean {

@@ -9,17 +9,20 @@ import { isSocketMount, readsSocketOnly } from "../docker/docker-socket.js";
 import { type Label, serviceLabel } from "../labels/label.js";
 import { isolatedNetwork, STACK_LABEL } from "../labels/stack-labels.js";
 import { askedEgress } from "../network/ipv6-egress.js";
+import { droppedLists } from "../network/list-widening.js";
+import { ALLOW_LABELS } from "../network/task-lists.js";
 import { serviceNetworks } from "../service-spec.js";
 import { ownerName } from "../sidecars.js";
 import { containerOf } from "../workload.js";
 
 export const MAY_DROP_LABEL = "tswarm.may-drop";
 const KEYS = ["network_mode", "security_opt"] as const;
+const DROPPABLE: readonly string[] = [...KEYS, ...ALLOW_LABELS.map(wordOf)];
 
 export const PROTECTION_LABELS: readonly Label[] = [
-  serviceLabel(MAY_DROP_LABEL, "the Compose keys that a client which ignores them may take from the service", {
-    form: `${KEYS.join(", ")}, or both with a comma`,
-    parse: (text) => listed(text).every((word) => KEYS.some((key) => key === word)),
+  serviceLabel(MAY_DROP_LABEL, "the protections that a client which may overlook them can take from the service", {
+    form: `${DROPPABLE.join(", ")}, or several with commas`,
+    parse: (text) => listed(text).every((word) => DROPPABLE.includes(word)),
   }),
 ];
 
@@ -61,6 +64,15 @@ export function unmeantLoss(losses: readonly Loss[], after: ServiceSpec, writer:
   const keys = [...new Set(unmeant.map(({ ignored }) => ignored!.key))];
   const client = writer === Writer.ENGINE_API ? "docker ignores" : "an older client may ignore";
   return `service ${name} would lose ${lossText(unmeant)}, and ${client} ${keys.join(" and ")}: deploy with the cluster's release of tsctl, or, if you mean it, add ${MAY_DROP_LABEL}=${[...meant, ...keys]} to deploy.labels`;
+}
+
+/** Returns why a change from Docker's API is refused: a file that lacks a list does not show that somebody removed it. */
+export function unmeantDrop(before: ServiceSpec | undefined, after: ServiceSpec): string | undefined {
+  const { name, labels = {} } = after.annotations ?? {};
+  const meant = listed(labels[MAY_DROP_LABEL] ?? "");
+  const unmeant = droppedLists(before, after).filter((label) => !meant.includes(wordOf(label)));
+  if (unmeant.length === 0) return undefined;
+  return `service ${name} would lose the label ${unmeant.join(" and ")}: keep it in the service's labels (deploy.labels in Compose), or, if you mean it, add ${MAY_DROP_LABEL}=${[...meant, ...unmeant.map(wordOf)]} there`;
 }
 
 export function lossText(losses: readonly Loss[]): string {
@@ -112,6 +124,10 @@ function securityOptions({ task }: ServiceSpec): readonly string[] {
     ...(seccomp?.mode === Seccomp.CUSTOM ? ["its seccomp profile"] : []),
     ...(label && !label.disable && Object.values(label).some(Boolean) ? ["its SELinux label"] : []),
   ];
+}
+
+function wordOf(label: string): string {
+  return label.replace("tswarm.", "");
 }
 
 function listed(text: string): readonly string[] {

@@ -1,12 +1,18 @@
 /**
- * Decides what an automatic rollback restores. Nobody watches it, so it keeps what the failed update has restricted: the addresses of published ports, and
- * the access rules of routes. It does not take place where it would open what no label can keep closed. The module is pure.
+ * Decides what an automatic rollback restores. Nobody watches it, so it keeps what the failed update has restricted:
+ * the addresses of published ports, the lists of clients and destinations, and the access rules of routes. It does not
+ * take place where it would open what no label can keep closed. The module is pure.
  */
 
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { openedRoute, withAccessRulesOf } from "../ingress/route-opening.js";
+import { isLanNetwork } from "../network/lan-networks.js";
+import { narrowerLists } from "../network/list-widening.js";
+import { withLabelValues } from "../network/task-lists.js";
 import { PUBLISH_LABEL } from "../ports/publish-label.js";
 import { labelAgainstOpening } from "../ports/publish-opening.js";
+import { serviceNetworks } from "../service-spec.js";
+import { ownerName } from "../sidecars.js";
 import type { RollbackNotes } from "../status/update-report.js";
 import { lossText, lostProtections, type NetworkLookUp } from "./protections.js";
 
@@ -40,10 +46,17 @@ export function safeRollback(
   const [tried = {}, before = {}] = [failed, previous].map((spec) => spec?.annotations?.labels);
   const ofPorts = labelAgainstOpening(failed, previous);
   if (ofPorts !== undefined && isOnNodeNetwork) return refuse("a restricted port");
+  const lists = narrowerLists(failed, previous);
+  if (typeof lists === "string") return refuse(`addresses that ${lists} forbids`);
+  const [keptList] = Object.keys(lists);
+  if (keptList && (isOnNodeNetwork || takesNoList(previous, networkOf))) {
+    return refuse(`addresses that ${keptList} forbids`);
+  }
   const opened = openedRoute(tried, before);
   const ofRoutes = opened === undefined ? before : withAccessRulesOf(tried, before);
   if (!ofRoutes) return refuse(opened!);
-  const labels: Record<string, string> = { ...ofRoutes, ...(ofPorts !== undefined && { [PUBLISH_LABEL]: ofPorts }) };
+  const restricted = { ...lists, ...(ofPorts !== undefined && { [PUBLISH_LABEL]: ofPorts }) };
+  const { labels } = withLabelValues({ ...previous.annotations!, labels: ofRoutes }, restricted);
   const kept = Object.keys({ ...before, ...labels }).filter((name) => labels[name] !== before[name]);
   if (kept.length === 0) return { spec: previous, notes: { lost } };
   const names = kept.sort().slice(0, MAX_NAMED_LABELS).join(", ") + (kept.length > MAX_NAMED_LABELS ? ", …" : "");
@@ -51,4 +64,11 @@ export function safeRollback(
     spec: { ...previous, annotations: { ...previous.annotations!, labels } },
     notes: { kept: `${kept.length > 1 ? "labels" : "label"} ${names}`, lost },
   };
+}
+
+/** No list holds for a sidecar, or for a task with an interface in its node's LAN. */
+function takesNoList(spec: ServiceSpec, networkOf: NetworkLookUp | undefined): boolean {
+  return (
+    ownerName(spec.task) !== undefined || serviceNetworks(spec).some(({ target }) => isLanNetwork(networkOf?.(target)))
+  );
 }

@@ -5,6 +5,7 @@ import { unlessFailed } from "../../client/failure.js";
 import { listNodes } from "../../client/objects.js";
 import { type CheckOptions, volumeWarnings } from "../../client/volumes/check-service.js";
 import { listPins } from "../../client/volumes/pins.js";
+import { wideningWarnings } from "../../model/network/list-widening.js";
 import { openingWarnings } from "../../model/ports/publish-opening.js";
 import { isPassing, readForeseenRefusal } from "../../model/status/refusal.js";
 import { isMissingWarning } from "../../model/volumes/lost-data.js";
@@ -53,9 +54,11 @@ export async function checkVolumes(
     });
     try {
       const change = { current: service.live, spec: specToCheck(service, plan, live), stopped };
-      const ofPorts = openingWarnings(service.live?.spec, service.wanted.spec);
+      const opened = [openingWarnings, wideningWarnings].flatMap((find) =>
+        find(service.live?.spec, service.wanted.spec),
+      );
       return {
-        warnings: [...(await volumeWarnings(connection, change, options)), ...ofPorts].filter(isNews).map(warning),
+        warnings: [...(await volumeWarnings(connection, change, options)), ...opened].filter(isNews).map(warning),
         refusals: [],
       };
     } catch (error) {

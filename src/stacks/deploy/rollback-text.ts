@@ -8,6 +8,7 @@ import { commitText, messageText } from "../../client/history/releases.js";
 import { stepsOf } from "../../model/hooks/pre-start.js";
 import { serviceRouting } from "../../model/ingress/http-routes.js";
 import { STACK_IMAGE_LABEL } from "../../model/labels/stack-labels.js";
+import { wideningWarnings } from "../../model/network/list-widening.js";
 import { portRanges, publishedText } from "../../model/ports/port-ranges.js";
 import { portKey } from "../../model/ports/publish-label.js";
 import { openingWarnings } from "../../model/ports/publish-opening.js";
@@ -103,7 +104,11 @@ export function cautions(steps: readonly RollbackStep[]): readonly string[] {
       ...gained(routesOf).map((route) => `opens the route ${route} again`),
     ]
       .map((text) => `service ${name} ${text}`)
-      .concat(openingWarnings(live?.spec, spec!).map((text) => `service ${name}: ${text}`));
+      .concat(
+        [openingWarnings, wideningWarnings]
+          .flatMap((find) => find(live?.spec, spec!))
+          .map((text) => `service ${name}: ${text}`),
+      );
   });
 }
 

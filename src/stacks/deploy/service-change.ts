@@ -4,6 +4,7 @@ import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/
 import { keepsPause, withPause } from "../../client/jobs/pause-label.js";
 import { HTTP_LABEL_PREFIX, serviceRouting } from "../../model/ingress/http-routes.js";
 import { hasPorts } from "../../model/ingress/http-targets.js";
+import { shownField } from "../../model/network/list-text.js";
 import { NATIVE_IPV6_LABEL } from "../../model/ports/native-ipv6.js";
 import { PUBLISH_LABEL } from "../../model/ports/publish-label.js";
 import { modeBeforeStop } from "../../model/stacks/stopped-service.js";
@@ -31,7 +32,11 @@ export function changesBetween(before: ServiceSpec, after: ServiceSpec, naming: 
     const wanted = fieldsOf(part, after, naming);
     return [...new Set([...old.keys(), ...wanted.keys()])]
       .filter((field) => old.get(field) !== wanted.get(field))
-      .map((field) => ({ part, field, before: old.get(field), after: wanted.get(field), ...mark(field) }));
+      .map((field) => {
+        const [was, is] = [old.get(field), wanted.get(field)];
+        const shown = { before: was && shownField(field, was, is), after: is && shownField(field, is, was) };
+        return { part, field, ...shown, ...mark(field) };
+      });
   });
 }
 

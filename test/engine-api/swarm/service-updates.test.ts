@@ -187,6 +187,30 @@ test("a client that drops the address of a port does not open it, and a rollback
   t.like(await update(database("127.0.0.1:5432"), "previous"), warned);
 });
 
+test("a client drops a list of addresses only with tswarm.may-drop", async (t) => {
+  const { user, create, read } = await start(t);
+  const database = (Labels: Record<string, string>) => ({
+    Name: "db",
+    Labels,
+    TaskTemplate: { ContainerSpec: { Image: IMAGE } },
+    EndpointSpec: { Ports: [{ PublishedPort: 5432, TargetPort: 5432 }] },
+    Mode: { Replicated: { Replicas: 0 } },
+  });
+  const update = async (labels: Record<string, string>) => {
+    const query = { version: String((await read("db")).Version.Index) };
+    return user.ask("POST /services/db/update", { query, body: database(labels) });
+  };
+  await create(database({ "tswarm.allow-from": "10.0.0.1", "tswarm.allow-to": "none" }));
+  const refused = await update({ "tswarm.may-drop": "allow-to" });
+  t.is(refused.status, 400);
+  t.regex(String(refused.body), /would lose the label tswarm.allow-from: .* tswarm.may-drop=allow-to,allow-from /);
+  const { body } = await update({ "tswarm.may-drop": "allow-to", "tswarm.allow-from": "10.0.0.0/31" });
+  t.deepEqual(
+    (body as { Warnings: readonly string[] }).Warnings.map((text) => text.split(":")[0]),
+    ["label tswarm.allow-from is widened", "label tswarm.allow-to is removed"],
+  );
+});
+
 test("settings without effect are accepted as in Docker, with warnings", async (t) => {
   const { user } = await start(t);
   const TaskTemplate = {

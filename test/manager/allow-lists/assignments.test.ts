@@ -33,7 +33,13 @@ test("a running task gets each change of its lists, and a long one is not stored
   const cluster = await TestCluster.start(t, 1);
   const { id } = await cluster.createService(database({}));
   const [task] = await cluster.untilRunning(id, 1);
-  const changes: Record<string, string>[] = [{ [FROM]: OFFICE }, { [FROM]: LONG, [TO]: LONG }, { [TO]: "none" }, {}];
+  const changes: Record<string, string>[] = [
+    { [FROM]: OFFICE },
+    { [FROM]: OFFICE, [TO]: LONG },
+    { [FROM]: LONG },
+    { [TO]: "none" },
+    {},
+  ];
   for (const labels of changes) {
     await cluster.updateService(id, () => database(labels));
     await untilSent(cluster, task!.id, labels);

@@ -41,6 +41,8 @@ const RESTRICTED = {
   labels: { "tswarm.publish-on": "127.0.0.1:5432" },
   spec: { endpoint: { ports: [{ publishedPort: 5432, targetPort: 5432 }] } },
 };
+const LISTED = { ...RESTRICTED, labels: { "tswarm.allow-from": "10.0.0.1" } };
+const LIST = /^refusal service db: .*tswarm.allow-from[^\n]*$/;
 const CRONJOB = {
   service: { updateStatus: UpdateStatus.fromPartial({ message: writeUpdate({ kind: "on-schedule" }) }) },
 };
@@ -57,6 +59,8 @@ const RETURNS: readonly (readonly [string, Survey, RegExp, RegExp])[] = [
   ["a route to another host", using({ ...ROUTED, on: ["a"] }), ROUTE, NOTHING],
   ["a proxy on the worker", having(ingressOn("c")), INGRESS, /^refusal host c: it runs the HTTPS proxy/],
   ["a proxy on another host", having(ingressOn("a")), INGRESS, NOTHING],
+  ["a list of the worker's task", using({ ...LISTED, on: ["c"] }), LIST, LIST],
+  ["a list on another host", using({ ...LISTED, on: ["a"] }), LIST, /^warning service db: .*do not open the ports/],
   ["a restricted port of the worker's task", using({ ...RESTRICTED, on: ["c"] }), PORT, PORT],
   ["a restricted port of another task", using({ ...RESTRICTED, on: ["a"] }), PORT, /^warning service db: .*not open/],
   ["a schedule", using({ spec: JOB, labels: { "tswarm.schedule": "@daily" } }), /^refusal .*tswarm.schedule/, NOTHING],

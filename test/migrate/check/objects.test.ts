@@ -102,6 +102,11 @@ const CASES: readonly (readonly [string, Survey, RegExp])[] = [
     withService({ ...publishing({ publishedPort: 80 }), labels: { "tswarm.publish-on": "127.0.0.1:81" } }),
     /^refusal service db: .*close all its ports.*tswarm.publish-on/,
   ],
+  [
+    "a list that would allow nothing",
+    withService({ labels: { "tswarm.allow-to": "example.com" } }),
+    /^refusal service db: .*allow no address.*tswarm.allow-to/,
+  ],
 ];
 
 for (const [title, objects, expected] of CASES) {

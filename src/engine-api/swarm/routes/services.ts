@@ -13,7 +13,7 @@ import { serviceName, servicesRequest } from "../../../client/objects.js";
 import { Status } from "../../../client/rpc/status.js";
 import { serviceRouting } from "../../../model/ingress/http-routes.js";
 import { unaskedOpening } from "../../../model/ports/publish-opening.js";
-import { mayLoseProtection } from "../../../model/updates/protections.js";
+import { mayLoseProtection, unmeantDrop } from "../../../model/updates/protections.js";
 import { serverMounts } from "../../../model/volumes/server-mounts.js";
 import { runtimeName } from "../../../model/workload.js";
 import { jsonText } from "../../json.js";
@@ -118,8 +118,8 @@ export const serviceHandlers: Handlers = {
     const current = await findService(connection, call.params.id!);
     const spec = await sentService(call, cluster, current.spec);
     const isRollback = rollback === Rollback.PREVIOUS;
-    // This guard is checked here, so that it holds under the leaders of earlier releases too.
-    const opening = isRollback ? undefined : unaskedOpening(current.spec, spec);
+    // These guards are checked here, so that they hold under the leaders of earlier releases too.
+    const opening = isRollback ? undefined : (unaskedOpening(current.spec, spec) ?? unmeantDrop(current.spec, spec));
     if (opening !== undefined) throw new ApiError(400, opening);
     const next = isRollback ? current.previousSpec : spec;
     const warnings = next ? await warningsOf(cluster, call, { current, spec: next, isRollback }) : null;

@@ -1,0 +1,125 @@
+/** Finds what a change of a service's lists of addresses allows that was not allowed before. The module is pure. */
+import { getOrAdd } from "../../async/get-or-add.js";
+import { type PortNumbers, type PublishingSpec, portKey } from "../ports/publish-label.js";
+import { formatIp } from "./address.js";
+import {
+  ALLOW_FROM_LABEL,
+  ALLOW_TO_LABEL,
+  type AllowLabel,
+  type AllowList,
+  allowListOf,
+  type ClusterEdge,
+  clientsOf,
+  coversPort,
+  grantsOf,
+  scopeText,
+} from "./allow-lists.js";
+import { type AddressRun, subtractRuns } from "./ip-ranges.js";
+import { includesScope, scopesOf, transportPort } from "./list-ports.js";
+import { ALLOW_LABELS, type LabelValues, withLabelValues } from "./task-lists.js";
+
+type Spec = PublishingSpec | undefined;
+
+/** Clients compare lists too, so `public` counts as all public addresses. */
+const NO_NODES: ClusterEdge = { nodeAddresses: [], proxyPorts: [] };
+const EVERYWHERE: readonly AddressRun[] = [
+  { family: 4, first: 0n, last: (1n << 32n) - 1n },
+  { family: 6, first: 0n, last: (1n << 128n) - 1n },
+];
+
+const WIDENINGS = { [ALLOW_FROM_LABEL]: widerClients, [ALLOW_TO_LABEL]: widerDestinations } as const;
+
+/** Returns a line for each list that a change widens or drops. */
+export function wideningWarnings(before: Spec, after: PublishingSpec): readonly string[] {
+  return ALLOW_LABELS.flatMap((label) => widening(label, before, after) ?? []);
+}
+
+/** Names one thing that a list no longer forbids; undefined if there is none. */
+export function widening(label: AllowLabel, before: Spec, after: PublishingSpec): string | undefined {
+  const [had, has] = [before, after].map((spec) => allowListOf(label, spec?.annotations?.labels));
+  const example = had && WIDENINGS[label](had, has, before, after);
+  return example && `label ${label} is ${has ? "widened" : "removed"}: ${example}`;
+}
+
+/** Lists the labels that a change removes, if that allows more. */
+export function droppedLists(before: Spec, after: PublishingSpec): readonly AllowLabel[] {
+  return ALLOW_LABELS.filter(
+    (label) => after.annotations?.labels[label] === undefined && widening(label, before, after),
+  );
+}
+
+/**
+ * Returns the lists that a rollback keeps of the failed version, because they are narrower.
+ * @returns the label instead if each version allows something that the other forbids
+ */
+export function narrowerLists(failed: Spec, previous: PublishingSpec): LabelValues | AllowLabel {
+  const kept: Record<string, string | undefined> = {};
+  for (const label of ALLOW_LABELS.filter((one) => widening(one, failed, previous))) {
+    kept[label] = label === ALLOW_TO_LABEL ? failed!.annotations!.labels[label] : clientsFor(failed!, previous);
+    const mixed = { ...previous, annotations: withLabelValues(previous.annotations!, { [label]: kept[label] }) };
+    if (widening(label, failed, mixed) || widening(label, previous, mixed)) return label;
+  }
+  return kept;
+}
+
+/** Returns a list of clients without the entries for ports that another version lacks. */
+function clientsFor(spec: PublishingSpec, other: PublishingSpec): string | undefined {
+  const list = allowListOf(ALLOW_FROM_LABEL, spec.annotations?.labels)!;
+  const published = (other.endpoint?.ports ?? []).map(transportPort);
+  const unused = scopesOf(list).filter((scope) => scope && !published.some((port) => coversPort(scope, port)));
+  if (unused.length === 0) return spec.annotations!.labels[ALLOW_FROM_LABEL];
+  const names = new Set(unused.map(scopeText));
+  return list.entries.flatMap(({ text, ports }) => (names.has(scopeText(ports)) ? [] : text)).join() || undefined;
+}
+
+/** A port continues the one with its number, or else one with its target that is gone. */
+function widerClients(
+  had: AllowList,
+  has: AllowList | undefined,
+  before: Spec,
+  after: PublishingSpec,
+): string | undefined {
+  const [known = [], wanted = []] = [before, after].map((spec) => spec?.endpoint?.ports);
+  const [knownKeys, wantedKeys] = [known, wanted].map((ports) => new Set(ports.map(portKey)));
+  const targetOf = ({ targetPort, protocol }: PortNumbers) => `${targetPort}/${protocol}`;
+  const gone = new Map(known.filter((port) => !wantedKeys!.has(portKey(port))).map((port) => [targetOf(port), port]));
+  // The ports of a range mostly have the same entries, and comparing long lists takes time.
+  const examples = new Map<string, string>();
+  for (const port of wanted) {
+    const old = transportPort(knownKeys!.has(portKey(port)) ? port : (gone.get(targetOf(port)) ?? port));
+    const now = transportPort(port);
+    const [from, to] = [
+      scopesOf(had).map((one) => coversPort(one, old)),
+      scopesOf(has).map((one) => coversPort(one, now)),
+    ];
+    if (!from.includes(true) || (had === has && from.join() === to.join())) continue;
+    const example = getOrAdd(examples, `${from} ${to}`, () => {
+      const clients = clientsOf(has, now);
+      const [added] = subtractRuns(clients ?? EVERYWHERE, clientsOf(had, old)!);
+      if (!added) return "";
+      return clients ? `more clients, such as ${firstOf(added)}` : "all clients";
+    });
+    if (example) return `port ${portKey(port).replace(/^:/, "::")} opens to ${example}`;
+  }
+  return undefined;
+}
+
+/** Ports count as allowed before only if one range has had them all, so joining two ranges counts as widening. */
+function widerDestinations(had: AllowList, has: AllowList | undefined): string | undefined {
+  if (had === has) return undefined;
+  const known = grantsOf(had, NO_NODES);
+  for (const { addresses, ports } of has ? grantsOf(has, NO_NODES) : [{ addresses: EVERYWHERE, ports: undefined }]) {
+    const [added] = subtractRuns(
+      addresses,
+      known.flatMap((grant) => (includesScope(grant.ports, ports) ? grant.addresses : [])),
+    );
+    if (!added) continue;
+    if (!has) return "its tasks may call all addresses";
+    return `its tasks may call more, such as ${firstOf(added)} at ${ports ? `port ${scopeText(ports)}` : "all ports"}`;
+  }
+  return undefined;
+}
+
+function firstOf({ family, first }: AddressRun): string {
+  return formatIp(family, first);
+}
