@@ -4,7 +4,10 @@ import { Service } from "../../api/generated-json/docker/swarmkit/v1/objects.js"
 import { findService, listTasks, serviceMode, serviceName } from "../../client/objects.js";
 import { serviceWithDefaults } from "../../engine-api/swarm/find.js";
 import { whyStepsAreSkipped } from "../../model/hooks/pre-start.js";
+import { ALLOW_FROM_LABEL, ALLOW_TO_LABEL } from "../../model/network/allow-lists.js";
+import { shortList } from "../../model/network/list-text.js";
 import { ALGORITHM_LABEL, PREFER_LABEL } from "../../model/network/load-balancing.js";
+import { ALLOW_LABELS } from "../../model/network/task-lists.js";
 import { openAddresses } from "../../model/ports/open-addresses.js";
 import { portRanges } from "../../model/ports/port-ranges.js";
 import { counted } from "../../model/text/format.js";
@@ -58,6 +61,8 @@ export const SERVICE_INSPECT_COMMAND: CommandDefinition = { configure: addPretty
 
 function describe(service: Service, tasks: readonly Task[], networkOf: NameOf, schedule: readonly Section[]): string {
   const { spec, endpoint } = service;
+  const labels = { ...spec?.annotations?.labels };
+  for (const label of ALLOW_LABELS) if (labels[label]) labels[label] = shortList(labels[label]);
   const sections: Section[] = [
     ["ID", service.id],
     ["Name", serviceName(service)],
@@ -69,12 +74,14 @@ function describe(service: Service, tasks: readonly Task[], networkOf: NameOf, s
     ["Update ended", timestampText(service.updateStatus?.completedAt)],
     ["Job run", jobRunText(service)],
     ...schedule,
-    ["Labels", labelLines(spec?.annotations?.labels)],
+    ["Labels", labelLines(labels)],
     ["Warning", whyStepsAreSkipped(spec) ?? ""],
     ["Endpoint mode", formatEnum(Mode, spec?.endpoint?.mode)],
     ["Algorithm", spec?.annotations?.labels[ALGORITHM_LABEL] ?? ""],
     ["Prefers", spec?.annotations?.labels[PREFER_LABEL] ?? ""],
     ["Ports", portLines(service, tasks)],
+    ["Allowed clients", labels[ALLOW_FROM_LABEL] ?? ""],
+    ["Allowed destinations", labels[ALLOW_TO_LABEL] ?? ""],
     ...routeSections(spec),
     ["Virtual addresses", (endpoint?.virtualIps ?? []).map(({ networkId, addr }) => `${networkOf(networkId)} ${addr}`)],
     ["Runs", runtimeSections(spec?.task)],

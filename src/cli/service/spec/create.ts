@@ -12,6 +12,7 @@ import { readEnvFile } from "../../values/env-file.js";
 import { parseEnv, parseLabels } from "../../values/pair.js";
 import { parseAskedPorts } from "../../values/port.js";
 import { type NetworkFlag, parseName, parseNetworkFlag } from "../../values/text.js";
+import { addAllowFlags, readAllowEdit } from "./allow-lists.js";
 import { addPreStartFlag, addTrafficFlags, readBehaviourLabels } from "./behaviour-labels.js";
 import { addContainerFlags } from "./container.js";
 import { addFileFlags, type FileFlag, readFilesToAdd } from "./files.js";
@@ -73,6 +74,7 @@ export function addCreateFlags(command: Command): void {
       repeated,
     )
     .option("--endpoint-mode <mode>", "Endpoint mode (vip, dnsrr; default: vip)");
+  addAllowFlags(command, "create");
   addTrafficFlags(command);
   addHttpFlags(command, "create");
   command
@@ -114,7 +116,7 @@ export function draftService(
   const routed = readHttpLabels(flags, "create")(parseLabels(flags.texts("--label"), "--label"));
   const labels = readBehaviourLabels(flags)(readScheduleLabels(flags, "create")(routed));
   const named = ServiceSpecCodec.fromPartial({ annotations: { name, labels }, task: {} });
-  const spec = editPorts(named, { mode, publish, unpublish: [] }, "--publish");
+  const spec = readAllowEdit(flags)(editPorts(named, { mode, publish, unpublish: [] }, "--publish"));
   return {
     image,
     networks,

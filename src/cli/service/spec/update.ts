@@ -11,6 +11,7 @@ import { oneOf } from "../../values/amount.js";
 import { parseEnv } from "../../values/pair.js";
 import { parseAskedPorts, parsePortSelector } from "../../values/port.js";
 import { type NetworkFlag, parseNetworkFlag } from "../../values/text.js";
+import { addAllowFlags, readAllowEdit } from "./allow-lists.js";
 import { addPreStartFlag, addTrafficFlags, readBehaviourLabels } from "./behaviour-labels.js";
 import { addContainerFlags } from "./container.js";
 import { addFileFlags, type FileFlag, readFilesToAdd, readFilesToRemove } from "./files.js";
@@ -94,6 +95,7 @@ export function addChangeFlags(command: Command): void {
     .option("--network-add <network>", "Attach to a network: NETWORK or NETWORK,alias=NAME (repeatable)", repeated)
     .option("--network-rm <network>", "Detach from a network (repeatable)", repeated)
     .option("--endpoint-mode <mode>", "Endpoint mode (vip, dnsrr)");
+  addAllowFlags(command, "update");
   addTrafficFlags(command);
   addHttpFlags(command, "update");
   command
@@ -137,6 +139,7 @@ export function readServiceUpdate(
   };
   const labels = readNamedValues(flags, "--label");
   const behaviour = readBehaviourLabels(flags);
+  const lists = readAllowEdit(flags);
   const routes = readHttpLabels(flags, "update");
   const schedule = readScheduleLabels(flags, "update");
   const logDriver = readLogDriverEdit(flags);
@@ -182,7 +185,7 @@ export function readServiceUpdate(
         update: update(spec.update),
         rollback: rollback(spec.rollback),
       };
-      const changed = { ...editPorts(edited, endpoint, "--publish-add"), task: edited.task };
+      const changed = { ...lists(editPorts(edited, endpoint, "--publish-add")), task: edited.task };
       if (!found.image) return changed;
       return { ...changed, task: withImage(changed.task, found.image, hasChosenPlatforms(changed)) };
     },

@@ -1,0 +1,109 @@
+/** Changes the lists of a service's clients and destinations. */
+import type { Command } from "commander";
+import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
+import {
+  ALLOW_FROM_LABEL,
+  type AllowEntry,
+  type AllowLabel,
+  readAllowList,
+  scopeText,
+} from "../../../model/network/allow-lists.js";
+import { idleNones, isAbout, transportPort } from "../../../model/network/list-ports.js";
+import { ALLOW_LABELS, withLabelValues } from "../../../model/network/task-lists.js";
+import { portKey } from "../../../model/ports/publish-label.js";
+import { repeated } from "../../command-maker.js";
+import { UsageError } from "../../failure.js";
+import type { FlagReader } from "../../flag-reader.js";
+
+interface ListEdit {
+  readonly label: AllowLabel;
+  readonly flag: string;
+  readonly added: readonly AllowEntry[];
+  readonly removed: readonly AllowEntry[];
+}
+
+export function addAllowFlags(command: Command, of: "create" | "update"): void {
+  const flags =
+    of === "create"
+      ? {
+          "--allow-from": "Admit only these clients to the published ports: 203.0.113.0/24,192.0.2.7:5432, or none",
+          "--allow-to":
+            "Let tasks call only these destinations outside of their networks: public:443,10.0.0.0/24, or none",
+        }
+      : {
+          "--allow-from-add": "Add clients of the published ports; the first entry for a port shuts out all others",
+          "--allow-from-rm": "Remove clients of the published ports",
+          "--allow-to-add": "Add outside destinations of the tasks; the first entry forbids all others",
+          "--allow-to-rm": "Remove outside destinations of the tasks",
+        };
+  for (const [flag, text] of Object.entries(flags)) command.option(`${flag} <list>`, `${text} (repeatable)`, repeated);
+}
+
+/** @returns the change, which needs the ports that the service will have @throws UsageError */
+export function readAllowEdit(flags: FlagReader): (spec: ServiceSpec) => ServiceSpec {
+  const edits = ALLOW_LABELS.map((label): ListEdit => {
+    const flag = label.replace("tswarm.", "--");
+    const given = (name: string) => flags.texts(name).flatMap((text) => entriesOf(label, text, name));
+    return { label, flag, added: [...given(flag), ...given(`${flag}-add`)], removed: given(`${flag}-rm`) };
+  }).filter(({ added, removed }) => added.length + removed.length > 0);
+  return (spec) => {
+    const lists = Object.fromEntries(edits.map((edit) => [edit.label, editList(spec, edit)]));
+    return { ...spec, annotations: withLabelValues(spec.annotations!, lists) };
+  };
+}
+
+/** @returns undefined when no label is left @throws UsageError */
+function editList(spec: ServiceSpec, edit: ListEdit): string | undefined {
+  const { label, flag, added, removed } = edit;
+  const text = spec.annotations?.labels[label];
+  const current = text === undefined ? [] : entriesOf(label, text, `label ${label}`);
+  const kept = new Map(current.map((entry) => [keyOf(entry), entry]));
+  const missing = removed.find((entry) => !kept.has(keyOf(entry)));
+  if (missing) throw new UsageError(`${flag}-rm: the label ${label} has no entry ${missing.text}`);
+  for (const entry of removed) kept.delete(keyOf(entry));
+  // What is added takes the place of "none".
+  const all = [...kept.values(), ...added];
+  const replaced = label === ALLOW_FROM_LABEL ? idleNones(all) : all.filter(({ addresses }) => addresses === "none");
+  for (const entry of added.length > 0 ? replaced : []) kept.delete(keyOf(entry));
+  for (const entry of added) kept.set(keyOf(entry), entry);
+  const entries = [...kept.values()];
+  refuseOpening(spec, edit, current, entries);
+  return entries.map((entry) => entry.text).join() || undefined;
+}
+
+/** Without its last entry a list could mean everybody or nobody, so the user has to say which. @throws UsageError */
+function refuseOpening(
+  { endpoint }: ServiceSpec,
+  { label, flag }: ListEdit,
+  before: readonly AllowEntry[],
+  after: readonly AllowEntry[],
+): void {
+  const refusal = (what: string, none: string, all: string) =>
+    new UsageError(`${flag}-rm: ${what}: add ${flag}-add ${none} to allow nothing, or use ${all} to allow all`);
+  if (label !== ALLOW_FROM_LABEL) {
+    if (after.length === 0) throw refusal("no entry would be left", "none", `--label-rm ${label}`);
+    return;
+  }
+  const [had, has] = [{ entries: before }, { entries: after }];
+  const opened = endpoint?.ports.find(
+    (port) => isAbout(had, transportPort(port)) && !isAbout(has, transportPort(port)),
+  );
+  if (!opened) return;
+  if (after.length === 0) throw refusal("no entry would be left", "none", `--label-rm ${label}`);
+  const at = opened.publishedPort === 0 ? "" : `:${portKey(opened)}`;
+  const what = `no entry would be left for port ${portKey(opened).replace(/^:/, "::")}`;
+  throw refusal(what, `none${at}`, `${flag}-add 0.0.0.0/0${at},[::/0]${at}`);
+}
+
+/** @param source what an error names in place of the label @throws UsageError */
+function entriesOf(label: AllowLabel, text: string, source: string): readonly AllowEntry[] {
+  const { entries, problem } = readAllowList(label, text);
+  if (problem !== undefined) throw new UsageError(problem.replace(`label ${label}`, source));
+  return entries;
+}
+
+/** Two spellings of an entry have the same key. */
+function keyOf({ addresses, ports }: AllowEntry): string {
+  const own = typeof addresses === "string" ? addresses : `${addresses.family} ${addresses.first} ${addresses.last}`;
+  return `${own} ${scopeText(ports)}`;
+}

@@ -1,0 +1,159 @@
+/** Tests the flags for the lists of clients and destinations, and what tsctl says about the lists on a real manager. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test from "ava";
+import { draftService } from "../../src/cli/service/spec/create.js";
+import { readServiceUpdate } from "../../src/cli/service/spec/update.js";
+import { openConnection } from "../../src/client/connection.js";
+import { volumeWarnings } from "../../src/client/volumes/check-service.js";
+import { CHANGES } from "../../src/manager/history/lanes.js";
+import { OLDER_AGENT } from "../load-balancer-labels.js";
+import { database, FROM, LONG, report, TO } from "../manager/allow-lists/bed.js";
+import { app, startShop } from "../manager/deployments/shop.js";
+import type { TestCluster } from "../manager/test-cluster.js";
+
+const CREATE = "service create --detach --no-resolve-image --image db:1 --name db";
+
+const labelsOf = ({ manager }: TestCluster, name: string) =>
+  manager.store.view((read) => read.find("service", "name", name))[0]!.spec!.annotations!.labels;
+
+/** The flags of `create`, those of `update`, and the labels or the error. */
+const EDITS: readonly (readonly [object, object, Record<string, string> | RegExp])[] = [
+  [
+    { allowFrom: ["10.0.0.1, 10.0.0.2", "10.0.0.1/32"], allowTo: ["none"] },
+    {},
+    { [FROM]: "10.0.0.1/32,10.0.0.2", [TO]: "none" },
+  ],
+  [{}, { allowToAdd: ["public:443"] }, { [TO]: "public:443" }],
+  [{ allowTo: ["none"] }, { allowToAdd: ["public:443"] }, { [TO]: "public:443" }],
+  [{ allowTo: ["public"] }, { allowToRm: ["public"], allowToAdd: ["none"] }, { [TO]: "none" }],
+  [{ allowFrom: ["none"] }, { allowFromAdd: ["10.0.0.1"] }, { [FROM]: "10.0.0.1" }],
+  [{ allowFrom: ["none"] }, { allowFromAdd: ["10.0.0.1:5432"] }, { [FROM]: "none,10.0.0.1:5432" }],
+  [{ allowFrom: ["2001:db8::1,10.0.0.1"] }, { allowFromRm: ["[2001:db8:0::1/128]"] }, { [FROM]: "10.0.0.1" }],
+  [{ allowFrom: ["10.0.0.1:5432"] }, { allowFromRm: ["10.0.0.1:5432"], publishRm: ["5432"] }, {}],
+  [
+    { allowTo: ["public"] },
+    { allowToRm: ["public"] },
+    /^--allow-to-rm: no entry would be left: add --allow-to-add none .* --label-rm tswarm.allow-to /,
+  ],
+  [{ allowFrom: ["10.0.0.1"] }, { allowFromRm: ["10.0.0.1"] }, /^--allow-from-rm: no entry would be left: /],
+  [
+    { allowFrom: ["none:80,10.0.0.1:5432"] },
+    { allowFromRm: ["10.0.0.1:5432"] },
+    /left for port 5432\/tcp: add --allow-from-add none:5432\/tcp /,
+  ],
+  [
+    { allowFrom: ["10.0.0.0/24"] },
+    { allowFromRm: ["10.0.0.1"] },
+    /^--allow-from-rm: the label tswarm.allow-from has no entry 10.0.0.1$/,
+  ],
+  [{}, { allowToAdd: ["example.com"] }, /^--allow-to-add: "example.com" is a name/],
+  [{ allowFrom: [""] }, {}, /^--allow-from: it is empty/],
+  [{ label: [`${TO}=nonsense`] }, { allowToAdd: ["public"] }, /^label tswarm.allow-to: "nonsense" is a name/],
+];
+
+for (const [create, update, expected] of EDITS) {
+  test(`create with ${JSON.stringify(create)}, then update with ${JSON.stringify(update)}`, (t) => {
+    const labels = () => {
+      const { spec } = draftService({ name: "db", image: "db", publish: ["5432:5432", "80:80"], ...create }, [], {});
+      return readServiceUpdate({ ...update }, [], {}).apply(spec).annotations!.labels;
+    };
+    if (expected instanceof RegExp) t.throws(labels, { message: expected });
+    else t.deepEqual(labels(), expected);
+  });
+}
+
+test("a write that widens a list warns and is an event, and one that narrows it is neither", async (t) => {
+  const { cluster, run, living } = await startShop(t);
+  t.is((await run(`${CREATE} -p 5432:5432 --allow-from 10.0.0.0/24 --allow-to public`)).stderr, "");
+  const update = async (flags: string) => (await run(`service update --detach db ${flags}`)).stderr;
+  t.is(await update("--allow-from-rm 10.0.0.0/24 --allow-from-add 10.0.0.1"), "");
+  t.regex((await run("service rollback --detach db")).stderr, /allow-from is widened: .* such as 10.0.0.0\n$/);
+  t.regex(
+    (await run("service inspect --pretty db")).stdout,
+    /Allowed clients: +10.0.0.0\/24\nAllowed destinations: +public\n/,
+  );
+  t.regex(await update(`--label-rm ${TO}`), /allow-to is removed/);
+  const pages = cluster.manager.store.view((read) => CHANGES.pages.all(read));
+  const opened = pages.flatMap(({ events }) => events).filter(({ action, warning }) => action === "open" && warning);
+  t.deepEqual(
+    opened.map(({ message }) => message.split(": ")[1]),
+    ["label tswarm.allow-from is widened", "label tswarm.allow-to is removed"],
+  );
+  t.is(living().length, 1);
+});
+
+test("a list of clients warns of what it does not cover", async (t) => {
+  const { run } = await startShop(t);
+  const { stderr } = await run(`${CREATE} --allow-from 10.0.0.1 -l tswarm.http.host=db.test -l tswarm.http.port=80`);
+  t.regex(stderr, /allow-from has no effect, as the service publishes no port/);
+  t.regex(stderr, /allow-from does not apply to route db.test\/: list its clients in tswarm.http.allow/);
+  t.notRegex((await run("service update --detach db --label-add tswarm.http.allow=10.0.0.1")).stderr, /allow-from/);
+});
+
+test("a stack with 10,000 prefixes is deployed, shown briefly, and rolled back with a warning", async (t) => {
+  const { cluster, run, deploy, living } = await startShop(t);
+  const stack = (list: string) => deploy({ db: app("db:1", { ports: ["5432:5432"] }, { [FROM]: list }) });
+  await run(stack(`${LONG},10.0.0.1`));
+  const [task] = living();
+  const outputs = [
+    await run(stack(LONG).replace("deploy", "diff").replace("--verify 0s ", "")),
+    await run(stack(LONG)),
+  ];
+  for (const line of [
+    "service inspect --pretty shop_db",
+    "service history shop_db",
+    "stack rollback --yes --verify 0s shop",
+  ]) {
+    outputs.push(await run(line));
+  }
+  const texts = outputs.map(({ stdout, stderr }) => stdout + stderr);
+  t.deepEqual(
+    texts.filter(({ length }) => length > 3000).map((text) => text.slice(0, 300)),
+    [],
+  );
+  t.regex(texts[0]!, /10.0.0.1,100.128.0.128\/25,100.128.2.128\/25,… \(10001 entries\)/);
+  t.regex(texts.at(-1)!, /allow-from is widened: .* such as 10.0.0.1/);
+  t.true(labelsOf(cluster, "shop_db")[FROM] === `${LONG},10.0.0.1`);
+  t.deepEqual(
+    living().map(({ id }) => id),
+    [task!.id],
+  );
+});
+
+test("a deployment warns when it drops a list, also by renaming the service", async (t) => {
+  const { run, deploy } = await startShop(t);
+  const db = (labels: object) => app("db:1", { ports: ["5432:5432"] }, labels);
+  await run(deploy({ db: db({ [FROM]: "10.0.0.1:5432", [TO]: "none" }) }));
+  t.regex((await run(deploy({ db: db({ [FROM]: "10.0.0.1:5432" }) }))).stderr, /label tswarm.allow-to is removed/);
+  const { stderr } = await run(deploy({ pg: db({}) }, "--prune"));
+  t.regex(stderr, /service shop_pg: compared with service shop_db, label tswarm.allow-from is removed: port 5432/);
+});
+
+test("a deployment that undoes itself keeps the narrower list", async (t) => {
+  const { cluster, run, deploy, images } = await startShop(t);
+  await run(deploy({ db: app("db:1", {}, { [TO]: "public" }) }));
+  const { stderr } = await run(deploy({ db: app("db:bad", {}, { [TO]: "public:443" }) }, "--rollback-on-failure"), 1);
+  t.deepEqual([images(), labelsOf(cluster, "shop_db")[TO]], [["db:1"], "public:443"], stderr);
+});
+
+test("every client refuses a first list while the leader would ignore it", async (t) => {
+  const { cluster } = await startShop(t);
+  await report(cluster, 1, OLDER_AGENT);
+  const connection = openConnection({ kind: "unix", path: cluster.socket }, { timeoutMs: 60_000 });
+  t.teardown(() => connection.close());
+  const change = { current: undefined, spec: database({ [TO]: "none" }) };
+  await t.throwsAsync(volumeWarnings(connection, change, { declaredVolumes: async () => [] }), {
+    message: /tswarm.allow-to is not possible while a manager runs an earlier release/,
+  });
+});
+
+test("a list among the labels of a container is treated as tswarm.publish-on is", async (t) => {
+  const { cluster, run, deploy } = await startShop(t);
+  const services = { db: app("db:1", { labels: { [TO]: "none" } }) };
+  const file = join(cluster.dir, "compose.yaml");
+  writeFileSync(file, JSON.stringify({ name: "site", services }));
+  for (const line of [deploy(services), `-f ${file} up --resolve-image never --verify 0s`]) {
+    t.regex((await run(line, 1)).stderr, /tswarm.allow-to has no effect on a container/);
+  }
+});
