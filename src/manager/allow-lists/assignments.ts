@@ -1,4 +1,4 @@
-/** Gives each task that is sent to a node the present lists of its service. A node enforces these labels and no others. */
+/** Gives each task that is sent to a node the present lists of its service. A node enforces only these. */
 
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode as PublishMode, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";

@@ -7,7 +7,10 @@ import { isAbout, transportPort } from "../network/list-ports.js";
 import { restrictionOf } from "../ports/publish-label.js";
 import { isProtected } from "./released-proxy.js";
 
-/** A port that is published only on some addresses, or to some clients, has an access rule of its own, and does not count. @param port that of the route's tasks */
+/**
+ * A port that is published only on some addresses, or to some clients, has its own access rule, and does not count.
+ * @param port that of the route's tasks
+ */
 export function bypassOf(
   spec: ServiceSpec | undefined,
   port: number | undefined,

@@ -1,4 +1,4 @@
-/** The lists of addresses in the labels of tasks. They follow those of the service while a task runs. The module is pure. */
+/** The lists of addresses in the labels of tasks, which follow those of their service. The module is pure. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   type Annotations,
@@ -15,7 +15,7 @@ import { nodeLocalDriver } from "./node-local-networks.js";
 
 export const ALLOW_LABELS: readonly AllowLabel[] = [ALLOW_FROM_LABEL, ALLOW_TO_LABEL];
 
-/** The limit of both lists together. One entry of the log holds up to four copies: two versions, and their revisions. */
+/** The limit of both lists together. An entry of the log may hold four copies: two versions and their revisions. */
 export const MAX_LIST_BYTES = 256 * 1024;
 /** Every change of a task's state writes the whole task to the log, so a longer list is stored in its service alone. */
 const MAX_STORED_LENGTH = 1024;

@@ -66,7 +66,7 @@ export function unmeantLoss(losses: readonly Loss[], after: ServiceSpec, writer:
   return `service ${name} would lose ${lossText(unmeant)}, and ${client} ${keys.join(" and ")}: deploy with the cluster's release of tsctl, or, if you mean it, add ${MAY_DROP_LABEL}=${[...meant, ...keys]} to deploy.labels`;
 }
 
-/** Returns why a change from Docker's API is refused: a file that lacks a list does not show that somebody removed it. */
+/** Returns why a change from Docker's API is refused: a file that lacks a list does not show that it was removed. */
 export function unmeantDrop(before: ServiceSpec | undefined, after: ServiceSpec): string | undefined {
   const { name, labels = {} } = after.annotations ?? {};
   const meant = listed(labels[MAY_DROP_LABEL] ?? "");
