@@ -57,11 +57,18 @@ export interface BlockingRule {
   readonly rule?: string;
 }
 
+export interface PlacedRule {
+  readonly chain: string;
+  readonly rule: FirewallRule;
+}
+
 /** All that may become of a packet in one firewall. */
 export interface Trace {
   readonly mayPass: boolean;
   /** What may stop the packet, in the order of the rules. */
   readonly stops: readonly BlockingRule[];
+  /** For each stop, the jumps that lead there and then its rule; nothing for a policy. */
+  readonly ways: readonly (readonly PlacedRule[])[];
   /** The rules on its way of which it is not known whether they apply, or what they do. */
   readonly undecided: readonly FirewallRule[];
   /** The chains that it may enter. */
@@ -81,7 +88,7 @@ export function findBlockingRule(firewall: Firewall, packet: ProbePacket): Block
 }
 
 export function tracePacket(firewall: Firewall, packet: ProbePacket): Trace {
-  const stops: BlockingRule[] = [];
+  const ways: (readonly PlacedRule[])[] = [];
   const undecided: FirewallRule[] = [];
   const chains = new Set<string>();
   let mayPass = false;
@@ -90,7 +97,7 @@ export function tracePacket(firewall: Firewall, packet: ProbePacket): Trace {
    * Follows the rules of a chain.
    * @returns whether the packet may reach the end of the chain
    */
-  const walk = (chain: string, depth: number): boolean => {
+  const walk = (chain: string, jumps: readonly PlacedRule[]): boolean => {
     let mayReturn = false;
     chains.add(chain);
     for (const rule of firewall.chains.get(chain) ?? []) {
@@ -98,25 +105,26 @@ export function tracePacket(firewall: Firewall, packet: ProbePacket): Trace {
       if (applies === false || verdict?.kind === "continue") continue;
       let mayGoOn = applies === undefined || verdict === undefined;
       if (mayGoOn) undecided.push(rule);
+      const way = [...jumps, { chain, rule }];
       switch (verdict?.kind) {
         case undefined:
           mayPass = true;
-          stops.push({ chain, rule: rule.text });
+          ways.push(way);
           break;
         case "accept":
           mayPass = true;
           break;
         case "drop":
-          stops.push({ chain, rule: rule.text });
+          ways.push(way);
           break;
         case "return":
           mayReturn = true;
           break;
         case "jump":
-          if (depth === MAX_DEPTH || walk(verdict.chain, depth + 1)) mayGoOn = true;
+          if (way.length === MAX_DEPTH || walk(verdict.chain, way)) mayGoOn = true;
           break;
         case "goto":
-          if (depth === MAX_DEPTH || walk(verdict.chain, depth + 1)) mayReturn = true;
+          if (way.length === MAX_DEPTH || walk(verdict.chain, way)) mayReturn = true;
           break;
         default:
           mayGoOn = true;
@@ -126,9 +134,13 @@ export function tracePacket(firewall: Firewall, packet: ProbePacket): Trace {
     return true;
   };
 
-  if (walk(firewall.baseChain, 1)) {
+  if (walk(firewall.baseChain, [])) {
     if (firewall.policy === "accept") mayPass = true;
-    else stops.push({ chain: firewall.baseChain });
+    else ways.push([]);
   }
-  return { mayPass, stops, undecided, chains };
+  const stops = ways.map((way): BlockingRule => {
+    const last = way.at(-1);
+    return last ? { chain: last.chain, rule: last.rule.text } : { chain: firewall.baseChain };
+  });
+  return { mayPass, stops, ways, undecided, chains };
 }

@@ -170,11 +170,12 @@ function lookUp(expression: ExpressionOf<"lookup">, registers: Registers, { set 
  */
 function elementFor(key: Buffer, elements: readonly SetElement[]): SetElement | "unclear" | undefined {
   if (elements.some(({ keyEnd }) => keyEnd)) return "unclear";
-  const below = elements
+  const isNearer = (a: SetElement, b: SetElement) =>
+    (Buffer.compare(a.key!, b.key!) || (b.flags ?? 0) - (a.flags ?? 0)) > 0;
+  const nearest = elements
     .filter((element) => element.key && Buffer.compare(element.key, key) <= 0)
-    .sort((a, b) => Buffer.compare(b.key!, a.key!) || (a.flags ?? 0) - (b.flags ?? 0));
+    .reduce<SetElement | undefined>((best, one) => (!best || isNearer(one, best) ? one : best), undefined);
   const hasIntervals = elements.some(({ flags = 0 }) => flags & nft.NFT_SET_ELEM_INTERVAL_END);
-  const [nearest] = below;
   const isIn = nearest && (hasIntervals ? !isEnd(nearest) : Buffer.compare(nearest.key!, key) === 0);
   return isIn ? nearest : elements.find(({ flags = 0 }) => flags & nft.NFT_SET_ELEM_CATCHALL);
 }

@@ -2,6 +2,7 @@
 import { type FirewallRule, type ProbePacket, type Trace, tracePacket } from "../../netns/host-firewall/evaluate.js";
 import type { ObservedFirewall } from "../../netns/host-firewall/firewalls.js";
 import { describeBlockingRule } from "../../netns/host-firewall/traffic-paths.js";
+import { getOrAdd } from "../async/get-or-add.js";
 import type { IpFamily, IpRange } from "../model/network/address.js";
 import { addressesIn, type ClientRanges, clientRanges } from "./clients.js";
 
@@ -27,6 +28,7 @@ export interface Path {
 
 export interface Passage extends Trace {
   readonly firewall: ObservedFirewall;
+  readonly packet: ProbePacket;
 }
 
 export interface Outcome {
@@ -39,6 +41,7 @@ const CLIENT_PORT = 54_321;
 /** Each address costs an evaluation for every port, and lists of banned addresses have many thousands. */
 const MAX_ADDRESSES = 100;
 const ORDER: readonly Outcome["state"][] = ["closed", "unclear", "open"];
+const knownAddresses = new WeakMap<FirewallRule, readonly IpRange[]>();
 
 /** @param source undefined for any client */
 export function outcomeOf({ firewalls, hostAddress, port, target }: Path, source: string | undefined): Outcome {
@@ -60,7 +63,7 @@ export function outcomeOf({ firewalls, hostAddress, port, target }: Path, source
       state: "new",
       translated: translated !== undefined,
     };
-    return [{ ...tracePacket(firewall, packet), firewall }];
+    return [{ ...tracePacket(firewall, packet), firewall, packet }];
   });
   if (passages.some(({ mayPass }) => !mayPass)) return { state: "closed", passages };
   return { state: passages.some(({ stops }) => stops.length > 0) ? "unclear" : "open", passages };
@@ -105,7 +108,8 @@ export function rangesOn(
     // A verdict map by address may lead to any chain.
     const hasMap = undecided.some(({ text }) => text.includes(" vmap "));
     for (const rule of hasMap ? [...firewall.chains.values()].flat() : undecided) {
-      rules.set(describeRule(firewall, rule), addressesIn(`${rule.text} ${rule.sets ?? ""}`, family));
+      const read = () => addressesIn(`${rule.text} ${rule.sets ?? ""}`, family);
+      rules.set(describeRule(firewall, rule), getOrAdd(knownAddresses, rule, read));
     }
   }
   const named: IpRange[] = [];
