@@ -24,6 +24,11 @@ export function remedy(
   return `${program}${table === "filter" ? "" : ` -t ${table}`} -I ${chain} ${words.iptables} -j ACCEPT`;
 }
 
+/** Takes the place of the command that lets everything pass to a link, where the operator restricts forwarding. */
+export function narrowRemedy(link: string): string {
+  return `admit established connections, and the clients of each published port; a rule for all of ${link} would cancel your restrictions`;
+}
+
 /** The command-line arguments that match some packets, for each firewall tool. */
 type Words = Readonly<Record<"firewalld" | "ufw" | "nft" | "iptables", string>>;
 

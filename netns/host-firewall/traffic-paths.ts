@@ -6,7 +6,8 @@ import { type BlockingRule, findBlockingRule, type ProbePacket } from "./evaluat
 import { firewallsAt, firewallsOf, type ObservedFirewall, readRuleset, withOurs } from "./firewalls.js";
 import { LOST_RULES, reopeningCommands } from "./lost-chain.js";
 import { guestBridges, hostLinks, outerAddresses } from "./other-bridges.js";
-import { type AllowedTraffic, remedy } from "./remedy.js";
+import { type AllowedTraffic, narrowRemedy, remedy } from "./remedy.js";
+import { findRestriction } from "./restrictions.js";
 
 export interface NodeTraffic {
   readonly bridge: string;
@@ -44,6 +45,8 @@ export interface Obstacle {
   readonly remedy: string;
   /** Set where only new connections to published ports are stopped, for {@link ObservedFirewall.hasLostRules}. */
   readonly hasLostRules?: true;
+  /** Set where a command would cancel rules of the operator. The remedy is then advice in words. */
+  readonly isRestricted?: true;
 }
 
 type Packet = Omit<ProbePacket, "hook">;
@@ -163,7 +166,7 @@ export function checkForwardedIpv6(
     return {
       name: `IPv6 ${name}`,
       describe: describe.replace("published ports", "native ports"),
-      obstacles: obstaclesOn({ ...way, packets }, firewalls, outer),
+      obstacles: obstaclesOn({ ...way, packets }, firewalls, outer, "ip6"),
     };
   });
 }
@@ -213,7 +216,12 @@ export function checkPorts(bridge: string, ports: readonly ClientPort[]): readon
   });
 }
 
-function obstaclesOn(way: Way, firewalls: readonly ObservedFirewall[], outer: readonly string[]): readonly Obstacle[] {
+function obstaclesOn(
+  way: Way,
+  firewalls: readonly ObservedFirewall[],
+  outer: readonly string[],
+  family?: Packet["family"],
+): readonly Obstacle[] {
   // The addresses become part of a command, and only the rules for IPv4 are read.
   const known = [...new Set(way.sources)].filter((address) => isIPv4(address)).sort();
   const sources = known.length > 0 ? known : [undefined];
@@ -232,13 +240,15 @@ function obstaclesOn(way: Way, firewalls: readonly ObservedFirewall[], outer: re
       const { stop } = alike[0]!;
       const admitted = way.sources && alike.map(({ source }) => source ?? UNKNOWN_NODE);
       const found = describeBlockingRule(firewall, stop);
-      if (!firewall.hasLostRules || stop.rule !== undefined)
-        return { found, remedy: remedy(way.opening, firewall, stop, admitted) };
-      return {
-        found: `${found}, since ${LOST_RULES}`,
-        remedy: reopeningCommands(firewall.program),
-        hasLostRules: true,
-      };
+      if (firewall.hasLostRules && stop.rule === undefined) {
+        const commands = reopeningCommands(firewall.program);
+        return { found: `${found}, since ${LOST_RULES}`, remedy: commands, hasLostRules: true };
+      }
+      const { opening } = way;
+      if ("link" in opening && opening.direction === "out" && findRestriction(firewall, opening.link, outer, family)) {
+        return { found, remedy: narrowRemedy(opening.link), isRestricted: true };
+      }
+      return { found, remedy: remedy(opening, firewall, stop, admitted) };
     });
   });
 }

@@ -80,5 +80,8 @@ export function wholeRemedy(item: ObservedItem, items: readonly ObservedItem[]):
   if (item.kind !== "firewall") return item.remedy;
   const isAlike = (other: ObservedItem): boolean =>
     blocksForwarding(item) ? blocksForwarding(other) : other.kind === item.kind && other.key === item.key;
-  return [...new Set(items.filter(isAlike).flatMap(({ remedy }) => remedy || []))].join(" && ");
+  const alike = items.filter(isAlike);
+  // Advice in words cannot be part of a command line.
+  const advice = alike.find(({ isRestricted }) => isRestricted)?.remedy;
+  return advice ?? [...new Set(alike.flatMap(({ remedy }) => remedy || []))].join(" && ");
 }

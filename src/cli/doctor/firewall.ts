@@ -78,17 +78,24 @@ function checkIncoming(
   }
 }
 
+export interface PathResult extends SecurityResult {
+  /** The rule that drops, where the operator restricts forwarding. The remedy is then no command. */
+  readonly restrictedBy?: string;
+}
+
 export function judgePath({
   name,
   describe,
   obstacles,
-}: Omit<TrafficPath, "name"> & { readonly name: string }): SecurityResult {
+}: Omit<TrafficPath, "name"> & { readonly name: string }): PathResult {
+  const restricted = obstacles.find(({ isRestricted }) => isRestricted);
   return {
     name,
     describe,
     state: obstacles.length === 0 ? "pass" : "warn",
     reason: obstacles.length === 0 ? describe : obstacles.map(({ found }) => `blocked by ${found}`).join("; "),
-    remedy: obstacles.map(({ remedy }) => remedy).join("; "),
+    remedy: restricted?.remedy ?? obstacles.map(({ remedy }) => remedy).join("; "),
+    ...(restricted && { restrictedBy: restricted.found }),
   };
 }
 

@@ -18,14 +18,7 @@ import { NET_CHECK_COMMAND } from "../net/check/check.js";
 import { printWarnings } from "../render/warnings.js";
 import { whyNotReady } from "./cluster.js";
 import { ENCRYPTION_INIT_FLAGS, settleEncryption } from "./encryption.js";
-import {
-  createCluster,
-  firewallCommands,
-  type HostWork,
-  joinCluster,
-  prepareHost,
-  resticWarning,
-} from "./host-steps.js";
+import { createCluster, firewallAdvice, type HostWork, joinCluster, prepareHost, resticWarning } from "./host-steps.js";
 import type { SetupOptions, SetupPlan } from "./plan.js";
 
 const READY_TIMEOUT_MS = 60_000;
@@ -214,9 +207,5 @@ async function resticProblems(hosts: readonly HostWork[]): Promise<Problem[]> {
 
 async function firewallProblems({ hosts, plan: all }: Setup): Promise<Problem[]> {
   const filtering = hosts.filter(({ plan }) => !["", "ufw"].includes(plan.facts.firewall));
-  const found = await Promise.all(filtering.map((host) => firewallCommands(host, all).catch(() => [])));
-  const text = "its firewall blocks some of the cluster's traffic: run this there, and make the rules permanent";
-  return filtering.flatMap(({ plan }, at) =>
-    found[at]!.length > 0 ? [{ host: plan.facts.label, text, commands: found[at]! }] : [],
-  );
+  return (await Promise.all(filtering.map((host) => firewallAdvice(host, all).catch(() => [])))).flat();
 }

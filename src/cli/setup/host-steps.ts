@@ -6,11 +6,12 @@ import { SCRIPT_HEAD } from "../../client/hosts/system.js";
 import { SshError } from "../../client/ssh/failure.js";
 import type { SshLogin } from "../../client/ssh/login.js";
 import { RESTIC_PATH, RESTIC_REMEDY, resticVersionProblem } from "../../model/backups/repository-settings.js";
-import { GOSSIP_PORT } from "../../model/network/gossip-port.js";
 import { jsonOf } from "../../model/text/decode.js";
-import type { SecurityResult } from "../doctor/security/probe.js";
+import type { PathResult } from "../doctor/firewall.js";
+import type { Problem } from "../hosts/problems.js";
 import { packageOf } from "./host-checks.js";
 import type { HostPlan, SetupPlan } from "./plan.js";
+import { OPEN_UFW, ufwArguments } from "./ufw.js";
 
 export interface HostWork {
   readonly plan: HostPlan;
@@ -28,16 +29,6 @@ const START = `for unit in docker.service tswarm-manager.path tswarmd.service; d
   systemctl start $unit || fail "$unit does not start: see \\"journalctl -u $unit\\" on the host"
 done`;
 
-/** The arguments are the TCP and UDP ports of the cluster, those for everybody, and the addresses of the other nodes. */
-const OPEN_UFW = `tcp=$1 udp=$2 open=$3; shift 3
-for node; do
-  ufw allow from "$node" to any port "$tcp" proto tcp comment tswarm
-  ufw allow from "$node" to any port "$udp" proto udp comment tswarm
-  ufw allow from "$node" to any proto esp comment tswarm
-done
-ufw route allow in on tswarm0 comment tswarm; ufw route allow out on tswarm0 comment tswarm
-[ -z "$open" ] || ufw allow "$open/tcp" comment tswarm`;
-
 /** Installs and starts what the host lacks, and makes sure that it can be a node. @throws SshError */
 export async function prepareHost({ plan, login, file, show }: HostWork, all: SetupPlan): Promise<void> {
   const { facts } = plan;
@@ -49,9 +40,7 @@ export async function prepareHost({ plan, login, file, show }: HostWork, all: Se
   await changeHost(login, START);
   if (facts.firewall === "ufw") {
     show("opening ports in ufw");
-    const udp = [all.dataPathPort - 1, all.dataPathPort, GOSSIP_PORT].join();
-    const others = otherAddresses(plan, all);
-    await changeHost(login, OPEN_UFW, { args: [`2377,${GOSSIP_PORT}`, udp, all.hasProxy ? "80,443" : "", ...others] });
+    await changeHost(login, OPEN_UFW, { args: ufwArguments(facts, all, otherAddresses(plan, all)) });
   }
   if (joinsGroup(plan)) await changeHost(login, 'usermod --append --groups tswarm-manager "$SUDO_USER"');
   if (plan.advertise === undefined) return;
@@ -96,15 +85,23 @@ export async function joinCluster(work: HostWork, token: string, managers: reado
   return (jsonOf(output.slice(output.indexOf("{"))) as { nodeId: string }).nodeId;
 }
 
-/** Returns the commands that let the traffic of the cluster and of its HTTPS proxy through the host's firewall. @throws SshError */
-export async function firewallCommands({ plan, login }: HostWork, all: SetupPlan): Promise<string[]> {
+/** Says what lets the traffic of the cluster and of its HTTPS proxy through the host's firewall. @throws SshError */
+export async function firewallAdvice({ plan, login }: HostWork, all: SetupPlan): Promise<Problem[]> {
   // The host knows no node that has yet to join.
   const flags = otherAddresses(plan, all).flatMap((address) => ["--node-addr", address]);
   const { firewall, gossip, ingress } = await askDoctor(login, flags);
   // A cluster of one host needs only the paths to and from its tasks.
   const needed = flags.length > 0 ? [...firewall, ...gossip] : firewall.filter(({ name }) => name.endsWith(" tasks"));
   const blocked = [...needed, ...ingress].filter(({ reason }) => reason.startsWith("blocked by"));
-  return [...new Set(blocked.map(({ remedy }) => remedy))];
+  const host = plan.facts.label;
+  const commands = [...new Set(blocked.flatMap(({ restrictedBy, remedy }) => (restrictedBy ? [] : remedy)))];
+  const text = "its firewall blocks some of the cluster's traffic: run this there, and make the rules permanent";
+  return [
+    ...(commands.length > 0 ? [{ host, text, commands }] : []),
+    ...blocked.flatMap(({ restrictedBy, remedy }) =>
+      restrictedBy ? { host, text: `${restrictedBy} drops packets for tasks: ${remedy}` } : [],
+    ),
+  ];
 }
 
 /** Says what is wrong with the restic that a host has now. The system's own may be too old. @throws SshError */
@@ -118,9 +115,9 @@ export async function resticWarning(login: SshLogin): Promise<string | undefined
 interface DoctorReport {
   readonly usable: boolean;
   readonly verdict: string;
-  readonly firewall: readonly SecurityResult[];
-  readonly gossip: readonly SecurityResult[];
-  readonly ingress: readonly SecurityResult[];
+  readonly firewall: readonly PathResult[];
+  readonly gossip: readonly PathResult[];
+  readonly ingress: readonly PathResult[];
 }
 
 async function askDoctor(login: SshLogin, args: readonly string[] = []): Promise<DoctorReport> {

@@ -6,6 +6,7 @@ import { jsonOf } from "../../model/text/decode.js";
 import { INSTALLED_VERSION_SCRIPT } from "../../packages/version.js";
 import type { RootLogin } from "../hosts/logins.js";
 import { type HostNetwork, readNetwork } from "./addresses.js";
+import { READ_FILTERS, readRestriction } from "./ufw.js";
 
 /** What `tsctl info` says on the host. */
 export interface NodeFacts {
@@ -44,6 +45,8 @@ export interface HostFacts extends HostNetwork {
   readonly listeners: Readonly<Record<string, string>>;
   /** What filters incoming packets: "ufw", "firewalld", "iptables", "nftables", or nothing. */
   readonly firewall: string;
+  /** With ufw, a rule by which the operator restricts forwarding. */
+  readonly forwardRestriction?: string;
   readonly needsSudoPassword: boolean;
 }
 
@@ -73,7 +76,7 @@ echo "node $(tsctl info --timeout 10s --format json | tr -d '\\n')"
 ss -Hlntup | sed 's/^/listener /'
 ip -o addr show up scope global | sed 's/^/address /'
 for family in 4 6; do ip -$family -o route show table all type unicast | head -n 2000 | sed "s/^/route $family /"; done
-if ufw status | grep -q '^Status: active'; then echo firewall ufw
+if ufw status | grep -q '^Status: active'; then echo firewall ufw; ${READ_FILTERS}
 elif systemctl is-active --quiet firewalld.service; then echo firewall firewalld
 elif iptables -S INPUT | grep -qE 'INPUT (-j )?(DROP|REJECT)'; then echo firewall iptables
 elif nft list chains | grep -q 'hook input .*policy drop'; then echo firewall nftables; fi
@@ -114,5 +117,9 @@ export function readFacts(label: string, output: string, nowMs: number): Omit<Ho
     node: jsonOf(value("node")) as NodeFacts | undefined,
     listeners: Object.fromEntries(listeners),
     firewall: value("firewall"),
+    forwardRestriction: readRestriction(
+      output,
+      network.addresses.map(({ device }) => device),
+    ),
   };
 }

@@ -30,7 +30,12 @@ export function planText(plan: SetupPlan, options: SetupOptions, context: string
       (names) => `Start Docker on ${names}.`,
     ),
     ...on(
-      ({ facts }) => facts.firewall === "ufw",
+      ({ facts }) => facts.forwardRestriction !== undefined,
+      (names) =>
+        `Let ufw on ${names} admit the other nodes${plan.hasProxy ? ", and everybody to ports 80 and 443" : ""}.`,
+    ),
+    ...on(
+      ({ facts }) => facts.firewall === "ufw" && facts.forwardRestriction === undefined,
       (names) =>
         `Let ufw on ${names} admit the other nodes, and everybody to published ports${plan.hasProxy ? " and to ports 80 and 443" : ""}.`,
     ),

@@ -274,6 +274,12 @@ function warningsOf({ facts, advertise, programs }: HostPlan): Problem[] {
       `setup does not change its firewall (${facts.firewall}), which has to admit the ports in docs/firewalls.md`,
     );
   }
+  if (advertise !== undefined && facts.forwardRestriction !== undefined) {
+    texts.push(
+      `it restricts forwarding (${facts.forwardRestriction}), so setup adds no rule for published ports: ` +
+        'admit their clients with "ufw route allow proto tcp from CLIENT to any port PORT"',
+    );
+  }
   if (![...facts.programs, ...programs].includes("rsync")) texts.push("install rsync there before you move volumes");
   if (![...facts.programs, ...programs].includes("restic"))
     texts.push("install restic there before you back up volumes");

@@ -363,3 +363,15 @@ test("an example address is refused, unless the cluster has it already or uses a
   ])
     t.deepEqual(planSetup([member("a", "a")], cluster("A", { proxy: "all", contact }), options).problems, []);
 });
+
+test("where ufw restricts forwarding, the plan opens no published port and names the rule", (t) => {
+  const textFor = (forwardRestriction?: string) =>
+    planText(
+      planSetup([fresh("a", { firewall: "ufw", forwardRestriction })], undefined, OPTIONS),
+      OPTIONS,
+      "c",
+    ).replaceAll(/\s+/g, " ");
+  t.regex(textFor(), /everybody to published ports/);
+  t.notRegex(textFor("-A DOCKER-USER -j DROP"), /everybody to published ports/);
+  t.regex(textFor("-A DOCKER-USER -j DROP"), /a: it restricts forwarding \(-A DOCKER-USER -j DROP\), .*from CLIENT/);
+});

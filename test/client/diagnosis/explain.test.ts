@@ -102,6 +102,18 @@ test("the command for a firewall has all rules that the same connections need, e
   t.is(commandFor(["tunnels", "nft a"], ["tunnels", "iptables b"], ["IPsec", "nft c"]), "nft a && iptables b");
 });
 
+test("where the operator restricts forwarding, the advice is not made a part of a command", (t) => {
+  const blocked = { kind: "firewall", state: ItemState.ITEM_DIFFERENT };
+  const items = [
+    { ...blocked, key: "to tasks", found: "blocked by a rule", remedy: "admit each port", isRestricted: true },
+    { ...blocked, key: "from tasks", remedy: "ufw route allow in on tswarm0" },
+  ];
+  const seen = [NodeObservation.fromPartial({ nodeId: H1.id, result: { items } })];
+  const { cause, command } = driftProblems(SNAPSHOT, {}, seen, seen)[0]!;
+  t.is(cause, "to tasks: blocked by a rule; admit each port");
+  t.regex(command, /tsctl doctor$/);
+});
+
 test("a crash loop does not push the last change off the page", (t) => {
   const event = (message: string, author = "") => ({ timeMs: 0, message, author, warning: false });
   const shown = (messages: readonly string[]) =>

@@ -125,7 +125,9 @@ for (const [title, needs, script, found] of FIREWALLS) {
         const socket = await openUdpSocket(client, { address: "0.0.0.0", port: 0 });
         await new Promise((sent) => socket.send("too early", SERVER.port, SERVER.address, sent));
         socket.close();
-        for (const { remedy } of stopping) shell(router, remedy);
+        // Only the map names the bridge, so that its owner gets advice and no command.
+        const byHand = "nft insert rule ip guard links oifname s0 accept";
+        for (const { remedy, isRestricted } of stopping) shell(router, isRestricted ? byHand : remedy);
         t.deepEqual(obstacles(), []);
         t.is(await askUdp(client, SERVER), `server ${ADDRESS.client}`);
         t.is(await askUdp(server, { address: ADDRESS.client, port: 80 }), `client ${ADDRESS.server}`);

@@ -149,8 +149,8 @@ function ruleItems(place: string, drift: readonly RuleDrift[]): readonly Observe
 function trafficPathItems({ name, obstacles }: TrafficPath): readonly ObservedItem[] {
   const path = { kind: "firewall", place: "host", key: name, wanted: "open" };
   if (obstacles.length === 0) return [observedItem({ ...path, found: "open", state: ItemState.ITEM_PRESENT })];
-  return obstacles.map(({ found, remedy }) =>
-    observedItem({ ...path, found: `blocked by ${found}`, remedy, state: ItemState.ITEM_DIFFERENT }),
+  return obstacles.map(({ found, remedy, isRestricted }) =>
+    observedItem({ ...path, found: `blocked by ${found}`, remedy, isRestricted, state: ItemState.ITEM_DIFFERENT }),
   );
 }
 
