@@ -220,6 +220,7 @@ test | promises | soak | engines)
   bash scripts/setup/fetch-package.sh busybox bin/busybox 9>&-
   bash scripts/setup/fetch-package.sh prometheus usr/bin/prometheus 9>&-
   bash scripts/setup/fetch-package.sh radvd usr/sbin/radvd 9>&-
+  bash scripts/setup/fetch-package.sh ufw usr/sbin/ufw 9>&-
   bash scripts/setup/fetch-package.sh postfix usr/sbin/postfix 9>&-
   bash scripts/setup/fetch-docker-cli.sh 9>&-
   bash scripts/setup/fetch-coreutils.sh trixie 9>&-

@@ -33,7 +33,7 @@ export function observeIpv6Host(bridge: string): Ipv6Host {
 }
 
 /** A host need not have nft(8). Its rules are then named by their numbers. */
-function ruleTexts(...table: Parameters<typeof nftRuleTexts>): ReturnType<typeof nftRuleTexts> {
+export function ruleTexts(...table: Parameters<typeof nftRuleTexts>): ReturnType<typeof nftRuleTexts> {
   try {
     return nftRuleTexts(...table);
   } catch (error) {

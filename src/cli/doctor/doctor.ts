@@ -47,10 +47,12 @@ export const doctor: Action = async (invocation) => {
   const { otherNodes } = await import("./other-nodes.js");
   const others = await otherNodes(invocation, info, named);
   const { checkIpv6Firewall } = await import("./native-ipv6.js");
+  const { checkPortRules } = await import("./port-rules.js");
   const firewall = [
     ...checkFirewall(info, others),
     ...checkPublishedPorts(info),
-    ...(await checkIpv6Firewall(info?.forwardedIpv6)),
+    ...checkPortRules(info?.publishedServices),
+    ...(await checkIpv6Firewall(info?.forwardedIpv6, info?.publishedServices)),
   ];
   const { checkGossip } = await import("./gossip.js");
   const engineSocket = info?.engineSocket || DEFAULT_ENGINE_SOCKET;

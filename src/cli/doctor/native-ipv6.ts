@@ -2,25 +2,46 @@
 import { DOCKER_USER } from "../../../netns/host-firewall/docker-user-plan.js";
 import { checkForwardedIpv6 } from "../../../netns/host-firewall/traffic-paths.js";
 import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
-import type { ForwardedIpv6 } from "../../api/generated/tswarm/v1/node.js";
+import type { ForwardedIpv6, PublishedService } from "../../api/generated/tswarm/v1/node.js";
 import type { NativePort } from "../../api/generated/tswarm/v1/probe.js";
 import { type Ipv6Host, nativePortChanges, observeIpv6Host } from "../../firewall/native-ports.js";
+import { allowListOfService } from "../../firewall/published-ports.js";
+import { ALLOW_FROM_LABEL, allowsClient, type TransportPort } from "../../model/network/allow-lists.js";
 import { nativePortsText } from "../../model/ports/native-ports.js";
 import { type PortRange, portRanges, publishedText } from "../../model/ports/port-ranges.js";
 import { judgePath } from "./firewall.js";
 import type { SecurityResult } from "./security/probe.js";
 
+/** A global address that is not assigned to anybody. */
+const STRANGER = "3000::1";
+
 /** @returns nothing on a host that forwards no IPv6 for its tasks */
-export async function checkIpv6Firewall(forwarded: ForwardedIpv6 | undefined): Promise<readonly SecurityResult[]> {
+export async function checkIpv6Firewall(
+  forwarded: ForwardedIpv6 | undefined,
+  services: readonly PublishedService[] = [],
+): Promise<readonly SecurityResult[]> {
   const { nativePorts = [], hasOutbound = false } = forwarded ?? {};
   if (nativePorts.length === 0 && !hasOutbound) return [];
   try {
     const paths = checkForwardedIpv6(GATEWAY_BRIDGE, { hasNativePorts: nativePorts.length > 0, hasOutbound });
-    return [...paths.map(judgePath), ...(nativePorts.length > 0 ? [await checkNativePorts(nativePorts)] : [])];
+    const unlisted = nativePorts.filter((port) => isForStrangers(port, services));
+    return [...paths.map(judgePath), ...(unlisted.length > 0 ? [await checkNativePorts(unlisted)] : [])];
   } catch (error) {
     const reason = (error as Error).message;
     return [{ name: "IPv6", describe: "the host's IPv6 rules", state: "unknown", reason, remedy: "run tsctl as root" }];
   }
+}
+
+/** Returns whether a port has no list of clients, or one that admits the IPv6 internet. */
+export function isForStrangers(
+  { protocol, publishedPort }: NativePort,
+  services: readonly PublishedService[],
+): boolean {
+  const service = services.find(({ ports }) =>
+    ports.some((one) => one.protocol === protocol && one.publishedPort === publishedPort),
+  );
+  const port = { protocol: protocol as TransportPort["protocol"], port: publishedPort };
+  return allowsClient(service && allowListOfService(service), port, STRANGER);
 }
 
 async function checkNativePorts(ports: readonly NativePort[]): Promise<SecurityResult> {
@@ -36,7 +57,8 @@ async function checkNativePorts(ports: readonly NativePort[]): Promise<SecurityR
     state: "warn",
     reason:
       `IPv6 clients reach ${nativePortsText(open)} through the forward chain, past ${rules.join("; ")}. ` +
-      "If that is intended, allow them in the input chain too. The fix stops all IPv6 clients",
+      `If that is intended, allow them in the input chain too. The label ${ALLOW_FROM_LABEL} admits some clients, ` +
+      "and the fix stops all IPv6 clients",
     remedy: portRanges(open)
       .map((port) => closeCommand(host, port))
       .join(" && "),

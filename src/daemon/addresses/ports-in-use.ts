@@ -9,7 +9,7 @@ import { hostListeningPorts, hostServicePorts } from "../../agent/network/kernel
 import type { LocalTask } from "../../agent/network/local-task.js";
 import { hasIpv6Egress } from "../../agent/network/wanted/ipv6-egress.js";
 import { transportProtocol } from "../../agent/network/wanted/virtual-services.js";
-import type { ForwardedIpv6 } from "../../api/generated/tswarm/v1/node.js";
+import type { ForwardedIpv6, PublishedService } from "../../api/generated/tswarm/v1/node.js";
 import { LastResult } from "../../async/last-result.js";
 import { formatListeners } from "../../model/ports/host-listeners.js";
 import { rowPorts } from "../../model/ports/publish-rows.js";
@@ -49,20 +49,37 @@ export class PortsInUse {
     ]);
   }
 
+  /** The ports of the routing mesh and of this node's tasks, by service. Standalone containers get no name. */
+  get byService(): PublishedService[] {
+    const { view, tasks } = this.#sources;
+    const mesh = [...view().services.values()].map((row) => ({
+      name: row.name,
+      ports: rowPorts(row).map((port) => ({ ...port, targetPort: port.publishedPort })),
+      hasNativeIpv6: row.hasNativeIpv6 === true,
+    }));
+    const own = tasks().map((task) => ({
+      name: task.serviceId === "" ? "" : task.serviceName,
+      ports: task.hostPorts,
+      hasNativeIpv6: task.hasNativePorts === true,
+    }));
+    return [...mesh, ...own]
+      .filter(({ ports }) => ports.length > 0)
+      .map(({ ports, ...service }) => ({
+        ...service,
+        ports: ports.map(({ protocol, publishedPort, targetPort, addresses = [] }) => ({
+          protocol,
+          publishedPort,
+          targetPort,
+          addresses: [...addresses],
+        })),
+      }));
+  }
+
   /** What the host passes on over IPv6. */
   get forwardedIpv6(): ForwardedIpv6 {
-    const { view, tasks } = this.#sources;
-    const mesh = [...view().services.values()]
-      .flatMap((row) => (row.hasNativeIpv6 ? rowPorts(row) : []))
-      .map((port) => ({ ...port, targetPort: port.publishedPort }));
-    const own = tasks().flatMap(({ hasNativePorts, hostPorts }) => (hasNativePorts ? hostPorts : []));
+    const { tasks } = this.#sources;
     return {
-      nativePorts: [...mesh, ...own].map(({ protocol, publishedPort, targetPort, addresses = [] }) => ({
-        protocol,
-        publishedPort,
-        targetPort,
-        addresses: [...addresses],
-      })),
+      nativePorts: this.byService.flatMap(({ hasNativeIpv6, ports }) => (hasNativeIpv6 ? ports : [])),
       relayedPorts: this.#proxiedPorts("tcp"),
       hasOutbound: tasks().some((task) => this.#hasOutbound(task)),
     };

@@ -63,6 +63,7 @@ export async function nodeInfo(
     knowsPeers: node.agent?.knowsPeers ?? false,
     hostReport: node.agent?.host.report().host,
     forwardedIpv6: node.agent?.ports.forwardedIpv6,
+    publishedServices: node.agent?.ports.byService.filter(({ name }) => name !== "") ?? [],
     closedPorts: [...(node.agent?.dataPlane.forwarding.closedPorts ?? [])],
     proxy: node.agent?.proxy.state,
     encryptions: [...node.encryptions],
