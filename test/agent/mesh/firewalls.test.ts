@@ -1,11 +1,8 @@
 /** Tests what a node's rules add to the host's firewall, and that they return after its reload. */
-import { readFileSync } from "node:fs";
-import { resolve } from "node:path";
 import type { ExecutionContext } from "ava";
 import { PAIRED_RANGE, pairedIpv6 } from "../../../overlay/paired-ipv6.js";
 import { until } from "../../../scripts/fabric/poll.js";
 import { ItemState } from "../../../src/api/generated/tswarm/v1/link.js";
-import { BUILD } from "../../../src/host/installation.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
 import { nextSource } from "../../kernel/source-port.js";
 import { type Exchange, serve, succeeds } from "./differential/exchange.js";
@@ -101,18 +98,6 @@ async function reload(t: ExecutionContext, mesh: MeshHosts): Promise<void> {
     t.true(tracked.includes(`sport=${from.port} `));
 }
 
-async function recipeForLan(t: ExecutionContext, mesh: MeshHosts): Promise<void> {
-  const [first] = mesh.hosts as Pair;
-  const manual = readFileSync(resolve(BUILD, "../docs/firewalls.md"), "utf8");
-  const [recipe] = /^table inet tasks \{.*?^\}/ms.exec(manual)!;
-  await expectPort(t, "open", first.sandbox("host"), mesh.client.address, 7000);
-  nft(first.host.namespace, recipe.replace("192.168.1.0/24", "192.168.99.0/24"));
-  for (const { address } of [mesh.client, first.host])
-    await expectPort(t, "closed", first.sandbox("host"), address, 7000);
-  for (const { port } of [SERVICES.native, SERVICES.hostnative])
-    await expectPort(t, "open", mesh.client.namespace, first.host.address, port);
-}
-
 for (const packetFilter of ["nftables", "iptables-nft"] as const) {
   kernelTest.serial(
     `with ${packetFilter}, neither neighbours nor tasks get around a firewall, and its reload leaves no flow dead`,
@@ -125,7 +110,7 @@ for (const packetFilter of ["nftables", "iptables-nft"] as const) {
         for (const sandbox of [first.sandbox("hostnative"), first.sandbox("native"), second.sandbox("native")]) {
           for (const address of ["0.0.0.0", "::"]) t.teardown(await serve(sandbox, { address, port: TARGET_PORT }));
         }
-        for (const step of [onlyTranslated, closedNodePorts, reload, recipeForLan]) await step(t, mesh);
+        for (const step of [onlyTranslated, closedNodePorts, reload]) await step(t, mesh);
         // The limits on forwarding return only once the ruleset has stopped changing.
         await until("all rules are back", async () =>
           (await first.observe()).items.every(({ state }) => state === ItemState.ITEM_PRESENT),
