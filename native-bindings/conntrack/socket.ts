@@ -8,7 +8,7 @@ import { NETLINK_NETFILTER } from "../netlink/constants.js";
 import type { NetlinkError } from "../netlink/errors.js";
 import { MessageWriter } from "../netlink/message-writer.js";
 import { NetlinkSocket } from "../netlink/socket.js";
-import { CT_DELETE, CT_GET, IPPROTO_UDP } from "./constants.js";
+import { CT_DELETE, CT_GET, CT_NEW, CTA_MARK, IPPROTO_UDP } from "./constants.js";
 import {
   type ConntrackEntry,
   type ConntrackFilter,
@@ -135,7 +135,15 @@ export class ConntrackSocket implements Disposable {
    * @returns false when there was no such connection
    */
   delete(key: ConntrackKey): boolean {
-    return this.#deleteAll([key], writeConntrackKey) === 1;
+    return this.#requestEach(CT_DELETE, [key], writeConntrackKey) === 1;
+  }
+
+  /** Replaces the marks of those of the connections that still exist. */
+  setMark(keys: readonly ConntrackKey[], mark: number): void {
+    this.#requestEach(CT_NEW, keys, (writer, key) => {
+      writeConntrackKey(writer, key);
+      writer.attrU32be(CTA_MARK, mark);
+    });
   }
 
   /** Deletes every connection of the address family, or only those whose mark equals `value` in the bits of `mask`. */
@@ -156,7 +164,7 @@ export class ConntrackSocket implements Disposable {
     for (let round = 0; ; round++) {
       const found = this.entries(filter).filter(matches);
       if (found.length === 0 || round === MAX_DELETE_ROUNDS) return { deleted, left: found.length };
-      deleted += this.#deleteAll(found, writeConntrackReplyKey);
+      deleted += this.#requestEach(CT_DELETE, found, writeConntrackReplyKey);
       // Each list walks the connections of all namespaces. Those that have ended are no sign of new ones.
       if (found.every(({ tcpState }) => tcpState === TCP_TIME_WAIT)) return { deleted, left: 0 };
     }
@@ -186,10 +194,11 @@ export class ConntrackSocket implements Disposable {
   }
 
   /**
-   * Deletes connections. An entry that has expired meanwhile is not an error.
+   * Deletes or changes connections. An entry that has expired meanwhile is not an error.
    * @returns the number of entries that existed
    */
-  #deleteAll<Key extends ConntrackKey>(
+  #requestEach<Key extends ConntrackKey>(
+    type: typeof CT_DELETE | typeof CT_NEW,
     keys: readonly Key[],
     writeKey: (writer: MessageWriter, key: Key) => void,
   ): number {
@@ -198,11 +207,12 @@ export class ConntrackSocket implements Disposable {
       const batch = keys.slice(start, start + DELETE_BATCH_SIZE);
       const writer = new MessageWriter(batch.length * 128);
       for (const key of batch) {
-        writer.begin(CT_DELETE, 0);
+        writer.begin(type, 0);
         writeKey(writer, key);
         writer.end();
       }
-      const failures = this.#netlink.batch(writer, (index) => `delete ${describeTuple(batch[index]!.original)}`);
+      const verb = type === CT_DELETE ? "delete" : "change";
+      const failures = this.#netlink.batch(writer, (index) => `${verb} ${describeTuple(batch[index]!.original)}`);
       gone += [...failures.values()].filter(isMissing).length;
     }
     return keys.length - gone;

@@ -128,8 +128,11 @@ function conditions(match: PacketMatch, family: "ip" | "ip6", ports: readonly Ex
 }
 
 function matchConnection(family: "ip" | "ip6", { connection = {}, protocol }: PacketMatch): Expression[] {
-  const { isReply, ports, leadsTo } = connection;
+  const { isReply, notMark, ports, leadsTo } = connection;
   const steps: Expression[] = [];
+  if (notMark !== undefined) {
+    steps.push({ kind: "ct", key: "mark", destination: REGISTER }, compare("neq", hostBytes(notMark, 4)));
+  }
   if (isReply !== undefined) {
     steps.push({ kind: "ct", key: "direction", destination: REGISTER }, compare("eq", Buffer.of(Number(isReply))));
   }

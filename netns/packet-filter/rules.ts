@@ -64,6 +64,8 @@ export interface PacketMatch {
 export interface ConnectionMatch {
   /** Whether the packet comes from the side that was called. */
   readonly isReply?: boolean;
+  /** Matches only connections that have any other mark. */
+  readonly notMark?: number;
   /** The first and the last port that was called; `protocol` is required. */
   readonly ports?: PortRun;
   /** The address or prefix to which the connection leads after all translations. */

@@ -98,6 +98,10 @@ kernelTest.serial(
         doctor("").replaceAll(/\s+/g, " "),
         /WARN published ports: clients reach port 8080\/tcp of web.* tswarm\.allow-from/,
       );
+      cluster.control(["service", "update", "--allow-from-add", "198.51.100.0/24", "web"]);
+      await untilOpen();
+      t.deepEqual(findings(), [], "the list does what the rules were meant to do");
+      cluster.control(["service", "update", "--label-rm", "tswarm.allow-from", "web"]);
 
       appendFileSync(join(root, "etc/ufw/after.rules"), privateClientsOnly());
       shell(

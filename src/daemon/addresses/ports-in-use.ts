@@ -56,11 +56,13 @@ export class PortsInUse {
       name: row.name,
       ports: rowPorts(row).map((port) => ({ ...port, targetPort: port.publishedPort })),
       hasNativeIpv6: row.hasNativeIpv6 === true,
+      allowFrom: row.guarded?.allowFrom,
     }));
     const own = tasks().map((task) => ({
       name: task.serviceId === "" ? "" : task.serviceName,
       ports: task.hostPorts,
       hasNativeIpv6: task.hasNativePorts === true,
+      allowFrom: task.allowFrom,
     }));
     return [...mesh, ...own]
       .filter(({ ports }) => ports.length > 0)

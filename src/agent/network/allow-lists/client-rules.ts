@@ -1,19 +1,22 @@
 /**
- * The host's rules for `tswarm.allow-from`. They judge every packet by how its connection was opened, so a narrower
- * list ends open connections too. The host's own programs are not forwarded, and so pass. The module is pure.
+ * The host's rules for `tswarm.allow-from`. They judge new connections, and end the open ones that refused-flows.ts has
+ * marked. The host's own programs are not forwarded, and so pass. The module is pure.
  */
+import { PROTOCOL_NUMBERS } from "../../../../ipvs/frontends.js";
 import { portRuns } from "../../../../netns/packet-filter/port-runs.js";
 import type { PacketMatch, RuleFamily, TransportProtocol } from "../../../../netns/packet-filter/rules.js";
 import { pairedIpv6 } from "../../../../overlay/paired-ipv6.js";
 import { getOrAdd, groupBy } from "../../../async/get-or-add.js";
 import { LastResult } from "../../../async/last-result.js";
-import { formatRange, rangeOf } from "../../../model/network/address.js";
+import { formatRange, isListed, rangeOf } from "../../../model/network/address.js";
 import { ALLOW_FROM_LABEL, hasAddress } from "../../../model/network/allow-lists.js";
 import { portClients } from "../../../model/network/assigned-lists.js";
 import { type AddressRun, mergeRuns, subtractRuns } from "../../../model/network/ip-ranges.js";
 import { addressRange, isInterface } from "../../../model/ports/host-address.js";
 import { type ListOwner, type ListRule, listKey, OPEN_RESET, refusal, setOf } from "./list-rules.js";
 
+/** It takes all bits, so that no other program's mark equals it. Whatever it replaces no longer matters. */
+export const REFUSED_MARK = 0x7473_77ff;
 const FAMILIES = ["ip", "ip6"] as const;
 
 export interface ClientRulesInput {
@@ -41,16 +44,22 @@ export interface Publisher {
 /** These rules must come before those that let open connections pass. */
 export function clientRules(input: ClientRulesInput): ListRule[] {
   const rules = input.publishers.flatMap((publisher) => publisherRules(publisher, input));
-  const resets = FAMILIES.map(
-    (family): ListRule => ({
-      key: listKey(family, "from/resets"),
-      family,
-      hook: "forward",
-      match: OPEN_RESET,
-      action: { kind: "skip" },
-    }),
-  );
-  return rules.length > 0 ? [...resets, ...rules] : [];
+  return rules.length > 0 ? [...FAMILIES.flatMap(openConnectionRules), ...rules] : [];
+}
+
+function openConnectionRules(family: RuleFamily): ListRule[] {
+  const rule = (name: string, match: PacketMatch, kind: "skip" | "reject"): ListRule => ({
+    key: listKey(family, `from/${name}`),
+    family,
+    hook: "forward",
+    match,
+    action: { kind },
+  });
+  return [
+    rule("admitted", { isAssured: true, connection: { notMark: REFUSED_MARK } }, "skip"),
+    rule("resets", OPEN_RESET, "skip"),
+    rule("refused", { connectionMark: { value: REFUSED_MARK } }, "reject"),
+  ];
 }
 
 function publisherRules({ serviceId, task, allowFrom, ports }: Publisher, input: ClientRulesInput): ListRule[] {
@@ -71,10 +80,20 @@ function publisherRules({ serviceId, task, allowFrom, ports }: Publisher, input:
         const connection = (family: RuleFamily) => ({ ports: run, callerNotIn: setOf(callers, family) });
         const forwarded = FAMILIES.flatMap((family) => {
           const leadsTo = family === "ip" ? target : pairedIpv6(target);
-          const match = { protocol, connection: { ...connection(family), leadsTo } };
+          const match = { protocol, connectionState: ["new"], connection: { ...connection(family), leadsTo } } as const;
+          const refuses: ListRule["refuses"] = ({ original: { source, destinationPort = 0, ...original }, reply }) =>
+            original.protocol === PROTOCOL_NUMBERS[protocol] &&
+            destinationPort >= run[0] &&
+            destinationPort <= run[1] &&
+            isListed(reply.source, [leadsTo]) &&
+            !hasAddress(callers, source);
           const rule = { key: listKey(family, name), family, hook: "forward", match } as const;
           const [record, reject] = refusal(rule, { ...owner, publishedPorts }, "source", "reject");
-          return [record, ...(protocol === "tcp" ? [refuseLocalTasks(record, input.bridge)] : []), reject];
+          return [
+            record,
+            ...(protocol === "tcp" ? [refuseLocalTasks(record, input.bridge)] : []),
+            { ...reject, refuses },
+          ];
         });
         const relayed = (protocol === "sctp" ? [] : relayPlaces(addresses)).flatMap((place, at) => {
           const match = { ...place, protocol, connection: { ...connection("ip6"), isReply: false } };

@@ -1,4 +1,5 @@
 /** What the rules of both allow lists have in common. The module is pure. */
+import type { ConntrackEntry } from "../../../../native-bindings/conntrack/index.js";
 import { AddressSet } from "../../../../netns/packet-filter/address-set.js";
 import type { PacketMatch, PacketRule, PacketRules, RuleFamily } from "../../../../netns/packet-filter/rules.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
@@ -17,7 +18,11 @@ export interface ListOwner {
   readonly publishedPorts?: Readonly<Record<number, number>>;
 }
 
-export type ListRule = PacketRule & { readonly owner?: ListOwner };
+export interface ListRule extends PacketRule {
+  readonly owner?: ListOwner;
+  /** Returns whether the rule would refuse an open connection if that began now. */
+  readonly refuses?: (flow: Pick<ConntrackEntry, "original" | "reply">) => boolean;
+}
 
 /** A reset on an open connection passes, so that its other end learns that the list has ended it. */
 export const OPEN_RESET: PacketMatch = { isAssured: true, protocol: "tcp", isReset: true };

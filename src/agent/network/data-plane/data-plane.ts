@@ -6,13 +6,13 @@
  * and links are removed last, when nothing leads to them any more.
  */
 
-import { isDeepStrictEqual } from "node:util";
 import type { LoadBalancer, VirtualService } from "../../../../ipvs/load-balancer.js";
 import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
 import type { NodeWanted, Sandbox } from "../../../../overlay/wanted.js";
 import { bareAddress } from "../../../model/network/address.js";
-import { hasLists, listsOf } from "../../../model/network/assigned-lists.js";
+import { hasLists } from "../../../model/network/assigned-lists.js";
 import type { ServiceRow } from "../../cluster-view.js";
+import { ListChanges } from "../allow-lists/list-changes.js";
 import { lostTargets, unkeptTargets } from "../direct/direct-flows.js";
 import type { DirectPaths } from "../direct/direct-paths.js";
 import { NOT_TCP } from "../direct/direct-plan.js";
@@ -63,8 +63,7 @@ export class DataPlane {
   #inherited: readonly string[] = [];
   /** The changes of containers that are still to be made, by sandbox id. */
   readonly #containerChanges = new Map<string, ContainerChange>();
-  /** The tasks whose allow lists have changed while they may have had connections. */
-  readonly #relisted = new Set<string>();
+  readonly #listChanges: ListChanges;
   /** The wanted links of the last pass. */
   #lastPass: NodeWanted | undefined;
   #dirty = new DirtyState();
@@ -75,6 +74,7 @@ export class DataPlane {
   constructor(options: DataPlaneOptions, kernel: KernelPort, addresses: GatewayAddresses, keys: NetworkKeyStore) {
     this.#rows = new RowFilter(options);
     this.#kernel = kernel;
+    this.#listChanges = new ListChanges(kernel);
     this.traffic = new SandboxTraffic(kernel);
     this.#encrypted = new EncryptedNetworks(kernel.ipsec);
     this.wanted = new WantedState(options, kernel, addresses, keys);
@@ -364,8 +364,7 @@ export class DataPlane {
   }
 
   #setTask(task: LocalTask): void {
-    const before = this.wanted.tasks.get(task.id);
-    if (before && !isDeepStrictEqual(listsOf(before), listsOf(task))) this.#relisted.add(task.id);
+    this.#listChanges.noteTask(this.wanted.tasks.get(task.id), task);
     this.wanted.setTask(task);
     this.#touchSandbox(
       task.id,
@@ -418,7 +417,7 @@ export class DataPlane {
     );
     if (!verify) problems.push(...this.#reconcileSandboxes(dirty));
     problems.push(...this.#blamingListed(this.#applyHostRules(hostWanted, verify)), ...this.#endDirectFlows());
-    if (!verify) problems.push(...this.#endForbiddenConnections());
+    if (!verify) problems.push(...this.#listChanges.endConnections(this.wanted, this.#hostRules));
     if (dirty.everything || verify)
       problems.push(...problemsOf("host", () => inside("host", () => hostFirewall.apply())));
     if (dirty.everything || dirty.goneSandboxIds.size > 0) {
@@ -544,15 +543,6 @@ export class DataPlane {
   #blamingListed(problems: readonly DataPlaneProblem[]): readonly DataPlaneProblem[] {
     const listed = problems.length > 0 ? [...this.wanted.tasks.values()].filter(hasLists) : [];
     return [...problems, ...listed.map(({ id }) => ({ place: id, text: problems[0]!.text }))];
-  }
-
-  #endForbiddenConnections(): readonly DataPlaneProblem[] {
-    const changed = [...this.#relisted].flatMap((id) => this.wanted.listedTask(id) ?? []);
-    this.#relisted.clear();
-    const bridgeSubnet = this.wanted.gatewaySubnet;
-    return changed.flatMap((one) =>
-      problemsOf(one.task.id, () => this.#kernel.endForbiddenConnections?.({ ...one, bridgeSubnet })),
-    );
   }
 
   #endDirectFlows(): readonly DataPlaneProblem[] {

@@ -7,6 +7,7 @@ import type { PacketFilter, PacketRules, RuleDrift } from "../../../../netns/pac
 import type { NodeWanted } from "../../../../overlay/wanted.js";
 import type { ObservedItem } from "../../../api/generated/tswarm/v1/link.js";
 import type { Encryption } from "../../../model/encryption/network-encryption.js";
+import type { ListRule } from "../allow-lists/list-rules.js";
 import type { ChangedTask } from "../allow-lists/open-connections.js";
 import type {
   DataPlaneFacts,
@@ -173,6 +174,8 @@ export interface KernelPort {
   countDirectFlows?(): ReadonlyMap<string, number>;
   /** Ends the connections of a task that its allow lists do not allow. */
   endForbiddenConnections?(changed: ChangedTask): void;
+  /** Marks the connections in the host's namespace that these rules would refuse, so that their next packets end them. */
+  markRefusedFlows?(rules: readonly ListRule[]): void;
   /** Closes the sockets and namespaces that are kept open. */
   close?(): void;
 }

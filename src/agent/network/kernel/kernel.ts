@@ -14,6 +14,7 @@ import { networkNamespace, sandboxNamespace, VXLAN_SENDER } from "../../../../ov
 import { bridgedFramesAreFiltered, hostRoutes } from "../../../../overlay/underlay.js";
 import { attempt } from "../../../async/attempt.js";
 import { endForbiddenConnections } from "../allow-lists/open-connections.js";
+import { markRefusedFlows } from "../allow-lists/refused-flows.js";
 import type { BalancerFacts, DataPlaneFacts, DataPlaneOptions } from "../data-plane/data-plane-protocol.js";
 import type { Repairs } from "../data-plane/repairs.js";
 import { countDirectFlows, endDirectFlows } from "../direct/direct-flows.js";
@@ -83,6 +84,7 @@ export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"
       place === "host" ? work() : namespaces.get(sandboxNamespace(nodeId, place.sandboxId)).inside(work),
     forgetUdpFlows,
     forgetMissedFlows,
+    markRefusedFlows,
     endForbiddenConnections: (changed) =>
       endForbiddenConnections(changed, (work) =>
         namespaces.get(sandboxNamespace(nodeId, changed.task.id)).inside(work),

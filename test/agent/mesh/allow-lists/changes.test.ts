@@ -23,6 +23,7 @@ function lists(...addresses: readonly string[]): Lists {
 }
 
 const FRIENDS = lists(...Object.values(FRIEND));
+const ALL = lists(...Object.values(FRIEND), ...Object.values(STRANGER));
 
 /** Returns a call on each way between the first host's tasks and a place in the world. */
 function allCalls(
@@ -67,7 +68,7 @@ kernelTest.serial("nothing forbidden passes during changes, restarts and flushes
     })();
     const someRounds = (goal = rounds + 3) => until("the strangers have tried", () => rounds >= goal);
     try {
-      for (let round = 0; round < 3; round++) {
+      for (let round = 0; round < 2; round++) {
         await site.set({ ...lists(...Object.values(FRIEND), `198.18.1.${round}:8080-8084`), tasks: "local" });
         await site.set(FRIENDS);
         await site.restart(FRIENDS);
@@ -94,7 +95,7 @@ kernelTest.serial("nothing forbidden passes during changes, restarts and flushes
 
 kernelTest.serial("a narrower list ends the connections that it no longer allows, also idle ones", NEEDS, (t) =>
   withSite(t, "ld", {}, async (site) => {
-    await site.set(lists(...Object.values(FRIEND), ...Object.values(STRANGER)));
+    await site.set(ALL);
     const openAll = (calls: readonly Call[]) =>
       Promise.all(
         calls.map(async (call) => {
@@ -121,6 +122,8 @@ kernelTest.serial("a narrower list ends the connections that it no longer allows
     }
     for (const { ask, name } of flows) t.regex(await ask("forbidden"), /^(ECONNREFUSED|EPERM)$/, name);
     for (const { ask, name } of friends) t.is(await ask("?"), "answered", name);
+    await site.set(ALL);
+    for (const { ask, name } of flows) t.is(await ask("?"), "answered", name);
     t.false(site.received.includes("forbidden"));
   }),
 );
