@@ -79,8 +79,8 @@ async function checkReports(t: ExecutionContext, cluster: Cluster): Promise<void
     watch.kill("SIGINT");
     await ended;
   }
-  const { status, stdout } = cluster.outcome(["net", "inspect", "web"]);
-  t.is(status, 0);
+  const { status, stdout } = cluster.outcome(["net", "inspect", "--exit-code", "web"]);
+  t.is(status, 0, stdout);
   t.is(stdout.match(/tswarm\.allow-from has refused [1-9]\d* connections?\n/g)?.length, 2, stdout);
   t.regex(stdout, /tswarm\.allow-to has refused [1-9]/);
 }
@@ -93,7 +93,7 @@ async function check(t: ExecutionContext, cluster: Cluster): Promise<void> {
   const update = (...labels: readonly string[]) =>
     cluster.control(["service", "update", ...labels.flatMap((label) => ["--label-add", `tswarm.${label}`]), "web"]);
   cluster.control(["network", "create", "shop"]);
-  create("db", "--label", "tswarm.allow-to=public", "--dns", cluster.host("router").address);
+  create("db", "--allow-to", "public", "--dns", cluster.host("router").address);
   create("web", "--publish", "8080:80", "--publish", "mode=host,published=8081,target=80");
   const [first] = running(cluster, "web");
   await cluster.until("every client is served", () => answers(cluster, STRANGER).every(Boolean));

@@ -6,10 +6,9 @@ import {
   type AllowLabel,
   type AllowList,
   allowListOf,
-  coversPort,
   scopeText,
 } from "../../model/network/allow-lists.js";
-import { idleNones, scopesOf, transportPort } from "../../model/network/list-ports.js";
+import { idleNones, unpublishedScopes } from "../../model/network/list-ports.js";
 import { nodeLocalDriver } from "../../model/network/node-local-networks.js";
 import { ALLOW_LABELS, allowLabelOf, listBytes, MAX_LIST_BYTES } from "../../model/network/task-lists.js";
 import { serviceNetworks } from "../../model/service-spec.js";
@@ -66,10 +65,8 @@ function* ofPlace(spec: ServiceSpec, read: StoreReader): Iterable<string> {
   }
 }
 
-function* ofClients(list: AllowList, { endpoint }: ServiceSpec): Iterable<string> {
-  const published = (endpoint?.ports ?? []).map(transportPort);
-  for (const scope of scopesOf(list)) {
-    if (!scope || published.some((port) => coversPort(scope, port))) continue;
+function* ofClients(list: AllowList, spec: ServiceSpec): Iterable<string> {
+  for (const scope of unpublishedScopes(spec)) {
     const { text } = list.entries.find(({ ports }) => scopeText(ports) === scopeText(scope))!;
     yield `${quoted(text)} names no published port: give the number that clients call, or remove the entry`;
   }

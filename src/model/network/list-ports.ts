@@ -1,10 +1,12 @@
 /** Relates the entries of a list of addresses to ports. The module is pure. */
 import { PortConfig_Protocol as Protocol } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import type { PortNumbers } from "../ports/publish-label.js";
+import type { PortNumbers, PublishingSpec } from "../ports/publish-label.js";
 import {
+  ALLOW_FROM_LABEL,
   type AllowEntry,
   type AllowList,
+  allowListOf,
   coversPort,
   type PortScope,
   scopeText,
@@ -27,6 +29,18 @@ export function scopesOf(list: AllowList | undefined): Scopes {
 
 export function isAbout(list: AllowList | undefined, port: TransportPort): boolean {
   return scopesOf(list).some((scope) => coversPort(scope, port));
+}
+
+/** Returns the ports in a list of clients that the service does not publish. */
+export function unpublishedScopes(spec: PublishingSpec | undefined): readonly PortScope[] {
+  const named = scopesOf(allowListOf(ALLOW_FROM_LABEL, spec?.annotations?.labels)).flatMap((scope) => scope ?? []);
+  const published = named.length > 0 ? (spec?.endpoint?.ports.map(transportPort) ?? []) : [];
+  return named.filter((scope) => !published.some((port) => coversPort(scope, port)));
+}
+
+/** Returns the list of clients that nodes enforce. One with a wrong port closes all, since any may have been meant. */
+export function enforcedClients(spec: PublishingSpec | undefined): string | undefined {
+  return unpublishedScopes(spec).length > 0 ? "none" : spec?.annotations?.labels[ALLOW_FROM_LABEL];
 }
 
 export function includesScope(outer: PortScope | undefined, inner: PortScope | undefined): boolean {

@@ -10,7 +10,7 @@ import type { Labels } from "../labels/client-labels.js";
 import { type PublishingSpec, portKey } from "../ports/publish-label.js";
 import { ownerName } from "../sidecars.js";
 import { ALLOW_FROM_LABEL, ALLOW_TO_LABEL, type AllowLabel, allowListOf, type TransportPort } from "./allow-lists.js";
-import { isAbout, scopeTexts, transportPort } from "./list-ports.js";
+import { enforcedClients, isAbout, scopeTexts, transportPort } from "./list-ports.js";
 import { nodeLocalDriver } from "./node-local-networks.js";
 
 export const ALLOW_LABELS: readonly AllowLabel[] = [ALLOW_FROM_LABEL, ALLOW_TO_LABEL];
@@ -71,7 +71,7 @@ export function taskClients(
   spec: PublishingSpec | undefined,
   previous: PublishingSpec | undefined,
 ): string | undefined {
-  const text = spec?.annotations?.labels[ALLOW_FROM_LABEL];
+  const text = enforcedClients(spec);
   const earlier = [task.serviceAnnotations?.labels, previous?.annotations?.labels];
   if (earlier.every((labels) => labels?.[ALLOW_FROM_LABEL] === undefined)) return text;
   const given = givenUpPorts(task, spec);

@@ -10,7 +10,9 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { GuardedPorts, RestrictedPort, ServicePort, ServiceRow } from "../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { ALLOW_FROM_LABEL, allowListOf, clientsOf, type TransportPort } from "../network/allow-lists.js";
+import type { TransportPort } from "../network/allow-lists.js";
+import { portClients } from "../network/assigned-lists.js";
+import { enforcedClients } from "../network/list-ports.js";
 import { hasNativeMeshPort } from "./native-ipv6.js";
 import { PUBLISH_LABEL, portKey, publishingOf, restrictionOf } from "./publish-label.js";
 
@@ -37,8 +39,8 @@ export function meshPortFields({
   const ports: ServicePort[] = [];
   const restricted: RestrictedPort[] = [];
   const guarded: RestrictedPort[] = [];
-  const labels = spec?.annotations?.labels ?? {};
-  const clientList = allowListOf(ALLOW_FROM_LABEL, labels);
+  const allowFrom = enforcedClients(spec);
+  const clientsOfPort = portClients(allowFrom);
   for (const config of endpoint?.ports ?? []) {
     const { protocol, targetPort, publishedPort, name, publishMode } = config;
     if (publishMode !== PublishMode.INGRESS || publishedPort === 0) continue;
@@ -46,7 +48,7 @@ export function meshPortFields({
     const port = { protocol: Protocol[protocol]?.toLowerCase() ?? "", targetPort, publishedPort, name };
     const addresses = addressesOf(config);
     if (addresses?.length === 0) continue;
-    if (clientsOf(clientList, { protocol: port.protocol as TransportPort["protocol"], port: publishedPort })) {
+    if (clientsOfPort({ protocol: port.protocol as TransportPort["protocol"], port: publishedPort })) {
       guarded.push({ ...port, addresses: addresses ?? [] });
     } else if (addresses) restricted.push({ ...port, addresses });
     else ports.push(port);
@@ -54,7 +56,7 @@ export function meshPortFields({
   return {
     ports,
     ...(restricted.length > 0 && { restricted: { ports: restricted } }),
-    ...(guarded.length > 0 && { guarded: { ports: guarded, allowFrom: labels[ALLOW_FROM_LABEL]! } }),
+    ...(guarded.length > 0 && { guarded: { ports: guarded, allowFrom: allowFrom! } }),
     ...(hasNativeMeshPort(spec) && { hasNativeIpv6: true }),
   };
 }

@@ -7,6 +7,7 @@ import { RouteRules } from "../../../src/api/generated/tswarm/v1/route_rules.js"
 import { bypassOf } from "../../../src/model/ingress/route-bypass.js";
 import { wideningWarnings } from "../../../src/model/network/list-widening.js";
 import { taskClients } from "../../../src/model/network/task-lists.js";
+import { meshPortFields } from "../../../src/model/ports/publish-rows.js";
 import { safeRollback } from "../../../src/model/updates/safe-rollback.js";
 
 /** @param text such as "from=10.0.0.1 to=none 8080:80"; without ports it has 5432:5432, and with "-" none */
@@ -110,3 +111,19 @@ test("a port with a list of clients is no way past the rules of a route", (t) =>
   const bypass = (text: string) => bypassOf(spec(text), 80, rules)?.publishedPort;
   t.deepEqual([bypass("from=none:81 81:80"), bypass("from=none:81 81:80 82:80")], [undefined, 82]);
 });
+
+for (const [text, open, guarded, allowFrom] of [
+  ["80:80 5432:5432", [80, 5432], undefined, undefined],
+  ["from=10.0.0.1 80:80 5432:5432", [], [80, 5432], "10.0.0.1"],
+  ["from=10.0.0.1:5432 80:80 5432:5432", [80], [5432], "10.0.0.1:5432"],
+  ["from=10.0.0.1:5433 80:80 5432:5432", [], [80, 5432], "none"],
+  ["from=office 80:80", [], [80], "office"],
+] as const) {
+  test(`with ${text}, an older node opens the ports [${open}] of the mesh`, (t) => {
+    const stored = spec(text);
+    const ports = stored.endpoint!.ports.map((port) => ({ ...port, publishMode: PublishMode.INGRESS }));
+    const row = meshPortFields({ spec: stored, endpoint: { spec: stored.endpoint, ports, virtualIps: [] } });
+    const numbers = [row.ports, row.guarded?.ports].map((some) => some?.map(({ publishedPort }) => publishedPort));
+    t.deepEqual([...numbers, row.guarded?.allowFrom], [open, guarded, allowFrom]);
+  });
+}

@@ -91,8 +91,10 @@ export function rowsOf(mesh: MeshHosts, { tasks, prefersSameNode, allowFrom }: P
     }
     const ports = ingressPorts.map((port) => ({ ...port, name: "", protocol: PROTOCOLS[port.protocol] }));
     const labels = allowFrom === undefined ? {} : { [ALLOW_FROM_LABEL]: allowFrom };
+    // One list is about the ports of all services, and would close all if it named any that this one lacks.
+    const all = Object.values(SERVICES).flatMap(({ port }) => ports.map((one) => ({ ...one, publishedPort: port })));
     const fields = meshPortFields(
-      StoredService.fromPartial({ spec: { annotations: { labels } }, endpoint: { ports } }),
+      StoredService.fromPartial({ spec: { annotations: { labels }, endpoint: { ports: all } }, endpoint: { ports } }),
     );
     const row = { serviceId: name, name, networkId, virtualAddress: "" };
     return serviceRow({ ...row, ...fields, hasNativeIpv6, prefersSameNode });
