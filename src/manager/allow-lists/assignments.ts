@@ -3,11 +3,10 @@
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode as PublishMode, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { BOUND_ADDRESS_LABEL, dataPathAddress, lacksFeature } from "../../model/labels/node-labels.js";
-import { canonicalIp, scopeOf } from "../../model/network/address.js";
+import { lacksFeature } from "../../model/labels/node-labels.js";
 import { ALLOW_TO_LABEL, NODE_ADDRESSES_LABEL, PROXY_PORTS_LABEL } from "../../model/network/allow-lists.js";
+import { addressesOf } from "../../model/network/node-addresses.js";
 import { allowLabelOf, listObstacle, listsIn, withLabelValues } from "../../model/network/task-lists.js";
-import { reportedAddresses } from "../../model/ports/publish-nodes.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
 import { ingressSettings, SETTINGS } from "../ingress/settings.js";
@@ -18,7 +17,6 @@ import { changedService, followers, wantedLists } from "./sources.js";
 
 const PROXY_PORTS_TEXT = PROXY_PORTS.map((port) => `${port}/tcp`).join();
 
-const ofNodes = new WeakMap<Node, readonly string[]>();
 const ofClusters = new WeakMap<readonly Node[], string>();
 
 export const PRESENT_LISTS: TaskAmendment = { selectors: [{ kind: "service" }, SETTINGS.selector], amend, concerned };
@@ -91,18 +89,4 @@ function namesPublic(list: string | undefined): boolean {
 
 function clusterAddresses(nodes: readonly Node[]): string {
   return getOrAdd(ofClusters, nodes, () => [...new Set(nodes.flatMap(addressesOf))].sort().join());
-}
-
-function addressesOf(node: Node): readonly string[] {
-  return getOrAdd(ofNodes, node, () =>
-    [
-      node.status?.addr ?? "",
-      node.managerStatus?.addr.replace(/^\[|\]?:\d+$/g, "") ?? "",
-      dataPathAddress(node),
-      node.description?.engine?.labels[BOUND_ADDRESS_LABEL] ?? "",
-      ...(reportedAddresses(node) ?? []).map(({ address }) => address),
-    ]
-      .filter((address) => scopeOf(address) === "global")
-      .map(canonicalIp),
-  );
 }
