@@ -171,6 +171,8 @@ export interface RouteQuery {
   readonly source?: string;
   readonly mark?: number;
   readonly linkIndex?: number;
+  /** The link by which the packet arrives. The kernel then checks its source too, and that it may be forwarded. */
+  readonly incomingLinkIndex?: number;
 }
 
 /**
@@ -186,9 +188,15 @@ export function writeRouteQuery(writer: MessageWriter, query: RouteQuery): void 
     .u8(query.source === undefined ? 0 : bits)
     .zeroes(5)
     .u32(family === AF_INET6 ? 0 : rt.RTM_F_LOOKUP_TABLE);
-  writeFields<{ destination?: string; source?: string; mark?: number; linkIndex?: number }>(
+  writeFields<Partial<RouteQuery>>(
     writer,
-    { destination: [rt.RTA_DST, ip], source: [rt.RTA_SRC, ip], mark: [rt.RTA_MARK, u32], linkIndex: [rt.RTA_OIF, u32] },
+    {
+      destination: [rt.RTA_DST, ip],
+      source: [rt.RTA_SRC, ip],
+      mark: [rt.RTA_MARK, u32],
+      linkIndex: [rt.RTA_OIF, u32],
+      incomingLinkIndex: [rt.RTA_IIF, u32],
+    },
     query,
   );
 }

@@ -9,6 +9,7 @@ import { INGRESS_SANDBOX } from "../network/wanted/node-wanted.js";
 import { BlackHoles } from "./black-holes.js";
 import { KernelTables } from "./kernel-tables.js";
 import type { MembersView } from "./members.js";
+import { routeFaults } from "./routes/host-routes.js";
 import { TcpLosses } from "./tcp-losses.js";
 
 export interface NetworkReporterOptions {
@@ -62,7 +63,9 @@ export class NetworkReporter {
     const { names, dataPlane, members } = this.#options;
     const { blockedBy = "", hasLostRules, closedPorts = [], error } = dataPlane.forwarding;
     const view = members();
+    const routes = routeFaults();
     const network = {
+      routeFaults: routes.faults,
       closedPorts: [...closedPorts],
       losses: pathLosses(view),
       ambiguousNames: names.ambiguousNames(),
@@ -75,7 +78,8 @@ export class NetworkReporter {
       ...(hasLostRules && { hasLostRules }),
       gossipMissingNodeIds: missingMembers(view),
     };
-    return { network, unchecked: [...this.#unchecked, ...(error ? [`the host's firewall: ${error}`] : [])] };
+    const unread = [error && `the host's firewall: ${error}`, routes.error && `the host's routes: ${routes.error}`];
+    return { network, unchecked: [...this.#unchecked, ...unread.flatMap((one) => one || [])] };
   }
 
   async #check(): Promise<void> {

@@ -4,9 +4,10 @@
  */
 import { closeSync, openSync } from "node:fs";
 import { RouteSocket, replaceAddress, replaceRoute, rt, setLink } from "../../../native-bindings/index.js";
-import { addLink } from "../../../native-bindings/route/index.js";
+import { addLink, addRule, deleteRule } from "../../../native-bindings/route/index.js";
 import { inNewNetworkNamespace } from "../../../native-bindings/thread-namespace.js";
 import { inNamespace } from "../../../netns/index.js";
+import { attempt } from "../../async/attempt.js";
 
 /**
  * These addresses are in a subnet that no router forwards (RFC 3927), and no machine picks them by itself: the subnet's first and
@@ -16,6 +17,8 @@ const HOST = "169.254.0.1";
 const OUTSIDE_HOST = "169.254.0.2";
 const PREFIX_LENGTH = 30;
 const LINK = "tsw-probe";
+/** A VPN's table may take all routes but those of the real LAN. If a crash leaves this rule behind, it matches nothing. */
+const WAY_BACK = { priority: 1, destination: `${OUTSIDE_HOST}/32`, table: rt.RT_TABLE_MAIN };
 
 export interface OutsideHost extends Disposable {
   /** The descriptor of the namespace. */
@@ -37,7 +40,15 @@ export function createOutsideHost(): OutsideHost {
       join(own, "eth0", OUTSIDE_HOST);
       own.execute(replaceRoute({ destination: "0.0.0.0/0", gateway: HOST }));
     });
-    return { fd, [Symbol.dispose]: () => closeSync(fd) };
+    const isDiverted = attempt(() => host.routeTo({ destination: OUTSIDE_HOST }))?.table !== rt.RT_TABLE_MAIN;
+    if (isDiverted) host.execute(addRule(WAY_BACK));
+    const dispose = (): void => {
+      closeSync(fd);
+      if (!isDiverted) return;
+      using socket = RouteSocket.open();
+      attempt(() => socket.execute(deleteRule(WAY_BACK)));
+    };
+    return { fd, [Symbol.dispose]: dispose };
   } catch (error) {
     closeSync(fd);
     throw error;

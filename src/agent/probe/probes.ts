@@ -22,6 +22,7 @@ import { clientAddresses, halfClosedSeconds, outlivesLateSegment, udpFlowDestina
 import { resolveIn } from "./dns-probe.js";
 import { closingRules, type GossipPing, isAnswered } from "./gossip-probes.js";
 import { createOutsideHost } from "./outside-host.js";
+import { followClient } from "./routes/follow-client.js";
 
 /** The limit on probes in one request, which bounds it to some three minutes if all of them time out. */
 const MAX_PROBES = 4096;
@@ -45,6 +46,8 @@ export interface ProbingNode {
   /** The host's interface that carries the tunnels. */
   readonly linkName?: string;
   readonly halfClosedSeconds?: number | undefined;
+  /** Returns a sandbox's address on the gateway bridge. */
+  readonly gatewayAddress?: (sandboxId: string) => string | undefined;
 }
 
 /** Implements tswarm.v1.NetworkProbe on the node that sends the probes. */
@@ -63,6 +66,7 @@ export function probeAccess(
       if (ports.length > MAX_PROBES) throw invalidArgument(`too many ports: ${ports.length} (limit: ${MAX_PROBES})`);
       return { changes: await nativePortChanges(observeIpv6Host(GATEWAY_BRIDGE), ports) };
     }),
+    unaryHandler(NetworkProbeService.followClient, async (request) => followClient(request, node.gatewayAddress)),
   ];
 }
 
@@ -219,7 +223,8 @@ function connect(socket: Socket, isKept = false): Promise<ProbeResult> {
     });
     socket.on("error", (error: NodeJS.ErrnoException) => {
       const outcome = FAILURES[error.code ?? ""];
-      finish(outcome === undefined ? result(ProbeOutcome.PROBE_FAILED, { found: error.message }) : result(outcome));
+      const failure = { found: error.message, errorCode: error.code };
+      finish(outcome === undefined ? result(ProbeOutcome.PROBE_FAILED, failure) : result(outcome));
     });
   });
 }

@@ -4,6 +4,7 @@ import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { LocalNodeState, type NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
 import { ClientError } from "../../client/failure.js";
 import { listNodes } from "../../client/objects.js";
+import { routeFaultText, routeRemedy } from "../../client/route-faults.js";
 import { formatSocketAddress, type SocketAddress } from "../../client/socket-address.js";
 import { installedEngines, runningEngine } from "../../host/installed-engines.js";
 import { isNearlyFull, type TrackedConnections, trackedConnections } from "../../host/tracked-connections.js";
@@ -195,6 +196,7 @@ export function hostFindings(
     ...(info?.role === NodeRole.MANAGER && !info.controlAvailable ? [finding("manager", "warn", NO_MANAGER)] : []),
     ...(info?.noHostAccess ? [finding("host access", "note", "disabled for tasks by --no-host-access")] : []),
     ...(info?.networkProblems ?? []).map((problem) => finding("addresses", "warn", problem)),
+    ...(info?.routeFaults ?? []).map((one) => finding("routes", "warn", routeFaultText(one), routeRemedy(one))),
   ];
 }
 

@@ -30,7 +30,7 @@ const LABELS = [
 ] as const;
 const INDENT = " ".repeat("FAIL  ".length);
 /** Remedies that begin with these programs are shell commands from end to end. */
-const SHELL_COMMAND = /^(du|firewall-cmd|ufw|nft|ip6?tables\S*) /;
+const SHELL_COMMAND = /^(du|firewall-cmd|ufw|nft|ip|ip6?tables\S*) /;
 
 export function renderReport({ checks, groups }: Report, width: number, isVerbose: boolean): string {
   const findings = [...hostProblems(checks), ...groups.flatMap((group) => group.findings)];

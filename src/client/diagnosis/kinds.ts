@@ -31,6 +31,7 @@ import { lostPacketProblems } from "./reports/lost-packets.js";
 import { lostTcpProblems } from "./reports/lost-tcp.js";
 import { missedNameProblems } from "./reports/missed-names.js";
 import { nameServerProblems } from "./reports/name-servers.js";
+import { routeFaultProblems } from "./reports/route-faults.js";
 import { taskLimitProblems } from "./reports/task-limits.js";
 import { clockProblems, pauseProblems } from "./reports/time-problems.js";
 import { retryProblems } from "./retry-problems.js";
@@ -150,6 +151,7 @@ export const KINDS = table({
   "node-conntrack": {},
   "node-neighbours": {},
   "node-firewall": {},
+  "node-route": { inReports: routeFaultProblems, leastAgeMs: 10_000 },
   "port-closed": { inReports: closedPortProblems },
   "packet-loss": { inReports: packetLossProblems, leastAgeMs: 20_000 },
 });

@@ -1,5 +1,7 @@
 /** Describes the state of the node for `tsctl info`. */
+
 import { hostname } from "node:os";
+import { routeFaults } from "../../agent/probe/routes/host-routes.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ManagerState } from "../../api/generated/tswarm/v1/manager.js";
 import { LocalNodeState, NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
@@ -60,6 +62,7 @@ export async function nodeInfo(
     hostname: node.hostname,
     dataPathPort: node.dataPathPort,
     networkProblems: [...node.networkProblems],
+    routeFaults: node.agent ? routeFaults().faults : [],
     knowsPeers: node.agent?.knowsPeers ?? false,
     hostReport: node.agent?.host.report().host,
     forwardedIpv6: node.agent?.ports.forwardedIpv6,

@@ -92,3 +92,25 @@ for (const [title, reported, expected] of [
     t.deepEqual(starts, expected ? [expected] : []);
   });
 }
+
+const diverted = (kind: number, address: string): Reported => ({
+  routeFaults: [{ kind, address, link: "vpn0", wantedLink: "eth0", rulePriority: 5270, table: 52 }],
+});
+const [TO_TASKS, TO_CLIENT] = [diverted(0, "172.18.0.0/16"), diverted(1, "192.0.2.1")];
+const BROKEN = "h1: its routes break published ports";
+
+for (const [title, reported, objects, expected] of [
+  ["to tasks", TO_TASKS, PUBLISHED, `error ${BROKEN} and its tasks' outbound traffic`],
+  ["to tasks, on an idle node", TO_TASKS, {}, `warning ${BROKEN} and its tasks' outbound traffic`],
+  ["to clients", TO_CLIENT, PUBLISHED, `warning ${BROKEN} for outside clients`],
+  ["to the clients of a proxy", TO_CLIENT, SITE, `warning ${BROKEN} for outside clients`],
+  ["to clients, without ports", TO_CLIENT, {}],
+] as readonly (readonly [string, Reported, ClusterObjects, string?])[]) {
+  test(`a route that a VPN has taken: ${title}`, (t) =>
+    t.deepEqual(found("node-route", [reported], objects), expected ? [expected] : []));
+}
+
+test("a command contains no text that a node has made up", (t) => {
+  const problems = findProblems(clusterOf([diverted(0, "1.2.3.4/8; reboot")]), NOW_MS);
+  t.is(problems.find(({ kind }) => kind === "node-route")?.command, "tsctl doctor --node h1");
+});

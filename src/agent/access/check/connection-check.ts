@@ -1,9 +1,14 @@
 /** Implements tswarm.v1.ConnectionCheck on the node that runs the task. */
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { isIP, isIPv4 } from "node:net";
+import { SystemCallError } from "../../../../native-bindings/system-call-error.js";
 import { inNamespace } from "../../../../netns/index.js";
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
-import { ConnectionCheckService } from "../../../api/generated/tswarm/v1/connection_check.js";
+import {
+  ConnectionCheckService,
+  ResolveResponse,
+  ResolveResponse_Outcome,
+} from "../../../api/generated/tswarm/v1/connection_check.js";
 import { unlessMissing } from "../../../host/missing-file.js";
 import { trackedConnections } from "../../../host/tracked-connections.js";
 import { taskLabel } from "../../../model/labels/task-label.js";
@@ -37,7 +42,9 @@ export function connectionCheck(options: ConnectionCheckOptions): readonly CallH
       if (name === "" || name.length > MAX_NAME_LENGTH) throw invalidArgument("the request must specify a host name");
       return inTask(options, taskId, async (namespace, task) => {
         const startMs = performance.now();
-        const found = await options.names.unrecorded(name, () => lookUp(namespace, name, filesOf(options, task)));
+        const found = await options.names
+          .unrecorded(name, () => lookUp(namespace, name, filesOf(options, task)))
+          .catch(unsent);
         const elapsedMs = Math.round(performance.now() - startMs);
         return { ...found, elapsedMs, isConntrackFull: isConntrackFull(namespace) };
       });
@@ -55,6 +62,11 @@ export function connectionCheck(options: ConnectionCheckOptions): readonly CallH
       });
     }),
   ];
+}
+
+function unsent(error: unknown): ResolveResponse {
+  if (!(error instanceof SystemCallError)) throw error;
+  return ResolveResponse.create({ outcome: ResolveResponse_Outcome.SERVER_FAILED, errorCode: error.code });
 }
 
 async function inTask<Result>(

@@ -1,5 +1,6 @@
 /** Makes one TCP connection from a namespace, and finds out what else passes the same way. No data is sent. */
 import { RouteSocket } from "../../../../native-bindings/index.js";
+import { NetlinkError } from "../../../../native-bindings/netlink/errors.js";
 import { echo } from "../../../../netns/echo.js";
 import { connectTcp, inNamespace } from "../../../../netns/index.js";
 import { ETHERNET_MTU } from "../../../../overlay/mtu.js";
@@ -8,7 +9,6 @@ import {
   type ConnectTarget,
   ConnectResult_Outcome as Outcome,
 } from "../../../api/generated/tswarm/v1/connection_check.js";
-import { attempt } from "../../../async/attempt.js";
 
 /** It allows for a second SYN, and for the three seconds after which the kernel finds that no neighbour has an address. */
 const CONNECT_TIMEOUT_MS = 3300;
@@ -30,11 +30,11 @@ const FAILURES: Readonly<Record<string, Outcome>> = {
 export async function tryTarget(namespace: number, target: ConnectTarget, port: number): Promise<ConnectResult> {
   const { address, echoAddress, triesOtherPort } = target;
   const route = routeTo(namespace, address);
-  if (!route) return { ...NOTHING, outcome: Outcome.NO_ROUTE };
+  if ("errorCode" in route) return { ...NOTHING, outcome: Outcome.NO_ROUTE, ...route };
   const startMs = performance.now();
-  const outcome = await connect(namespace, address, port, CONNECT_TIMEOUT_MS);
+  const { outcome, errorCode } = await connect(namespace, address, port, CONNECT_TIMEOUT_MS);
   const elapsedMs = Math.round(performance.now() - startMs);
-  const isAnswered = hasAnswered(outcome);
+  const isAnswered = hasAnswered({ outcome });
   const echoMs = isAnswered ? Math.min(ECHO_GRACE_MS + 3 * elapsedMs, FOLLOW_UP_TIMEOUT_MS) : FOLLOW_UP_TIMEOUT_MS;
   const [answersEcho, answersOtherPort] = await Promise.all([
     echoAddress !== "" && echo(namespace, echoAddress, SMALL_BYTES, echoMs).then((one) => one === "answered", no),
@@ -45,7 +45,7 @@ export async function tryTarget(namespace: number, target: ConnectTarget, port: 
     outcome === Outcome.CONNECTED &&
     (await echo(namespace, echoAddress, route.mtu, FOLLOW_UP_TIMEOUT_MS).then((one) => one === "silent", no));
   const lostBytes = isLost ? route.mtu : 0;
-  return { outcome, elapsedMs, isOnLink: route.isOnLink, answersEcho, answersOtherPort, lostBytes };
+  return { outcome, errorCode, elapsedMs, isOnLink: route.isOnLink, answersEcho, answersOtherPort, lostBytes };
 }
 
 const NOTHING = { elapsedMs: 0, isOnLink: false, answersEcho: false, answersOtherPort: false, lostBytes: 0 };
@@ -53,26 +53,37 @@ const NOTHING = { elapsedMs: 0, isOnLink: false, answersEcho: false, answersOthe
 /** An echo request that the namespace's own rules reject has no answer either. */
 const no = (): boolean => false;
 
-function hasAnswered(outcome: Outcome): boolean {
+type Ending = Pick<ConnectResult, "outcome" | "errorCode">;
+
+function hasAnswered({ outcome }: Ending): boolean {
   return outcome === Outcome.CONNECTED || outcome === Outcome.REFUSED;
 }
 
-function routeTo(namespace: number, destination: string): { mtu: number; isOnLink: boolean } | undefined {
+function routeTo(namespace: number, destination: string): { mtu: number; isOnLink: boolean } | { errorCode: string } {
   return inNamespace(namespace, () => {
     using socket = RouteSocket.open();
-    const route = attempt(() => socket.routeTo({ destination }));
-    const link = route?.linkIndex === undefined ? undefined : socket.link({ index: route.linkIndex });
-    return route && { mtu: link?.mtu ?? ETHERNET_MTU, isOnLink: route.gateway === undefined };
+    try {
+      const { linkIndex, gateway, preferredSource } = socket.routeTo({ destination });
+      // connect(2) would give EADDRNOTAVAIL here too. Ruling that out leaves it one meaning: no free source port.
+      if (preferredSource === undefined && destination.includes(":")) return { errorCode: "ENETUNREACH" };
+      const link = linkIndex === undefined ? undefined : socket.link({ index: linkIndex });
+      return { mtu: link?.mtu ?? ETHERNET_MTU, isOnLink: gateway === undefined };
+    } catch (error) {
+      if (error instanceof NetlinkError) return { errorCode: error.code };
+      throw error;
+    }
   });
 }
 
-function connect(namespace: number, address: string, port: number, timeoutMs: number): Promise<Outcome> {
+function connect(namespace: number, address: string, port: number, timeoutMs: number): Promise<Ending> {
   const socket = connectTcp(namespace, { address, port });
   let timer: NodeJS.Timeout | undefined;
-  return new Promise<Outcome>((resolve) => {
-    timer = setTimeout(resolve, timeoutMs, Outcome.SILENT);
-    socket.on("connect", () => resolve(Outcome.CONNECTED));
-    socket.on("error", ({ code = "" }: NodeJS.ErrnoException) => resolve(FAILURES[code] ?? Outcome.UNREACHABLE));
+  return new Promise<Ending>((resolve) => {
+    timer = setTimeout(resolve, timeoutMs, { outcome: Outcome.SILENT });
+    socket.on("connect", () => resolve({ outcome: Outcome.CONNECTED }));
+    socket.on("error", ({ code = "" }: NodeJS.ErrnoException) =>
+      resolve({ outcome: FAILURES[code] ?? Outcome.UNREACHABLE, errorCode: code }),
+    );
   }).finally(() => {
     clearTimeout(timer);
     socket.destroy();

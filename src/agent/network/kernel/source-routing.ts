@@ -51,7 +51,7 @@ export class SourceRouting {
 }
 
 /** A kernel can be built without policy routing for a family. */
-function rulesOf(socket: RouteSocket, family: Family): readonly Rule[] {
+export function rulesOf(socket: RouteSocket, family: Family): readonly Rule[] {
   try {
     return socket.rules(AF[family]);
   } catch (error) {
@@ -60,7 +60,7 @@ function rulesOf(socket: RouteSocket, family: Family): readonly Rule[] {
   }
 }
 
-function addressesOf(socket: RouteSocket, family: Family): readonly HostAddress[] {
+export function addressesOf(socket: RouteSocket, family: Family): readonly HostAddress[] {
   return socket.addresses({ family: AF[family] }).flatMap(({ address, linkIndex, scope }) => {
     const link = scope ? undefined : socket.link({ index: linkIndex })?.name;
     return link !== undefined && isInterfaceName(link) ? { address, link } : [];

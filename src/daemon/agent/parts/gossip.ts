@@ -1,4 +1,5 @@
 /** The part that gossips with the other nodes, and answers probes of the network. */
+import { savedGatewayAddress } from "../../../agent/network/gateway-addresses.js";
 import { membersAccess } from "../../../agent/probe/members.js";
 import { probeAccess } from "../../../agent/probe/probes.js";
 import { AgentGossip, gossipObstacle } from "../agent-gossip.js";
@@ -20,7 +21,11 @@ export function gossip({ options, isLeaving, parts }: PartContext): Part<AgentGo
     assigned: () => parts.worker.tasks(),
     onManagerUnreachable: (address) => parts.managers.suspect(address),
   });
-  const probing = { linkName: underlay.linkName, halfClosedSeconds: settings.timeouts?.tcpFinS };
+  const probing = {
+    linkName: underlay.linkName,
+    halfClosedSeconds: settings.timeouts?.tcpFinS,
+    gatewayAddress: (sandboxId: string) => savedGatewayAddress(settings.stateDir, sandboxId),
+  };
   return {
     offers,
     handlers: [

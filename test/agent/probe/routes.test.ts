@@ -1,0 +1,142 @@
+/** Tests on the real kernel what a host says about the routes of a client, and that each command repairs what it is for. */
+import type { ExecutionContext } from "ava";
+import { createNamespace, inNamespace, type Namespace, removeNamespace } from "../../../netns/namespace.js";
+import { SourceRouting } from "../../../src/agent/network/kernel/source-routing.js";
+import { followClient } from "../../../src/agent/probe/routes/follow-client.js";
+import { routeFaults } from "../../../src/agent/probe/routes/host-routes.js";
+import {
+  FollowClientRequest_Delivery as Delivery,
+  FollowClientRequest,
+} from "../../../src/api/generated/tswarm/v1/probe.js";
+import { routeCommand, routeFaultText } from "../../../src/client/route-faults.js";
+import { kernelTest } from "../../kernel/kernel-test.js";
+import { shell } from "../../netns/packet-filter/network.js";
+
+const HOST = `
+  link set lo up
+  link add tswarm0 up type bridge
+  link add c0 up type bridge
+  link add s0 up type bridge
+  tuntap add vpn0 mode tun
+  link set vpn0 up
+  address add 172.18.0.1/16 dev tswarm0
+  address add fd3c:9a51:7be2::ac12:1/112 dev tswarm0 nodad
+  address add 10.77.1.1/24 dev c0
+  address add fd77:1::1/64 dev c0 nodad
+  address add 10.77.2.1/24 dev s0
+  address add 100.64.0.1/32 dev vpn0
+  route add default via 10.77.1.2
+  route add ::/0 via fd77:1::2`;
+const FORWARDING = "sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1 net.ipv4.conf.all.rp_filter=0";
+const EXIT_NODE = "ip route add default dev vpn0 table 52; ip rule add priority 5270 lookup 52";
+const EXIT_NODE6 = EXIT_NODE.replaceAll("ip ", "ip -6 ");
+const WG_QUICK = `ip route add default dev vpn0 table 51820
+  ip rule add not fwmark 51820 table 51820; ip rule add table main suppress_prefixlength 0`;
+const TO_TASKS = "sends the packets for tasks (172.18.0.0/16) to vpn0 instead of tswarm0";
+const ANSWERS = "sends the answers of 10.77.1.1 to outside clients to vpn0 instead of c0";
+const SIX = { client: "2001:db8::7" };
+const on = (...addresses: string[]) => ({
+  port: { protocol: "tcp", publishedPort: 8080, targetPort: 8080, addresses },
+});
+
+let count = 0;
+
+function makeHost(t: ExecutionContext, script: string): Namespace {
+  const host = createNamespace(`tsw-rt${process.pid}-${count++}`);
+  t.teardown(() => {
+    host.close();
+    removeNamespace(host.name);
+  });
+  shell(host, `echo '${HOST}' | ip -batch -; ${FORWARDING}\n${script}`);
+  return host;
+}
+
+interface Case {
+  readonly script?: string;
+  readonly request?: Partial<FollowClientRequest>;
+  /** What is found for each way, as "LINK ADDRESS: FINDING". */
+  readonly ways: readonly string[];
+  /** Whether the node finds it without being asked about a client. */
+  readonly isReported?: boolean;
+}
+
+// biome-ignore format: a table
+const CASES: Readonly<Record<string, Case>> = {
+  "an ordinary host": { ways: ["c0 10.77.1.1: "] },
+  "an exit node": { script: EXIT_NODE, ways: [`c0 10.77.1.1: routing rule 5270 (table 52) ${TO_TASKS}`], isReported: true },
+  "an exit node and rp_filter": { script: `${EXIT_NODE}; sysctl -qw net.ipv4.conf.all.rp_filter=1`, ways: [`c0 10.77.1.1: routing rule 5270 (table 52) ${TO_TASKS}`], isReported: true },
+  "a rule for forwarded packets": { script: EXIT_NODE.replace("lookup", "iif c0 lookup"), ways: [`c0 10.77.1.1: routing rule 5270 (table 52) ${TO_TASKS}`], isReported: true },
+  "wg-quick": { script: WG_QUICK, ways: [`c0 10.77.1.1: routing rule 32765 (table 51820) ${ANSWERS}`], isReported: true },
+  "a kill switch": { script: "ip rule add priority 100 to 172.16.0.0/12 prohibit", ways: ["c0 10.77.1.1: routing rule 100 rejects the packets for tasks (172.18.0.0/16) with EACCES"], isReported: true },
+  "a table that rejects": { script: "ip route add unreachable default table 7; ip rule add priority 100 to 172.16.0.0/12 lookup 7", ways: ["c0 10.77.1.1: routing rule 100 (table 7) rejects the packets for tasks (172.18.0.0/16) with EHOSTUNREACH"], isReported: true },
+  "a narrower route in the main table": { script: "ip route add 172.18.0.0/24 dev vpn0", ways: [`c0 10.77.1.1: routing table main ${TO_TASKS}`], isReported: true },
+  "OpenVPN's two halves": { script: "ip route add 0.0.0.0/1 dev vpn0; ip route add 128.0.0.0/1 dev vpn0", ways: [`c0 10.77.1.1: routing table main ${ANSWERS}`], isReported: true },
+  "a ban by a route": { script: "ip route add blackhole 203.0.113.7", ways: ["c0 10.77.1.1: routing table main rejects the answers of 10.77.1.1 to outside clients with EINVAL"] },
+  "no forwarding": { script: "sysctl -qw net.ipv4.ip_forward=0", ways: ["c0 10.77.1.1: the host does not forward IPv4 packets"] },
+  "a client in the VPN": { script: EXIT_NODE.replace("default", "100.64.0.9"), request: { client: "100.64.0.9" }, ways: ["vpn0 100.64.0.1: "] },
+  "a VPN that announces the LAN": { script: EXIT_NODE.replace("default", "10.77.1.0/24"), request: { client: "10.77.1.2" }, ways: [`c0 10.77.1.1: routing rule 5270 (table 52) ${ANSWERS}`] },
+  "a port on the VPN's address": { request: on("100.64.0.1"), ways: [] },
+  "a port on the client's interface": { request: on("c0"), ways: ["c0 10.77.1.1: "] },
+  "a port on a floating address": { script: "ip address add 192.0.2.9 dev lo", request: on("192.0.2.9"), ways: ["c0 192.0.2.9: "] },
+  "an address of another interface": { request: { address: "10.77.2.1" }, ways: ["c0 10.77.2.1: "] },
+  "a ban in the forward chain": { script: "iptables-nft -A FORWARD -s 203.0.113.7 -j DROP", ways: ["c0 10.77.1.1: iptables-nft filter: -A FORWARD -s 203.0.113.7/32 -j DROP"] },
+  "a ban in the input chain": { script: "iptables-nft -A INPUT -s 203.0.113.7 -j DROP", ways: ["c0 10.77.1.1: "] },
+  "that ban, for a task in the host's network": { script: "iptables-nft -A INPUT -s 203.0.113.7 -j DROP", request: { delivery: Delivery.LOCAL }, ways: ["c0 10.77.1.1: iptables-nft filter: -A INPUT -s 203.0.113.7/32 -j DROP"] },
+  "native IPv6 and the input chain": { script: "ip6tables-nft -P INPUT DROP", request: SIX, ways: ["c0 fd77:1::1: "] },
+  "relayed IPv6 and the input chain": { script: "ip6tables-nft -P INPUT DROP", request: { ...SIX, delivery: Delivery.RELAYED }, ways: ["c0 fd77:1::1: ip6tables-nft filter: policy of chain INPUT"] },
+  "relayed IPv6 and an exit node for IPv4": { script: EXIT_NODE, request: { ...SIX, delivery: Delivery.RELAYED }, ways: [`c0 fd77:1::1: routing rule 5270 (table 52) ${TO_TASKS}`], isReported: true },
+  "native IPv6 and an exit node": { script: EXIT_NODE6, request: SIX, ways: [`c0 fd77:1::1: routing rule 5270 (table 52) ${TO_TASKS.replace("172.18.0.0/16", "fd3c:9a51:7be2::ac12:0/112")}`], isReported: true },
+};
+
+for (const [title, { script = "", request, ways, isReported = false }] of Object.entries(CASES)) {
+  kernelTest(`a client's way with ${title}`, { needs: ["ipv6", "nftables", "iptables-nft"] }, (t) => {
+    const host = makeHost(t, script);
+    const asked = FollowClientRequest.fromPartial({ client: "203.0.113.7", ...on(), ...request });
+    const follow = () => inNamespace(host, () => followClient(asked, () => "172.18.0.2")).ways;
+    const found = follow();
+    t.deepEqual(
+      found.map(
+        (one) => `${one.link} ${one.address}: ${one.routeFault ? routeFaultText(one.routeFault) : one.blockedBy}`,
+      ),
+      ways,
+    );
+    const { routeFault } = found[0] ?? {};
+    t.deepEqual(inNamespace(host, routeFaults), { faults: isReported ? [routeFault] : [] });
+    // The rule for the answers of a sandbox needs the data plane, which test/cluster/net-check-evidence.ts has.
+    const command = routeFault && routeCommand(routeFault);
+    if (!command || command.includes(" from ")) return;
+    shell(host, command);
+    t.not(follow()[0]!.routeFault?.kind, routeFault.kind, command);
+  });
+}
+
+kernelTest(
+  "a second uplink answers by its mark, and a strict reverse-path filter is named",
+  { needs: ["ipv6", "nftables"] },
+  (t) => {
+    const host = makeHost(
+      t,
+      "ip route add default via 10.77.2.2 table 200; ip rule add priority 200 from 10.77.2.1 lookup 200",
+    );
+    inNamespace(host, () => {
+      const routing = new SourceRouting("tswarm0");
+      routing.follow("172.18.0.0/16");
+      routing.close();
+    });
+    const asked = FollowClientRequest.fromPartial({ client: "203.0.113.7", ...on("10.77.2.1") });
+    const fault = () => inNamespace(host, () => followClient(asked, () => "172.18.0.2")).ways[0]!.routeFault;
+    t.is(fault(), undefined);
+    shell(host, "sysctl -qw net.ipv4.conf.all.rp_filter=1");
+    t.regex(routeFaultText(fault()!), /^rp_filter drops the packets of outside clients on s0/);
+    shell(host, routeCommand(fault()!)!);
+    t.is(fault(), undefined);
+    shell(
+      host,
+      "ip route add default dev vpn0 table 52; ip rule add priority 100 fwmark 0x41000000/0xff000000 lookup 52",
+    );
+    t.regex(
+      routeFaultText(fault()!),
+      /^routing rule 100 \(table 52\) sends the answers of 10.77.2.1 .* to vpn0 instead of s0$/,
+    );
+  },
+);
