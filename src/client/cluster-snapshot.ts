@@ -23,6 +23,8 @@ export interface ClusterSnapshot extends Omit<Answers, "schedules" | "reports"> 
   /** By the ids of their services; none where the leader has not answered. */
   readonly schedules: ReadonlyMap<string, ScheduleStatus>;
   readonly reports: NodeReports;
+  /** What some sources have not told in time. A mirror asks them again instead. */
+  readonly lateTopics?: readonly string[];
   /** Set while there is no leader. The nodes then have the states in which they are seen, and all else is out of date. */
   readonly leaderless?: Leaderless | undefined;
 }

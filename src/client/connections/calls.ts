@@ -1,7 +1,7 @@
 /** Sums up the samples of a service's tasks: where it listens, who calls it, and what it calls. This module is pure. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { MissedName } from "../../api/generated/tswarm/v1/network_report.js";
-import type { SocketCounters, TaskListener } from "../../api/generated/tswarm/v1/task_traffic.js";
+import type { SocketCounters, TaskFlow, TaskListener } from "../../api/generated/tswarm/v1/task_traffic.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { scopeOf } from "../../model/network/address.js";
 import { bracketed } from "../../model/ports/host-address.js";
@@ -24,29 +24,43 @@ export interface Call extends Record<(typeof COUNTS)[number], number> {
   readonly isIncoming: boolean;
   readonly protocol: string;
   readonly port: number;
-  /** One of the addresses that the other party has in them. */
+  /** The address that the other party has in them, and the task that has seen it: the pair with the most failures. */
   readonly address: string;
+  readonly seenBy: SampledTask;
 }
 
 /** @returns those with failures first, then by their number of connections */
 export function callsOf(service: Service, tasks: readonly SampledTask[], peerOf: PeerFinder): readonly Call[] {
   const own = servicePeer(service);
   const calls = new Map<string, Call>();
-  for (const { task, sample } of tasks) {
-    for (const flow of sample.flows) {
-      const peer = peerOf(flow.peer, task.nodeId, sample.gateways);
-      // The samples have both ends of these.
-      if (flow.isIncoming && (peer.kind === "localhost" || peer.service === service)) continue;
-      const [from, to] = flow.isIncoming ? [peer, own] : [own, peer];
-      const { isIncoming, protocol, port } = flow;
-      const none = { open: 0, closed: 0, refused: 0, unanswered: 0, unreachable: 0, stalled: 0, reset: 0 };
-      const key = JSON.stringify([from.kind, from.name, to.kind, to.name, protocol, port]);
-      const call = getOrAdd(calls, key, () => ({ from, to, isIncoming, protocol, port, address: flow.peer, ...none }));
-      for (const count of COUNTS) call[count] += flow[count];
-    }
+  const flows = tasks.flatMap((seenBy) => seenBy.sample.flows.map((flow) => ({ seenBy, flow })));
+  for (const { seenBy, flow } of flows.sort((a, b) => gravity(b.flow) - gravity(a.flow))) {
+    const peer = peerOf(flow.peer, seenBy.task.nodeId, seenBy.sample.gateways);
+    // The samples have both ends of these.
+    if (flow.isIncoming && (peer.kind === "localhost" || peer.service === service)) continue;
+    const [from, to] = flow.isIncoming ? [peer, own] : [own, peer];
+    const { isIncoming, protocol, port } = flow;
+    const none = { open: 0, closed: 0, refused: 0, unanswered: 0, unreachable: 0, stalled: 0, reset: 0 };
+    const key = JSON.stringify([from.kind, from.name, to.kind, to.name, protocol, port]);
+    const call = getOrAdd(calls, key, () => ({
+      from,
+      to,
+      isIncoming,
+      protocol,
+      port,
+      address: flow.peer,
+      seenBy,
+      ...none,
+    }));
+    for (const count of COUNTS) call[count] += flow[count];
   }
   const failed = (call: Call): number => FAILURES.reduce((sum, count) => sum + call[count], 0);
   return [...calls.values()].sort((a, b) => failed(b) - failed(a) || working(b) - working(a));
+}
+
+/** A connection that has not opened counts for more than any number that stall, and one that was reset for nothing. */
+function gravity({ refused, unanswered, unreachable, stalled }: TaskFlow): number {
+  return refused + unanswered + unreachable + stalled / (stalled + 1);
 }
 
 export function working({ open, closed }: Call): number {

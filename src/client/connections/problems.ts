@@ -3,6 +3,8 @@
  * service, so these problems are in no notification. This module is pure.
  */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { TransportPort } from "../../model/network/allow-lists.js";
+import { PROTOCOLS } from "../../model/ports/ports.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import { ownerName } from "../../model/sidecars.js";
 import { counted } from "../../model/text/format.js";
@@ -17,6 +19,8 @@ import { serviceSubject, tsctl } from "../diagnosis/wording.js";
 import { nameList } from "../name-list.js";
 import { networkName, serviceName } from "../objects.js";
 import { type Call, callsOf, endText, isOnLoopback, listenersOf, totalOf, working } from "./calls.js";
+import { checkCommand } from "./check-command.js";
+import { callingAddresses, clientRefusal, destinationRefusal, type ListRefusal } from "./lists.js";
 import { type PeerFinder, peerFinder } from "./peers.js";
 import { listed, onlyOnLoopback, takesFamily, whyRefused } from "./refusals.js";
 import { isProxied, namedPorts, proxyAdvice } from "./settings.js";
@@ -51,12 +55,13 @@ export function connectionProblems(
     faultsOf({ snapshot, service, nowMs }, survey, peerOf).map((fault) => ({ service, fault })),
   );
   // Both ends of a connection may show the same fault.
-  const isSame = (a: Fault, b: Fault): boolean => a.cause === b.cause && a.command === b.command;
+  const isSame = (a: Fault, b: Fault): boolean =>
+    a.cause === b.cause && (a.between ?? a.command) === (b.between ?? b.command);
   const problems = faults
     .filter(({ fault }, at) => faults.findIndex((other) => isSame(other.fault, fault)) === at)
     .slice(0, MAX_PROBLEMS)
     .map(
-      ({ service, fault }, at): Problem => ({
+      ({ service, fault: { between: _, ...fault } }, at): Problem => ({
         ...fault,
         cause: fault.cause + sharingNote(snapshot, service),
         key: `service/${service.id}/${fault.kind}/${at}`,
@@ -148,11 +153,15 @@ function failedCall(evidence: Evidence, call: Call): Fault | undefined {
   const end = endText(to.name, port, protocol);
   const how = !isFailing ? "stall" : refused > 0 ? "are refused" : unreachable > 0 ? "find no route" : "get no answer";
   const summary = `${working(call) > 0 ? "some " : ""}connections ${from.service === service ? "" : `from ${from.name} `}to ${end} ${how}`;
-  const destination = to.service ? end : endText(call.address, port);
-  const isCheckable = protocol === "tcp";
-  const command = isCheckable ? tsctl("net check", from.name, destination) : tsctl("net inspect --watch", from.name);
+  const command = checkCommand(snapshot, call);
   const kind = isFailing && refused > 0 ? "connection-refused" : "connection-lost";
-  const fault = (cause: string, next = command): Fault => ({ kind, summary, cause, command: next });
+  const fault = (cause: string, next = command): Fault => ({
+    kind,
+    summary,
+    cause,
+    command: next,
+    between: `${from.name} ${end}`,
+  });
   if (!isFailing) {
     return fault(
       "they open, but their data is not acknowledged, as when the other side has vanished or large packets are lost",
@@ -165,6 +174,8 @@ function failedCall(evidence: Evidence, call: Call): Fault | undefined {
     );
   }
   if (!to.service) {
+    const refusal = listRefusal(snapshot, from.service, call);
+    if (refusal) return fault(`${refusal.found}; ${refusal.remedy}`);
     const onHost = to.kind === "node" ? "; a program on the host's 127.0.0.1 is out of a task's reach" : "";
     if (refused > 0) return fault(`nothing listens there, or a firewall rejects them${onHost}`);
     if (unreachable > 0) return fault("the host or a router has no way there, or a firewall rejects them");
@@ -183,8 +194,24 @@ function failedCall(evidence: Evidence, call: Call): Fault | undefined {
     const share = deaf.length < tasks.length ? `in ${deaf.length} of ${tasks.length} tasks, ` : "";
     return fault(share + whyRefused(to.service, listenersOf(deaf), wanted));
   }
+  if (tasks.length === 0) return fault(`the listeners of ${to.name} were not read; the next step tests the way there`);
   const full = unanswered > 0 ? overflow(evidence, to.service) : undefined;
   return full ?? fault(`the listeners of ${to.name} do not explain that; the next step tests the way there`);
+}
+
+/** A task that calls a published port is a client with the address of its node. */
+function listRefusal(snapshot: ClusterSnapshot, caller: Service, call: Call): ListRefusal | undefined {
+  const { to, address, seenBy } = call;
+  const port = { protocol: call.protocol, port: call.port } as TransportPort;
+  if (to.kind === "container") return undefined;
+  const ofCaller = destinationRefusal(snapshot, caller, address, port);
+  const node = snapshot.nodes.get(seenBy.task.nodeId);
+  if (ofCaller || to.kind !== "node" || !node) return ofCaller;
+  const [client] = callingAddresses(node, address.includes(":"));
+  const callee = [...snapshot.services.values()].find(({ endpoint }) =>
+    endpoint?.ports.some((one) => one.publishedPort === port.port && one.protocol === PROTOCOLS[port.protocol]),
+  );
+  return client && callee ? clientRefusal(callee, port, client) : undefined;
 }
 
 function onLocalhost({ service, neighbours, tasksOf }: Evidence, { port, protocol, address }: Call): string {
@@ -211,19 +238,19 @@ function pastFailure(evidence: Evidence, caller: Service, callee: Service): Faul
     (task) => isFailure(task) && task.specVersion?.index === caller.specVersion?.index,
   );
   if (listeners.length === 0 || (failed === 0 && !(isCrashing && totalOf(callers, "opened") === 0))) return undefined;
-  const fault = (cause: string, port: number): Fault => ({
+  const fault = (cause: string, port: number, host = to): Fault => ({
     kind: "connection-refused",
     summary: `${caller === evidence.service ? "it" : from} cannot connect to ${to}`,
     cause,
-    command: tsctl("net check", from, endText(to, port)),
+    command: tsctl("net check", from, endText(host, port)),
   });
   // A socket that ends with unread data sends a reset too, and so does one that refuses the task's own calls.
   const refusals = totalOf(callees, "sentResets") - totalOf(callees, "resets") - totalOf(callees, "failedAttempts");
   const named = namedPorts(caller).filter(({ host }) => namesFor(caller, callee).includes(host));
-  for (const { port, place } of refusals > 0 ? named : []) {
+  for (const { host, port, place } of refusals > 0 ? named : []) {
     const isDatagram = all.some((one) => one.port === port && one.protocol !== "tcp");
     const cause = !isDatagram && whyRefused(callee, all, { protocol: "tcp", port, isIpv6: false });
-    if (cause) return fault(`the ${place} of ${from} names port ${port} of ${to}, but ${cause}`, port);
+    if (cause) return fault(`the ${place} of ${from} names port ${port} of ${to}, but ${cause}`, port, host);
   }
   const isUsed = uses(snapshot, caller, callee);
   const areMany = refusals >= MIN_UNSEEN_REFUSALS;

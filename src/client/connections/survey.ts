@@ -35,6 +35,8 @@ export interface Survey {
   readonly byService: ReadonlyMap<string, readonly SampledTask[]>;
   /** The services' own tasks that were asked for in vain. */
   readonly unread: readonly UnreadTask[];
+  /** Those of their neighbours, whose listeners and counters explain failures. */
+  readonly unreadNeighbours?: readonly UnreadTask[];
   /** The number of their tasks beyond the limit. */
   readonly unasked: number;
 }
@@ -72,7 +74,8 @@ export async function surveyConnections(
   ]);
   const byService = new Map<string, SampledTask[]>();
   for (const one of answers.flat()) if ("sample" in one) getOrAdd(byService, one.task.serviceId, () => []).push(one);
-  return { byService, unread: answers[0].filter((one) => "reason" in one), unasked: started.length - own.length };
+  const [unread = [], unreadNeighbours] = answers.map((some) => some.filter((one) => "reason" in one));
+  return { byService, unread, unreadNeighbours, unasked: started.length - own.length };
 }
 
 async function sampleTasks(

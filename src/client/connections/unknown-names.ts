@@ -10,8 +10,12 @@ import { tsctl } from "../diagnosis/wording.js";
 import { nameList } from "../name-list.js";
 import { serviceName } from "../objects.js";
 import { missedBy } from "./calls.js";
+import { nameRefusal } from "./lists.js";
 
-export type Fault = Pick<Problem, "kind" | "summary" | "cause" | "command">;
+export interface Fault extends Pick<Problem, "kind" | "summary" | "cause" | "command"> {
+  /** Names a connection in the same way at both of its ends, whose commands differ. */
+  readonly between?: string;
+}
 
 /** @param neighbours the other services on its networks */
 export function unknownNames(serviceCase: ServiceCase, neighbours: readonly Service[]): readonly Fault[] {
@@ -37,10 +41,10 @@ export function unknownNames(serviceCase: ServiceCase, neighbours: readonly Serv
       );
     }
     // A crawler or a mail server looks up many names that do not exist.
-    if (name.includes("."))
-      return wordsOf(service).has(name)
-        ? fault("its settings have that name, but its name servers do not know it")
-        : [];
+    if (name.includes(".")) {
+      const cause = nameRefusal(snapshot, service)?.found ?? "its name servers do not know it";
+      return wordsOf(service).has(name) ? fault(`its settings have that name, but ${cause}`) : [];
+    }
     const others = shortest.length > 0 ? `; they have ${nameList(shortest)}` : "";
     return fault(`no service on its networks has that name${others}`);
   });

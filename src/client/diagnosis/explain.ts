@@ -1,14 +1,17 @@
 /** Explains one object: what the snapshot says, joined with the answers of the nodes, the history and the logs, which are asked at the same time. */
 
-import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { HistoryEvent } from "../../api/generated/tswarm/v1/history.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
+import { groupBy } from "../../async/get-or-add.js";
 import { within } from "../../async/timeout.js";
 import { authorText } from "../../model/history/author.js";
 import { stackOf } from "../../model/labels/stack-labels.js";
+import { networkOfNode } from "../../model/network/node-local-networks.js";
 import { withoutValues } from "../../model/secrets/hidden-values.js";
 import { ownerName } from "../../model/sidecars.js";
-import { hasEnded } from "../../model/task-states.js";
+import { hasEnded, stateOf } from "../../model/task-states.js";
 import { counted } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { type Connection, TimeoutError } from "../connection.js";
@@ -23,6 +26,7 @@ import { describe } from "./describe.js";
 import type { Description } from "./description.js";
 import { type DriftSurvey, surveyDrift, withDrift } from "./drift.js";
 import type { Explanation, Finding, PastEvent, Target, Unanswered } from "./explanation.js";
+import { isDown } from "./facts.js";
 import { gapsOf } from "./gaps.js";
 import { withSilences } from "./silenced.js";
 import { firstFailureOutput, taskOutput } from "./task-output.js";
@@ -163,13 +167,22 @@ function driftFindings(survey: DriftSurvey | undefined): readonly Finding[] {
   return [{ source: "data plane", isWrong: drifted.length > 0, text }];
 }
 
-/** A node without a report is among the gaps already. */
+/** The node of an own task is among the gaps already if it has no report. */
 function unreadTasks(snapshot: ClusterSnapshot, survey: Survey | undefined): readonly Unanswered[] {
-  const unread = (survey?.unread ?? []).filter(
-    ({ task, isNodeSilent }) => isNodeSilent && "report" in (snapshot.reports.get(task.nodeId) ?? {}),
+  const { unread = [], unreadNeighbours = [] } = survey ?? {};
+  const own = unread.filter(({ task }) => "report" in (snapshot.reports.get(task.nodeId) ?? {}));
+  const missing = [...own, ...unreadNeighbours].filter(
+    ({ task, isNodeSilent }) => (isNodeSilent || hasSandbox(task)) && !isDown(snapshot.nodes.get(task.nodeId)),
   );
-  const names = nameList(unread.map(({ task }) => shownTaskName(snapshot, task)));
-  return unread.length > 0 ? [{ source: "agent", reason: `connections of ${names}: ${unread[0]!.reason}` }] : [];
+  const reasons = [...groupBy(missing, ({ reason }) => reason)].map(
+    ([reason, some]) => `connections of ${nameList(some.map(({ task }) => shownTaskName(snapshot, task)))}: ${reason}`,
+  );
+  return reasons.map((reason) => ({ source: "agent", reason }));
+}
+
+/** Other tasks have no connections to show. */
+function hasSandbox(task: Task): boolean {
+  return stateOf(task) === TaskState.RUNNING && task.networks.length > 0 && networkOfNode(task) !== "host";
 }
 
 function silentNodes(survey: DriftSurvey | undefined): readonly Unanswered[] {

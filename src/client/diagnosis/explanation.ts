@@ -52,7 +52,7 @@ export interface FirstFailureOutput extends TaskOutput {
 }
 
 export interface Unanswered {
-  readonly source: Source | "hosts" | "ingress" | "schedules" | "history" | "logs";
+  readonly source: Source | "hosts" | "ingress" | "schedules" | "history" | "logs" | "leader";
   readonly reason: string;
 }
 

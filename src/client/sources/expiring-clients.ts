@@ -26,6 +26,7 @@ declare module "../cluster-snapshot.js" {
 export const EXPIRING_CLIENTS: Source<readonly ExpiringClient[]> = {
   ask: ({ connection, timeoutMs }) => unlessFailed(findExpiring(connection, timeoutMs)),
   forViewer: whole,
+  topic: "client certificates",
   outdatedBy: () => [],
   intervalMs: () => UNUSED_MS,
   keepsLast: true,

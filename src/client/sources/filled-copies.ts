@@ -17,6 +17,7 @@ export const FILLED_COPIES: Source<FilledCopies> = {
     return unlessFailed(findFilledCopies(connection, await nodes, timeoutMs));
   },
   forViewer: whole,
+  topic: "the copies of volumes",
   outdatedBy: () => [],
   intervalMs: () => UNUSED_MS,
   keepsLast: true,

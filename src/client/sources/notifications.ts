@@ -12,6 +12,7 @@ export const NOTIFICATIONS: Source<readonly NotificationTarget[]> = {
   ask: ({ connection, timeoutMs }) => findNotificationTargets(connection, timeoutMs),
   // The URL is in a secret, and no error quotes it.
   forViewer: whole,
+  topic: "notifications",
   outdatedBy: () => ["tswarm.notification-target"],
   // The queues are not watched.
   intervalMs: () => UNUSED_MS,

@@ -16,6 +16,7 @@ export const PULL_OBSTACLES: Source<PullObstacles> = {
     return unlessFailed(connection.call(PullChecksService.listObstacles, {}, timeoutMs));
   },
   forViewer: whole,
+  topic: "the pulls of images",
   outdatedBy: () => [],
   intervalMs: () => UNUSED_MS,
   keepsLast: true,

@@ -14,7 +14,7 @@ import { PULL_OBSTACLES } from "./pull-obstacles.js";
 import { REPORTS } from "./reports.js";
 import { SCHEDULES } from "./schedules.js";
 import { SILENCES } from "./silences.js";
-import type { Question, Source } from "./source.js";
+import { LEADER_TIMEOUT_MS, type Question, type Source } from "./source.js";
 import { STRATEGY } from "./strategy.js";
 
 export type SourceName = keyof Answers;
@@ -37,10 +37,16 @@ const SOURCES: { readonly [Name in SourceName]-?: Source<NonNullable<Answers[Nam
 
 export const ALL_SOURCES = Object.entries(SOURCES) as readonly (readonly [SourceName, Source<unknown>])[];
 
-export async function askSources(question: Question): Promise<Answers> {
-  return Object.fromEntries(
-    await Promise.all(ALL_SOURCES.map(async ([name, source]) => [name, await source.ask(question)])),
-  );
+/** @param onLate gets the topic of each source that has used up its time without an answer */
+export async function askSources(question: Question, onLate?: (topic: string) => void): Promise<Answers> {
+  // A timer may end a little early by this clock.
+  const lateMs = performance.now() + 0.9 * (question.timeoutMs ?? LEADER_TIMEOUT_MS);
+  const answers = ALL_SOURCES.map(async ([name, source]) => {
+    const answer = await source.ask(question);
+    if (answer === undefined && source.topic && performance.now() >= lateMs) onLate?.(source.topic);
+    return [name, answer];
+  });
+  return Object.fromEntries(await Promise.all(answers));
 }
 
 export function viewerAnswers(answers: Answers): Answers {
@@ -51,5 +57,9 @@ export function viewerAnswers(answers: Answers): Answers {
 
 /** Names what a snapshot lacks because the leader has not answered. @param target undefined for the whole cluster */
 export function leaderGaps(snapshot: ClusterSnapshot, target?: Target): readonly Unanswered[] {
-  return ALL_SOURCES.flatMap(([, source]) => source.gap?.(snapshot, target) || []);
+  const gaps = ALL_SOURCES.flatMap(([, source]) => source.gap?.(snapshot, target) || []);
+  const { lateTopics = [] } = snapshot;
+  // Any other gap says already that the leader does not answer.
+  if (gaps.length > 0 || lateTopics.length === 0) return gaps;
+  return [{ source: "leader", reason: `no answer in time about ${lateTopics.join(", ")}` }];
 }

@@ -21,7 +21,11 @@ interface Incident {
   readonly db?: Fields;
   readonly env?: readonly string[];
   readonly missed?: string;
+  /** Whether the node has not answered for db. */
+  readonly isUnread?: boolean;
   readonly isInternal?: boolean;
+  /** Of both services. */
+  readonly labels?: Record<string, string>;
 }
 
 const H1 = node("h1");
@@ -44,6 +48,7 @@ function member(name: string, addresses: readonly string[], env: readonly string
 
 function trafficOf(incident: Incident): ServiceTraffic {
   const services = { web: member("web", [WEB_VIP], incident.env), db: member("db", [DB_VIP, DB_VIP6]) };
+  for (const { spec } of Object.values(services)) Object.assign(spec!.annotations!.labels, incident.labels);
   const parts = (["web", "db"] as const).map((name) => ({
     task: task(services[name], incident[name] ? {} : { state: TaskState.FAILED, err: "task: non-zero exit (1)" }),
     sample: incident[name] && TaskSample.fromPartial(incident[name]),
@@ -62,7 +67,7 @@ function trafficOf(incident: Incident): ServiceTraffic {
   return {
     snapshot,
     service: services[incident.of ?? "web"],
-    survey: { byService: new Map(sampled), unread: [], unasked: 0 },
+    survey: { byService: new Map(sampled.slice(0, incident.isUnread ? 1 : 2)), unread: [], unasked: 0 },
   };
 }
 
@@ -82,7 +87,7 @@ const INCIDENTS: readonly (readonly [title: string, Incident, expected: RegExp |
   [
     "the wrong port",
     { web: calling(DB_VIP, 5433, { refused: 2 }), db: DB },
-    /^connection-refused: connections to db:5433 are refused: nothing listens on port 5433 of db; it listens on 0.0.0.0:5432: tsctl net check web db:5433$/,
+    /^connection-refused: connections to db:5433 are refused: nothing listens on port 5433 of db; it listens on 0.0.0.0:5432: tsctl net check web 10.0.1.3:5433$/,
   ],
   [
     "the wrong port, at the server",
@@ -172,6 +177,31 @@ const INCIDENTS: readonly (readonly [title: string, Incident, expected: RegExp |
     { web: calling("192.0.2.1", 70, { refused: 1 }) },
     /node h1:70 .*: tsctl net check web 192.0.2.1:70$/,
   ],
+  [
+    "a destination that is not listed",
+    { web: calling("203.0.113.9", 443, { refused: 3 }), labels: { "tswarm.allow-to": "10.0.0.0/8" } },
+    /are refused: the list tswarm.allow-to of web \(10.0.0.0\/8\) does not allow 203.0.113.9:443/,
+  ],
+  [
+    "a listed destination that refuses",
+    { web: calling("203.0.113.9", 443, { refused: 3 }), labels: { "tswarm.allow-to": "203.0.113.9" } },
+    /nothing listens there/,
+  ],
+  [
+    "a published port whose list lacks the node",
+    { web: calling("192.0.2.1", 15432, { refused: 3 }), labels: { "tswarm.allow-from": "203.0.113.9" } },
+    /the list tswarm.allow-from of db .* does not allow 192.0.2.1 on port 15432/,
+  ],
+  [
+    "an outside name with none",
+    { web: {}, missed: "api.example.test", env: ["API=api.example.test"], labels: { "tswarm.allow-to": "none" } },
+    /have that name, but the list tswarm.allow-to of web \(none\)/,
+  ],
+  [
+    "a server whose listeners were not read",
+    { web: calling(DB_VIP, 5432, { refused: 1 }), db: DB, isUnread: true },
+    /the listeners of db were not read/,
+  ],
   ["the stack after the name", { web: {}, missed: "db.shop2", env: ["DB=db.shop2"] }, /did you mean db\?/],
   ["a typo", { web: {}, db: DB, missed: "dbb" }, /^unknown-name: the name dbb is not found: .* did you mean db\?/],
   ["another word", { web: {}, db: DB, missed: "postgres" }, /has that name; they have db:/],
@@ -234,6 +264,29 @@ test("a fault that two services of a stack both show is one problem", (t) => {
   );
 });
 
+test("the next step repeats the connection that has failed, and no other that works", (t) => {
+  const [web, db] = [member("web", [WEB_VIP]), member("db", [DB_VIP])];
+  const tasks = [web, web, db, db].map((of, at) => ({
+    ...task(of, { slot: 1 + (at % 2) }),
+    networks: [{ network: SHOP, addresses: [`10.0.1.1${at}/24`], aliases: [], driverAttachmentOpts: {} }],
+  }));
+  const snapshot = snapshotOf({ nodes: [H1], networks: [SHOP], services: [web, db], tasks });
+  const commands = (of: Service, ...samples: readonly Fields[]) => {
+    const own = tasks.filter(({ serviceId }) => serviceId === of.id);
+    const sampled = samples.map((fields, at) => ({ task: own[at]!, sample: TaskSample.fromPartial(fields) }));
+    const survey = { byService: new Map([[of.id, sampled]]), unread: [], unasked: 0 };
+    return connectionProblems(snapshot, [of], survey, NOW_MS).map(({ command }) => command);
+  };
+  const [works, fails] = [{ open: 1 }, { unanswered: 5 }];
+  const both = (peer: string) => commands(web, calling(DB_VIP, 5432, works), calling(peer, 5432, fails));
+  t.deepEqual(both(DB_VIP), ["tsctl net check web.2 db:5432"]);
+  t.deepEqual(both("10.0.1.13"), ["tsctl net check web.2 10.0.1.13:5432"]);
+  const incoming = (peer: string, counts: object) => calling(peer, 5432, { isIncoming: true, ...counts });
+  t.deepEqual(commands(db, incoming("10.0.1.11", works), incoming("10.0.1.10", fails)), [
+    "tsctl net check web.1 10.0.1.13:5432",
+  ]);
+});
+
 test("a name that no service has is no problem of the cluster, and so in no notification", (t) => {
   const { snapshot } = trafficOf({ web: {}, db: DB, missed: "dbb" });
   t.false(JSON.stringify(findProblems(snapshot, NOW_MS)).includes("dbb"));
@@ -282,7 +335,7 @@ test("the traffic of a service fits 80 columns, with names for addresses", (t) =
       "",
       "Connections to db:5433 are refused: nothing listens on port 5433 of db; it",
       "  listens on 0.0.0.0:5432.",
-      "  next: tsctl net check web db:5433",
+      "  next: tsctl net check web 10.0.1.3:5433",
       "",
     ].join("\n"),
   );

@@ -1,22 +1,27 @@
 /** Tests how one object is found and explained, and the page that shows it. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import test from "ava";
 import { Mount_Type as MountType, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { BackupOverview } from "../../../src/api/generated/tswarm/v1/backups.js";
 import { HistoryEvent } from "../../../src/api/generated/tswarm/v1/history.js";
 import { IngressStatus } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { ItemState, NodeObservation, type ObservedItem } from "../../../src/api/generated/tswarm/v1/link.js";
+import { NotificationsService } from "../../../src/api/generated/tswarm/v1/notifications.js";
 import { ScheduleStatus } from "../../../src/api/generated/tswarm/v1/schedules.js";
 import { clusterPage, explanationPage } from "../../../src/cli/why/page.js";
 import { type ClusterObjects, snapshotOf } from "../../../src/client/cluster-snapshot.js";
-import type { Connection } from "../../../src/client/connection.js";
+import { type Connection, RpcError, TimeoutError } from "../../../src/client/connection.js";
 import { describe } from "../../../src/client/diagnosis/describe.js";
 import { driftProblems } from "../../../src/client/diagnosis/drift.js";
 import { explain, tellingEvents } from "../../../src/client/diagnosis/explain.js";
 import type { Explanation, Target } from "../../../src/client/diagnosis/explanation.js";
 import { findTarget } from "../../../src/client/diagnosis/find-target.js";
+import { Status } from "../../../src/client/rpc/status.js";
 import { leaderGaps } from "../../../src/client/sources/sources.js";
+import { takeSnapshot } from "../../../src/client/take-snapshot.js";
 import { NO_PINS } from "../../../src/client/volumes/pins.js";
+import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { splitWords } from "../../../src/model/text/split-words.js";
 import { idOf, NOW_MS, node, restarting, service, task } from "./sample-cluster.js";
 
@@ -32,6 +37,8 @@ const SNAPSHOT = snapshotOf({
   tasks: [CRASHED, RUNNING, ON_H1],
   pins: NO_PINS,
 });
+
+const EMPTY_LISTS = new Proxy({}, { get: (_, key) => (key === "then" ? undefined : []) });
 
 test("a word finds a service, a task or a node", (t) => {
   const found = (word: string, kind?: "node") => findTarget(SNAPSHOT, word, kind).id;
@@ -138,6 +145,42 @@ test("the last change is on the page after hundreds of crashes", async (t) => {
   t.deepEqual(
     history.map(({ message }) => message),
     ["updated", "failed"],
+  );
+});
+
+test("a source that is late is missing, and one that an older leader lacks is not", async (t) => {
+  const pageWith = async (listTargets: (timeoutMs: number) => Promise<never>) => {
+    const call = async ({ path }: { readonly path: string }, _: unknown, timeoutMs: number) =>
+      path === NotificationsService.listTargets.path ? listTargets(timeoutMs) : EMPTY_LISTS;
+    const snapshot = await takeSnapshot({ staleMs: 0, call } as unknown as Connection, 1000);
+    return clusterPage(snapshot, [], NOW_MS);
+  };
+  const late = async (timeoutMs: number) => {
+    await sleep(timeoutMs);
+    throw new TimeoutError("late");
+  };
+  t.regex(await pageWith(late), /^Nothing is known to be wrong.*leader {2}no answer in time about notifications/s);
+  t.regex(await pageWith(() => Promise.reject(new RpcError("unknown", Status.UNIMPLEMENTED))), /^Nothing is wrong/);
+});
+
+test("the tasks of a called service whose node is late are missing evidence", async (t) => {
+  const [web, db] = ["web", "db"].map((name) => service(name, { networks: [{ target: "shop" }] }));
+  const nodes = ["h1", "h2"].map((name) => node(name, {}, { [FEATURES_LABEL]: "node-reports" }));
+  const snapshot = snapshotOf({
+    nodes,
+    services: [web!, db!],
+    tasks: [task(web!), task(db!, { on: "h2" })],
+    pins: NO_PINS,
+  });
+  const call = async (_: unknown, { nodeId }: { readonly nodeId?: string }) => {
+    if (nodeId === idOf("h2")) throw new TimeoutError("late");
+    return EMPTY_LISTS;
+  };
+  const manager = { staleMs: 0, call, async *stream() {} } as unknown as Connection;
+  const { unanswered } = await explain(manager, snapshot, { kind: "service", id: web!.id }, NOW_MS, 60_000);
+  t.deepEqual(
+    unanswered.filter(({ source }) => source === "agent"),
+    [{ source: "agent", reason: "connections of db.1: no answer in time" }],
   );
 });
 

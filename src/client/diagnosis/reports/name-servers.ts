@@ -8,6 +8,7 @@ import {
 import { getOrAdd } from "../../../async/get-or-add.js";
 import { readWorkload } from "../../../model/workload.js";
 import type { ClusterSnapshot } from "../../cluster-snapshot.js";
+import { serverRefusal } from "../../connections/lists.js";
 import { nameList } from "../../name-list.js";
 import { serviceName } from "../../objects.js";
 import type { Problem } from "../problem.js";
@@ -39,7 +40,8 @@ export function nameServerProblems(snapshot: ClusterSnapshot, nowMs: number): re
   return [...byOwner.values()].map((servers) => problemOf(snapshot, servers, nowMs));
 }
 
-function problemOf({ services }: ClusterSnapshot, all: readonly Reported[], nowMs: number): Problem {
+function problemOf(snapshot: ClusterSnapshot, all: readonly Reported[], nowMs: number): Problem {
+  const { services } = snapshot;
   const isOutage = all.some(({ hasFallback }) => !hasFallback);
   const servers = all.filter(({ hasFallback }) => hasFallback !== isOutage);
   const { node, address, failure, ownerId, ageMs } = servers[0]!;
@@ -51,6 +53,7 @@ function problemOf({ services }: ClusterSnapshot, all: readonly Reported[], nowM
   const others = [...new Set(servers.map((one) => one.address))].slice(1);
   const also = others.length > 0 ? `, and so have those to ${nameList(others)}` : "";
   const effect = isOutage ? "cannot resolve" : "are slow to resolve";
+  const refusal = serverRefusal(snapshot, owner, address);
   const problem: Problem = {
     kind: "name-server",
     key: owner ? `service/${ownerId}/name-server` : "cluster/name-server",
@@ -59,7 +62,7 @@ function problemOf({ services }: ClusterSnapshot, all: readonly Reported[], nowM
     affected: owner ? [] : [...(nodes.length > 1 ? nodes : []), ...hurt.map(serviceSubject)],
     explains: isOutage ? hurt.map(({ id }) => id) : [],
     summary: `tasks on ${nameList(nodes.map(({ name }) => name))} ${effect} external names`,
-    cause: `name server ${address} ${FAILURES[failure] ?? "fails"}: ${sum("failed")} of ${sum("queries")} queries have failed${also}`,
+    cause: `name server ${address} ${FAILURES[failure] ?? "fails"}: ${sum("failed")} of ${sum("queries")} queries have failed${also}${refusal ? `; ${refusal.found}` : ""}`,
     command: owner
       ? tsctl("service update --dns-rm", address, serviceName(owner))
       : onHost(node, address === SYSTEMD_RESOLVED ? "resolvectl status" : "cat /etc/resolv.conf"),
