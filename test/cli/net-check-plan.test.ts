@@ -3,9 +3,10 @@ import test from "ava";
 import { Network, Node, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ProbeKind, ProbeOutcome, ProbeResult } from "../../src/api/generated/tswarm/v1/probe.js";
+import { closedPortWarnings } from "../../src/cli/net/check/closed-ports.js";
 import { probeSucceeded } from "../../src/cli/net/check/diagnose.js";
 import { planProbes } from "../../src/cli/net/check/plan.js";
-import { LOAD_BALANCER_LABEL } from "../../src/model/labels/node-labels.js";
+import { FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../src/model/labels/node-labels.js";
 
 const node = Node.fromPartial({
   id: "n1",
@@ -84,4 +85,26 @@ test("TCP goes through a tunnel to a port that nobody can have, and not to a tas
   t.deepEqual(planned([], []), ["10.0.1.0:0", "10.0.1.1:0"]);
   t.deepEqual(planned([], ["CAP_NET_ADMIN"]), []);
   t.deepEqual(planned([], ["CAP_NET_ADMIN"], []), ["10.0.1.0:0", "10.0.1.2:0"]);
+});
+
+test("a port with a list is probed only by the nodes that it admits, and by each node itself", (t) => {
+  const nodes = ["192.0.2.1", "192.0.2.2", "192.0.2.3"].map((addr, at) => {
+    const labels = { ...node.description!.engine!.labels, [FEATURES_LABEL]: at < 2 ? "allow-lists" : "" };
+    return Node.fromPartial({
+      id: `n${at + 1}`,
+      status: { addr },
+      description: { hostname: `h${at + 1}`, engine: { labels } },
+    });
+  });
+  const spec = { annotations: { name: "web", labels: { "tswarm.allow-from": "192.0.2.1" } } };
+  const services = [Service.fromPartial({ id: "s1", spec, endpoint: { ports: [{ publishedPort: 80 }] } })];
+  const tasks = [Task.fromPartial({ id: "t1", serviceId: "s1", nodeId: "n1", status: { state: TaskState.RUNNING } })];
+  const facts = { nodes, networks: [], services, tasks };
+  t.deepEqual(
+    planProbes(facts).flatMap(({ subject, from, to }) => (subject.kind.endsWith("port") ? `${from} to ${to}` : [])),
+    ["h1 to h2", "h1 to h1", "h2 to h2"],
+  );
+  t.deepEqual(closedPortWarnings(facts), [
+    "web is not published on h3: tswarm.allow-from needs this release of tswarm",
+  ]);
 });

@@ -65,17 +65,24 @@ interface Incident {
   readonly backends?: readonly Task[];
   readonly report?: Parameters<typeof HealthReport.fromPartial>[0]["network"];
   readonly more?: Partial<Evidence>;
+  /** The labels of the services web and db. */
+  readonly labels?: Record<string, string>;
 }
 
 const FIRST_NODE = { ...node("h1"), status: { ...node("h1").status!, addr: "192.0.2.11" } };
 
 function stepsOf({ to = "db:5432", gives = [VIP], results = {}, backends = DBS, ...incident }: Incident) {
   const report = { report: HealthReport.fromPartial({ network: incident.report }), askedMs: 0, answeredMs: 0 };
-  const objects = { nodes: [FIRST_NODE, node("h2")], networks, services, tasks: [CALLER, ...backends] };
+  const [web, db] = [WEB, DB].map((one) => {
+    const annotations = { ...one.spec!.annotations!, labels: incident.labels ?? {} };
+    return { ...one, spec: { ...one.spec!, annotations } };
+  });
+  const all = [web!, db!, ...services.slice(2)];
+  const objects = { nodes: [FIRST_NODE, node("h2")], networks, services: all, tasks: [CALLER, ...backends] };
   const snapshot = snapshotOf({ ...objects, reports: new Map([[idOf("h1"), report]]) });
   const question = {
     snapshot,
-    service: WEB,
+    service: web,
     task: CALLER as Task | undefined,
     to: parseDestination(to),
     ...incident.more,
@@ -108,6 +115,10 @@ const SILENT = { outcome: Outcome.SILENT };
 const ONLY_PORT = { ...SILENT, answersEcho: true, answersOtherPort: true };
 const outside = (result: Result): Incident => ({ to: "api.test:443", gives: [OUTSIDE], results: { all: result } });
 const unknown = (host: string, gives = Lookup.NOT_FOUND): Incident => ({ to: `${host}:80`, gives });
+const NO_PORT = { outcome: Outcome.NO_ROUTE, errorCode: "EADDRNOTAVAIL" };
+const allowTo = (list: string): Incident => ({ labels: { "tswarm.allow-to": list } });
+const AT_NODE = { ...outside(REFUSED), to: "api.test:15432", gives: ["192.0.2.11"] };
+const DIVERTED = { address: "172.18.0.0/16", link: "vpn0", wantedLink: "tswarm0", rulePriority: 5270, table: 52 };
 const IS_CLOSED = { service: CLOSED, task: taskOf(CLOSED, ["10.0.3.5/24"]) };
 
 /** Each incident with its last step, as "STEP RESULT: FOUND | REMEDY". */
@@ -202,6 +213,38 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
     { ...outside({ outcome: Outcome.UNREACHABLE }), gives: ["10.0.1.200"] },
     /^network failed: 10.0.1.200 lies in the subnet 10.0.1.0\/24 of network shop/,
   ],
+  "no source port for the virtual IP": [
+    { results: { [VIP]: NO_PORT } },
+    /^connection failed: web.1 has no free source port for 10.0.1.2:5432 \(EADDRNOTAVAIL\) \| .*ip_local_port_range/,
+  ],
+  "no source port for an outside host": [outside(NO_PORT), /no free source port for 198.51.100.7:443/],
+  "no buffers": [{ results: { all: { outcome: Outcome.UNREACHABLE, errorCode: "ENOBUFS" } } }, /no room .*ENOBUFS/],
+  "a route in the caller that prohibits the virtual IP": [
+    { results: { [VIP]: { outcome: Outcome.NO_ROUTE, errorCode: "EACCES" } } },
+    /^network failed: web.1 has no route to 10.0.1.2:5432 \(EACCES\)/,
+  ],
+  "a VPN that takes the answers": [
+    { ...outside(SILENT), report: { routeFaults: [DIVERTED] } },
+    /^route failed: on h1, routing rule 5270 .* \| on h1: ip rule add to 172.18.0.0\/16 lookup main priority 5269$/,
+  ],
+  "a destination that is not listed": [
+    { ...outside(REFUSED), ...allowTo("public:80") },
+    /^list failed: the list tswarm.allow-to of web \(public:80\) does not allow 198.51.100.7:443 \|/,
+  ],
+  "a listed destination that refuses": [{ ...outside(REFUSED), ...allowTo(OUTSIDE) }, /nothing listens there/],
+  "a listed and another address of one name": [
+    { ...outside(REFUSED), gives: ["198.51.100.6", OUTSIDE], ...allowTo(OUTSIDE) },
+    /198.51.100.7:443 refuses: nothing listens there/,
+  ],
+  "a list, and a service on the same network": [{ results: { all: REFUSED }, ...allowTo("none") }, /^listener failed/],
+  "an outside name with none": [
+    { ...unknown("api.test"), ...allowTo("none") },
+    /^list failed: api.test is not resolved: .* \(none\) does not allow outside names/,
+  ],
+  "a published port whose list lacks the caller's node": [
+    { ...AT_NODE, labels: { "tswarm.allow-from": "203.0.113.0/24" } },
+    /^list failed: the list tswarm.allow-from of db .* does not allow 192.0.2.11 on port 15432, the address of the caller's/,
+  ],
   "a caller without a task": [{ more: { task: undefined } }, /^connection failed: not tried.* \| tsctl why web$/],
   "a caller without a task, and a wrong port": [
     { to: "db:5433", more: { task: undefined } },
@@ -215,6 +258,11 @@ for (const [title, [incident, expected]] of Object.entries(INCIDENTS)) {
     t.regex(`${step} ${result}: ${found} | ${remedy}`, expected);
   });
 }
+
+test("what the nodes have not told stands before a cause that is guessed without it", (t) => {
+  const steps = stepsOf({ ...outside(SILENT), more: { unobserved: "no answer in time" } });
+  t.like(steps.at(-2), { result: "unknown", found: "the nodes' firewalls were not read: no answer in time" });
+});
 
 test("the first failing caller is shown, within the screen's width", (t) => {
   const checks = [

@@ -4,6 +4,7 @@ import { dirname, join, resolve } from "node:path";
 import { BUILD } from "../../src/host/installation.js";
 import { ask } from "../agent/mesh/ask.js";
 import { kernelTest } from "../kernel/kernel-test.js";
+import { lastStep } from "./net-check-path.js";
 import { STEADY_LEADER, withCluster } from "./with-cluster.js";
 
 const ECHO = [
@@ -63,11 +64,14 @@ kernelTest.serial(
 
       t.notRegex(warnings("service", "create", "--name", "web", "-p", "8080:80", "--", ...ECHO), /IPv6/);
       t.is(await answer(), "error ECONNREFUSED");
+      const verdict = () => lastStep(cluster, SIX.client, "8080");
+      t.regex(await verdict(), /^1 firewall failed: .*-A INPUT .*--dport 8080:8099/);
       t.regex(
         warnings("service", "update", "--label-add", NATIVE, "web"),
         /service web: on host1, the label tswarm.ports.ipv6 opens port 8080\/tcp to IPv6 clients, .*--dport 8080:8099/,
       );
       await cluster.until("the port is open", async () => (await answer(2000)) === `echo ${SIX.client}`);
+      t.is(await verdict(), "0 backend ok: 1 task of web");
       t.notRegex(warnings("service", "update", "--publish-add", "7000:80", "--detach", "web"), /IPv6/);
       await untilRelayed(7000);
 
@@ -78,6 +82,7 @@ kernelTest.serial(
       );
       shell(found[0]!.remedy);
       t.is(await answer(1000), "error TIMEOUT");
+      t.regex(await verdict(), /^1 firewall failed: .*-A FORWARD /);
       t.deepEqual(problems(), []);
 
       const file = join(cluster.directory, "stack.yml");

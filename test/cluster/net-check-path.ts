@@ -22,7 +22,7 @@ const DB = `
   });`;
 
 /** Returns the exit status, and the last step of the first caller. */
-async function lastStep(cluster: Cluster, from: string, to: string): Promise<string> {
+export async function lastStep(cluster: Cluster, from: string, to: string): Promise<string> {
   const { status, stdout, stderr } = await cluster.outcomeMeanwhile(["net", "check", from, to, "--format", "json"]);
   if (stdout === "") return `${status} ${stderr}`;
   const { step, result, found } = (JSON.parse(stdout) as { checks: CallerSteps[] }).checks[0]!.steps.at(-1)!;

@@ -7,6 +7,7 @@ import type { Cluster } from "../../scripts/fabric/cluster.js";
 import type { Finding } from "../../src/cli/doctor/report.js";
 import { BUILD } from "../../src/host/installation.js";
 import { track } from "../agent/probe/probing.js";
+import { checkEvidence } from "./net-check-evidence.js";
 import { checkConnections } from "./net-check-path.js";
 import { running, tasks, webServer, withCluster } from "./with-cluster.js";
 
@@ -44,7 +45,7 @@ async function found(cluster: Cluster, what: string): Promise<readonly string[]>
 const PORT = "port 8080/tcp of web";
 
 test("net check passes on a healthy cluster, then detects a firewall that blocks tasks, tunnels and large packets", async (t) => {
-  await withCluster(t, "nc", SETTING, async (cluster) => {
+  await withCluster(t, "nc", { ...SETTING, clients: ["client"], isClientInLan: true }, async (cluster) => {
     cluster.control(["network", "create", "shop"]);
     cluster.control([
       ...["service", "create", "--name", "web", "--mode", "global", "--network", "shop", "--publish", "8080:80"],
@@ -53,6 +54,7 @@ test("net check passes on a healthy cluster, then detects a firewall that blocks
     t.deepEqual(await check(cluster), { status: 0, text: "all 49 probes succeeded\n" });
 
     await checkConnections(t, cluster);
+    await checkEvidence(t, cluster);
 
     // Reset the conntrack settings of the ingress sandbox to the kernel's defaults.
     const ingress = `tsw-${cluster.nodeId("host2").slice(0, 8)}-sbx-ingress`;

@@ -12,8 +12,8 @@ export const NET_GROUP: GroupEntry = {
       load: async () => (await import("./list.js")).NET_LS_COMMAND,
     },
     {
-      usage: "check [service|task] [host:port]",
-      summary: "Test the cluster's connectivity, or why one service cannot reach another",
+      usage: "check [service|task|client] [host:port]",
+      summary: "Test the cluster's connectivity, or why a service or a client cannot reach a port",
       load: async () => (await import("./check/check.js")).NET_CHECK_COMMAND,
     },
     {

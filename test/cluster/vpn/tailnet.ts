@@ -16,7 +16,7 @@ const PORT = 41_641;
 const FIRST_RELAY_PORT = 50_000;
 const ROUND_TRIP_MS = 100;
 
-const RULES = [
+export const RULES = [
   "pref 5210 fwmark 0x80000/0xff0000 lookup main",
   "pref 5230 fwmark 0x80000/0xff0000 lookup default",
   "pref 5250 fwmark 0x80000/0xff0000 unreachable",

@@ -1,12 +1,15 @@
+import { isIP } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { InspectorService } from "../../../api/generated/tswarm/v1/link.js";
 import { ProbeOutcome as Outcome, ProbeKind } from "../../../api/generated/tswarm/v1/probe.js";
 import type { Connection } from "../../../client/connection.js";
+import { orMissing } from "../../../client/missing-evidence.js";
 import { nameList } from "../../../client/name-list.js";
 import { askForReports } from "../../../client/node-reports.js";
 import { listClusters, listNetworks, listNodes, listServices, listTasks, nodeName } from "../../../client/objects.js";
 import { isDockerNode, isTswarmAgent, TUNNEL_ADDRESS_LABEL } from "../../../model/labels/node-labels.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../../model/network/data-path.js";
+import { counted } from "../../../model/text/format.js";
 import type { CommandDefinition } from "../../command-maker.js";
 import { CommandError, ExitCode } from "../../failure.js";
 import type { Action, Invocation } from "../../invocation.js";
@@ -14,14 +17,25 @@ import { printJson } from "../../render/list.js";
 import { renderSections } from "../../render/sections.js";
 import { type Column, renderTable } from "../../render/table.js";
 import { printWarnings } from "../../render/warnings.js";
+import { checkClient } from "../client/check-client.js";
 import { askForViews } from "../members/views.js";
 import { checkPath } from "../path/check-path.js";
+import { proseLines } from "../prose.js";
 import { checkClientAddresses, type SendProbes } from "./clients.js";
 import { closedPortWarnings } from "./closed-ports.js";
-import { type CompletedProbe, describeSubject, diagnose, type NetworkFinding, probeSucceeded } from "./diagnose.js";
+import {
+  type CompletedProbe,
+  describeSubject,
+  diagnose,
+  isUnsent,
+  type NetworkFinding,
+  probeSucceeded,
+} from "./diagnose.js";
 import { checkGossip, renderGossipWarnings } from "./gossip.js";
 import { lossFindings, measuredLosses } from "./losses.js";
+import { type MissingEvidence, missingEvidence } from "./missing.js";
 import { type ClusterFacts, planProbes } from "./plan.js";
+import { withRouteFaults } from "./routes.js";
 import { send } from "./send.js";
 
 /** The size of a packet that rules out MTU problems: every IPv4 host must accept 576 bytes (RFC 791). */
@@ -72,19 +86,28 @@ const checkNet: Action = async (invocation) => {
   const checked = await followUp(connection, facts, await retryDatagramProbes(connection, first));
   // Beside Docker's nodes the routing mesh hides the client's address on purpose.
   const clients = docker.length > 0 ? [] : await checkClientAddresses(facts, checked, sendAll);
-  const allPassed = checked.every(probeSucceeded);
-  const observations = allPassed ? [] : (await observe(connection)).nodes;
+  const sent = checked.filter((one) => !isUnsent(one));
+  const allPassed = sent.every(probeSucceeded);
+  const kernels = allPassed ? { nodes: [] } : await orMissing(observe(connection));
   const [cluster] = allPassed ? [] : await listClusters(connection);
-  const losses = measuredLosses(nodes, await askForReports(connection, agents));
-  const lost = diagnose(checked, observations, cluster?.VXLANUDPPort || DEFAULT_DATA_PATH_PORT, losses);
+  const reports = await askForReports(connection, agents);
+  const losses = measuredLosses(nodes, reports);
+  const routed = await withRouteFaults(connection, facts, reports, sent);
+  const lost = diagnose(
+    routed,
+    "nodes" in kernels ? kernels.nodes : [],
+    cluster?.VXLANUDPPort || DEFAULT_DATA_PATH_PORT,
+    losses,
+  );
   const lossy = lossFindings(losses);
   const findings = [...lossy, ...lost, ...clients];
-  if (settings.format === "json") printJson(invocation, { probes: checked.map(asJson), findings, warnings });
+  const missing = missingEvidence(facts, checked, allPassed ? undefined : { reports, kernels });
+  if (settings.format === "json") printJson(invocation, { probes: checked.map(asJson), findings, warnings, missing });
   else {
-    print(invocation, checked.length, { lossy, lost, clients });
+    print(invocation, { sent: sent.length, unsent: checked.length - sent.length }, { lossy, lost, clients }, missing);
     if (warnings.length > 0) terminal.writeError(`\n${renderGossipWarnings(warnings)}`);
   }
-  return findings.length === 0 ? ExitCode.success : ExitCode.failure;
+  return findings.length === 0 && sent.length === checked.length ? ExitCode.success : ExitCode.failure;
 };
 
 const HELP = `
@@ -96,36 +119,47 @@ the caller's network namespace, and names the first step that fails. The
 destination is a name as the caller would write it, or an address. No data is
 sent to the application.
 
+With the address of an outside client and a published port, follows that client
+through the routes, the firewall and the list of each node. Nothing is sent.
+
 Examples:
   tsctl net check
   tsctl net check web db:5432
-  tsctl net check web.2 api.example.com:443 --format json`;
+  tsctl net check web.2 api.example.com:443 --format json
+  tsctl net check 203.0.113.7 8080
+  tsctl net check 2001:db8::7 host2:53/udp`;
 
 /** Defines `tsctl net check`. */
 export const NET_CHECK_COMMAND: CommandDefinition = {
   configure(command) {
     command.addHelpText("after", HELP);
   },
-  run: (invocation) => (invocation.args.length > 0 ? checkPath : checkNet)(invocation),
+  run(invocation) {
+    const [from] = invocation.args;
+    return (from === undefined ? checkNet : isIP(from) === 0 ? checkPath : checkClient)(invocation);
+  },
 };
 
 function print(
   { terminal }: Invocation,
-  probes: number,
+  { sent, unsent }: Readonly<Record<"sent" | "unsent", number>>,
   { lossy, lost, clients }: Readonly<Record<"lossy" | "lost" | "clients", readonly NetworkFinding[]>>,
+  missing: readonly MissingEvidence[],
 ): void {
   const findings = [...lossy, ...lost, ...clients];
-  if (findings.length === 0) {
-    terminal.write(`all ${probes} probes succeeded\n`);
-    return;
-  }
-  terminal.write(renderTable(COLUMNS, findings, { columns: terminal.outputColumns() }));
   const remedies = [...new Set(findings.flatMap(({ remedy }) => (remedy === "" ? [] : [remedy])))];
-  if (remedies.length > 0) terminal.write(`\n${renderSections([["What to do", remedies]])}`);
-  const outcome = lost.length === 0 ? `all ${probes} probes succeeded` : `${lost.length} of ${probes} probes failed`;
+  const passed = unsent === 0 ? `all ${sent} probes succeeded` : `${counted(sent, "probe")} succeeded`;
+  const outcome = lost.length === 0 ? passed : `${lost.length} of ${sent} probes failed`;
+  const open = unsent === 0 ? "" : `; the result of ${unsent} more is unknown`;
   const hidden = clients.length === 0 ? "" : "; some tasks do not see their clients' addresses";
   const loss = lossy.length === 0 ? "" : "; some tunnels lose packets";
-  terminal.write(`\n${outcome}${loss}${hidden}\n`);
+  const blocks = [
+    findings.length > 0 ? renderTable(COLUMNS, findings, { columns: terminal.outputColumns() }) : "",
+    renderSections([["What to do", remedies]]),
+    proseLines(missing.map(({ nodes, what, reason }) => `Missing: ${what} of ${nameList(nodes)}: ${reason}`)),
+    sent === 0 ? "no probe has a result, so nothing is known\n" : `${outcome}${open}${loss}${hidden}\n`,
+  ];
+  terminal.write(blocks.filter((block) => block !== "").join("\n"));
 }
 
 function observe(connection: Connection) {
@@ -137,7 +171,7 @@ async function retryDatagramProbes(
   connection: Connection,
   checked: readonly CompletedProbe[],
 ): Promise<readonly CompletedProbe[]> {
-  const early = checked.filter((one) => one.subject.kind === "datagrams" && !probeSucceeded(one));
+  const early = checked.filter((one) => one.subject.kind === "datagrams" && !probeSucceeded(one) && !isUnsent(one));
   if (early.length === 0) return checked;
   await sleep(RETRY_DELAY_MS);
   const results = await send(connection, early);

@@ -1,9 +1,10 @@
 /** Names the nodes on which a restricted port is closed. That may be intended, so it is no failure. The module is pure. */
-import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Node, Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode as PublishMode } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { nameList } from "../../../client/name-list.js";
 import { nodeName, serviceName } from "../../../client/objects.js";
-import { hasFeature } from "../../../model/labels/node-labels.js";
+import { hasFeature, lacksFeature } from "../../../model/labels/node-labels.js";
+import { ALLOW_FROM_LABEL, allowListOf } from "../../../model/network/allow-lists.js";
 import { portRanges } from "../../../model/ports/port-ranges.js";
 import { restrictionOf } from "../../../model/ports/publish-label.js";
 import { openAddresses } from "../../../model/ports/publish-nodes.js";
@@ -32,5 +33,15 @@ export function closedPortWarnings({ nodes, services, tasks }: ClusterFacts): re
       return [...line(true, `no address matches ${where}`), ...line(false, `${where} needs this release of tswarm`)];
     });
   });
-  return [...new Set(lines)];
+  return [...new Set([...lines, ...services.flatMap((service) => listWarnings(nodes, service))])];
+}
+
+function listWarnings(nodes: readonly Node[], service: Service): readonly string[] {
+  const list = allowListOf(ALLOW_FROM_LABEL, service.spec?.annotations?.labels);
+  const name = serviceName(service);
+  if (!list || servicePorts(service).length === 0) return [];
+  if (list.problem) return [`all ports of ${name} are closed: ${list.problem}`];
+  const older = nodes.filter(({ description }) => lacksFeature(description, "allow-lists")).map(nodeName);
+  if (older.length === 0) return [];
+  return [`${name} is not published on ${nameList(older.sort())}: ${ALLOW_FROM_LABEL} needs this release of tswarm`];
 }

@@ -2,11 +2,14 @@
 
 import type { TrafficPathName } from "../../../../netns/host-firewall/traffic-paths.js";
 import type { NodeObservation, ObservedItem } from "../../../api/generated/tswarm/v1/link.js";
+import type { RouteFault } from "../../../api/generated/tswarm/v1/network_report.js";
 import { ProbeOutcome as Outcome, type ProbeResult } from "../../../api/generated/tswarm/v1/probe.js";
 import { humanDuration } from "../../../api/time.js";
 import { isDrifted, itemState, wholeRemedy } from "../../../client/drift.js";
 import { LOST_TCP, lostTcpRemedy } from "../../../client/lost-tcp.js";
+import { routeFaultText, routeRemedy } from "../../../client/route-faults.js";
 import { wireguardPort } from "../../../model/network/data-path.js";
+import { NO_SOURCE_PORT, SOURCE_PORT_REMEDY } from "../path/caller-step.js";
 import { lossCause, type MeasuredLoss } from "./losses.js";
 import type { PlannedProbe, ProbeSubject } from "./plan.js";
 
@@ -14,6 +17,8 @@ import type { PlannedProbe, ProbeSubject } from "./plan.js";
 export interface CompletedProbe extends PlannedProbe {
   readonly result: ProbeResult;
   readonly followUp?: FollowUp;
+  /** What the probed node's kernel says about the routes of a probe that has failed. */
+  readonly routeFault?: RouteFault | undefined;
 }
 
 /** The results of further tests where full packets do not pass a tunnel. */
@@ -79,6 +84,11 @@ export function probeSucceeded({ subject, result }: CompletedProbe): boolean {
   return result.outcome === Outcome.PROBE_ANSWERED;
 }
 
+/** Whether nothing is known about a probe's way, because its node has not answered or could not begin it. */
+export function isUnsent({ result }: CompletedProbe): boolean {
+  return result.outcome === Outcome.PROBE_FAILED && result.errorCode === undefined;
+}
+
 /** The timeout on a node that reports no chosen one. */
 const HALF_CLOSED_SECONDS = 3600;
 
@@ -105,7 +115,8 @@ export function diagnose(
   losses: readonly MeasuredLoss[] = [],
 ): readonly NetworkFinding[] {
   const diagnosis = new Diagnosis(checked, observations, dataPathPort);
-  const causeOf = (one: CompletedProbe) => (mayBeLost(one) && lossCause(losses, one)) || diagnosis.causeOf(one);
+  const causeOf = (one: CompletedProbe) =>
+    routeCause(one) || (mayBeLost(one) && lossCause(losses, one)) || diagnosis.causeOf(one);
   const failed = checked.filter((one) => !probeSucceeded(one));
   // The probe with two connections at once says nothing about a port that does not even answer one.
   const dead = new Set(failed.flatMap(({ subject }) => (subject.kind === "port" ? [subject.port] : [])));
@@ -113,6 +124,10 @@ export function diagnose(
     .filter(({ subject }) => subject.kind !== "same-port" || !dead.has(subject.port))
     .filter((one) => one.subject.kind !== "tunnel-tcp" || !diagnosis.losesEchoes(one))
     .map((one) => ({ from: one.from, to: one.to, what: describeSubject(one.subject), ...causeOf(one) }));
+}
+
+function routeCause({ routeFault, from, to }: CompletedProbe): Cause | undefined {
+  return routeFault && { found: routeFaultText(routeFault, from), remedy: `on ${to}: ${routeRemedy(routeFault)}` };
 }
 
 /** Whether a probe has crossed the network in vain, and nothing else is known to stop it. */
@@ -168,6 +183,9 @@ class Diagnosis {
 
   causeOf(one: CompletedProbe): Cause {
     const { result, subject } = one;
+    if (NO_SOURCE_PORT.includes(result.errorCode ?? "")) {
+      return { found: `the caller has no free source port (${result.errorCode})`, remedy: SOURCE_PORT_REMEDY };
+    }
     if (result.outcome === Outcome.PROBE_FAILED) return { found: `not sent: ${result.found}`, remedy: "" };
     switch (subject.kind) {
       case "tunnel":

@@ -9,9 +9,10 @@ import {
   TaskState,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { type Probe, ProbeKind } from "../../../api/generated/tswarm/v1/probe.js";
+import { callingAddresses, clientRefusal, hasClientList } from "../../../client/connections/lists.js";
 import { networkName, nodeName, serviceName } from "../../../client/objects.js";
 import { type Encryption, encryptionOf } from "../../../model/encryption/network-encryption.js";
-import { BOUND_ADDRESS_LABEL, isTswarmAgent, outerAddress } from "../../../model/labels/node-labels.js";
+import { BOUND_ADDRESS_LABEL, isTswarmAgent, lacksFeature, outerAddress } from "../../../model/labels/node-labels.js";
 import { bareAddress } from "../../../model/network/address.js";
 import { CLOSED_PORT } from "../../../model/network/closed-port.js";
 import { nodeLocalDriver } from "../../../model/network/node-local-networks.js";
@@ -202,9 +203,15 @@ class Planner {
         ...(port.count > 1 && !(isInternal && port.publishMode === PublishMode.HOST) && { mayRefuse: true }),
       } as const;
       const kind = port.protocol === Protocol.UDP ? ProbeKind.PROBE_DATAGRAM : ProbeKind.PROBE_CONNECT;
-      const answers = ({ id }: Node) =>
-        port.publishMode !== PublishMode.HOST ||
-        this.#running.some(({ serviceId, nodeId }) => serviceId === service.id && nodeId === id);
+      const listed = { protocol: port.protocol === Protocol.UDP ? "udp" : "tcp", port: port.publishedPort } as const;
+      const hasList = hasClientList(service, listed);
+      const answers = ({ id, description }: Node) =>
+        !(hasList && lacksFeature(description, "allow-lists")) &&
+        (port.publishMode !== PublishMode.HOST ||
+          this.#running.some(({ serviceId, nodeId }) => serviceId === service.id && nodeId === id));
+      // A node may call with any of its addresses.
+      const admits = (node: Node, isIpv6: boolean) =>
+        !callingAddresses(node, isIpv6).some((address) => clientRefusal(service, listed, address));
       const addresses = addressesOf(port);
       if (hasNativeIpv6(service.spec)) {
         this.#native(
@@ -212,6 +219,7 @@ class Planner {
           addresses,
           { ...subject, isNative: true },
           { kind, port: port.publishedPort },
+          (node) => admits(node, true),
         );
       }
       if (addresses) {
@@ -223,12 +231,19 @@ class Planner {
         return address ? [{ node, address, sandbox: "" }] : [];
       });
       for (const [from, to] of ringPairs(hosts)) {
-        if (answers(to.node))
+        if (answers(to.node) && admits(from.node, to.address.includes(":")))
           this.#add(from, to.node, subject, {
             kind,
             address: from === to ? ownAddress(to) : to.address,
             port: port.publishedPort,
           });
+      }
+      if (hasList) {
+        // A node's own programs pass every list, and the stranger beside it is on none.
+        for (const host of hosts.filter(({ node }) => answers(node))) {
+          this.#add(host, host.node, subject, { kind, address: ownAddress(host), port: port.publishedPort });
+        }
+        continue;
       }
       const [client, one, another] = hosts;
       if (
@@ -263,9 +278,10 @@ class Planner {
     addresses: readonly string[] | undefined,
     subject: ProbeSubject,
     probe: Partial<Probe>,
+    admits: (client: Node) => boolean,
   ): void {
     const prefixes = addresses?.filter((address) => !isInterface(address));
-    const clients = addresses ? [] : this.#nodes.filter((node) => nativeAddress(node));
+    const clients = addresses ? [] : this.#nodes.filter((node) => nativeAddress(node) && admits(node));
     for (const node of nodes) {
       const address = nativeAddress(node, prefixes);
       const client = clients.find((other) => other !== node) ?? node;

@@ -6,7 +6,7 @@ import {
   type ProbeResult,
 } from "../../../api/generated/tswarm/v1/probe.js";
 import { groupBy } from "../../../async/get-or-add.js";
-import type { Connection } from "../../../client/connection.js";
+import { type Connection, TimeoutError } from "../../../client/connection.js";
 import { ClientError } from "../../../client/failure.js";
 import type { PlannedProbe } from "./plan.js";
 
@@ -41,10 +41,11 @@ async function ask(connection: Connection, nodeId: string, probes: readonly Prob
     const request = { nodeId, probes };
     return (await connection.call(NetworkProbeService.run, request, PROBE_TIMEOUT_MS)).results;
   } catch (error) {
-    if (!(error instanceof ClientError) || error.name === "UnreachableError") throw error;
+    const isLate = error instanceof TimeoutError;
+    if (!(error instanceof ClientError) || (error.name === "UnreachableError" && !isLate)) throw error;
     const failed = {
       outcome: Outcome.PROBE_FAILED,
-      found: error.message,
+      found: isLate ? "no answer in time" : error.message,
       localAddress: "",
       localPort: 0,
       bytes: 0,

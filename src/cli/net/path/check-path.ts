@@ -1,19 +1,21 @@
 /** Implements `tsctl net check FROM TO:PORT`. */
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { type ClusterSnapshot, snapshotOf } from "../../../client/cluster-snapshot.js";
-import { type Connection, hasStatus } from "../../../client/connection.js";
+import { type Connection, hasStatus, TimeoutError } from "../../../client/connection.js";
 import { hostOf, shownTaskName } from "../../../client/diagnosis/wording.js";
-import { ClientError } from "../../../client/failure.js";
+import { ClientError, unlessFailed } from "../../../client/failure.js";
+import { getIngress } from "../../../client/ingress/status.js";
 import { nameList } from "../../../client/name-list.js";
 import { listNetworks, listNodes, listServices, listTasks, serviceName } from "../../../client/objects.js";
 import { Status } from "../../../client/rpc/status.js";
+import { LEADER_TIMEOUT_MS } from "../../../client/sources/source.js";
 import { CommandError, ExitCode, UsageError } from "../../failure.js";
 import type { Action } from "../../invocation.js";
 import { printJson } from "../../render/list.js";
 import { printWarnings } from "../../render/warnings.js";
 import { findRunningTask } from "../../task/running.js";
 import { hostAndPort, parseDestination } from "./destination.js";
-import { failed, isFailed } from "./evidence.js";
+import { isReached, unknown } from "./evidence.js";
 import { observe } from "./observe.js";
 import { callersOf, type Question } from "./plan.js";
 import { type CallerSteps, renderChecks } from "./render.js";
@@ -21,6 +23,14 @@ import { verdict } from "./verdict.js";
 
 /** Each caller connects to each backend, so their number is limited. */
 const MAX_CALLERS = 16;
+/** With these, the caller's node has not made the connection. */
+const NOT_ASKED = [
+  Status.UNIMPLEMENTED,
+  Status.UNAVAILABLE,
+  Status.FAILED_PRECONDITION,
+  Status.NOT_FOUND,
+  Status.PERMISSION_DENIED,
+];
 
 export const checkPath: Action = async (invocation) => {
   const [from = "", destination] = invocation.args;
@@ -29,13 +39,14 @@ export const checkPath: Action = async (invocation) => {
   }
   const to = parseDestination(destination);
   const connection = await invocation.connect();
-  const [nodes, networks, services, tasks] = await Promise.all([
+  const [nodes, networks, services, tasks, ingress] = await Promise.all([
     listNodes(connection),
     listNetworks(connection),
     listServices(connection),
     listTasks(connection),
+    unlessFailed(getIngress(connection, LEADER_TIMEOUT_MS)),
   ]);
-  const snapshot = snapshotOf({ nodes, networks, services, tasks });
+  const snapshot = snapshotOf({ nodes, networks, services, tasks, ingress });
   const named = services.find((one) => serviceName(one) === from || one.id === from);
   const callers = named ? callersOf(snapshot, named) : [await findCaller(connection, snapshot, from)];
   const service = named ?? snapshot.services.get(callers[0]!.serviceId);
@@ -47,11 +58,11 @@ export const checkPath: Action = async (invocation) => {
   }
   const asked = callers.length > 0 ? callers.slice(0, MAX_CALLERS) : [undefined];
   const checks = await Promise.all(asked.map((task) => check(connection, { snapshot, service, task, to })));
-  const isReached = !checks.some(({ steps }) => steps.some(isFailed));
+  const reached = checks.every(({ steps }) => isReached(steps));
   const shown = hostAndPort(to.host, to.port);
-  if (invocation.settings.format === "json") printJson(invocation, { from, to: shown, reached: isReached, checks });
+  if (invocation.settings.format === "json") printJson(invocation, { from, to: shown, reached, checks });
   else invocation.terminal.write(renderChecks(from, shown, checks, invocation.terminal.outputColumns()));
-  return isReached ? ExitCode.success : ExitCode.failure;
+  return reached ? ExitCode.success : ExitCode.failure;
 };
 
 async function findCaller(connection: Connection, { services }: ClusterSnapshot, from: string): Promise<Task> {
@@ -70,15 +81,14 @@ async function check(connection: Connection, question: Question): Promise<Caller
   try {
     return { ...caller, steps: verdict(await observe(connection, question)) };
   } catch (error) {
-    const isOld = hasStatus(error, Status.UNIMPLEMENTED);
-    const isOfNode = [Status.UNAVAILABLE, Status.FAILED_PRECONDITION, Status.NOT_FOUND].some((code) =>
-      hasStatus(error, code),
-    );
-    if (!isOld && !isOfNode) throw error;
-    const why = isOld
-      ? `the manager or node ${caller.node} runs an older tswarm without this check`
-      : (error as Error).message;
-    const remedy = isOld ? "upgrade it, or specify a task on another node" : "specify another task";
-    return { ...caller, steps: [failed("connection", `not tried: ${why}`, remedy)] };
+    const isOfNode = error instanceof TimeoutError || NOT_ASKED.some((code) => hasStatus(error, code));
+    if (!isOfNode) throw error;
+    const [why, remedy] = hasStatus(error, Status.UNIMPLEMENTED)
+      ? [
+          `the manager or node ${caller.node} runs an older tswarm without this check`,
+          "upgrade it, or specify a task on another node",
+        ]
+      : [(error as Error).message, hasStatus(error, Status.PERMISSION_DENIED) ? "" : "specify another task"];
+    return { ...caller, steps: [unknown("connection", `not tried: ${why}`, remedy)] };
   }
 }

@@ -5,7 +5,9 @@ import {
   type ResolveResponse,
 } from "../../../api/generated/tswarm/v1/connection_check.js";
 import type { NodeObservation } from "../../../api/generated/tswarm/v1/link.js";
+import type { RouteFault } from "../../../api/generated/tswarm/v1/network_report.js";
 import type { TaskSample } from "../../../api/generated/tswarm/v1/task_traffic.js";
+import { routeFaultText, routeRemedy } from "../../../client/route-faults.js";
 import type { Question, Target } from "./plan.js";
 
 /** The snapshot has the reports of the nodes on the way. */
@@ -26,12 +28,26 @@ export interface Evidence extends Question {
   /** The nodes' kernel state, which is read only where packets are lost. */
   readonly observations: readonly NodeObservation[];
   readonly dataPathPort: number;
+  /** Why that state could not be read. */
+  readonly unobserved?: string | undefined;
 }
 
 export interface Step {
-  readonly step: "name" | "network" | "virtual IP" | "backend" | "tunnel" | "listener" | "connection";
-  /** Only "failed" names a cause. The last three are symptoms, which a later step explains. */
-  readonly result: "ok" | "warning" | "failed" | "refused" | "no answer" | "unreachable";
+  readonly step:
+    | "name"
+    | "network"
+    | "virtual IP"
+    | "backend"
+    | "tunnel"
+    | "listener"
+    | "connection"
+    | "port"
+    | "address"
+    | "route"
+    | "firewall"
+    | "list";
+  /** Only "failed" names a cause, and "unknown" is evidence that is missing. The last three are symptoms, which a later step explains. */
+  readonly result: "ok" | "warning" | "failed" | "unknown" | "refused" | "no answer" | "unreachable";
   readonly found: string;
   /** What to do; "" when there is no advice. */
   readonly remedy: string;
@@ -47,6 +63,22 @@ export function warning(step: Step["step"], found: string, remedy = ""): Step {
 
 export function failed(step: Step["step"], found: string, remedy: string): Step {
   return { step, result: "failed", found, remedy };
+}
+
+export function unknown(step: Step["step"], found: string, remedy = ""): Step {
+  return { step, result: "unknown", found, remedy };
+}
+
+export function routeStep(fault: RouteFault, host: string, client?: string): Step {
+  return failed("route", `on ${host}, ${routeFaultText(fault, client)}`, `on ${host}: ${routeRemedy(fault)}`);
+}
+
+export function isUnknown({ result }: Step): boolean {
+  return result === "unknown";
+}
+
+export function isReached(steps: readonly Step[]): boolean {
+  return !steps.some((one) => isFailed(one) || isUnknown(one));
 }
 
 export function isFailed({ result }: Step): boolean {

@@ -2,6 +2,7 @@
 import { isIP } from "node:net";
 import type { Network, Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { ResolveResponse_Outcome as Outcome } from "../../../api/generated/tswarm/v1/connection_check.js";
+import { nameRefusal } from "../../../client/connections/lists.js";
 import { nameServerProblems } from "../../../client/diagnosis/reports/name-servers.js";
 import { hostOf, onHost, tsctl } from "../../../client/diagnosis/wording.js";
 import { nameList } from "../../../client/name-list.js";
@@ -12,6 +13,7 @@ import { nodeLocalDriver } from "../../../model/network/node-local-networks.js";
 import { serviceNetworks } from "../../../model/service-spec.js";
 import { isNear } from "../../../model/text/is-near.js";
 import { readWorkload } from "../../../model/workload.js";
+import { NO_SOURCE_PORT, SOURCE_PORT_REMEDY } from "./caller-step.js";
 import { hostAndPort } from "./destination.js";
 import { type Evidence, failed, ok, type Step, warning } from "./evidence.js";
 import { fullTable, internalOnly } from "./lost-steps.js";
@@ -54,6 +56,12 @@ export function foundName(evidence: Evidence): readonly Step[] {
 export function missedName(evidence: Evidence): readonly Step[] {
   const { to, resolved, service } = evidence;
   const asked = askedName(evidence);
+  const errorCode = resolved?.errorCode;
+  if (errorCode) {
+    const isStarved = NO_SOURCE_PORT.includes(errorCode);
+    const found = `${callerName(evidence)} ${isStarved ? "has no free source port" : "gets no socket"} to look up ${to.host}`;
+    return [failed("name", `${found} (${errorCode})`, isStarved ? SOURCE_PORT_REMEDY : "")];
+  }
   const [visible] = visibleHolders(evidence);
   if (visible) {
     const known = ok("name", `${to.host} belongs to service ${serviceName(visible.service)}`);
@@ -73,6 +81,8 @@ export function missedName(evidence: Evidence): readonly Step[] {
   const isShort = !asked.includes(".");
   const meant = nearest(evidence, meantNames(evidence, resolved?.outcome === Outcome.NOT_FOUND));
   if (meant) return [mistaken(evidence, meant)];
+  const refusal = !isShort && nameRefusal(evidence.snapshot, service);
+  if (refusal) return [failed("list", `${to.host} is not resolved: ${refusal.found}`, refusal.remedy)];
   if (!resolved) return [];
   const listing = `compare it with the names in "tsctl service ls"`;
   if (isShort) {

@@ -10,9 +10,11 @@ import { TaskSample, TaskTrafficService } from "../../../api/generated/tswarm/v1
 import { groupBy } from "../../../async/get-or-add.js";
 import { type Connection, hasStatus } from "../../../client/connection.js";
 import { ClientError } from "../../../client/failure.js";
+import { orMissing } from "../../../client/missing-evidence.js";
 import { askForReports } from "../../../client/node-reports.js";
 import { listClusters } from "../../../client/objects.js";
 import { Status } from "../../../client/rpc/status.js";
+import { outerAddress } from "../../../model/labels/node-labels.js";
 import { canonicalIp } from "../../../model/network/address.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../../model/network/data-path.js";
 import { engineHosts } from "../../../model/network/extra-hosts.js";
@@ -57,7 +59,9 @@ export async function observe(connection: Connection, question: Question): Promi
   // The sockets are read first, because the check's own connections wait in their backlogs too.
   const samples = await sample(connection, listening, 0);
   const targets = connectTargets(question, target);
+  const called = [...snapshot.nodes.values()].filter((node) => target.others.includes(outerAddress(node)));
   const nodeIds = new Set([...(task ? [task] : []), ...listening].map(({ nodeId }) => nodeId));
+  for (const { id } of called) nodeIds.add(id);
   const [connected, reports] = await Promise.all([
     from && targets.length > 0
       ? connection.call(ConnectionCheckService.connect, { ...from, port: to.port, targets }, CALL_TIMEOUT_MS)
@@ -79,7 +83,9 @@ export async function observe(connection: Connection, question: Question): Promi
       task,
       silent.filter(({ address }) => results.get(address)!.answersOtherPort),
     ),
-    isAnyLost ? connection.call(InspectorService.observe, { requestId: 0, networkId: "", serviceId: "" }) : undefined,
+    isAnyLost
+      ? orMissing(connection.call(InspectorService.observe, { requestId: 0, networkId: "", serviceId: "" }))
+      : undefined,
     isAnyLost ? listClusters(connection) : [],
   ]);
   const overflowing = suspects.filter(
@@ -96,7 +102,8 @@ export async function observe(connection: Connection, question: Question): Promi
     samples,
     overflowing: new Set(overflowing.map(({ id }) => id)),
     lostBack,
-    observations: kernels?.nodes ?? [],
+    observations: kernels && "nodes" in kernels ? kernels.nodes : [],
+    unobserved: kernels && "missing" in kernels ? kernels.missing : undefined,
     dataPathPort: clusters[0]?.VXLANUDPPort || DEFAULT_DATA_PATH_PORT,
   };
 }

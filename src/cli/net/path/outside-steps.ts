@@ -5,16 +5,18 @@ import {
   ConnectResult_Outcome as Outcome,
   ResolveResponse_Outcome,
 } from "../../../api/generated/tswarm/v1/connection_check.js";
+import { RouteFault_Kind as Kind } from "../../../api/generated/tswarm/v1/network_report.js";
+import { callingAddresses, clientRefusal, destinationRefusal } from "../../../client/connections/lists.js";
 import { namesFor } from "../../../client/diagnosis/service-names.js";
 import { hostOf, readable, tsctl } from "../../../client/diagnosis/wording.js";
 import { blocksForwarding, wholeRemedy } from "../../../client/drift.js";
 import { networkName, nodeName, serviceName } from "../../../client/objects.js";
-import { outerAddress } from "../../../model/labels/node-labels.js";
 import { contains, parseAddress, rangeAround } from "../../../model/network/address.js";
 import { nodeLocalDriver } from "../../../model/network/node-local-networks.js";
 import { restrictionOf } from "../../../model/ports/publish-label.js";
+import { callerStep, NO_SOURCE_PORT } from "./caller-step.js";
 import { hostAndPort } from "./destination.js";
-import { type Evidence, failed, isConnected, isFailed, type Step, tried, warning } from "./evidence.js";
+import { type Evidence, failed, isConnected, isFailed, routeStep, type Step, tried, warning } from "./evidence.js";
 import { listenerStep } from "./listener-step.js";
 import { administersNetwork, fullTable, internalOnly, reportOf } from "./lost-steps.js";
 import { nearest, notShared } from "./name-steps.js";
@@ -31,10 +33,24 @@ export function outsideSteps(evidence: Evidence): readonly Step[] {
   const working = addresses.find((address) => isConnected(results.get(address)));
   if (working) return [...steps, ...doubts(evidence, working)];
   // The address that got furthest says most.
-  const address = addresses.find((one) => results.get(one)?.outcome !== Outcome.NO_ROUTE) ?? addresses[0]!;
+  const routed = addresses.filter((one) => results.get(one)?.outcome !== Outcome.NO_ROUTE);
+  const starved = addresses.find((one) => NO_SOURCE_PORT.includes(results.get(one)?.errorCode ?? ""));
+  const address = routed.find((one) => !listStep(evidence, one)) ?? routed[0] ?? addresses[0]!;
   const cause =
-    misdirected(evidence, address) ?? (results.has(address) && wayOut(evidence, address, results.get(address)!));
+    (starved && callerStep(evidence, starved)) ||
+    (misdirected(evidence, address) ??
+      listStep(evidence, address) ??
+      (results.has(address) && wayOut(evidence, address, results.get(address)!)));
   return cause ? [...steps, cause] : steps;
+}
+
+/** The list of destinations is about all that leaves by the gateway bridge. */
+function listStep(evidence: Evidence, address: string): Step | undefined {
+  const { snapshot, service, to, results } = evidence;
+  const isOwn = isLoopback(address) || subnetsWith(evidence, address).length > 0;
+  if (isOwn || results.get(address)?.outcome === Outcome.NO_ROUTE) return undefined;
+  const refusal = destinationRefusal(snapshot, service, address, { protocol: "tcp", port: to.port });
+  return refusal && failed("list", refusal.found, refusal.remedy);
 }
 
 function doubts(evidence: Evidence, address: string): readonly Step[] {
@@ -65,16 +81,20 @@ function misdirected(evidence: Evidence, address: string): Step | undefined {
   const [service] = elsewhere.services;
   const { network } = elsewhere.virtualIps[0] ?? elsewhere.backends[0] ?? {};
   if (service) return notShared(evidence, { service, name: address, network });
-  const inside = callerNetworks(evidence).flatMap((one) => {
-    const configs = nodeLocalDriver(one) === undefined ? (one.ipam?.configs ?? []) : [];
-    const { subnet } = configs.find((config) => isInside(config.subnet, address)) ?? {};
-    return subnet ? `${subnet} of network ${networkName(one)}` : [];
-  });
+  const inside = subnetsWith(evidence, address);
   if (inside.length === 0 || evidence.results.get(address)?.outcome === Outcome.REFUSED) return undefined;
   const found = `${address} lies in the subnet ${inside[0]}, so it is looked for there, and no running task has it`;
   const remedy =
     "for an outside host, create the network again with another --subnet; for a task, use its service's name";
   return failed("network", found, remedy);
+}
+
+function subnetsWith(evidence: Evidence, address: string): readonly string[] {
+  return callerNetworks(evidence).flatMap((one) => {
+    const configs = nodeLocalDriver(one) === undefined ? (one.ipam?.configs ?? []) : [];
+    const { subnet } = configs.find((config) => isInside(config.subnet, address)) ?? {};
+    return subnet ? `${subnet} of network ${networkName(one)}` : [];
+  });
 }
 
 function isInside(subnet: string, address: string): boolean {
@@ -100,7 +120,8 @@ function loopback(evidence: Evidence, address: string): Step | undefined {
   return failed("listener", found, `connect to ${use}; for a program on the node, add an extra host NAME:host-gateway`);
 }
 
-function wayOut(evidence: Evidence, address: string, { outcome, isOnLink, answersEcho }: ConnectResult): Step {
+function wayOut(evidence: Evidence, address: string, result: ConnectResult): Step {
+  const { outcome, errorCode = "ENETUNREACH", isOnLink, answersEcho } = result;
   const { snapshot, to, observations } = evidence;
   const task = evidence.task!;
   const caller = callerName(evidence);
@@ -108,18 +129,21 @@ function wayOut(evidence: Evidence, address: string, { outcome, isOnLink, answer
   const where = hostAndPort(address, to.port);
   const lost = (found: string, remedy: string) => failed("connection", found, remedy);
   const ownRules = `look at the routes and the packet filter in the network namespace of ${caller}`;
-  if (outcome === Outcome.FORBIDDEN) return lost(`a rule in the task itself rejects ${where}`, ownRules);
-  if (outcome === Outcome.NO_ROUTE) {
+  if (outcome === Outcome.NO_ROUTE && errorCode === "ENETUNREACH") {
     const remedy = isIPv4(address)
       ? ownRules
       : "use IPv4, or give the service outbound IPv6: see the networking reference";
     const unrouted = failed("network", `${caller} has no IPv${isIP(address)} route to ${address}`, remedy);
     return internalOnly(evidence, "network", "no way out") ?? unrouted;
   }
+  const unsent = callerStep(evidence, address);
+  if (unsent) return unsent;
   const isRefused = outcome === Outcome.REFUSED;
   const known = isRefused
     ? undefined
-    : (fullTable(evidence, "connection") ?? internalOnly(evidence, "network", "no way out"));
+    : (fullTable(evidence, "connection") ??
+      internalOnly(evidence, "network", "no way out") ??
+      astray(evidence, task.nodeId, address));
   const atNode = known ?? nodeStep(evidence, address, isRefused);
   if (atNode) return atNode;
   const items = observations.find(({ nodeId }) => nodeId === task.nodeId)?.result?.items ?? [];
@@ -155,15 +179,31 @@ function wayOut(evidence: Evidence, address: string, { outcome, isOnLink, answer
   return lost(`${where} ${symptom}: a firewall ${places} blocks it, or that host is down`, remedy);
 }
 
+/** Finds a route of a node that keeps packets from its tasks, and so also the answers to their connections. */
+function astray(evidence: Evidence, nodeId: string, like: string): Step | undefined {
+  const fault = reportOf(evidence, nodeId)?.routeFaults.find(
+    ({ kind, address }) => kind === Kind.TO_TASKS && address.includes(":") === like.includes(":"),
+  );
+  return fault && routeStep(fault, hostOf(evidence.snapshot, nodeId));
+}
+
 /** Explains the address of a node, which `host-gateway` stands for too. */
 function nodeStep(evidence: Evidence, address: string, isRefused: boolean): Step | undefined {
   const { snapshot, to } = evidence;
-  const node = [...snapshot.nodes.values()].find((one) => [outerAddress(one), one.status?.addr].includes(address));
+  // Hosts may have the same address on a bridge of their own.
+  const nodes = [snapshot.nodes.get(evidence.task!.nodeId) ?? [], ...snapshot.nodes.values()].flat();
+  const node = nodes.find((one) => [one.status?.addr, ...callingAddresses(one, !isIPv4(address))].includes(address));
   if (!node) return undefined;
   const host = nodeName(node);
   for (const service of snapshot.services.values()) {
     const port = service.endpoint?.ports.find(({ publishedPort }) => publishedPort === to.port);
     if (!port) continue;
+    // A task is a client with the address of its node.
+    const [client] = callingAddresses(snapshot.nodes.get(evidence.task!.nodeId)!, !isIPv4(address));
+    const refusal = client && clientRefusal(service, { protocol: "tcp", port: to.port }, client);
+    if (refusal) return failed("list", `${refusal.found}, the address of the caller's node`, refusal.remedy);
+    const diverted = astray(evidence, node.id, address);
+    if (diverted) return diverted;
     const blockedBy = reportOf(evidence, node.id)?.forwardingBlockedBy;
     if (blockedBy) {
       const cause = `the firewall of ${host} closes its published ports: blocked by ${readable(snapshot, blockedBy)}`;

@@ -2,7 +2,7 @@
 import { nameList } from "../../../client/name-list.js";
 import { visible } from "../../render/table.js";
 import { wrap } from "../../render/wrap.js";
-import { isFailed, type Step } from "./evidence.js";
+import { isFailed, isReached, type Step } from "./evidence.js";
 
 /** The check from one task. Its names are empty for a service without a running task. */
 export interface CallerSteps {
@@ -23,22 +23,56 @@ export function renderChecks(
   checks: readonly CallerSteps[],
   columns = DEFAULT_WIDTH,
 ): string {
+  const names = (some: readonly CallerSteps[]) => nameList(some.map(({ task, node }) => `${task} on ${node}`));
+  const title = (shown: CallerSteps) => `From ${shown.task === "" ? from : names([shown])} to ${to}:`;
+  return render(checks, columns, title, (some) => `from ${names(some)}`);
+}
+
+/** Does the same for the nodes that an outside client may call. @param unpublished the nodes that do not have the port */
+export function renderClientChecks(
+  client: string,
+  port: string,
+  checks: readonly CallerSteps[],
+  unpublished: readonly string[],
+  columns = DEFAULT_WIDTH,
+): string {
+  const title = ({ node }: CallerSteps) => `From ${client} to port ${port} of ${node}:`;
+  const at = (some: readonly CallerSteps[]) => `at ${nameList(some.map(({ node }) => node))}`;
+  const notes = unpublished.length > 0 ? [`The port is not published on ${nameList(unpublished)}.`] : [];
+  return render(checks, columns, title, at, [
+    ...notes,
+    "Nothing was sent, so firewalls in front of the nodes are not tested.",
+  ]);
+}
+
+function render(
+  checks: readonly CallerSteps[],
+  columns: number,
+  title: (shown: CallerSteps) => string,
+  where: (some: readonly CallerSteps[]) => string,
+  notes: readonly string[] = [],
+): string {
   const width = Math.max(columns, MIN_WIDTH);
   const failing = checks.filter(({ steps }) => steps.some(isFailed));
-  const shown = failing[0] ?? checks.find(({ steps }) => steps.some(({ result }) => result !== "ok")) ?? checks[0]!;
+  const working = checks.filter(({ steps }) => isReached(steps));
+  const unclear = checks.filter((one) => !failing.includes(one) && !working.includes(one));
+  const shown =
+    failing[0] ?? unclear[0] ?? checks.find(({ steps }) => steps.some(({ result }) => result !== "ok")) ?? checks[0]!;
   const row = (step: string, result: string, found: string) =>
     step.padEnd(STEP_CELLS) +
     result.padEnd(RESULT_CELLS) +
     wrap(visible(found), width - STEP_CELLS - RESULT_CELLS, "").join(`\n${" ".repeat(STEP_CELLS + RESULT_CELLS)}`);
   const remedies = [...new Set(shown.steps.flatMap(({ remedy }) => (remedy === "" ? [] : `  ${visible(remedy)}`)))];
-  const names = (some: readonly CallerSteps[]) => visible(nameList(some.map(({ task, node }) => `${task} on ${node}`)));
-  const working = checks.filter((one) => !failing.includes(one));
+  const sentence = (start: string, some: readonly CallerSteps[]) =>
+    some.length > 0 ? ["", visible(`${start} ${where(some)}.`)] : [];
   return [
-    `From ${shown.task === "" ? visible(from) : names([shown])} to ${to}:`,
+    visible(title(shown)),
     row("STEP", "RESULT", "FOUND"),
     ...shown.steps.map(({ step, result, found }) => row(step, result, found)),
-    ...(failing.length > 1 ? ["", `It also fails from ${names(failing.slice(1))}.`] : []),
-    ...(working.length > 0 ? ["", `It works from ${names(working)}.`] : []),
+    ...sentence("It also fails", failing.slice(1)),
+    ...sentence("It is not known whether it works", unclear),
+    ...sentence("It works", working),
+    ...(working.length > 0 ? notes.map(visible) : []),
     ...(remedies.length > 0 ? ["", "What to do:", ...remedies] : []),
     "",
   ].join("\n");

@@ -14,6 +14,7 @@ import { MTU_OPTION } from "../../../model/network/mtu-settings.js";
 import { illnessOf, readinessOf, runsWithTraffic } from "../../../model/readiness/readiness.js";
 import { wantedTasks } from "../../../model/service-spec.js";
 import { lossFindings, measuredLosses } from "../check/losses.js";
+import { callerStep } from "./caller-step.js";
 import { type Evidence, failed, isConnected, isFailed, isLost, ok, type Step, tried, warning } from "./evidence.js";
 import { listenerStep, publishedPort } from "./listener-step.js";
 import { administersNetwork, fullTable, reportOf, silenceCause } from "./lost-steps.js";
@@ -52,6 +53,8 @@ function stepsOver(evidence: Evidence, family: number): readonly Step[] {
     const found = "the address is on the ingress network, which carries only published ports";
     return [failed("network", found, "attach both services to another network, and use the name")];
   }
+  const [unsent] = [...virtualIps, ...backends].flatMap(({ address }) => callerStep(evidence, address) ?? []);
+  if (unsent) return [unsent];
   const none = backends.length === 0 && withoutBackends(evidence, target.services[0]!, virtualIps[0]!.network);
   if (none) return [...balanced, none];
   const omitted = target.backends.filter(isOfFamily).length - backends.length;

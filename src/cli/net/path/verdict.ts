@@ -1,7 +1,7 @@
 /** Turns what a check has observed into its steps, up to the first that fails. The module is pure. */
 import { isProxied, proxyAdvice } from "../../../client/connections/settings.js";
-import { tsctl } from "../../../client/diagnosis/wording.js";
-import { type Evidence, failed, isConnected, isFailed, type Step, warning } from "./evidence.js";
+import { hostOf, tsctl } from "../../../client/diagnosis/wording.js";
+import { type Evidence, failed, isConnected, isFailed, isLost, type Step, unknown, warning } from "./evidence.js";
 import { foundName, missedName } from "./name-steps.js";
 import { outsideSteps } from "./outside-steps.js";
 import { callerName } from "./plan.js";
@@ -15,7 +15,7 @@ export function verdict(evidence: Evidence): readonly Step[] {
       ? missedName(evidence)
       : [...foundName(evidence), ...(isInCluster ? serviceSteps(evidence) : outsideSteps(evidence))];
   const end = steps.findIndex(isFailed);
-  if (end >= 0) return steps.slice(0, end + 1);
+  if (end >= 0) return [...steps.slice(0, end), ...unread(evidence), steps[end]!];
   if (!task) {
     const name = callerName(evidence);
     return [...steps, failed("connection", `not tried, because ${name} has no running task`, tsctl("why", name))];
@@ -29,4 +29,14 @@ export function verdict(evidence: Evidence): readonly Step[] {
     ...steps,
     failed("connection", "no address accepts the connection, and the cause is not known", "tsctl net check"),
   ];
+}
+
+/** The cause of lost packets is looked for in what the nodes know, so the verdict says what they have not told. */
+function unread({ snapshot, results, unobserved }: Evidence): readonly Step[] {
+  if (![...results.values()].some(isLost)) return [];
+  const ofNodes = [...snapshot.reports].flatMap(([nodeId, reply]) =>
+    "problem" in reply ? `the routes and tables of ${hostOf(snapshot, nodeId)} were not read: ${reply.problem}` : [],
+  );
+  const ofKernels = unobserved ? [`the nodes' firewalls were not read: ${unobserved}`] : [];
+  return [...ofNodes, ...ofKernels].map((found) => unknown("network", found));
 }

@@ -1,0 +1,53 @@
+/** Asks the nodes whose published ports have failed for the routes of those very probes. */
+import { isIP } from "node:net";
+import { RouteFault_Kind as Kind, type RouteFault } from "../../../api/generated/tswarm/v1/network_report.js";
+import { NetworkProbeService, ProbeKind } from "../../../api/generated/tswarm/v1/probe.js";
+import { attempt } from "../../../async/attempt.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
+import { snapshotOf } from "../../../client/cluster-snapshot.js";
+import type { Connection } from "../../../client/connection.js";
+import { callingAddresses } from "../../../client/connections/lists.js";
+import { orMissing } from "../../../client/missing-evidence.js";
+import type { NodeReports } from "../../../client/node-reports.js";
+import { CommandError } from "../../failure.js";
+import { entrancesOf, requestOf } from "../client/plan.js";
+import { type CompletedProbe, probeSucceeded } from "./diagnose.js";
+import type { ClusterFacts } from "./plan.js";
+
+const CALL_TIMEOUT_MS = 5000;
+/** Each question makes a node read its firewall. */
+const MAX_QUESTIONS = 32;
+
+/** Adds its route's fault to each failed probe of a port that has one. */
+export async function withRouteFaults(
+  connection: Connection,
+  facts: ClusterFacts,
+  reports: NodeReports,
+  checked: readonly CompletedProbe[],
+): Promise<readonly CompletedProbe[]> {
+  const snapshot = snapshotOf(facts);
+  const asked = new Map<string, Promise<RouteFault | undefined>>();
+  const faultOf = async (one: CompletedProbe): Promise<RouteFault | undefined> => {
+    const { nodeId, toNodeId = "", probe, subject } = one;
+    if (subject.kind !== "port" || probeSucceeded(one)) return undefined;
+    const reply = reports.get(toNodeId);
+    const reported = reply && "report" in reply ? reply.report.network?.routeFaults : [];
+    const total = reported?.find(
+      ({ kind, address }) => kind === Kind.TO_TASKS && address.includes(":") === !!subject.isNative,
+    );
+    const [client] = callingAddresses(snapshot.nodes.get(nodeId)!, isIP(probe.address) === 6);
+    const key = `${client} ${probe.address}`;
+    if (total || !client || nodeId === toNodeId || (asked.size >= MAX_QUESTIONS && !asked.has(key))) return total;
+    return getOrAdd(asked, key, async () => {
+      const port = { protocol: probe.kind === ProbeKind.PROBE_DATAGRAM ? "udp" : "tcp", port: probe.port } as const;
+      const question = { client, port, host: toNodeId };
+      // A port that the cluster could not allocate is probed too.
+      const [entrance] = attempt(() => entrancesOf(snapshot, question), CommandError) ?? [];
+      if (!entrance) return undefined;
+      const request = requestOf(question, entrance);
+      const answer = await orMissing(connection.call(NetworkProbeService.followClient, request, CALL_TIMEOUT_MS));
+      return "ways" in answer && answer.ways.every((way) => way.routeFault) ? answer.ways[0]?.routeFault : undefined;
+    });
+  };
+  return Promise.all(checked.map(async (one) => ({ ...one, routeFault: await faultOf(one) })));
+}

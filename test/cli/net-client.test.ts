@@ -1,0 +1,135 @@
+/** Tests the verdicts of `tsctl net check CLIENT PORT` with a table. */
+import test from "ava";
+import {
+  type PortConfig,
+  PortConfig_PublishMode as PublishMode,
+} from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import {
+  type ClientWay,
+  FollowClientRequest_Delivery as Delivery,
+  FollowClientResponse,
+} from "../../src/api/generated/tswarm/v1/probe.js";
+import { entrancesOf, parseClientQuestion, requestOf } from "../../src/cli/net/client/plan.js";
+import { clientSteps } from "../../src/cli/net/client/steps.js";
+import { renderClientChecks } from "../../src/cli/net/path/render.js";
+import { snapshotOf } from "../../src/client/cluster-snapshot.js";
+import type { Missing } from "../../src/client/missing-evidence.js";
+import { ADDRESSES_LABEL, FEATURES, FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../src/model/labels/node-labels.js";
+import { node, service, task } from "../client/diagnosis/sample-cluster.js";
+
+interface Incident {
+  readonly from?: string;
+  readonly to?: string;
+  readonly labels?: Record<string, string>;
+  readonly port?: Partial<PortConfig>;
+  readonly ways?: readonly Partial<ClientWay>[];
+  readonly missing?: Missing;
+  /** The node of the service's task; empty for none. */
+  readonly on?: string;
+  readonly isOld?: boolean;
+}
+
+function check({ from = "203.0.113.7", to = "h1:8080", ways = [{}], on = "h1", labels, isOld, ...incident }: Incident) {
+  const ports = [{ publishedPort: 8080, targetPort: 80, ...incident.port }];
+  const web = service(
+    "web",
+    {},
+    { endpoint: { ports }, spec: { annotations: { name: "web", labels }, endpoint: { ports } } },
+  );
+  const features = FEATURES.filter((one) => !isOld || one !== "allow-lists").join();
+  const own = {
+    [FEATURES_LABEL]: features,
+    [ADDRESSES_LABEL]: "eth0=192.0.2.1,wg0=10.9.0.1",
+    [LOAD_BALANCER_LABEL]: "nftables",
+  };
+  const snapshot = snapshotOf({ nodes: [node("h1", {}, own)], services: [web], tasks: on ? [task(web, { on })] : [] });
+  const question = parseClientQuestion(from, to);
+  const [entrance] = entrancesOf(snapshot, question);
+  const all = ways.map((way) => ({ link: "eth0", address: "192.0.2.1", ...way }));
+  const answer = incident.missing ?? FollowClientResponse.fromPartial({ links: ["eth0"], ways: all });
+  return { request: requestOf(question, entrance!), steps: clientSteps(snapshot, question, entrance!, answer) };
+}
+
+const list = (text: string): Incident => ({ labels: { "tswarm.allow-from": text } });
+const HOST_MODE = { port: { publishMode: PublishMode.HOST } };
+const LATE = { missing: { missing: "no answer in time" } };
+const SIX = { from: "2001:db8::7" };
+
+/** Each incident with its steps that are not "ok", as "STEP RESULT: FOUND | REMEDY". */
+// biome-ignore format: a table
+const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
+  "an open port": [{}, /^$/],
+  "a listed client": [list("203.0.113.0/24"), /^$/],
+  "a list for another port": [list("198.51.100.1:9090"), /^$/],
+  "a stranger": [list("198.51.100.0/24"), /^list failed: .* of web \(198.51.100.0\/24\) does not allow 203.0.113.7 on port 8080 \| .* --allow-from-add 203.0.113.7:8080 web$/],
+  "a family that is not listed": [{ ...list("0.0.0.0/0"), ...SIX }, /^list failed: .*-add '\[2001:db8::7\]:8080' web$/],
+  "the node itself": [{ ...list("none"), from: "192.0.2.1", ways: [] }, /^$/],
+  "a bad list": [list("office"), /^list failed: the list of web allows nothing: label/],
+  "a list on an older node": [{ ...list("203.0.113.7"), isOld: true }, /^port failed: .* keeps the port closed \| upgrade h1$/],
+  "a node that is late": [LATE, /^route unknown: .* no answer in time \| $/],
+  "a node that is late, and a stranger": [{ ...LATE, ...list("none") }, /^route unknown: .*\nlist failed/],
+  "a rule that limits a rate": [{ ways: [{ unclearRules: ["limit"] }] }, /^firewall unknown: .*limit/],
+  "one of two addresses that is closed": [{ ways: [{ blockedBy: "a rule" }, {}] }, /^$/],
+  "a port on another interface": [{ labels: { "tswarm.publish-on": "wg0:8080" }, ways: [] }, /^address failed: 203.0.113.7 arrives by eth0, and .* only on wg0/],
+  "a port on an address that the node lacks": [{ labels: { "tswarm.publish-on": "10.1.1.1:8080" } }, /^port failed: .* which the node does not have/],
+  "host mode": [HOST_MODE, /^$/],
+  "host mode on another node": [{ ...HOST_MODE, on: "h2" }, /^port failed: .* has no task here/],
+  "no task": [{ on: "" }, /^backend failed: .* \| tsctl why web$/],
+  "SCTP over IPv6": [{ ...SIX, to: "8080/sctp", port: { protocol: 2 } }, /^port failed: the relay/],
+};
+
+for (const [title, [incident, expected]] of Object.entries(INCIDENTS)) {
+  test(`the steps of a client for ${title}`, (t) => {
+    const notable = check(incident).steps.filter(({ result }) => result !== "ok");
+    t.regex(notable.map((one) => `${one.step} ${one.result}: ${one.found} | ${one.remedy}`).join("\n"), expected);
+  });
+}
+
+test("a node is asked about the packet as it will be translated", (t) => {
+  t.like(check({}).request, { delivery: Delivery.FORWARDED, taskId: "", port: { targetPort: 8080 } });
+  t.like(check(HOST_MODE).request, { port: { targetPort: 80 } });
+  t.not(check(HOST_MODE).request.taskId, "");
+  t.like(check(SIX).request, { delivery: Delivery.RELAYED });
+  t.like(check({ ...SIX, labels: { "tswarm.ports.ipv6": "native" } }).request, { delivery: Delivery.FORWARDED });
+  t.like(check({ from: "::ffff:203.0.113.7", to: "10.9.0.1:8080" }).request, {
+    client: "203.0.113.7",
+    address: "10.9.0.1",
+  });
+});
+
+test("a question that has no answer is refused", (t) => {
+  const refusals: readonly (readonly [Incident, RegExp])[] = [
+    [{ from: "127.0.0.1" }, /not the address of a client/],
+    [{ to: "0" }, /invalid port "0"/],
+    [{ to: "h1" }, /write 8080, 53\/udp or NODE:8080/],
+    [{ to: "8080/icmp" }, /unknown protocol/],
+    [{ to: "8080/udp" }, /no service publishes port 8080\/udp/],
+    [{ to: "web:8080" }, /so write only 8080$/],
+    [{ to: "[2001:db8::1]:8080" }, /other address family/],
+  ];
+  for (const [incident, message] of refusals) t.throws(() => check(incident), { message });
+});
+
+test("the first node that fails is shown, and the others are summed up", (t) => {
+  const incidents = { h1: {}, h2: LATE, h3: { ways: [{ blockedBy: "nft ip ban: ip saddr 203.0.113.7 drop" }] } };
+  const checks = Object.entries(incidents).map(([name, one]) => ({ task: "", node: name, steps: check(one).steps }));
+  t.is(
+    renderClientChecks("203.0.113.7", "8080/tcp", checks, ["h4"]),
+    `From 203.0.113.7 to port 8080/tcp of h3:
+STEP         RESULT        FOUND
+port         ok            web, in the routing mesh
+address      ok            192.0.2.1, by eth0
+route        ok            to the task, and back
+firewall     failed        blocked by nft ip ban: ip saddr 203.0.113.7 drop
+
+It is not known whether it works at h2.
+
+It works at h1.
+The port is not published on h4.
+Nothing was sent, so firewalls in front of the nodes are not tested.
+
+What to do:
+  change that on h1; for a default policy, see tsctl doctor --node h1
+`,
+  );
+});
