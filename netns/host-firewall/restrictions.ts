@@ -29,10 +29,18 @@ export function withoutRules<T extends Firewall>(firewall: T, isLeftOut: (rule: 
 }
 
 /** Returns whether a rule accepts a forwarded packet whatever its client, its port and the link on which it arrives. */
-export function acceptsAll(rule: FirewallRule, { family, outInterface, protocol }: ProbePacket): boolean {
-  const packet = { ...firstPacket(OTHER_LINK, outInterface!, protocol), family };
-  const { applies, verdict } = rule.evaluate(packet);
-  return applies === true && verdict?.kind === "accept";
+export function acceptsAll(rule: FirewallRule, packet: ProbePacket): boolean {
+  return verdictForAll(rule, packet) === "accept";
+}
+
+/** Engines before 28 end that chain with a RETURN, so no packet meets what `iptables -A` adds to it. */
+export function endsDockerUser({ chain, rule }: PlacedRule, packet: ProbePacket): boolean {
+  return chain === DOCKER_USER && verdictForAll(rule, packet) === "return";
+}
+
+function verdictForAll(rule: FirewallRule, { family, outInterface, protocol }: ProbePacket): string | undefined {
+  const { applies, verdict } = rule.evaluate({ ...firstPacket(OTHER_LINK, outInterface!, protocol), family });
+  return applies === true ? verdict?.kind : undefined;
 }
 
 export function passesOperatorChain(way: readonly PlacedRule[]): boolean {

@@ -5,6 +5,7 @@ import { CheckChangesRequest, CheckChangesResponse, PlannerService } from "../ap
 import { Writer } from "../api/generated/tswarm/v1/service_images.js";
 import { HTTP_HOST_LABEL, hasSameHttpLabels } from "../model/ingress/http-routes.js";
 import { openedRoute } from "../model/ingress/route-opening.js";
+import { changedList } from "../model/network/task-lists.js";
 import { newNativePorts } from "../model/ports/native-ports.js";
 import { mayLoseProtection } from "../model/updates/protections.js";
 import { newlyPublished, newlyWritten } from "../model/volumes/standalone-containers.js";
@@ -22,6 +23,7 @@ export async function routeWarnings(connection: Connection, change: ServiceChang
     !hasHost(change.spec) &&
     !hasHost(change.current?.spec) &&
     !mayLoseProtection(change.current?.spec, change.spec) &&
+    !(change.current && changedList(change.current.spec, change.spec)) &&
     [newNativePorts, newlyPublished, newlyWritten].every(
       (added) => added(change.spec, change.current?.spec).length === 0,
     )

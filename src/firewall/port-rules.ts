@@ -7,6 +7,7 @@ import { type PlacedRule, type ProbePacket, tracePacket } from "../../netns/host
 import type { ObservedFirewall } from "../../netns/host-firewall/firewalls.js";
 import {
   acceptsAll,
+  endsDockerUser,
   operatorRules,
   passesOperatorChain,
   withoutRules,
@@ -77,13 +78,13 @@ export function judgePort(port: OpenPort): PortFinding | undefined {
 
 /**
  * Returns the ways on which an operator may expect the port's clients: through the input chain, and through the forward
- * chain past no rule that accepts everything, at the port of the task or at the published one.
+ * chain past no rule that lets everything pass, at the port of the task or at the published one.
  */
 function meantPaths(port: OpenPort): readonly Path[] {
   const { hostAddress, target, isRelayed } = port;
   const passages = outcomeOf(port, undefined).passages.filter(({ packet }) => packet.hook === "forward");
   const forward = passages.map(({ firewall, packet }) =>
-    withoutRules(operatorRules(firewall), ({ rule }) => acceptsAll(rule, packet)),
+    withoutRules(operatorRules(firewall), (step) => acceptsAll(step.rule, packet) || endsDockerUser(step, packet)),
   );
   const input = port.firewalls.filter(({ hook }) => hook === "input").map(operatorRules);
   return [

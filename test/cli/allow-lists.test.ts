@@ -2,6 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
+import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { NodeStatus_State } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { draftService } from "../../src/cli/service/spec/create.js";
 import { readServiceUpdate } from "../../src/cli/service/spec/update.js";
 import { openConnection } from "../../src/client/connection.js";
@@ -81,6 +83,15 @@ test("a write that widens a list warns and is an event, and one that narrows it 
     ["label tswarm.allow-from is widened", "label tswarm.allow-to is removed"],
   );
   t.is(living().length, 1);
+});
+
+test("a changed list warns of a node that is down", async (t) => {
+  const { cluster, run } = await startShop(t);
+  await run(`${CREATE} -p 5432:5432 --allow-from 10.0.0.0/24,10.0.1.1`);
+  const lost = { id: "lost", description: { hostname: "far" }, spec: {}, status: { state: NodeStatus_State.DOWN } };
+  await cluster.manager.store.update((tx) => void tx.create("node", Node.fromPartial(lost)));
+  const { stderr } = await run("service update --detach db --allow-from-rm 10.0.1.1");
+  t.regex(stderr, /the new tswarm.allow-from does not hold on node far until tswarmd is back there/);
 });
 
 test("a list of clients warns of what it does not cover", async (t) => {

@@ -77,6 +77,11 @@ const CASES: readonly (readonly [title: string, script: string, found: RegExp | 
   ["a ban and a list with the client", BAN, /^bypassed/, { allowFrom: "203.0.113.0/24" }],
   ["a forward ban that holds", BAN.replace("INPUT", "FORWARD"), undefined],
   ["a forward ban behind an engine", `${ENGINE}; ${BAN.replace("INPUT", "FORWARD")}`, /^bypassed .*-A FORWARD -s/],
+  [
+    "a ban after the engine's RETURN",
+    `${ENGINE}; ${iptables("-A DOCKER-USER -j RETURN")}; ${BAN.replace("INPUT", "DOCKER-USER")}`,
+    /^bypassed .*-A DOCKER-USER -s/,
+  ],
   ["a forward ban that comes late", nft("forward", `oifname s0 accept; ip saddr ${CLIENT} drop`), /^bypassed/],
   ["a forward ban of others", nft("forward", `iifname c0 accept; ip saddr ${CLIENT} drop`), undefined],
   ["a forward rule for the published port", DENY.replace("INPUT", "FORWARD"), /^bypassed .*-A FORWARD/],

@@ -3,6 +3,7 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import { changeService, rollBackService } from "../../client/change-service.js";
 import type { Connection } from "../../client/connection.js";
 import { findService, serviceName } from "../../client/objects.js";
+import { changedList } from "../../model/network/task-lists.js";
 import { addBudgetFlag, applyBudgetFlag } from "../budget-flag.js";
 import { checkAlgorithmSupport } from "../cluster/load-balancer.js";
 import type { CommandDefinition } from "../command-maker.js";
@@ -12,6 +13,7 @@ import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { warnOfUpdate } from "../member-warnings.js";
 import { printChanged } from "../render/list.js";
+import { confirmLists } from "./confirm-lists.js";
 import { findForUpdate } from "./find-references.js";
 import { resolveFor, warnOfImages } from "./image-warnings.js";
 import { refuseImageAsArgument } from "./misplaced-image.js";
@@ -58,6 +60,7 @@ export const updateService: Action = async (invocation) => {
   printChanged(invocation, [changed], "name");
   await warnOfPorts(invocation, connection, after, service.spec, said);
   if (waiting.detach) return undefined;
+  if (!after || changedList(service.spec, after)) await confirmLists(connection, service);
   const needsAllReplicas = invocation.flags.replicas !== undefined;
   return waitForService(invocation, connection, { ...changed, rollbackWanted: !isChange, needsAllReplicas }, waiting);
 };
@@ -94,6 +97,7 @@ export const rollBackServiceCommand: Action = async (invocation) => {
   const changed = { id: service.id, name: serviceName(service) };
   printChanged(invocation, [changed], "name");
   if (waiting.detach) return undefined;
+  await confirmLists(connection, service);
   return waitForService(invocation, connection, { ...changed, rollbackWanted: true }, waiting);
 };
 

@@ -13,8 +13,11 @@ import {
   type ClusterEdge,
   clientsOf,
   grantsOf,
+  readAllowList,
+  scopeText,
   type TransportPort,
 } from "../../model/network/allow-lists.js";
+import { unpublishedScopes } from "../../model/network/list-ports.js";
 import { addressesOf } from "../../model/network/node-addresses.js";
 import { ownerName } from "../../model/sidecars.js";
 import { readWorkload } from "../../model/workload.js";
@@ -108,7 +111,9 @@ function ownerOf({ services }: ClusterSnapshot, service: Service | undefined): S
 }
 
 function listOf(label: AllowLabel, service: Service | undefined): AllowList | undefined {
-  return allowListOf(label, service?.spec?.annotations?.labels);
+  const [wrong] = label === ALLOW_FROM_LABEL ? unpublishedScopes(service?.spec) : [];
+  if (!wrong) return allowListOf(label, service?.spec?.annotations?.labels);
+  return { ...readAllowList(label, "none"), problem: `label ${label}: port ${scopeText(wrong)} is not published` };
 }
 
 /** A proxy whose state is unknown counts as on, so that no list is blamed without evidence. */

@@ -1,18 +1,30 @@
 /** Finds what a list of clients leaves open, as far as only the leader knows. The module is pure. */
+import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { hasSameHttpLabels, serviceRouting } from "../../model/ingress/http-routes.js";
 import { ALLOW_FROM_LABEL } from "../../model/network/allow-lists.js";
 import { widening } from "../../model/network/list-widening.js";
+import { changedList } from "../../model/network/task-lists.js";
 import { portKey } from "../../model/ports/publish-label.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { DryRun, ServiceWrite } from "../control/hooks.js";
 import { routeTable } from "../ingress/route-table.js";
+import { hostnameOf } from "../names.js";
 
 export function reviewLists({ writes, before, read }: DryRun): readonly string[] {
   return writes.flatMap((write) =>
-    [...takenPorts(write, before), ...openRoute(write, read)].map(
+    [...takenPorts(write, before), ...openRoute(write, read), ...absentNodes(write, read)].map(
       (text) => `service ${write.spec.annotations?.name}: ${text}`,
     ),
   );
+}
+
+/** The tasks and ports of a node whose daemon is away may go on serving. */
+function absentNodes({ spec, stored }: ServiceWrite, read: StoreReader): readonly string[] {
+  const label = stored && changedList(stored.spec, spec);
+  const [first, ...more] = label ? read.all("node").filter(({ status }) => status?.state !== NodeState.READY) : [];
+  if (!first) return [];
+  const nodes = `node ${hostnameOf(first)}${more.length > 0 ? ` and ${more.length} more` : ""}`;
+  return [`the new ${label} does not hold on ${nodes} until tswarmd is back there`];
 }
 
 /** A service takes the ports of another one when it is renamed. */

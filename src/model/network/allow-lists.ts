@@ -219,6 +219,7 @@ function parseEntry(label: AllowLabel, text: string): AllowEntry {
 function parseAddresses(text: string, wrong: (reason: string) => Error): AllowEntry["addresses"] {
   const word = text.toLowerCase();
   if (word === "none" || word === "public") return word;
+  if (["any", "all", "*"].includes(word)) throw wrong("is no address: write 0.0.0.0/0,::/0 for all");
   const range = rangeOf(text);
   if (!range) {
     const isName = /^[a-z*][\w.*-]*$/.test(word);

@@ -36,6 +36,15 @@ export function listBytes(spec: PublishingSpec | undefined): number {
   return ALLOW_LABELS.reduce((sum, label) => sum + (spec?.annotations?.labels[label]?.length ?? 0), 0);
 }
 
+/** Returns the first of the two labels that a change adds or edits. */
+export function changedList(
+  before: PublishingSpec | undefined,
+  after: PublishingSpec | undefined,
+): AllowLabel | undefined {
+  const [had, has] = [before, after].map((spec) => spec?.annotations?.labels);
+  return ALLOW_LABELS.find((label) => has?.[label] !== undefined && has[label] !== had?.[label]);
+}
+
 export function listsIn(labels: Labels = {}): LabelValues {
   return { [ALLOW_FROM_LABEL]: labels[ALLOW_FROM_LABEL], [ALLOW_TO_LABEL]: labels[ALLOW_TO_LABEL] };
 }
