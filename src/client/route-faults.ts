@@ -11,7 +11,9 @@ const TABLE_NAMES: Readonly<Record<number, string>> = { 254: "main", 255: "local
 /** @param client as the sentence names it */
 export function routeFaultText(fault: RouteFault, client = "outside clients"): string {
   const { kind, address, wantedLink, link, errorCode, rulePriority, table } = fault;
-  if (kind === Kind.NO_FORWARDING) return `the host does not forward IPv${isIP(address)} packets`;
+  if (kind === Kind.NO_FORWARDING) {
+    return `the host does not forward IPv${isIP(address)} packets${wantedLink && ` that arrive on ${wantedLink}`}`;
+  }
   if (kind === Kind.REVERSE_PATH) {
     return `rp_filter drops the packets of ${client} on ${wantedLink}, because the route back takes another interface`;
   }
@@ -26,6 +28,8 @@ export function routeFaultText(fault: RouteFault, client = "outside clients"): s
 export function routeCommand(fault: RouteFault): string | undefined {
   const { kind, address, wantedLink, rulePriority } = fault;
   const isIpv6 = address.includes(":");
+  if (kind === Kind.NO_FORWARDING && isInterface(wantedLink))
+    return `sysctl -w net/ipv4/conf/${wantedLink}/forwarding=1`;
   if (kind === Kind.NO_FORWARDING) return `sysctl -w net.${isIpv6 ? "ipv6.conf.all.forwarding" : "ipv4.ip_forward"}=1`;
   if (kind === Kind.REVERSE_PATH) {
     return isInterface(wantedLink) ? `sysctl -w net/ipv4/conf/${wantedLink}/rp_filter=2` : undefined;

@@ -69,6 +69,23 @@ export function outcomeOf({ firewalls, hostAddress, port, target }: Path, source
   return { state: passages.some(({ stops }) => stops.length > 0) ? "unclear" : "open", passages };
 }
 
+/** Names the rule that certainly stops the answers which the host forwards to a client; undefined if there is none. */
+export function ruleAgainstAnswers({ firewalls, hostAddress, port, target }: Path, client: string): string | undefined {
+  for (const firewall of target ? firewalls.filter(({ hook }) => hook === "forward") : []) {
+    const { mayPass, stops } = tracePacket(firewall, {
+      hook: "forward",
+      family: familyOf(hostAddress) === 4 ? "ip" : "ip6",
+      ...{ inInterface: target!.link, source: target!.address, sourcePort: target!.port },
+      ...{ outInterface: hostAddress.link, destination: client, destinationPort: CLIENT_PORT },
+      protocol: port.protocol,
+      state: "established",
+      translated: true,
+    });
+    if (!mayPass) return `${describeBlockingRule(firewall, stops.at(-1)!)}, which stops the answers`;
+  }
+  return undefined;
+}
+
 export function familyOf({ address }: InterfaceAddress): IpFamily {
   return address.includes(":") ? 6 : 4;
 }

@@ -15,6 +15,7 @@ import { renderClientChecks } from "../../src/cli/net/path/render.js";
 import { snapshotOf } from "../../src/client/cluster-snapshot.js";
 import type { Missing } from "../../src/client/missing-evidence.js";
 import { ADDRESSES_LABEL, FEATURES, FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../src/model/labels/node-labels.js";
+import { writeReport } from "../../src/model/status/task-report.js";
 import { node, service, task } from "../client/diagnosis/sample-cluster.js";
 
 interface Incident {
@@ -27,6 +28,8 @@ interface Incident {
   /** The node of the service's task; empty for none. */
   readonly on?: string;
   readonly isOld?: boolean;
+  /** The status of that task. */
+  readonly message?: string;
 }
 
 function check({ from = "203.0.113.7", to = "h1:8080", ways = [{}], on = "h1", labels, isOld, ...incident }: Incident) {
@@ -42,7 +45,11 @@ function check({ from = "203.0.113.7", to = "h1:8080", ways = [{}], on = "h1", l
     [ADDRESSES_LABEL]: "eth0=192.0.2.1,wg0=10.9.0.1",
     [LOAD_BALANCER_LABEL]: "nftables",
   };
-  const snapshot = snapshotOf({ nodes: [node("h1", {}, own)], services: [web], tasks: on ? [task(web, { on })] : [] });
+  const snapshot = snapshotOf({
+    nodes: [node("h1", {}, own)],
+    services: [web],
+    tasks: on ? [task(web, { on, message: incident.message })] : [],
+  });
   const question = parseClientQuestion(from, to);
   const [entrance] = entrancesOf(snapshot, question);
   const all = ways.map((way) => ({ link: "eth0", address: "192.0.2.1", ...way }));
@@ -53,6 +60,7 @@ function check({ from = "203.0.113.7", to = "h1:8080", ways = [{}], on = "h1", l
 const list = (text: string): Incident => ({ labels: { "tswarm.allow-from": text } });
 const HOST_MODE = { port: { publishMode: PublishMode.HOST } };
 const LATE = { missing: { missing: "no answer in time" } };
+const SILENT = { silent: ["80/tcp"], listening: [], loopback: [] };
 const SIX = { from: "2001:db8::7" };
 
 /** Each incident with its steps that are not "ok", as "STEP RESULT: FOUND | REMEDY". */
@@ -74,6 +82,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "a port on an address that the node lacks": [{ labels: { "tswarm.publish-on": "10.1.1.1:8080" } }, /^port failed: .* which the node does not have/],
   "host mode": [HOST_MODE, /^$/],
   "host mode on another node": [{ ...HOST_MODE, on: "h2" }, /^port failed: .* has no task here/],
+  "a task that does not listen": [{ message: `started${writeReport({ ports: SILENT }).message}` }, /^backend failed: .* 80\/tcp in 1 of 1 task/],
   "no task": [{ on: "" }, /^backend failed: .* \| tsctl why web$/],
   "SCTP over IPv6": [{ ...SIX, to: "8080/sctp", port: { protocol: 2 } }, /^port failed: the relay/],
 };
@@ -100,6 +109,8 @@ test("a node is asked about the packet as it will be translated", (t) => {
 test("a question that has no answer is refused", (t) => {
   const refusals: readonly (readonly [Incident, RegExp])[] = [
     [{ from: "127.0.0.1" }, /not the address of a client/],
+    [{ from: "203.0.113.0/24" }, /not the address of a client/],
+    [{ to: "80" }, /did you mean 8080\/tcp/],
     [{ to: "0" }, /invalid port "0"/],
     [{ to: "h1" }, /write 8080, 53\/udp or NODE:8080/],
     [{ to: "8080/icmp" }, /unknown protocol/],
@@ -127,6 +138,7 @@ It is not known whether it works at h2.
 It works at h1.
 The port is not published on h4.
 Nothing was sent, so firewalls in front of the nodes are not tested.
+For the tunnels between the nodes, run "tsctl net check" without arguments.
 
 What to do:
   change that on h1; for a default policy, see tsctl doctor --node h1

@@ -109,7 +109,13 @@ async function bannedClient(t: ExecutionContext, cluster: Cluster): Promise<void
   );
   t.deepEqual(await clientOf(cluster), [`1 firewall failed: blocked by nft ip ban: ip saddr ${CLIENT} drop`, false]);
   t.is(await lastStep(cluster, "203.0.113.8", "host2:8080"), WORKS);
-  shell(cluster, "nft delete table ip ban");
+  shell(cluster, `nft 'flush table ip ban; add rule ip ban forward ip daddr ${CLIENT} drop'`);
+  const answers = `1 firewall failed: blocked by nft ip ban: ip daddr ${CLIENT} drop, which stops the answers`;
+  t.deepEqual(await clientOf(cluster), [answers, false]);
+  shell(cluster, "nft delete table ip ban", "sysctl -w net.ipv4.conf.eth0.forwarding=0");
+  const forwarding = "1 route failed: on host2, the host does not forward IPv4 packets that arrive on eth0";
+  t.deepEqual(await clientOf(cluster), [forwarding, false]);
+  shell(cluster, "sysctl -w net.ipv4.conf.eth0.forwarding=1");
 }
 
 /** The list of clients admits no node, and the list of destinations only the port at another node. */

@@ -10,7 +10,7 @@ import {
   type FollowClientResponse,
 } from "../../../api/generated/tswarm/v1/probe.js";
 import { ruleTexts } from "../../../firewall/native-ports.js";
-import { closingRule, outcomeOf, type Path, unclearRules } from "../../../firewall/outcome.js";
+import { closingRule, outcomeOf, type Path, ruleAgainstAnswers, unclearRules } from "../../../firewall/outcome.js";
 import { canonicalIp, scopeOf } from "../../../model/network/address.js";
 import { coversAddress } from "../../../model/ports/host-address.js";
 import { PROTOCOLS } from "../../../model/ports/ports.js";
@@ -50,11 +50,12 @@ export function followClient(
   const published = { protocol: port.protocol, port: port.publishedPort } as Path["port"];
   const links = routes.linksOf(client);
   const ways = calledAddresses(request, links, routes.addresses).map((hostAddress): ClientWay => {
-    const outcome = outcomeOf({ firewalls, hostAddress, port: published, target }, client);
+    const path = { firewalls, hostAddress, port: published, target };
+    const outcome = outcomeOf(path, client);
     return {
       ...hostAddress,
       routeFault: routes.between(client, hostAddress, address) ?? relayFault,
-      blockedBy: outcome.state === "closed" ? closingRule(outcome) : "",
+      blockedBy: outcome.state === "closed" ? closingRule(outcome) : (ruleAgainstAnswers(path, client) ?? ""),
       unclearRules: [...unclearRules(outcome)],
     };
   });

@@ -80,6 +80,8 @@ export class HostRoutes implements Disposable {
     };
     if (sandbox === undefined) return toClient({ source: address });
     if (!isForwarding(this.#family)) return RouteFault.create({ kind: Kind.NO_FORWARDING, address });
+    const closed = this.#family === "ip" && [link, GATEWAY_BRIDGE].find((one) => setting(one, "forwarding") === 0);
+    if (closed) return RouteFault.create({ kind: Kind.NO_FORWARDING, address, wantedLink: closed });
     // The answer is routed while it has the sandbox's address, with the mark of the address that was called.
     const { mark = 0 } = this.#uplinks().find((one) => one.address === address && one.link === link) ?? {};
     const inward = this.toSandbox({ source: client, destination: sandbox, incomingLink: link });
@@ -112,8 +114,7 @@ export class HostRoutes implements Disposable {
   }
 
   #isStrict(link: string): boolean {
-    const setting = (name: string) => Number(readFileSync(`${sysctlFile("net/ipv4/conf")}/${name}/rp_filter`, "utf8"));
-    return this.#family === "ip" && Math.max(setting("all"), setting(link)) === STRICT;
+    return this.#family === "ip" && Math.max(setting("all", "rp_filter"), setting(link, "rp_filter")) === STRICT;
   }
 
   #uplinks(): readonly Uplink[] {
@@ -129,6 +130,10 @@ export class HostRoutes implements Disposable {
     this.#routes ??= this.#socket.routes({ family: AF[this.#family] });
     return this.#routes;
   }
+}
+
+function setting(link: string, name: "forwarding" | "rp_filter"): number {
+  return Number(readFileSync(`${sysctlFile("net/ipv4/conf")}/${link}/${name}`, "utf8"));
 }
 
 /** Finds what keeps the host's own programs from its tasks, or else the clients of the internet. */

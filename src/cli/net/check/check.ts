@@ -1,4 +1,3 @@
-import { isIP } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { InspectorService } from "../../../api/generated/tswarm/v1/link.js";
 import { ProbeOutcome as Outcome, ProbeKind } from "../../../api/generated/tswarm/v1/probe.js";
@@ -18,6 +17,7 @@ import { renderSections } from "../../render/sections.js";
 import { type Column, renderTable } from "../../render/table.js";
 import { printWarnings } from "../../render/warnings.js";
 import { checkClient } from "../client/check-client.js";
+import { isClientQuestion } from "../client/plan.js";
 import { askForViews } from "../members/views.js";
 import { checkPath } from "../path/check-path.js";
 import { proseLines } from "../prose.js";
@@ -136,7 +136,7 @@ export const NET_CHECK_COMMAND: CommandDefinition = {
   },
   run(invocation) {
     const [from] = invocation.args;
-    return (from === undefined ? checkNet : isIP(from) === 0 ? checkPath : checkClient)(invocation);
+    return (from === undefined ? checkNet : isClientQuestion(invocation.args) ? checkClient : checkPath)(invocation);
   },
 };
 

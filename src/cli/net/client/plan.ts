@@ -1,4 +1,5 @@
 /** Works out which port an outside client calls, and what to ask each node. The module is pure. */
+import { isIP } from "node:net";
 import type { Node, Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   type PortConfig,
@@ -17,7 +18,7 @@ import type { TransportPort } from "../../../model/network/allow-lists.js";
 import { networkOfNode } from "../../../model/network/node-local-networks.js";
 import { hasNativeIpv6 } from "../../../model/ports/native-ipv6.js";
 import { PROTOCOLS, portRange } from "../../../model/ports/ports.js";
-import { restrictionOf } from "../../../model/ports/publish-label.js";
+import { portKey, restrictionOf } from "../../../model/ports/publish-label.js";
 import { ownerTaskId } from "../../../model/sidecars.js";
 import { CommandError, UsageError } from "../../failure.js";
 import { parseDestination } from "../path/destination.js";
@@ -41,10 +42,16 @@ export interface Entrance {
   readonly address: string;
 }
 
+/** Whether the arguments are about an outside client, also a mistyped one: only that is followed by a bare port. */
+export function isClientQuestion([from = "", to = ""]: readonly string[]): boolean {
+  return isIP(from) !== 0 || (/^\d+\.\d+\.|::/.test(from) && /^\d+(?:\/\w+)?$/.test(to));
+}
+
 /** Reads the arguments CLIENT and [NODE:]PORT[/PROTOCOL]. @throws UsageError */
 export function parseClientQuestion(from: string, to: string): ClientQuestion {
-  const client = canonicalIp(from).replace(/^::ffff:(?=.*\.)/, "");
-  if (scopeOf(client) !== "global") throw new UsageError(`${from} is not the address of a client on another machine`);
+  const client = (isIP(from) === 0 ? "" : canonicalIp(from)).replace(/^::ffff:(?=.*\.)/, "");
+  if (scopeOf(client) !== "global")
+    throw new UsageError(`${from} is not the address of a client on another machine, such as 203.0.113.7`);
   const [, place = "", protocol = "tcp"] = /^(.*?)(?:\/(\w+))?$/s.exec(to)!;
   if (!Object.hasOwn(PROTOCOLS, protocol)) throw new UsageError(`unknown protocol "${protocol}": use tcp, udp or sctp`);
   const isBare = /^\d+$/.test(place);
@@ -71,7 +78,12 @@ export function entrancesOf(snapshot: ClusterSnapshot, { host, port: asked }: Cl
     return [...ofTasks, ...(config ? [{ service, config, task: undefined }] : [])];
   });
   if (all.length === 0) {
-    throw new CommandError(`no service publishes port ${asked.port}/${asked.protocol}: see "tsctl service ls"`);
+    const ports = [...snapshot.services.values()].flatMap(({ endpoint }) => endpoint?.ports ?? []);
+    const meant = ports.find(
+      (one) => one.publishedPort > 0 && [one.publishedPort, one.targetPort].includes(asked.port),
+    );
+    const advice = meant ? `did you mean ${portKey(meant)}?` : 'see "tsctl service ls"';
+    throw new CommandError(`no service publishes port ${asked.port}/${asked.protocol}: ${advice}`);
   }
   const address = canonicalIp(host);
   const has = (node: Node) => callingAddresses(node, address.includes(":")).includes(address);

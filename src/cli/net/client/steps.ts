@@ -8,12 +8,14 @@ import {
 } from "../../../api/generated/tswarm/v1/probe.js";
 import type { ClusterSnapshot } from "../../../client/cluster-snapshot.js";
 import { clientRefusal, hasClientList } from "../../../client/connections/lists.js";
+import { currentPortNote } from "../../../client/current-port-note.js";
 import { nodeArgument, tsctl } from "../../../client/diagnosis/wording.js";
 import type { Missing } from "../../../client/missing-evidence.js";
 import { nameList } from "../../../client/name-list.js";
 import { nodeName, serviceName } from "../../../client/objects.js";
 import { lacksFeature } from "../../../model/labels/node-labels.js";
 import { ALLOW_FROM_LABEL } from "../../../model/network/allow-lists.js";
+import { transportPort } from "../../../model/network/list-ports.js";
 import { PUBLISH_LABEL, restrictionOf } from "../../../model/ports/publish-label.js";
 import { openAddresses, reportedAddresses } from "../../../model/ports/publish-nodes.js";
 import { runsWithTraffic } from "../../../model/readiness/readiness.js";
@@ -122,7 +124,7 @@ function listSteps({ client, port }: ClientQuestion, { node, service }: Entrance
   return [refusal ? failed("list", refusal.found, refusal.remedy) : ok("list", `${ALLOW_FROM_LABEL} allows ${client}`)];
 }
 
-function backendStep(snapshot: ClusterSnapshot, { service, task }: Entrance): Step {
+function backendStep(snapshot: ClusterSnapshot, { service, config, task }: Entrance): Step {
   const name = serviceName(service);
   if (task && isInternalOnly(service.spec, [...snapshot.networks.values()])) {
     return failed(
@@ -131,9 +133,13 @@ function backendStep(snapshot: ClusterSnapshot, { service, task }: Entrance): St
       tsctl("service update --network-add NETWORK", name),
     );
   }
-  const { length } = task ? [task] : runningTasks(snapshot, service).filter(runsWithTraffic);
-  if (length === 0) return failed("backend", `no task of ${name} gets traffic`, tsctl("why", name));
-  return ok("backend", `${counted(length, "task")} of ${name}`);
+  const tasks = task ? [task] : runningTasks(snapshot, service).filter(runsWithTraffic);
+  if (tasks.length === 0) return failed("backend", `no task of ${name} gets traffic`, tsctl("why", name));
+  const target = `${config.targetPort}/${transportPort(config).protocol}`;
+  const { length } = tasks.filter((one) => currentPortNote(snapshot, one)?.silent.includes(target));
+  if (length === 0) return ok("backend", `${counted(tasks.length, "task")} of ${name}`);
+  const found = `no program can be reached on port ${target} in ${length} of ${counted(tasks.length, "task")} of ${name}`;
+  return failed("backend", found, tsctl("why", name));
 }
 
 function isOwnAddress(node: Entrance["node"], client: string): boolean {
