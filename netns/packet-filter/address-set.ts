@@ -15,7 +15,7 @@ export const ADDRESS_KEYS = {
 } as const;
 
 /** A record is read several times a second while somebody watches, and by nobody otherwise. */
-const RECORD_EXPIRY = { timeoutMs: 3000, intervalMs: 3000 } as const;
+const RECORD_EXPIRY = { timeoutMs: 10_000, intervalMs: 5000 } as const;
 const MAX_RECORDS = 1024;
 
 /**

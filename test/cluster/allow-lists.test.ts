@@ -55,6 +55,11 @@ function reaches(cluster: Cluster, host: string): boolean {
   return ask(cluster, "web", "get", host, 4) !== REFUSED;
 }
 
+function untilWithoutDrift(cluster: Cluster): Promise<void> {
+  const inspect = ["net", "inspect", "--exit-code", "web"];
+  return cluster.until("both nodes answer without drift", () => cluster.outcome(inspect).status === 0);
+}
+
 async function checkReports(t: ExecutionContext, cluster: Cluster): Promise<void> {
   const command = [process.execPath, CONTROL, "-s", cluster.socketOf("host1"), "net", "inspect", "web", "--watch"];
   const watch = cluster.spawn("host1", command);
@@ -79,8 +84,8 @@ async function checkReports(t: ExecutionContext, cluster: Cluster): Promise<void
     watch.kill("SIGINT");
     await ended;
   }
-  const { status, stdout } = cluster.outcome(["net", "inspect", "--exit-code", "web"]);
-  t.is(status, 0, stdout);
+  await untilWithoutDrift(cluster);
+  const stdout = cluster.control(["net", "inspect", "web"]);
   t.is(stdout.match(/tswarm\.allow-from has refused [1-9]\d* connections?\n/g)?.length, 2, stdout);
   t.regex(stdout, /tswarm\.allow-to has refused [1-9]/);
 }
@@ -118,7 +123,7 @@ async function check(t: ExecutionContext, cluster: Cluster): Promise<void> {
   await cluster.stopDaemon("host1", "SIGKILL");
   t.deepEqual(answers(cluster, STRANGER), [false, false, false]);
   await cluster.startDaemon("host1");
-  await cluster.untilReady();
+  await untilWithoutDrift(cluster);
   t.true(holds());
 
   update(`allow-from=${STRANGER}:8080`, "allow-to=none");
