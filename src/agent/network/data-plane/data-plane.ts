@@ -523,10 +523,10 @@ export class DataPlane {
       return [];
     }
     const udpPorts = changedUdpPorts(this.#hostRules, rules);
-    return problemsOf("host", () => {
+    // A flush takes the guards too, on which allow lists rely. One whose port is gone must not keep all ports closed.
+    const unguarded = problemsOf("host", () => this.#kernel.overlay.repairGatewayGuards?.());
+    const refused = problemsOf("host", () => {
       this.#kernel.inside("host", () => {
-        // A flush has taken the guards too, on which the rules of allow lists rely.
-        this.#kernel.overlay.repairGatewayGuards?.();
         const { changed } = packetFilter.apply(rules);
         if (changed > 0) hostRuleset?.noteCommit();
         if (changed > 0 && sameRules(rules, this.#hostRules)) this.#kernel.repairs?.note("rules", changed);
@@ -537,6 +537,7 @@ export class DataPlane {
       if (!verify) this.#kernel.debug?.("update the packet-filter rules of the host");
       this.#hostRules = rules;
     });
+    return [...unguarded, ...refused];
   }
 
   /** A task does not start while the kernel refuses the rules of its allow lists. */
