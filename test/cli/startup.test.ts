@@ -64,7 +64,12 @@ test("only doctor and migrate, which examine the host, load the native bindings"
   const files = readdirSync(CLI, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".js"));
   t.true(files.length > 40);
   const loading = files.filter((name) => [...loadedBy(new URL(name, CLI))].some((one) => native.test(one)));
-  t.deepEqual(loading.sort(), ["doctor/firewall.js", "doctor/native-ipv6.js", "migrate/agreement.js"]);
+  t.deepEqual(loading.sort(), [
+    "doctor/firewall.js",
+    "doctor/native-ipv6.js",
+    "doctor/port-rules.js",
+    "migrate/agreement.js",
+  ]);
 });
 
 test("nothing in tsctl loads execa, and what every command needs loads no gRPC library", (t) => {

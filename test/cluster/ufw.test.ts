@@ -75,16 +75,16 @@ kernelTest.serial(
           .filter(({ code }) => code)
           .map(({ code, ports, rule }) => `${code} ${ports} ${rule.split(": ")[1]}`);
       };
-      const setUp = () => {
-        const forwardRestriction = readRestriction(shell(READ_FILTERS), ["eth0"]);
+      const setUp = async () => {
+        const forwardRestriction = await readRestriction(shell(READ_FILTERS), ["eth0"]);
         shell(OPEN_UFW, ...ufwArguments({ forwardRestriction }, { dataPathPort: 4789, hasProxy: false }, []));
         return forwardRestriction;
       };
 
       shell("ufw allow 22/tcp; ufw allow 2377/tcp; ufw --force enable");
       await untilOpen();
-      t.is(setUp(), undefined);
-      t.is(setUp(), undefined, "its own rules are no restriction");
+      t.is(await setUp(), undefined);
+      t.is(await setUp(), undefined, "its own rules are no restriction");
       await untilOpen(MESH, HOST_MODE);
       t.deepEqual(findings(), [], "ufw has a rule of its own for port 445");
 
@@ -114,7 +114,7 @@ kernelTest.serial(
       shell(
         `ufw ${BLANKET.replace("allow", "delete allow")}; ufw route allow proto tcp from ${PUBLIC.client} to any port ${MESH}`,
       );
-      t.is(setUp(), "-A refuse -j DROP");
+      t.is(await setUp(), "-A refuse -j DROP");
       await untilOpen(MESH);
       t.deepEqual(findings(), [`dropped 445/tcp ${dropping}`]);
 

@@ -22,7 +22,9 @@ const RETRY_MS = 500;
 export async function confirmLists(connection: Connection, before: Service): Promise<void> {
   const label = changedList(before.spec, (await findService(connection, before.id)).spec);
   if (!label) return;
-  const up = (await listNodes(connection)).filter(({ status }) => status?.state === NodeState.READY);
+  const up = (await listNodes(connection)).filter(
+    ({ status, description }) => description && status?.state !== NodeState.DOWN,
+  );
   const silentNodes = async (): Promise<readonly NodeObservation[]> => {
     const { nodes } = await connection.call(InspectorService.observe, {
       requestId: 0,

@@ -86,7 +86,9 @@ echo "time $(date +%s)"`;
 export async function observeHost(login: RootLogin, onStep: (text: string) => void): Promise<HostFacts> {
   const output = await login.output(SCRIPT, { asRoot: true, onOutput: stepReader(onStep), timeoutMs: 1_000_000 });
   const { needsSudoPassword } = login;
-  return { ...readFacts(formatSshHost(login.host), output, Date.now()), needsSudoPassword };
+  const facts = readFacts(formatSshHost(login.host), output, Date.now());
+  const links = facts.addresses.map(({ device }) => device);
+  return { ...facts, forwardRestriction: await readRestriction(output, links), needsSudoPassword };
 }
 
 export function readFacts(label: string, output: string, nowMs: number): Omit<HostFacts, "needsSudoPassword"> {
@@ -117,9 +119,5 @@ export function readFacts(label: string, output: string, nowMs: number): Omit<Ho
     node: jsonOf(value("node")) as NodeFacts | undefined,
     listeners: Object.fromEntries(listeners),
     firewall: value("firewall"),
-    forwardRestriction: readRestriction(
-      output,
-      network.addresses.map(({ device }) => device),
-    ),
   };
 }

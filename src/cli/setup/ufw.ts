@@ -1,9 +1,4 @@
 /** Opens a host's ufw for the cluster, without cancelling the operator's rules for forwarded packets. Pure. */
-import { DOCKER_USER } from "../../../netns/host-firewall/docker-user-plan.js";
-import { iptablesFirewall } from "../../../netns/host-firewall/iptables-evaluate.js";
-import { findRestriction } from "../../../netns/host-firewall/restrictions.js";
-import { parseIptablesSave } from "../../../netns/packet-filter/iptables-save.js";
-import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
 import { valuesOf } from "../../client/hosts/system.js";
 import { GOSSIP_PORT } from "../../model/network/gossip-port.js";
 
@@ -33,13 +28,12 @@ export function ufwArguments(
 }
 
 /**
- * Finds a rule by which the operator restricts forwarding. An engine that setup installs will jump to DOCKER-USER.
+ * Finds a rule by which the operator restricts forwarding. Only a host with ufw needs the code that judges its rules.
  * @param output has the lines of {@link READ_FILTERS}
  */
-export function readRestriction(output: string, links: readonly string[]): string | undefined {
-  return ["filter4", "filter6"]
-    .flatMap((key) => parseIptablesSave(valuesOf(output, key).join("\n")).get("filter") ?? [])
-    .flatMap((table) => [DOCKER_USER, "FORWARD"].map((chain) => iptablesFirewall(table, chain)))
-    .flatMap((firewall) => findRestriction(firewall, GATEWAY_BRIDGE, links)?.rule ?? [])
-    .at(0);
+export async function readRestriction(output: string, links: readonly string[]): Promise<string | undefined> {
+  const saved = ["filter4", "filter6"].map((key) => valuesOf(output, key).join("\n")).filter((text) => text !== "");
+  if (saved.length === 0) return undefined;
+  const { savedRestriction } = await import("../../firewall/saved-restriction.js");
+  return savedRestriction(saved, links);
 }

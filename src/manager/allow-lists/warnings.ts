@@ -21,7 +21,7 @@ export function reviewLists({ writes, before, read }: DryRun): readonly string[]
 /** The tasks and ports of a node whose daemon is away may go on serving. */
 function absentNodes({ spec, stored }: ServiceWrite, read: StoreReader): readonly string[] {
   const label = stored && changedList(stored.spec, spec);
-  const [first, ...more] = label ? read.all("node").filter(({ status }) => status?.state !== NodeState.READY) : [];
+  const [first, ...more] = label ? read.all("node").filter(({ status }) => status?.state === NodeState.DOWN) : [];
   if (!first) return [];
   const nodes = `node ${hostnameOf(first)}${more.length > 0 ? ` and ${more.length} more` : ""}`;
   return [`the new ${label} does not hold on ${nodes} until tswarmd is back there`];
