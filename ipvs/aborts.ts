@@ -64,11 +64,18 @@ function abortClients(aborts: Aborts): number {
       aborts.get(original.destination)?.some(({ address }) => address === reply.source),
   );
   if (lost.length === 0) return 0;
-  const keyOf = ({ sourcePort, destination, destinationPort }: Partial<TcpEnds>) =>
-    `${sourcePort} ${destination} ${destinationPort}`;
-  const keys = new Set(lost.map(({ original }) => keyOf(original)));
+  const keys = new Set(lost.map(({ original }) => endsKey(original)));
+  return abortSockets((ends) => keys.has(endsKey(ends)));
+}
+
+export function endsKey({ sourcePort, destination, destinationPort }: Partial<TcpEnds>): string {
+  return `${sourcePort} ${destination} ${destinationPort}`;
+}
+
+/** Ends some TCP connections of the thread's namespace, where the kernel can. @returns their number */
+export function abortSockets(matches: (ends: TcpEnds) => boolean): number {
   try {
-    return endTcpSockets((ends) => keys.has(keyOf(ends)));
+    return endTcpSockets(matches);
   } catch (error) {
     if (!UNSUPPORTED.includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
     return 0;

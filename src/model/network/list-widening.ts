@@ -15,7 +15,7 @@ import {
   scopeText,
 } from "./allow-lists.js";
 import { type AddressRun, subtractRuns } from "./ip-ranges.js";
-import { includesScope, scopesOf, transportPort } from "./list-ports.js";
+import { includesScope, scopesOf, transportPort, unpublishedScopes } from "./list-ports.js";
 import { ALLOW_LABELS, type LabelValues, withLabelValues } from "./task-lists.js";
 
 type Spec = PublishingSpec | undefined;
@@ -65,8 +65,7 @@ export function narrowerLists(failed: Spec, previous: PublishingSpec): LabelValu
 /** Returns a list of clients without the entries for ports that another version lacks. */
 function clientsFor(spec: PublishingSpec, other: PublishingSpec): string | undefined {
   const list = allowListOf(ALLOW_FROM_LABEL, spec.annotations?.labels)!;
-  const published = (other.endpoint?.ports ?? []).map(transportPort);
-  const unused = scopesOf(list).filter((scope) => scope && !published.some((port) => coversPort(scope, port)));
+  const unused = unpublishedScopes({ annotations: spec.annotations, endpoint: other.endpoint });
   if (unused.length === 0) return spec.annotations!.labels[ALLOW_FROM_LABEL];
   const names = new Set(unused.map(scopeText));
   return list.entries.flatMap(({ text, ports }) => (names.has(scopeText(ports)) ? [] : text)).join() || undefined;

@@ -2,10 +2,11 @@
  * Ends the connections of a task that its changed lists no longer allow. The rules end a connection only with its next
  * packet, so a program that waits for data would wait for ever. The thread must be in the host's namespace.
  */
+import { abortSockets, endsKey } from "../../../../ipvs/aborts.js";
 import { AF, kernelFamilies } from "../../../../ipvs/family.js";
 import { PROTOCOL_NUMBERS } from "../../../../ipvs/frontends.js";
 import { type ConntrackEntry, ConntrackSocket } from "../../../../native-bindings/conntrack/index.js";
-import { endTcpSockets, type TcpEnds } from "../../../../native-bindings/socket-diagnostics.js";
+import type { TcpEnds } from "../../../../native-bindings/socket-diagnostics.js";
 import type { TransportProtocol } from "../../../../netns/packet-filter/rules.js";
 import { PAIRED_RANGE, pairedIpv6 } from "../../../../overlay/paired-ipv6.js";
 import { isListed } from "../../../model/network/address.js";
@@ -15,8 +16,6 @@ import type { LocalTask } from "../local-task.js";
 
 /** The loopback, the addresses that stand for the relay's clients, and the cluster's own IPv6 addresses. */
 const NO_CLIENTS = ["127.0.0.0/8", "::1", "240.0.0.0/4", PAIRED_RANGE];
-/** The errors of a kernel that cannot list sockets, or cannot end them. */
-const UNSUPPORTED = ["EPROTONOSUPPORT", "ENOENT", "ENOTSUP"];
 
 export interface ChangedTask {
   readonly task: LocalTask;
@@ -34,15 +33,9 @@ export function endForbiddenConnections(changed: ChangedTask, inSandbox: (work: 
     (original.source === address || original.source === pairedIpv6(address)) &&
     !allowsDestination(grants!, original.destination, portOf(original.protocol, original.destinationPort));
   const calls = new Set<string>();
-  const keyOf = ({ sourcePort, destination, destinationPort }: Partial<TcpEnds>) =>
-    `${sourcePort} ${destination} ${destinationPort}`;
-  if (grants) socket.scan((flow) => void (isForbidden(flow) && calls.add(keyOf(flow.original))));
+  if (grants) socket.scan((flow) => void (isForbidden(flow) && calls.add(endsKey(flow.original))));
   const isRefusedClient = refusedClients(changed);
-  try {
-    inSandbox(() => endTcpSockets((ends) => calls.has(keyOf(ends)) || isRefusedClient(ends)));
-  } catch (error) {
-    if (!UNSUPPORTED.includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
-  }
+  inSandbox(() => abortSockets((ends) => calls.has(endsKey(ends)) || isRefusedClient(ends)));
   // Without its entry, the host no longer leads what the other side sends to the task.
   if (calls.size > 0) for (const family of kernelFamilies()) socket.deleteMatching(isForbidden, { family: AF[family] });
 }
