@@ -44,8 +44,14 @@ const FILTERS = JSON.stringify({
   type: ["container", "daemon", "plugin", "network"],
   event: [...CONTAINER_EVENTS, ...ENGINE_EVENTS],
 });
-/** How often containers are listed before the engine is asked again what it offers. That costs it more, because it starts programs to answer. */
+/**
+ * The number of polls after which the engine is asked again what it offers, and lists all containers. It starts
+ * programs for the first, and with the containerd image store it takes milliseconds for each container that it lists.
+ */
 const POLLS_PER_REFRESH = 6;
+const NOT_RUNNING = ["created", "paused", "restarting", "removing", "exited", "dead"];
+/** Keeps a filter by ids from being empty, which would match every container. */
+const NO_CONTAINER = "0".repeat(64);
 /** The limit on the length of one event, far above any real one, so that a stream without line breaks cannot fill the memory. */
 const MAX_EVENT_LENGTH = 1024 * 1024;
 /** The cap of the reconnection backoff. It is lower than that for managers, because an attempt at a local socket costs little. */
@@ -239,7 +245,7 @@ export class EngineWatch {
       this.#pollPause = new AbortController();
       const { signal } = this.#pollPause;
       // A hung engine keeps its connections open, so listing the containers also shows whether it still answers.
-      await this.#listContainers();
+      await (polls % POLLS_PER_REFRESH === 1 ? this.#listContainers() : this.#listStopped());
       await clock.pause(engineTimeoutMs, signal);
       if (events.destroyed || this.#stop.signal.aborted) throw CLOSED;
       if (polls % POLLS_PER_REFRESH === 0) await this.#refresh();
@@ -274,13 +280,23 @@ export class EngineWatch {
    * @throws EngineError
    */
   async #listContainers(): Promise<void> {
-    const { client, label, onContainers, engineTimeoutMs: timeoutMs } = this.#options;
-    const query = { all: "1", filters: JSON.stringify({ label: [label] }) };
+    const { label, onContainers } = this.#options;
     const waitedFor = [...this.#listeners.keys()];
-    const containers = await client.json<readonly ContainerSummary[]>({ path: "/containers/json", query, timeoutMs });
+    const containers = await this.#list({ label: [label] });
     const running = new Set(containers.flatMap(({ Id: id, State: state }) => (state === "running" ? [id] : [])));
     for (const id of waitedFor) if (!running.has(id)) this.#changed(id);
     onContainers(containers);
+  }
+
+  /** Lists only the watched containers that have stopped, which is usually none. It misses those that are removed. */
+  async #listStopped(): Promise<void> {
+    const stopped = await this.#list({ id: [NO_CONTAINER, ...this.#listeners.keys()], status: NOT_RUNNING });
+    for (const { Id: id } of stopped) this.#changed(id);
+  }
+
+  #list(filters: Readonly<Record<string, readonly string[]>>): Promise<readonly ContainerSummary[]> {
+    const { client, engineTimeoutMs: timeoutMs } = this.#options;
+    return client.json({ path: "/containers/json", query: { all: "1", filters: JSON.stringify(filters) }, timeoutMs });
   }
 
   #changed(containerId: string): void {

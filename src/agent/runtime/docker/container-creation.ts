@@ -1,6 +1,7 @@
 /** Creates the container of a task: it pulls the images, provides the volumes and the files, and asks the engine. */
 
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
+import { recordedIds } from "../../../model/images/service-images.js";
 import { isOneOff, toolboxTargetId, VOLUMES_FROM_LABEL } from "../../../model/labels/task-label.js";
 import { lanNetworksOf } from "../../../model/network/lan-networks.js";
 import { ownerName } from "../../../model/sidecars.js";
@@ -10,8 +11,9 @@ import { anonymousVolumesOf, type EngineAnonymousVolume, inheritedLabel } from "
 import type { ContainerFiles } from "../../engine/container-files.js";
 import type { EngineClient } from "../../engine/engine-client.js";
 import type { EngineContainers } from "../../engine/engine-containers.js";
-import { isStatus } from "../../engine/engine-error.js";
+import { ignoreGone } from "../../engine/engine-error.js";
 import { type EngineInfo, HOST_ROOT } from "../../engine/engine-types.js";
+import { engineName } from "../../images/engine-names.js";
 import type { ImageStore } from "../../images/image-store.js";
 import { createDirectories } from "../../project-files/volume-folder.js";
 import { forTask } from "../../volumes/contract.js";
@@ -30,6 +32,7 @@ import { containerRoot, hasSelinux, labelledMounts } from "./engine-confinement.
 import { guardedCheck } from "./guarded-check.js";
 import { withImageNames } from "./image-names.js";
 import type { LogLimits } from "./log-limit.js";
+import type { RecentImages } from "./recent-images.js";
 import { earlierBuilds } from "./recorded-images.js";
 import { type NodeSockets, withSocket } from "./socket-mounts.js";
 
@@ -37,6 +40,8 @@ export interface CreationDependencies {
   readonly client: EngineClient;
   readonly containers: EngineContainers;
   readonly images: Pick<ImageStore, "ensure">;
+  /** Without it, each task looks up its images. */
+  readonly recentImages?: RecentImages;
   /** Without it, containers have the log options of their service and their engine only. */
   readonly logLimits?: LogLimits | undefined;
   /** Returns the engine's description, after the OCI runtime has been told of it. Without it, the engine has Docker's defaults. */
@@ -83,19 +88,10 @@ export class ContainerCreation {
 
   /** @param signal aborts the pulls @throws TaskError, EngineError */
   async create(signal: AbortSignal, progress: OnProgress): Promise<CreatedContainer> {
-    const pullAndCreate = async () => {
-      const names = new Map(await earlierBuilds(this.#deps.client, this.#task.spec));
-      for (const one of this.#task.images) {
-        if (!names.has(one.image)) names.set(one.image, await this.#deps.images.ensure(one, signal, progress));
-      }
-      signal.throwIfAborted();
-      const spec = withImageNames(this.#task.spec, names);
-      const healthcheck = await guardedCheck(this.#deps.client, this.#task.spec, spec.image);
-      const init = isOneOff(this.#task.task) ? await needsInit(this.#deps.client, spec) : spec.init;
-      return this.#deps.creations.run(() => this.#create({ ...spec, healthcheck, init }));
-    };
-    // Somebody may remove the image between the two steps, as `docker image prune` does.
-    return pullAndCreate().catch((error: unknown) => (isStatus(error, 404) ? pullAndCreate() : Promise.reject(error)));
+    const pullAndCreate = async () => this.#createFrom(await this.#provideImages(signal, progress), signal);
+    const first = this.#deps.recentImages?.has(this.#task) ? this.#createFromRecent(signal) : pullAndCreate();
+    // Somebody may remove the image before the container is created, as `docker image prune` does.
+    return (await first.catch(ignoreGone)) ?? pullAndCreate();
   }
 
   /** Writes the files that the container mounts, such as its secrets. They are lost when the host restarts. */
@@ -105,6 +101,37 @@ export class ContainerCreation {
     const data = payloadData(payloads, this.#payloads, label);
     const values = secretValues(this.#task.secretVariables, this.#payloads, label, this.#files.runDir);
     await this.#files.make(payloads, data, network === "sandbox", engine && containerRoot(engine), values);
+  }
+
+  /** Looks up or pulls the task's images. @returns the names by which the engine has them */
+  async #provideImages(signal: AbortSignal, progress: OnProgress): Promise<ReadonlyMap<string, string>> {
+    const { client, images, recentImages } = this.#deps;
+    const names = new Map(await earlierBuilds(client, this.#task.spec));
+    for (const one of this.#task.images) {
+      if (!names.has(one.image)) names.set(one.image, await images.ensure(one, signal, progress));
+    }
+    recentImages?.note(this.#task, names.get(this.#task.spec.image)!);
+    return names;
+  }
+
+  /** @returns undefined, and leaves no container, when the image's tag does not stand for a recorded build any more */
+  async #createFromRecent(signal: AbortSignal): Promise<CreatedContainer | undefined> {
+    const { spec } = this.#task;
+    const created = await this.#createFrom(new Map([[spec.image, engineName(spec.image)]]), signal);
+    const builds = recordedIds(spec, spec.image);
+    if (builds.length === 0) return created;
+    const { Image: build = "" } = await this.#deps.containers.inspect(created.id);
+    if (builds.includes(build)) return created;
+    await this.#deps.containers.remove(created.id);
+    return undefined;
+  }
+
+  async #createFrom(imageNames: ReadonlyMap<string, string>, signal: AbortSignal): Promise<CreatedContainer> {
+    signal.throwIfAborted();
+    const spec = withImageNames(this.#task.spec, imageNames);
+    const healthcheck = await guardedCheck(this.#deps.client, this.#task.spec, spec.image);
+    const init = isOneOff(this.#task.task) ? await needsInit(this.#deps.client, spec) : spec.init;
+    return this.#deps.creations.run(() => this.#create({ ...spec, healthcheck, init }));
   }
 
   async #create(spec: ContainerSpec): Promise<CreatedContainer> {

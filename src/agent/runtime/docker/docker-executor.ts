@@ -54,6 +54,7 @@ import { EngineProof, PROOF_TASK } from "./engine-proof.js";
 import { listDevices } from "./host-devices.js";
 import { imageFetch, imageLookUp } from "./image-look-up.js";
 import { LogLimits } from "./log-limit.js";
+import { RecentImages } from "./recent-images.js";
 import { RuntimeRepair, type RuntimeRepairOptions } from "./runtime-repair.js";
 
 export interface DockerExecutorOptions {
@@ -174,6 +175,7 @@ export class DockerExecutor implements Executor {
       containers,
       networks: new EngineNetworks(this.#client, log),
       images: this.nodeImages ?? store,
+      recentImages: new RecentImages(clock),
       logLimits: new LogLimits(containers, this.#watch, nodeId),
       engine: async () => {
         const info = await this.#watch.info();

@@ -8,6 +8,8 @@ export type Treatment =
   | "error"
   /** The request never reaches the engine and is never answered. */
   | "silence"
+  /** The answer begins, and its body is lost. */
+  | "mute"
   /** The request reaches the engine when {@link EngineProxy.release} is called, even if the client has gone by then. */
   | "late";
 
@@ -57,7 +59,8 @@ export class EngineProxy {
         const version = this.version === undefined ? {} : { "api-version": this.version };
         response.writeHead(answer.statusCode!, { ...answer.headers, ...version });
         response.flushHeaders();
-        answer.pipe(response);
+        if (trouble === "mute") answer.resume();
+        else answer.pipe(response);
         answer.on("error", () => response.destroy());
       });
       call.on("error", () => response.destroy());

@@ -2,6 +2,7 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ExecutionContext } from "ava";
+import { chosenEngine } from "../../../../scripts/fabric/engine-choice.js";
 import { until as poll } from "../../../../scripts/fabric/poll.js";
 import { ContainerFiles } from "../../../../src/agent/engine/container-files.js";
 import { runtimePath } from "../../../../src/agent/engine/oci-runtime.js";
@@ -10,6 +11,7 @@ import type { DockerExecutor } from "../../../../src/agent/runtime/docker/docker
 import type { Task } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { systemClock } from "../../../../src/async/clock.js";
+import { TASK_LABEL } from "../../../../src/model/labels/spec-labels.js";
 import { EXCLUSIVE_LABEL } from "../../../../src/model/labels/task-label.js";
 import { endedFromOutside } from "../../../../src/model/status/task-facts.js";
 import { slowTest } from "../../../slow-test.js";
@@ -165,7 +167,8 @@ slowTest("with live-restore, a job waits two minutes for its exit status, and a 
   const job = () => ({ ...task(), jobIteration: { index: 0 } });
   const executor = bed.agent();
   const clock = { ...systemClock, steady: () => systemClock.steady() * 40 };
-  const patient = await begin(t, executor, job());
+  const awaited = job();
+  const patient = await begin(t, executor, awaited);
   const late = await begin(t, bed.agent(undefined, { clock }), job());
   const killed = await begin(t, executor);
   const result = patient.wait();
@@ -177,7 +180,10 @@ slowTest("with live-restore, a job waits two minutes for its exit status, and a 
   await killed.terminate();
   t.false(runs(killed.pid));
   await bed.engine.restart();
-  t.deepEqual(await result, { code: 0 });
+  // Docker 28 records 255 for a container that has ended while its containerd was down too.
+  const ofTask = ["--all", "--quiet", "--filter", `label=${TASK_LABEL}=${awaited.id}`];
+  const recorded = Number(bed.docker("inspect", "--format", "{{.State.ExitCode}}", bed.docker("ps", ...ofTask)));
+  t.deepEqual(await result, { code: chosenEngine().release === "bookworm" ? 0 : recorded });
   for (const controller of [patient, late, killed]) await controller.remove();
 });
 
@@ -199,6 +205,24 @@ slowTest("a hung engine is reported, and its tasks run as long as their processe
   await until(executor, () => executor.describe().problem === undefined);
   await endByItself(controller);
   t.deepEqual(await ended, { code: 3 });
+  await controller.remove();
+});
+
+slowTest("an end whose event is lost is noticed at the next poll, which lists no other container", async (t) => {
+  const proxy = await EngineProxy.start(join(bed.folder, "mute.sock"), bed.engine.socket);
+  t.teardown(() => proxy.stop());
+  const lists: string[] = [];
+  proxy.trouble = (request, query) => {
+    if (request === "GET /containers/json") lists.push(new URLSearchParams(query).get("filters")!);
+    return request === "GET /events" && !query.includes("until") ? "mute" : undefined;
+  };
+  const executor = bed.agent((line) => t.log(line), { socketPath: proxy.socket, engineTimeoutMs: 4000 });
+  const controller = await begin(t, executor);
+  const ended = controller.wait();
+  lists.length = 0;
+  await endByItself(controller);
+  t.deepEqual(await ended, { code: 3 });
+  t.deepEqual(new Set(lists.map((filters) => Object.keys(JSON.parse(filters)).join())), new Set(["id,status"]));
   await controller.remove();
 });
 
