@@ -9,7 +9,6 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { parentPort, workerData } from "node:worker_threads";
 import { chooseLoadBalancer } from "../../../../ipvs/choose.js";
 import { closePending } from "../../../../ipvs/deferred-close.js";
-import { EndpointState } from "../../../api/generated/tswarm/v1/link.js";
 import type { Endpoint } from "../../cluster-view.js";
 import { enterHostMountNamespace, isUnitProcess } from "../../daemon-unit.js";
 import { recentRefusals } from "../allow-lists/refusals.js";
@@ -37,10 +36,10 @@ import { threadCpuMs } from "./thread-cpu.js";
 /** The retry interval for changes that the kernel rejected: soon enough for a transient error, without spinning on a permanent one. */
 const RETRY_MS = 1000;
 /**
- * After a pass, the next one waits this many times as long as the pass took, up to a limit, unless a drain waits for it. The changes of that time
+ * After a pass, the next one waits this many times as long as the pass took, up to a limit, unless clients wait for it. The changes of that time
  * share one write to each sandbox.
  */
-const PASS_GAP = { factor: 10, maxMs: 60 } as const;
+const PASS_GAP = { factor: 10, maxMs: 150 } as const;
 
 /**
  * The interval at which the IPsec state of encrypted networks is checked. These networks carry no packets while it is wrong, so the next resync would
@@ -249,14 +248,9 @@ function start(): void {
   });
 }
 
-/** Returns whether a task's stop waits for the change, or clients do. A change that names no network is a question whether all is applied. */
+/** Returns whether clients wait for the change. They do not for a drain, because the task serves until it is applied. */
 function isUrgent(change: DataPlaneChange): boolean {
-  if (change.kind === "networks") return change.networks.length === 0;
-  if (change.kind !== "rows") return false;
-  const rows: readonly Endpoint[] = change.update.endpoints;
-  return rows.some(
-    ({ state, isUnreachable, rotation }) => state === EndpointState.ENDPOINT_DRAINING || isUnreachable || rotation,
-  );
+  return change.kind === "rows" && change.update.endpoints.some((row: Endpoint) => row.isUnreachable || row.rotation);
 }
 
 try {
