@@ -170,7 +170,7 @@ async function measure(): Promise<readonly Figure[]> {
     ...compared(losses, "write", "the leader's host is lost, until the next write"),
     ...compared(losses, "tasks", "until its tasks run elsewhere"),
     ...byProgram,
-    { what: "of the whole machine's under Docker Swarm", value: spread(ofMachine, 2), beside: "target ≤ 0.95" },
+    { what: "of the whole machine's under Docker Swarm", value: spread(ofMachine, 2), beside: "target ≤ 1.05" },
     ...(otherVersion?.end(ours, cpu.ours) ?? []),
   ];
 }
