@@ -9,6 +9,7 @@ import { readServiceUpdate } from "../../src/cli/service/spec/update.js";
 import { readNodes } from "../../src/cli/upgrade/cluster.js";
 import { checkDowngrade } from "../../src/cli/upgrade/downgrade.js";
 import { featuresOf } from "../../src/cli/upgrade/releases.js";
+import { packageVersion } from "../../src/host/installation.js";
 import { TARGETS } from "../../src/manager/features/monitoring/notifications/records.js";
 import { FEATURES as MANAGER_FEATURES } from "../../src/manager/features.js";
 import { usesOf } from "../../src/manager/mixed-versions/feature-use.js";
@@ -20,7 +21,7 @@ import { skipWithout } from "../skip-without.js";
 import { PROJECT, sourceText } from "../sources.js";
 import { lineOf } from "./setup/hosts.js";
 
-const OWN = "0.6.0+20280101000000.aaaaaaaaaaaa";
+const OWN = "0.7.0+20280101000000.aaaaaaaaaaaa";
 const RELEASES = [
   ["0.1.0", "b1ce8b26"],
   ["0.2.0", "87e7ad40"],
@@ -43,17 +44,17 @@ for (const [release, commit] of RELEASES) {
   });
 }
 
-test("each release of the changelog is compared with its commit", (t) => {
+test("each release of the changelog is compared with its commit, or is this tree", (t) => {
   const released = [...sourceText("CHANGELOG.md").matchAll(/^## ([\d.]+)$/gm)].map(([, release]) => release);
-  t.deepEqual(
-    released.reverse(),
-    RELEASES.map(([release]) => release),
-  );
+  const committed: readonly string[] = RELEASES.map(([release]) => release);
+  const own = packageVersion();
+  t.deepEqual(released.reverse(), [...new Set([...committed, own])]);
+  if (!committed.includes(own)) t.deepEqual(featuresOf(own, OWN).sort(), [...FEATURES].sort());
 });
 
 test("an unknown version gets no feature that it may lack", (t) => {
   t.deepEqual(featuresOf("0.3.9", OWN), featuresOf("0.3.0", OWN));
-  t.deepEqual(featuresOf("0.6.0+20270101000000.bbbbbbbbbbbb", OWN), featuresOf("0.5.0", OWN));
+  t.deepEqual(featuresOf("0.7.0+20270101000000.bbbbbbbbbbbb", OWN), featuresOf("0.6.0", OWN));
   for (const version of ["", "0.0.9", "0.4.0~rc1", "next"]) t.deepEqual(featuresOf(version, OWN), [], version);
   t.deepEqual(featuresOf(OWN, OWN), [...FEATURES]);
 });
@@ -75,7 +76,7 @@ async function start(t: ExecutionContext) {
   };
   const check = async (version: string, hosts = ["host1", "host2"], by = connection) => {
     const steps = (await readNodes(connection)).map((node) => ({
-      node: { ...node, version: "0.5.0+20990101000000.cccccccccccc" },
+      node: { ...node, version: "0.6.0+20990101000000.cccccccccccc" },
       action: hosts.includes(node.name) ? ("install" as const) : ("leave" as const),
     }));
     const { problems, warnings } = await checkDowngrade(by, steps, version);

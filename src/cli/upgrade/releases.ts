@@ -61,6 +61,7 @@ const ADDED: Readonly<Record<string, readonly Feature[]>> = {
     "proxy-protocol",
     "route-fallbacks",
   ],
+  "0.6.0": ["file-owners", "kept-hostnames", "route-checks", "same-node", "allow-lists", "allow-list-labels"],
 };
 
 /**
