@@ -99,6 +99,14 @@ export class NodeImages {
     }
   }
 
+  /** Records that tasks use these images now, without asking the engine. */
+  touch(images: readonly string[]): void {
+    const used = new Set(images.map((image) => imageKey(image)));
+    for (const [id, { names }] of this.#pulled.all) {
+      if (keysOf({ id, names }).some((key) => used.has(key))) this.#pulled.touch(id, this.#options.clock.now());
+    }
+  }
+
   /** Lists the engine's images with their states. @throws EngineError */
   async survey(): Promise<ImageSurvey> {
     const images = await this.#list();
@@ -258,10 +266,7 @@ export class NodeImages {
   /** An image counts as used for as long as a task runs it, not only when the task starts. */
   #touchUsed(): void {
     const running = this.#taskUses().filter(({ hasEnded }) => !hasEnded);
-    const used = new Set(running.map(({ image }) => imageKey(image)));
-    for (const [id, { names }] of this.#pulled.all) {
-      if (keysOf({ id, names }).some((key) => used.has(key))) this.#pulled.touch(id, this.#options.clock.now());
-    }
+    this.touch(running.map(({ image }) => image));
   }
 
   /** Logs a warning, unless it is the same as the last one. */

@@ -15,6 +15,7 @@ import { ignoreGone } from "../../engine/engine-error.js";
 import { type EngineInfo, HOST_ROOT } from "../../engine/engine-types.js";
 import { engineName } from "../../images/engine-names.js";
 import type { ImageStore } from "../../images/image-store.js";
+import type { NodeImages } from "../../images/node-images.js";
 import { createDirectories } from "../../project-files/volume-folder.js";
 import { forTask } from "../../volumes/contract.js";
 import { existingVolumes, pinnedDirectories } from "../../volumes/mounted-volume.js";
@@ -39,7 +40,7 @@ import { type NodeSockets, withSocket } from "./socket-mounts.js";
 export interface CreationDependencies {
   readonly client: EngineClient;
   readonly containers: EngineContainers;
-  readonly images: Pick<ImageStore, "ensure">;
+  readonly images: Pick<ImageStore, "ensure"> & Partial<Pick<NodeImages, "touch">>;
   /** Without it, each task looks up its images. */
   readonly recentImages?: RecentImages;
   /** Without it, containers have the log options of their service and their engine only. */
@@ -117,6 +118,7 @@ export class ContainerCreation {
   /** @returns undefined, and leaves no container, when the image's tag does not stand for a recorded build any more */
   async #createFromRecent(signal: AbortSignal): Promise<CreatedContainer | undefined> {
     const { spec } = this.#task;
+    this.#deps.images.touch?.([spec.image]);
     const created = await this.#createFrom(new Map([[spec.image, engineName(spec.image)]]), signal);
     const builds = recordedIds(spec, spec.image);
     if (builds.length === 0) return created;

@@ -8,7 +8,7 @@ import { recordedIds } from "../../../model/images/service-images.js";
 import { engineName } from "../../images/engine-names.js";
 import type { ContainerTask } from "./container-task.js";
 
-/** A look-up also records that the image is in use, so it is repeated after this time. */
+/** Long enough for the tasks of one update. */
 const MAX_AGE_MS = 60_000;
 
 export class RecentImages {
