@@ -7,7 +7,7 @@ import { chosenUnits, dueOf, nextOf, type Result, type State, standingOf } from 
 import { runUnit } from "../scripts/series/run-unit.js";
 import { pathOf, runsIn, testNames } from "../scripts/series/select.js";
 import { statusOf } from "../scripts/series/status.js";
-import { allUnits, type Unit } from "../scripts/series/units.js";
+import { allUnits, measuredSeconds, type Unit } from "../scripts/series/units.js";
 import { PROJECT } from "./sources.js";
 import { temporaryDirectory } from "./temporary-directory.js";
 
@@ -91,6 +91,11 @@ test("every test file that CI does not run is in a unit, except those for Debian
     testNames().filter((name) => !runsInCi(name) && !named.has(pathOf(name))),
     testNames().filter((name) => name.startsWith("interop-kernel/")),
   );
+});
+
+test("each measured time is that of a unit, and replaces its estimate", (t) => {
+  const expected = new Map(allUnits(PROJECT).map(({ name, minutes }) => [name, Math.round(minutes * 60)]));
+  for (const [name, seconds] of Object.entries(measuredSeconds(PROJECT))) t.is(expected.get(name), seconds, name);
 });
 
 /** Runs a shell command as the only script of a project. */

@@ -1,4 +1,6 @@
 /** Divides all series into the units of `npm run all`: calls of the project's commands that each take less than 40 minutes, apart from the two lives. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { WALKTHROUGHS } from "../../test/guides/walkthroughs/all.js";
 import { debianKernelSuites, kernelSuites } from "../bed/kernel-suites.js";
 import { filesOf, parseOptions } from "../engines/options.js";
@@ -34,6 +36,19 @@ const GUIDES_IN_PART = 8;
 const EMULATION = "it needs hours of emulation";
 
 export function allUnits(project: string): readonly Unit[] {
+  const seconds = measuredSeconds(project);
+  return estimatedUnits(project).map((unit) => ({ ...unit, minutes: (seconds[unit.name] ?? unit.minutes * 60) / 60 }));
+}
+
+/**
+ * Returns the times of units on two cores, three side by side. This prints those of your own runs in the same form:
+ * `jq -sS 'map(select(.failure == null) | {(.unit): .seconds}) | add' .git/series/results.jsonl`
+ */
+export function measuredSeconds(project: string): Readonly<Record<string, number>> {
+  return JSON.parse(readFileSync(join(project, "scripts/series/seconds.json"), "utf8"));
+}
+
+function estimatedUnits(project: string): readonly Unit[] {
   return [
     { name: "test", script: ["test"], minutes: 25 },
     { name: "promises", script: ["test:promises"], minutes: 30 },
