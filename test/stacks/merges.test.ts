@@ -171,6 +171,13 @@ test("after down, a second document does not switch a service away from its data
   t.regex(correctionObstacles(stack, [], new Set(["shop_x"])).join(), /would no longer use volume shop_x/);
 });
 
+test("only a service of another file makes an optional dependency required by its silence", (t) => {
+  const a = first("depends_on: { db: { condition: service_healthy, required: false } } }, db: { image: a");
+  const silent = web("depends_on: { db: { condition: service_started } }");
+  const isOptional = (b: string) => load({ a, b, c: silent }).services[0]!.dependsOn[0]!.isOptional;
+  t.deepEqual([silent, web("extends: { file: c, service: web }")].map(isOptional), [true, false]);
+});
+
 test("a name alone in depends_on replaces an earlier condition", (t) => {
   const a = "services: { web: { image: a, depends_on: { db: { condition: service_healthy } } }, db: { image: a } }";
   t.is(load({ a, b: web("depends_on: [db]") }).services[0]!.dependsOn[0]!.condition, "started");

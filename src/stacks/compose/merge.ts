@@ -225,6 +225,18 @@ function mergeDependencies(earlier: Mapping, later: Mapping, corrects: Corrects)
   return mergeMappings(earlier, { ...later, entries }, {}, corrects);
 }
 
+/** Compose fills in `required` for the file that a service extends, so there its absence replaces an earlier value. */
+export function withRequiredDependencies(service: Mapping): Mapping {
+  const dependencies = service.entries.get("depends_on");
+  if (dependencies?.kind !== "mapping") return service;
+  const entries = new Map(dependencies.entries);
+  for (const [name, how] of dependencies.entries) {
+    if (how.kind !== "mapping" || how.entries.has("required")) continue;
+    entries.set(name, { ...how, entries: new Map(how.entries).set("required", scalarAt(how, "true")) });
+  }
+  return { ...service, entries: new Map(service.entries).set("depends_on", { ...dependencies, entries }) };
+}
+
 /** A host keeps its earlier addresses, whether they are written as a list or as an object. */
 function mergeHosts(earlier: Node, later: Node, corrects: Corrects): List {
   const linesOf = (node: Node): readonly Node[] => {

@@ -4,7 +4,14 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import { composeOf, isBundle } from "./bundle.js";
 import { readDotenv } from "./env-file.js";
 import { Field, filled } from "./field.js";
-import { type Corrects, mergeFiles, mergeIncluded, mergeServices, withoutTags } from "./merge.js";
+import {
+  type Corrects,
+  mergeFiles,
+  mergeIncluded,
+  mergeServices,
+  withoutTags,
+  withRequiredDependencies,
+} from "./merge.js";
 import { entryOf, type Mapping, type Node, StackFileError, scalarAt } from "./node.js";
 import { type Origin, parseDocuments } from "./parse-yaml.js";
 import { PROCESS_KEY } from "./process.js";
@@ -219,7 +226,8 @@ export class ProjectReader {
   #fileOf(file: Field): Mapping | undefined {
     const { directory: from, name: parent, variables } = file.node.source;
     const directory = posix.dirname(absolutePath(file.text(), from));
-    return this.#merge(this.#parse(file.text(), { from, parent, directory, variables }));
+    const root = this.#merge(this.#parse(file.text(), { from, parent, directory, variables }));
+    return root && mapServices(root, withRequiredDependencies);
   }
 }
 
