@@ -272,6 +272,7 @@ if [ "$mode" = soak ]; then
   # Servers that route checks must not misjudge.
   bash scripts/setup/fetch-package.sh etcd-server usr/bin/etcd 9>&-
   bash scripts/setup/fetch-package.sh nginx usr/sbin/nginx 9>&-
+  bash scripts/setup/fetch-docker-tools.sh 9>&- || say "test/up/differential.test.ts and merges.test.ts will fail without the current Compose"
   bash scripts/setup/fetch-oauth2-proxy.sh 9>&- || say "test/https/sign-in.test.ts will fail without oauth2-proxy"
   bash scripts/setup/fetch-from-conda.sh Gitea 1 9>&- || say "test/up/applications/gitea.test.ts will fail without Gitea"
   bash scripts/setup/fetch-from-conda.sh actionlint 1 9>&- || say "test/up/workflows.test.ts will fail without actionlint"

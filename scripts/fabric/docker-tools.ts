@@ -8,7 +8,7 @@ const FOLDER = join(BUILD, "docker-tools");
 /** Returns the path of a program. @throws Error when it is missing */
 export function dockerTool(name: "docker" | "traefik"): string {
   const path = join(FOLDER, "bin", name);
-  if (!existsSync(path)) throw new Error(`${path} is missing: npm run engines downloads it`);
+  if (!existsSync(path)) throw new Error(`${path} is missing: npm run engines and npm run soak download it`);
   return path;
 }
 

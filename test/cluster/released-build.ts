@@ -1,6 +1,6 @@
 /** Earlier releases, each built once from its own commit. scripts/series/list.ts names the tests that need one. */
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import { closeSync, existsSync, mkdirSync, openSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { PROJECT } from "../sources.js";
 
@@ -12,10 +12,18 @@ export const EARLIER_BUILDS = join(PROJECT, "build/earlier");
 /** @returns the release's build folder */
 export function releasedBuild(commit: string = BEFORE_PINS): string {
   const folder = join(EARLIER_BUILDS, commit);
-  if (!existsSync(folder)) {
-    const work = `${folder}.work`;
-    buildCommit(commit, work);
-    renameSync(work, folder);
+  mkdirSync(EARLIER_BUILDS, { recursive: true });
+  // Files that run side by side may need the same release. The lock lasts until the descriptor is closed.
+  const lock = openSync(`${folder}.lock`, "w");
+  try {
+    execFileSync("flock", ["0"], { stdio: [lock, "ignore", "inherit"] });
+    if (!existsSync(folder)) {
+      const work = `${folder}.work`;
+      buildCommit(commit, work);
+      renameSync(work, folder);
+    }
+  } finally {
+    closeSync(lock);
   }
   return join(folder, "build");
 }

@@ -1,4 +1,4 @@
-/** Compares `tsctl up` with the real `docker compose` on generated projects. Needs root, and `npm run engines` once. */
+/** Compares `tsctl up` with the real `docker compose` on generated projects. Needs root. */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,7 +1,6 @@
 /**
  * Compares the loader with the real `docker compose config` on generated projects of many files.
- * The promises use Debian 13's Compose. `npm run soak` tries 1,000 projects with the current one, which
- * `npm run engines` downloads.
+ * The promises use Debian 13's Compose. `npm run soak` tries 1,000 projects with the current one.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
