@@ -34,6 +34,12 @@ test("lists fit 80 columns", async (t) => {
   }
 });
 
+test("names that do not fit keep the ends in which they differ", (t) => {
+  const names = ["emails", "reports"].map((end) => `my-company-webshop_background-worker-${end}`);
+  const table = renderTable([{ title: "NAME", value: (name: string) => name }], names, { columns: 14 });
+  t.is(table, "NAME\nmy-c…er-emails\nmy-c…r-reports\n");
+});
+
 test("an image that has lost its beginning keeps its end", (t) => {
   const image = "registry.example/team/shop_web:latest";
   const columns = [

@@ -89,7 +89,7 @@ test("a table that is too wide loses its empty columns and cuts other values bef
   t.regex(table(row, 62), /^ID +NAME +NOTE\n0123456789ab {3}shop_notification-worker {3}twenty cells of text\n$/);
   t.is(table(row, 54).split("\n")[1], "0123456789ab shop_notification-worker twenty cells of…");
   t.is(table(row, 50).split("\n")[1], "0123456… shop_notification-worker twenty cells of…");
-  t.is(table(row, 46).split("\n")[1], "0123456… shop_notification-w… twenty cells of…");
+  t.is(table(row, 46).split("\n")[1], "0123456… shop_n…cation-worker twenty cells of…");
   t.is(renderTable(columns, [], { columns: 10 }), "NAME COUNT\n", "an empty list keeps its header");
 });
 

@@ -4,7 +4,7 @@ export interface Column<Row> {
   readonly value: (row: Row) => string;
   /** Returns the value in at most the given number of cells, for a screen that is too narrow for the whole value. */
   readonly narrow?: (row: Row, cells: number) => string;
-  /** Cuts a value when nothing else helps; by default its end is cut off. */
+  /** Cuts a value when nothing else helps; by default a name loses its middle, and any other value its end. */
   readonly cut?: (text: string, cells: number) => string;
   readonly align?: "left" | "right";
 }
@@ -58,12 +58,11 @@ export function renderTable<Row>(
     if (!narrow || needed[at]! <= widths[at]!) continue;
     for (const [number, row] of rows.entries()) cells[number]![at] = visible(narrow(row, widths[at]!));
   }
+  const cuts = columns.map(({ cut, title }) => cut ?? (title === "NAME" ? cutName : cutTo));
   const line = (texts: readonly string[]) =>
     (
       " ".repeat(options.indent ?? 0) +
-      texts
-        .map((text, at) => pad((columns[at]!.cut ?? cutTo)(text, widths[at]!), widths[at]!, columns[at]!))
-        .join(" ".repeat(gap))
+      texts.map((text, at) => pad(cuts[at]!(text, widths[at]!), widths[at]!, columns[at]!)).join(" ".repeat(gap))
     ).trimEnd();
   const lines = [line(columns.map(({ title }) => title))];
   for (const [at, row] of rows.entries()) {
@@ -151,6 +150,15 @@ export function cutMiddle(text: string, cells: number): string {
   const end = /[^.]*$/.exec(text)![0];
   const tail = end.length < text.length && displayWidth(end) + 3 < cells ? `.${end}` : "";
   return displayWidth(text) <= cells ? text : `${cutTo(text, cells - displayWidth(tail))}${tail}`;
+}
+
+/** Keeps mostly the end of a name, since the objects of a stack all begin with the stack's: `my-c…er-emails`. */
+function cutName(text: string, cells: number): string {
+  if (displayWidth(text) <= cells) return text;
+  const start = cutTo(text, Math.ceil(cells / 3));
+  const end = [...text];
+  while (displayWidth(start + end.join("")) > cells) end.shift();
+  return start + end.join("");
 }
 
 /** Cuts a text to a number of cells, with an ellipsis where something was cut. */
