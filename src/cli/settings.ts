@@ -125,8 +125,8 @@ function readTarget(
     if (socket.kind === "ssh" && given.certificate !== undefined) {
       throw new UsageError("--certificate cannot be combined with ssh://, where the login gives the access");
     }
-    const tls =
-      file === undefined || socket.kind === "ssh" ? undefined : clientTls(readPem(file, "--certificate"), file);
+    const source = given.certificate === undefined ? "TSWARM_CERTIFICATE" : "--certificate";
+    const tls = file === undefined || socket.kind === "ssh" ? undefined : clientTls(readPem(file, source), file);
     return { socket, tls, given };
   }
   if (given.certificate !== undefined) throw new UsageError("--certificate requires --socket HOST:PORT");

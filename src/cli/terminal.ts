@@ -96,8 +96,9 @@ async function pass(stream: NodeJS.WriteStream, bytes: Uint8Array): Promise<void
 
 /** Matches join tokens, unlock keys and dashboard tokens, also those with a typing error in them. */
 const SECRETS = /\b(SWMTKN|SWMKEY|SWMDSH)-[A-Za-z0-9+/=-]+/gi;
+const PRIVATE_KEYS = /(-----BEGIN [A-Z ]*PRIVATE KEY-----)[\sA-Za-z0-9+/=\\]+(?=-----END)/g;
 
 /** Removes secrets from a text for errors and progress, so that a secret typed in a wrong place is not repeated. */
 export function withoutSecrets(text: string): string {
-  return text.replace(SECRETS, "$1-…");
+  return text.replace(SECRETS, "$1-…").replace(PRIVATE_KEYS, "$1…");
 }
