@@ -29,7 +29,9 @@ export function pickOne<T extends Candidate>(kind: string, argument: string, can
     if (found.length === 1) return found[0]!;
     if (found.length > 1) throw ambiguous(kind, argument, found);
   }
-  throw new NotFoundError(`no such ${kind}: ${argument}`);
+  const ofStacks = candidates.map(({ name }) => name).filter((name) => name.endsWith(`_${argument}`));
+  const hint = ofStacks.length > 0 ? `; try ${ofStacks.slice(0, MAX_SHOWN).join(" or ")}` : "";
+  throw new NotFoundError(`no such ${kind}: ${argument}${hint}`);
 }
 
 function distinct<T extends Candidate>(candidates: readonly T[]): T[] {
