@@ -1,5 +1,5 @@
 /** Tests `tsctl up --images-only` with a limited certificate, in a checkout without the project's private files. */
-import { rmSync, writeFileSync } from "node:fs";
+import { chmodSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { systemClock } from "../../src/async/clock.js";
@@ -30,7 +30,11 @@ async function start(t: ExecutionContext) {
   const cluster = await TestCluster.start(t, 1, { clock: systemClock, ...WITHOUT_HEARTBEATS });
   const folder = temporaryDirectory(t);
   const write = (files: Readonly<Record<string, string>>) => {
-    for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
+    for (const [name, text] of Object.entries(files)) {
+      writeFileSync(join(folder, name), text);
+      // A secret keeps its file's mode, and another test's manager changes the umask while it starts.
+      chmodSync(join(folder, name), 0o644);
+    }
   };
   const up = `up -f ${folder}/compose.yaml --resolve-image never --no-wait`;
   const admin = (line: string, status = 0) => expectStatus(t, cluster.socket, line.split(" "), status);
@@ -66,6 +70,7 @@ test("what is more than a change of images is refused, with what to do", async (
   write({ "compose.yaml": composeFile("2", "cache: { image: cache }") });
   t.regex(await pipeline("--images-only", 1), /shop_cache does not exist.*deploy once without it, with full access/);
   t.regex(await pipeline("--images-only --follow data", 2), /--follow: cannot be combined with --images-only/);
+  t.regex(await pipeline("--images-only --remove-orphans", 2), /--remove-orphans: cannot be combined/);
   t.regex(await pipeline("--images-only -p other", 1), /the stack other is not deployed, or this certificate does not/);
   write({ "compose.yaml": composeFile("$TAG") });
   t.regex(await pipeline("--images-only", 2), /needs the variable TAG: set it, since neither the environment nor/);
@@ -80,6 +85,42 @@ test("what is more than a change of images is refused, with what to do", async (
   t.regex(await admin(`up --images-only -p old -f ${folder}/swarm.yaml`, 1), /has Swarm's meaning/);
 });
 
+test("a build or an image does not fall back to the default of a variable that was set", async (t) => {
+  const { folder, write, up, admin, pipeline, images } = await start(t);
+  const file = (build: string) => composeFile(`\${TAG:-dev}`).replace("    env_file:", `    ${build}\n    env_file:`);
+  write({ ...PRIVATE, ".env": "PASSWORD=secret\nTAG=2\nAPI=prod", "compose.yaml": file("user: $API") });
+  await admin(up);
+  const args = `{ API: "\${API:-local}", NEVER: "\${NEVER:-1}" }`;
+  write({ ".env": "PASSWORD=secret\nTAG=2", "compose.yaml": file(`build: { context: ., args: ${args} }`) });
+  const refusal =
+    "tsctl: nothing was changed: the variable API is no longer set, which would change the build of service shop_web: set it in .env or in the environment, or add --accept-defaults\n";
+  t.is(await admin(up, 1), refusal);
+  t.is(await pipeline("--images-only", 1), refusal);
+  await pipeline("--images-only --dry-run", 0, { API: "prod" });
+  await pipeline("--images-only --dry-run --accept-defaults");
+  await pipeline("--images-only db");
+
+  rmSync(join(folder, ".env"));
+  t.regex(
+    await pipeline("--images-only db", 1),
+    /TAG is no longer set, which would change an image of service shop_db/,
+  );
+  t.deepEqual(images(), ["db:2", "web:2"]);
+});
+
+test("a certificate's content in place of its path is not printed", async (t) => {
+  const { folder } = await start(t);
+  const pem = readFileSync(join(folder, "ci.pem"), "utf8");
+  for (const TSWARM_CERTIFICATE of [pem, btoa(pem)]) {
+    t.is(
+      await expectStatus(t, "127.0.0.1:1", ["service", "ls"], 2, { TSWARM_CERTIFICATE }),
+      "tsctl: TSWARM_CERTIFICATE: this is the content of a PEM file: write it to a file, and give the path\n",
+    );
+  }
+  const elsewhere = await expectStatus(t, "127.0.0.1:1", ["secret", "create", "ci", pem], 2);
+  t.regex(elsewhere, /BEGIN PRIVATE KEY-----…-----END/);
+});
+
 test("a stopped service gets its image, and stays stopped", async (t) => {
   const { write, admin, pipeline, images } = await start(t);
   await admin("service scale --detach shop_web=0");
@@ -87,4 +128,5 @@ test("a stopped service gets its image, and stays stopped", async (t) => {
   t.regex(await pipeline("--images-only"), /warning: --images-only does not start web\n/);
   t.deepEqual(images(), ["db:3", "web:3"]);
   t.regex(await admin("service ls"), /shop_web .*\/0 /);
+  t.is(await admin("why web", 1), "tsctl: no such service, task or node: web; try shop_web\n");
 });

@@ -68,7 +68,7 @@ export async function readStack(invocation: Invocation): Promise<LoadedStack> {
 /** @param own the flags that only the calling command has @throws UsageError */
 export function refuseBesideImagesOnly(flags: FlagReader, own: readonly string[]): void {
   const why = "cannot be combined with --images-only, which changes nothing but images";
-  flags.refuse(["--prune", "--allow-privileges", ...own], why);
+  flags.refuse([...own, "--prune", "--allow-privileges"], why);
 }
 
 function readImagesOnly(flags: FlagReader, request: StackRequest): LoadedStack {

@@ -5,7 +5,9 @@ import type { Connection } from "../../operations/connection.js";
 import { listServices } from "../../operations/objects.js";
 import { STACK_LABEL, type Stack } from "../../rollout/stack.js";
 import { loadStack } from "../../stacks/compose/load.js";
+import { lostInImages } from "../../stacks/deploy/image-variables.js";
 import { checkMeaning } from "../../stacks/deploy/preconditions.js";
+import { changeTexts } from "../../stacks/deploy/unset-variables.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
@@ -32,10 +34,14 @@ export async function readImageProject(
   { readsBuilds, deps }: { readonly readsBuilds: boolean; readonly deps: boolean },
 ): Promise<ImageProject> {
   const found = await readProject(invocation);
-  const whole = readOrRefuse(() => loadStack({ ...withProfilesOf(invocation.args, found), readsBuilds }));
+  const request = { ...readOrRefuse(() => withProfilesOf(invocation.args, found)), readsBuilds };
+  const whole = readOrRefuse(() => loadStack(request));
   printWarnings(invocation.terminal, [...found.warnings, ...whole.warnings]);
   const connection = await invocation.connect();
   const live = await listServices(connection, { labels: { [STACK_LABEL]: whole.name } });
   checkMeaning(whole, live);
-  return { connection, whole, chosen: selectServices(whole, invocation.args, new FlagReader({ deps })), live };
+  const chosen = selectServices(whole, invocation.args, new FlagReader({ deps }));
+  const lost = changeTexts(lostInImages(request, chosen, live), "is no longer set, which changes");
+  printWarnings(invocation.terminal, lost);
+  return { connection, whole, chosen, live };
 }

@@ -10,6 +10,7 @@ import { Refusal } from "../../rollout/checks/refusal.js";
 import { STACK_LABEL } from "../../rollout/stack.js";
 import { loadImages } from "../../stacks/compose/images-only.js";
 import { shortList } from "../../stacks/compose/warnings.js";
+import { lostInImages } from "../../stacks/deploy/image-variables.js";
 import { withNewImages } from "../../stacks/deploy/images-only.js";
 import { checkMeaning } from "../../stacks/deploy/preconditions.js";
 import { ExitCode } from "../failure.js";
@@ -23,10 +24,11 @@ import { refuseReplacement, replacedBy } from "./image-volumes.js";
 import type { ComposeProject } from "./project.js";
 import { withPulls } from "./pull-policy.js";
 import { selectServices } from "./selection.js";
+import { lostTexts } from "./variables.js";
 
 /** The flags of `up` that are about other things than images. */
 const OTHER_FLAGS = [
-  ...["--remove-orphans", "--take-over", "--accept-defaults", "--accept-overrides", "--allow-empty-volumes"],
+  ...["--remove-orphans", "--take-over", "--accept-overrides", "--allow-empty-volumes"],
   ...["--follow", "--keep", "--copy-once", "--start-empty", "--take-owners"],
 ];
 
@@ -34,7 +36,8 @@ export async function upImagesOnly(run: DeploymentCommand, project: ComposeProje
   const { given, invocation } = run;
   const flags = new FlagReader(given.flags);
   refuseBesideImagesOnly(flags, OTHER_FLAGS);
-  const images = readOrRefuse(() => loadImages({ ...project, readsBuilds: !flags.has("--no-build") }));
+  const request = { ...project, readsBuilds: !flags.has("--no-build") };
+  const images = readOrRefuse(() => loadImages(request));
   const connection = await invocation.connect();
   const services = await listServices(connection, { labels: { [STACK_LABEL]: project.name } });
   if (services.length === 0) {
@@ -47,7 +50,9 @@ export async function upImagesOnly(run: DeploymentCommand, project: ComposeProje
   const idle = named.services.flatMap(({ name, spec }) => (isScaledToZero(spec) || isStoppedByUser(spec) ? name : []));
   if (idle.length > 0) printWarnings(given.terminal, [`--images-only does not start ${shortList(idle)}`]);
   const { stack, remember } = await withPulls(invocation, connection, named, services, undefined);
-  if (stack.obstacles?.length) throw new Refusal(stack.obstacles);
+  const lost = flags.isSet("--accept-defaults") ? [] : lostTexts(lostInImages(request, stack, services));
+  const obstacles = [...(stack.obstacles ?? []), ...lost];
+  if (obstacles.length > 0) throw new Refusal(obstacles);
   if (flags.isSet("--dry-run")) return dryRun(run, connection, stack);
   const status = await deployLoaded(run, connection, stack, {
     builds: stack.services.some(({ build }) => build),

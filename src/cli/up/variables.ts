@@ -5,7 +5,14 @@ import { type LiveObjects, nameOf, stackOf } from "../../rollout/plan/live-stack
 import type { Stack } from "../../rollout/stack.js";
 import { loadStack, type StackRequest } from "../../stacks/compose/load.js";
 import { withLabels } from "../../stacks/compose/meaning/changes.js";
-import { changeTexts, type LoadWith, unsetChanges, unsetUses } from "../../stacks/deploy/unset-variables.js";
+import { lostInImages } from "../../stacks/deploy/image-variables.js";
+import {
+  changeTexts,
+  type LoadWith,
+  type UnsetChange,
+  unsetChanges,
+  unsetUses,
+} from "../../stacks/deploy/unset-variables.js";
 import { loadWith, VariableUses } from "../../stacks/deploy/variable-uses.js";
 import { readVariableNames, rememberVariableNames, variablesOf } from "../../stacks/project/variable-names.js";
 import { readOrRefuse } from "../stack/files.js";
@@ -16,6 +23,12 @@ export interface LoadedProject {
   lostVariables(connection: Connection, stack: Stack, live: LiveObjects): Promise<readonly string[]>;
   /** Stores the names of the variables that are set. @param forgets whether the missing ones are given up */
   rememberVariables(connection: Connection, live: LiveObjects, forgets: boolean): Promise<void>;
+}
+
+export function lostTexts(changes: readonly UnsetChange[]): readonly string[] {
+  return changeTexts(changes, "is no longer set, which would change").map(
+    (text) => `${text}: set it in .env or in the environment, or add --accept-defaults`,
+  );
 }
 
 /** @throws UsageError */
@@ -36,10 +49,8 @@ export function loadProject(request: StackRequest): LoadedProject {
       const own = changes.filter(({ service, variable }) => had.get(service)?.includes(variable));
       const added = stack.services.map(nameOf).filter((name) => !had.has(name));
       const remembered = added.length > 0 ? await readVariableNames(connection, stack.name, servicesOf(live)) : [];
-      const all = [...own, ...unsetUses(read, added, missing(remembered), load)];
-      return changeTexts(all, "is no longer set, which would change").map(
-        (text) => `${text}: set it in .env or in the environment, or add --accept-defaults`,
-      );
+      const ofBuilds = lostInImages(request, stack, servicesOf(live));
+      return lostTexts([...own, ...ofBuilds, ...unsetUses(read, added, missing(remembered), load)]);
     },
     rememberVariables: (connection, live, forgets) =>
       rememberVariableNames(connection, read.name, servicesOf(live), [...uses.set], forgets ? [...uses.missing] : []),

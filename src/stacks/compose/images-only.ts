@@ -31,7 +31,7 @@ export interface ImagesOfService extends Pick<StackService, "name" | "dependsOn"
   readonly mountedImages: ReadonlyMap<string, string>;
 }
 
-/** @throws StackFileError, also for a variable without a value or a default */
+/** @throws StackFileError, also for a variable without a value or a default, unless `whenUnset` is given */
 export function loadImages(given: StackRequest): ImagesOfStack {
   const notes = new ComposeWarnings();
   const { meaning } = given;
@@ -41,7 +41,7 @@ export function loadImages(given: StackRequest): ImagesOfStack {
     notes.warn(`the build argument ${name} is not set and is left out: ${why}`);
     return undefined;
   };
-  const request = { ...given, imagesOnly: true, whenUnset };
+  const request = { whenUnset, ...given, imagesOnly: true };
   const files = readStackFiles(request, notes);
   const names = new StackNames(stackName(request, files), meaning);
   const services = wantedServices(request, files).map(([name, service]): ImagesOfService => {

@@ -34,7 +34,7 @@ export type LoadWith = (variable: string, value: string) => Stack;
 /** A number or name, a duration, a path, an address and a network mode. One of them is valid nearly anywhere. */
 const TRIAL_VALUES = ["1", "1s", "/1", "127.0.0.1", "host"];
 /** A number, port or name that is hardly a default. */
-const RARE_VALUE = "7919";
+export const RARE_VALUE = "7919";
 
 /** @param asRead the stack as the files have it, if it was changed since */
 export function unsetChanges(
