@@ -1,4 +1,4 @@
-/** Divides all series into the units of `npm run all`: calls of the project's commands that each take less than 40 minutes, apart from the two lives. */
+/** Divides all series into the units of `npm run all`: calls of the project's commands, nearly all shorter than 40 minutes. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { WALKTHROUGHS } from "../../test/guides/walkthroughs/all.js";
@@ -53,7 +53,7 @@ function estimatedUnits(project: string): readonly Unit[] {
     { name: "test", script: ["test"], minutes: 25 },
     { name: "promises", script: ["test:promises"], minutes: 30 },
     ...filesOfSeries("soak").flatMap(dividedSoak),
-    ...filesOfSeries("replication").flatMap((unit) => divided(unit, "REPLICATION_SEEDS", ranges(50, 5))),
+    ...filesOfSeries("replication").flatMap((unit) => divided(unit, "REPLICATION_SEEDS", ranges(0, 50, 5))),
     ...filesOfSeries("life").map((unit) => ({ ...unit, minutes: 70, limitMinutes: 120 })),
     ...kernelSuites(project).map((path) => ({
       name: `kernels/${nameOf(path)}`,
@@ -87,8 +87,22 @@ function filesOfSeries(series: "soak" | "replication" | "life" | "systems"): rea
 }
 
 function dividedSoak(unit: Unit): readonly Unit[] {
-  if (unit.name === "soak/cluster/database") return divided(unit, "DATABASE_SEEDS", ranges(200, 20));
-  return unit.name === "soak/guides/guides" ? dividedGuides(unit) : [unit];
+  switch (unit.name) {
+    case "soak/cluster/database":
+      return divided(unit, "DATABASE_SEEDS", ranges(0, 200, 20));
+    case "soak/simulation-deployments/many-seeds":
+      return divided(unit, "STORY_SEEDS", ranges(1, 2000, 500));
+    case "soak/simulation-deployments/projects/many-seeds":
+      return divided(unit, "PROJECT_SEEDS", ranges(1, 2000, 1000));
+    case "soak/guides/guides":
+      return dividedGuides(unit);
+    // They watch memory grow, so they cannot be divided.
+    case "soak/cluster/service-updates":
+    case "soak/cluster/task-churn":
+      return [{ ...unit, limitMinutes: 65 }];
+    default:
+      return [unit];
+  }
 }
 
 /** Booting the machines takes longer than following a guide, so several guides share them. */
@@ -120,8 +134,8 @@ function divided(unit: Unit, variable: string, values: readonly string[]): reado
 }
 
 /** Returns "0-4", "5-9" and so on. */
-function ranges(seeds: number, size: number): readonly string[] {
-  return Array.from({ length: seeds / size }, (_, part) => `${part * size}-${(part + 1) * size - 1}`);
+function ranges(first: number, seeds: number, size: number): readonly string[] {
+  return Array.from({ length: seeds / size }, (_, part) => `${first + part * size}-${first + (part + 1) * size - 1}`);
 }
 
 function engineUnits(project: string): readonly Unit[] {
