@@ -119,6 +119,19 @@ test("managers are promoted, demoted, lost, replaced, forced, locked; tasks go o
     await story.untilManaging("host1", "host1", "host2", "host4");
     t.deepEqual(story.answers("host2"), tasks);
 
+    // A manager is demoted and promoted while it is down, so its node sees no change of its role.
+    await cluster.stopDaemon("host4");
+    cluster.control(["node", "demote", "host4"]);
+    const untilRole = (role: string) =>
+      cluster.until(`host4 is a ${role}`, () =>
+        story.nodes("host1").some((node) => node.hostname === "host4" && node.role === role && !node.managerStatus),
+      );
+    await untilRole("worker");
+    cluster.control(["node", "promote", "host4"]);
+    await untilRole("manager");
+    await cluster.startDaemon("host4");
+    await story.untilManaging("host1", "host1", "host2", "host4");
+
     // The quorum is lost: writes fail, but tasks keep running.
     for (const host of ["host2", "host4"]) await cluster.stopDaemon(host, "SIGKILL");
     const create = (name: string) => ["service", "create", "-d", "--name", name, "--", "true"];

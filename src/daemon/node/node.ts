@@ -229,7 +229,7 @@ export class ClusterNode {
       onRoots: (rootPem) => this.#identity?.onRoots(rootPem),
       onLoadBalancer: (choice) => this.#onLoadBalancer(parseDriverChoice(choice)),
       onRegistered: (isRegistered) => {
-        if (!isRegistered) return;
+        if (!isRegistered) return this.#role.onSessionEnded();
         this.#sessionError = undefined;
         this.#onRegistered();
       },

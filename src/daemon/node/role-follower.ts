@@ -19,8 +19,8 @@ export class RoleFollower {
   readonly #deps: RoleFollowerDependencies;
   /** The newest node object that was received. A manager that lags behind may send an older one. */
   #node: Node | undefined;
-  /** Whether this node was demoted, and has not started another manager since. */
-  #wasDemoted = false;
+  /** Whether the session that has sent that object still lasts. Without one, the node may miss a demotion. */
+  #isCurrent = false;
 
   constructor(dependencies: RoleFollowerDependencies) {
     this.#deps = dependencies;
@@ -30,7 +30,12 @@ export class RoleFollower {
   take(node: Node): boolean {
     if ((node.meta?.version?.index ?? 0) < (this.#node?.meta?.version?.index ?? 0)) return false;
     this.#node = node;
+    this.#isCurrent = true;
     return true;
+  }
+
+  onSessionEnded(): void {
+    this.#isCurrent = false;
   }
 
   /** Must be called when the manager reports that it was removed from the Raft group. */
@@ -46,11 +51,9 @@ export class RoleFollower {
     const { membership, manager, serialize, log } = this.#deps;
     const isWanted = this.#node.spec?.desiredRole === NodeRole.MANAGER;
     const reported = this.#node.role === NodeRole.MANAGER ? "manager" : "worker";
-    if (reported === "manager" && !isWanted) this.#wasDemoted = true;
-    const [step, changed] = onRole(membership.current, reported, isWanted && this.#wasDemoted);
+    const [step, changed] = onRole(membership.current, reported, isWanted && this.#isCurrent);
     membership.save(changed);
     if (step === "promote") {
-      this.#wasDemoted = false;
       log("this node was promoted to manager");
       serialize(async () => {
         if (membership.current.role === "manager") manager.promote(managerStart(membership.current));

@@ -6,7 +6,8 @@ export type RoleStep = "promote" | "demote" | "none";
 /**
  * Decides whether to promote or demote the node when the cluster reports its role.
  * @param role the role in the node object
- * @param isPromotedAgain whether a promotion has followed a demotion before the role changed. Docker's leader leaves 5 s for that
+ * @param isPromotedAgain whether the cluster still wants a manager here. After a removal, that means that a promotion has
+ * followed the demotion, which the node need not have seen
  * @returns what has to be done, and the membership after that
  */
 export function onRole(
