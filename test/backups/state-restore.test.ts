@@ -3,7 +3,10 @@ import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
+import type { Cluster } from "../../scripts/fabric/cluster.js";
+import { Operator } from "../../scripts/fabric/operator.js";
 import { DAEMON } from "../../scripts/fabric/programs.js";
+import { NodeSpec_Availability as Availability } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { CertificateStore } from "../../src/security/node-certificate/certificate-store.js";
 import { makeCsr } from "../../src/security/pki/csr.js";
@@ -81,6 +84,7 @@ test("a manager comes back from a scheduled or an earlier backup, also with expi
       return tsctl("config", "ls", "--format", "{{.Name}}");
     };
     t.is(await replaceManager([]), "early\nlate\n");
+    await raiseVersion(cluster, "host2");
     const expire = async () => {
       await saveExpired(join(stateDir, "certificates"), NodeRole.WORKER, root);
       await saveExpired(join(stateDir, "manager/certificates"), NodeRole.MANAGER, root);
@@ -103,6 +107,20 @@ test("a manager comes back from a scheduled or an earlier backup, also with expi
     await cluster.until("there are still two managers", () => managers() === 2);
   });
 });
+
+/** Lets a node hear of a version of its object that an earlier state does not reach in this test. */
+async function raiseVersion(cluster: Cluster, host: string): Promise<void> {
+  const operator = Operator.of(cluster);
+  const nodeId = cluster.nodeId(host);
+  try {
+    for (let round = 0; round < 100; round++) {
+      await operator.setAvailability(nodeId, Availability.PAUSE);
+      await operator.setAvailability(nodeId, Availability.ACTIVE);
+    }
+  } finally {
+    operator.close();
+  }
+}
 
 /** Replaces a certificate with one for the same node that expired a month ago. */
 async function saveExpired(folder: string, role: NodeRole, root: CertifiedKey): Promise<void> {

@@ -340,9 +340,8 @@ export class ClusterNode {
   }
 
   #onNode(node: Node): void {
-    if (!this.#role.take(node)) return;
     this.#identity?.onNode(node);
-    this.#role.follow();
+    this.#role.onNode(node);
     if (node.VXLANUDPPort && node.VXLANUDPPort !== this.dataPathPort) this.#moveDataPath(node.VXLANUDPPort);
   }
 

@@ -17,7 +17,7 @@ export interface RoleFollowerDependencies {
 
 export class RoleFollower {
   readonly #deps: RoleFollowerDependencies;
-  /** The newest node object that was received. A manager that lags behind may send an older one. */
+  /** The node object that was received last. */
   #node: Node | undefined;
   /** Whether the session that has sent that object still lasts. Without one, the node may miss a demotion. */
   #isCurrent = false;
@@ -26,12 +26,14 @@ export class RoleFollower {
     this.#deps = dependencies;
   }
 
-  /** @returns false for an object that is out of date */
-  take(node: Node): boolean {
-    if ((node.meta?.version?.index ?? 0) < (this.#node?.meta?.version?.index ?? 0)) return false;
+  /**
+   * Follows the node's object, whatever its version: that falls when a backup is restored or a new cluster is forced.
+   * A manager catches up with the leader before it begins a session, so it sends no outdated object.
+   */
+  onNode(node: Node): void {
     this.#node = node;
     this.#isCurrent = true;
-    return true;
+    this.#follow();
   }
 
   onSessionEnded(): void {
@@ -43,10 +45,10 @@ export class RoleFollower {
     const { manager, membership } = this.#deps;
     manager.dropState();
     membership.save(onRemovedFromRaft(membership.current));
-    this.follow();
+    this.#follow();
   }
 
-  follow(): void {
+  #follow(): void {
     if (!this.#node) return;
     const { membership, manager, serialize, log } = this.#deps;
     const isWanted = this.#node.spec?.desiredRole === NodeRole.MANAGER;
