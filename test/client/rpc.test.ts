@@ -1,6 +1,11 @@
 /** tsctl's own gRPC client, against servers of the real library and against broken ones. */
 import { mkdtempSync, rmSync } from "node:fs";
-import { createSecureServer, type Http2SecureServer, type ServerHttp2Stream } from "node:http2";
+import {
+  createSecureServer,
+  type Http2SecureServer,
+  type ServerHttp2Session,
+  type ServerHttp2Stream,
+} from "node:http2";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { status } from "@grpc/grpc-js";
@@ -60,6 +65,23 @@ function answerWith(body: Buffer, trailers: Record<string, string>): (stream: Se
     stream.end(body);
   };
 }
+
+test("both sides can send more than the socket holds at the same time", async (t) => {
+  const message = Buffer.alloc(2 << 20, 1);
+  const channel = await channelTo(t.context, (stream) => {
+    const session = stream.session as ServerHttp2Session;
+    session.setLocalWindowSize(4 * message.length);
+    session.settings({ initialWindowSize: 4 * message.length }, () => {
+      stream.respond(HEAD);
+      stream.write(writeMessage(Buffer.from("ready")));
+      stream.once("data", () => stream.write(writeMessage(message)));
+    });
+  });
+  const call = await channel.exchange(PATH, TIMEOUT_MS);
+  await call.messages.next();
+  const [answer] = await Promise.all([call.messages.next(), call.send(message)]);
+  t.true(message.equals(answer.value));
+});
 
 test("a unary call returns the response and the server's time", async (t) => {
   const body = Buffer.from([1, 2, 3]);

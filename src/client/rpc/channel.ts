@@ -15,6 +15,7 @@ import { formatSocketAddress, type SocketAddress, sshAddress, type TcpAddress } 
 import type { ManagerDialer, SshSettings } from "../ssh/manager-dialer.js";
 import { CallFailure, ConnectError } from "./errors.js";
 import { MessageReader, readMessage, writeMessage } from "./framing.js";
+import { writeBehind } from "./write-behind.js";
 
 /** The name in managers' certificates, whatever address the manager is reached at. */
 const MANAGER_NAME = "swarm-manager";
@@ -181,7 +182,7 @@ export class Channel {
     if (this.#choices.length > 0) return this.#openFirst(ssh.timeoutMs ?? timeoutMs);
     if (address.kind !== "ssh") {
       const target = address.kind === "unix" ? { path: address.path } : { host: address.host, port: address.port };
-      return openSession(createConnection(target), tls, timeoutMs);
+      return openSession(writeBehind(createConnection(target)), tls, timeoutMs);
     }
     const { ManagerDialer } = await import("../ssh/manager-dialer.js");
     const handshake = (stream: Duplex, ms: number) => openSession(stream, {}, ms);
@@ -197,7 +198,7 @@ export class Channel {
       timeoutMs,
       nameOf: formatSocketAddress,
       connect: (one, ms) =>
-        openSession(createConnection({ host: one.host, port: one.port }), this.tls, ms).catch(
+        openSession(writeBehind(createConnection({ host: one.host, port: one.port })), this.tls, ms).catch(
           ({ code, message, stage }: ConnectError) =>
             `${formatSocketAddress(one)}: ${stage === "tls" ? message : (CONNECT_FAILURES[code] ?? code)}`,
         ),
@@ -285,6 +286,7 @@ function openSession(socket: Duplex, tls: TlsSettings, timeoutMs: number): Promi
     socket.once("error", (error: NodeJS.ErrnoException) => fail(connectError(error, stage)));
     const secure = connectTls({ ...tlsOptions(tls), socket });
     secure.once("error", (error: NodeJS.ErrnoException) => fail(connectError(error, stage)));
+    secure.once("close", () => socket.destroy());
     secure.once("secureConnect", () => {
       const session = connect("https://tswarm", {
         createConnection: () => secure,
