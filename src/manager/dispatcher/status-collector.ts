@@ -43,26 +43,25 @@ export class StatusCollector {
    * @returns the reports that the node had no right to make
    */
   async report(nodeId: string, reports: readonly StatusReport[]): Promise<readonly RefusedReport[]> {
-    const { refused, accepted } = this.#store.view((read) => partitionReports(nodeId, reports, read));
-    if (accepted.length > 0) await this.#batches.add(accepted);
-    return refused;
+    const due = this.#store.view((read) => reports.filter((report) => mayChange(nodeId, report, read)));
+    if (due.length > 0) await this.#batches.add(due.map(({ taskId, status }) => ({ nodeId, taskId, status })));
+    return this.#store.view((read) => refusalsOf(nodeId, reports, read));
   }
 }
 
-const NONE: readonly RefusedReport[] = [];
+/**
+ * A leader with a slow disk applies a commit later than its followers, so a node can report on a task that is still
+ * missing or unassigned here. Only a transaction can judge such a report, because it follows all earlier writes.
+ */
+function mayChange(nodeId: string, { taskId, status }: StatusReport, read: StoreReader): boolean {
+  const task = read.get("task", taskId);
+  return !task?.nodeId || (task.nodeId === nodeId && hasChanged(task, status));
+}
 
-function partitionReports(nodeId: string, reports: readonly StatusReport[], read: StoreReader) {
-  const accepted: NodeReport[] = [];
-  let refused = NONE;
-  for (const { taskId, status } of reports) {
-    const task = read.get("task", taskId);
-    if (task && task.nodeId !== nodeId) {
-      refused = [...refused, { taskId, reason: `task ${taskId} is not assigned to node ${nodeId}` }];
-    } else if (task && hasChanged(task, status)) {
-      accepted.push({ nodeId, taskId, status });
-    }
-  }
-  return { refused, accepted };
+function refusalsOf(nodeId: string, reports: readonly StatusReport[], read: StoreReader): readonly RefusedReport[] {
+  return reports
+    .filter(({ taskId }) => (read.get("task", taskId)?.nodeId ?? nodeId) !== nodeId)
+    .map(({ taskId }) => ({ taskId, reason: `task ${taskId} is not assigned to node ${nodeId}` }));
 }
 
 function write(tx: Transaction, { nodeId, taskId, status }: NodeReport, appliedBy: string, nowMs: number): void {

@@ -12,6 +12,7 @@ import { FEATURES } from "../../../src/manager/features.js";
 import type { StatusError } from "../../../src/rpc/status-error.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
+import { gate } from "../../gate.js";
 import { ManualClock } from "../manual-clock.js";
 
 const PERIOD_MS = 5000;
@@ -46,7 +47,7 @@ async function bed(t: { teardown(action: () => void): void }, nodes: Readonly<Re
   const addTask = (id: string, nodeId: string, state = TaskState.ASSIGNED) =>
     store.update((tx) => tx.create("task", Task.fromPartial({ id, nodeId, status: { state } })));
   const taskState = (id: string) => store.view((read) => read.get("task", id))?.status?.state;
-  return { clock, store, registrar, logged, over, open, stateOf, arrival, addTask, taskState };
+  return { clock, proposer, store, registrar, logged, over, open, stateOf, arrival, addTask, taskState };
 }
 
 const held = (nodeIds: readonly string[]) => nodeIds.map((nodeId) => ({ nodeId, origin: undefined }));
@@ -113,6 +114,28 @@ test("registrations are rate-limited across managers, and moving to another mana
   t.is(refusal.message, "node n1 exceeded rate limit count of registrations");
   clock.advance(8000);
   await t.notThrowsAsync(two.arrive(arrival("n1")));
+});
+
+test("reports: a node may know of its tasks before the leader has applied their assignment", async (t) => {
+  const { proposer, store, open, arrival, addTask, taskState } = await bed(t);
+  const hold = open("m2");
+  await hold.arrive(arrival("n1"));
+  await addTask("pending", "", TaskState.PENDING);
+  const [synced, sync] = gate();
+  const propose = proposer.propose.bind(proposer);
+  proposer.propose = (proposal) => {
+    propose({ ...proposal, apply: () => {} });
+    return { accepted: true, applied: synced.then(() => proposal.apply(proposal)) };
+  };
+  const assigned = Promise.all([
+    store.update((tx) => tx.update("task", { ...tx.get("task", "pending")!, nodeId: "n1" })),
+    addTask("new", "n1"),
+  ]);
+  const refused = hold.report("n1", [report("pending", TaskState.RUNNING), report("new", TaskState.RUNNING)]);
+  sync();
+  await assigned;
+  t.deepEqual(await refused, []);
+  t.deepEqual(["pending", "new"].map(taskState), [TaskState.RUNNING, TaskState.RUNNING]);
 });
 
 test("reports: states only grow, other nodes' tasks are refused, what is gone or made up is dropped", async (t) => {
