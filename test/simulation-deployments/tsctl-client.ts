@@ -1,4 +1,5 @@
 /** Runs the real tsctl of a build in this process. Only the channel below its connection is replaced. */
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Terminal } from "../../src/cli/terminal.js";
 import type { Channel, Exchange } from "../../src/client/rpc/channel.js";
@@ -12,11 +13,13 @@ export type Tsctl = (socket: string, words: readonly string[], print: (text: str
 export const WIRES = new Map<string, Wire>();
 
 /** Reading a module during a story would take real time. */
-const LAZY_MODULES = ["cli/program", "cli/service/find-image", "operations/image/declared-volumes"];
+const LAZY_MODULES = ["cli/program", "cli/service/find-image"];
 
 export async function loadTsctl(build: string): Promise<Tsctl> {
   const load = (name: string) => import(join(build, "src", `${name}.js`));
-  for (const name of LAZY_MODULES) await load(name);
+  // Releases before 0.6.0 have no layer "operations".
+  const layer = existsSync(join(build, "src/operations")) ? "operations" : "client";
+  for (const name of [...LAZY_MODULES, `${layer}/image/declared-volumes`]) await load(name);
   const { runCommandLine } = await load("cli/command-line");
   const { CallFailure } = await load("client/rpc/errors");
   async function* answers(where: string, path: string, requests: readonly Uint8Array[]): AsyncGenerator<Buffer> {
