@@ -1,4 +1,7 @@
-/** Spreading under a Docker leader and on Docker's nodes, where it removes tasks. The migration test covers tswarm's. */
+/**
+ * Spreading under a Docker leader and on Docker's nodes, where it removes tasks. The migration test covers tswarm's.
+ * It can fail on an overloaded machine: an engine stops a task 2 s after it has gossiped that, heard or not.
+ */
 import { dirname, join } from "node:path";
 import test from "ava";
 import { until } from "../../scripts/fabric/poll.js";
@@ -9,7 +12,7 @@ import { spreadTasks } from "../../src/migrate/spread.js";
 import { withHosts } from "./with-hosts.js";
 
 test("a drained node gets its share back, with no failed request and no change of the service", (t) =>
-  withHosts(t, "ms", { hosts: ["m", "w"] }, async (cluster, engines) => {
+  withHosts(t, "ms", { hosts: ["m", "w"], engines: { debug: true } }, async (cluster, engines) => {
     const swarm = new LoadedSwarm(cluster, {
       managers: ["m"],
       workers: ["w"],
@@ -64,7 +67,9 @@ test("a drained node gets its share back, with no failed request and no change o
       intervalMs: 500,
     });
     await swarm.untilServed();
-    t.deepEqual(failureLines(swarm.load.failures), []);
+    const { failures } = swarm.load;
+    t.log("Failed by a fault between two Docker Engines:", failureLines(swarm.load.dockersFaults(failures)));
+    t.deepEqual(failureLines(failures), []);
     t.is(await specs(), before);
     t.deepEqual((await others()).split("\n").sort(), untouched);
   }));
