@@ -20,16 +20,9 @@ export interface Unit {
   readonly leftOut?: string;
 }
 
-const FILE_MINUTES = 5;
+/** For a file without a measured time: the mean of the measured files of the soak. */
+const FILE_MINUTES = 3;
 const PART_MINUTES = 20;
-/** The files of the soak that take much longer than the others. */
-const LONG_FILES: Readonly<Record<string, number>> = {
-  "cluster/service-updates": 30,
-  "interop/interrupted-move": 20,
-  "manager/budgets/simulation": 20,
-  "monitoring/notifications": 20,
-  "simulation-deployments/projects/many-seeds": 20,
-};
 /** The parts of `npm run crash`, which together have its default size. */
 const CRASH_PARTS = 10;
 const GUIDES_IN_PART = 8;
@@ -41,7 +34,7 @@ export function allUnits(project: string): readonly Unit[] {
 }
 
 /**
- * Returns the times of units on two cores, three side by side. This prints those of your own runs in the same form:
+ * Returns the times of units on two cores, three or four side by side. This prints those of your own runs:
  * `jq -sS 'map(select(.failure == null) | {(.unit): .seconds}) | add' .git/series/results.jsonl`
  */
 export function measuredSeconds(project: string): Readonly<Record<string, number>> {
@@ -78,7 +71,7 @@ function filesOfSeries(series: "soak" | "replication" | "life" | "systems"): rea
   const unitOf = (name: string): Unit => ({
     name: name.startsWith(`${series}/`) ? name : `${series}/${name}`,
     script: [series, pathOf(name)],
-    minutes: LONG_FILES[name] ?? FILE_MINUTES,
+    minutes: FILE_MINUTES,
   });
   return [
     ...names.map(unitOf),
