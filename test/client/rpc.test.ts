@@ -83,6 +83,16 @@ test("both sides can send more than the socket holds at the same time", async (t
   t.true(message.equals(answer.value));
 });
 
+test("a stream fails when its server closes the connection", async (t) => {
+  const channel = await channelTo(t.context, (stream) => {
+    stream.respond(HEAD);
+    stream.once("data", () => stream.session!.destroy());
+  });
+  const call = await channel.exchange(PATH, TIMEOUT_MS);
+  await call.send(Buffer.from("request"));
+  await t.throwsAsync(call.messages.next(), { instanceOf: CallFailure, code: Status.UNAVAILABLE });
+});
+
 test("a unary call returns the response and the server's time", async (t) => {
   const body = Buffer.from([1, 2, 3]);
   const channel = await channelTo(t.context, answerWith(writeMessage(body), { "grpc-status": "0" }));

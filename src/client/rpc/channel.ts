@@ -286,6 +286,8 @@ function openSession(socket: Duplex, tls: TlsSettings, timeoutMs: number): Promi
     socket.once("error", (error: NodeJS.ErrnoException) => fail(connectError(error, stage)));
     const secure = connectTls({ ...tlsOptions(tls), socket });
     secure.once("error", (error: NodeJS.ErrnoException) => fail(connectError(error, stage)));
+    // TLS inherits this from a stream that is no socket, and then the end of the connection would not end its calls.
+    secure.allowHalfOpen = false;
     secure.once("close", () => socket.destroy());
     secure.once("secureConnect", () => {
       const session = connect("https://tswarm", {

@@ -10,7 +10,7 @@ export function writeBehind(socket: Socket): Duplex {
   const stream = new Duplex({
     read: () => void socket.resume(),
     write(chunk: Buffer, _encoding, done) {
-      socket.write(chunk);
+      if (socket.writable) socket.write(chunk);
       done();
     },
     final(done) {
