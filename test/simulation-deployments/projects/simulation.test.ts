@@ -1,4 +1,5 @@
 /** The shortest stories in which tswarm has lost data or failed, and the first generated ones. */
+import { createHook } from "node:async_hooks";
 import test from "ava";
 import { playsWell } from "../breaks-no-rule.js";
 import { simulateProject } from "./player.js";
@@ -84,4 +85,16 @@ test.serial("a project's seed always gives the same events", async (t) => {
   const events = async (): Promise<string> =>
     (await simulateProject(projectStoryOf(3))).trace.join("\n").replace(/tsw-story-\w+|\.tswarm-replaced\/\S+/g, "");
   t.is(await events(), await events());
+});
+
+test.serial("a project waits for no other thread, whose speed would change the events", async (t) => {
+  const waits: string[] = [];
+  const init = (_: number, type: string): void => {
+    const stack = /^FSREQ|^ZLIB|REQUEST$/.test(type) ? new Error(type).stack! : "";
+    if (stack.includes("/src/")) waits.push(stack);
+  };
+  const hook = createHook({ init }).enable();
+  t.teardown(() => hook.disable());
+  await simulateProject(projectStoryOf(3));
+  t.deepEqual(waits, []);
 });
