@@ -141,6 +141,7 @@ mkfs.ext4 e2fsprogs'
 
 packages_of_systems='
 qemu-system-x86_64 qemu-system-x86
+cpio cpio
 mmdebstrap mmdebstrap
 rpm rpm
 mkfs.ext4 e2fsprogs
