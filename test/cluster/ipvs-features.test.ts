@@ -87,7 +87,7 @@ kernelTest.serial(
   "with IPVS a virtual IP on an encrypted network, a port and the IPv6 relay lead to the primary",
   { needs: ["ipvs-nftables", "esp", "xfrm-interface", "ipv6"], long: true },
   (t) =>
-    withCluster(t, "if", { ...FRESH_HOSTS, hosts: [H1, H2] }, async (cluster) => {
+    withCluster(t, "if", { ...FRESH_HOSTS, isClientInLan: true, hosts: [H1, H2] }, async (cluster) => {
       t.timeout(3_000_000);
       await formIpvsCluster(cluster);
       const fileOf = (host: string) => join(cluster.directory, `${host}.primary`);
