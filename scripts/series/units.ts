@@ -34,7 +34,7 @@ export function allUnits(project: string): readonly Unit[] {
 }
 
 /**
- * Returns the times of units on two cores, up to four side by side. This prints those of your own runs:
+ * Returns the times of units on two cores, up to five side by side. This prints those of your own runs:
  * `jq -sS 'map(select(.failure == null) | {(.unit): .seconds}) | add' .git/series/results.jsonl`
  */
 export function measuredSeconds(project: string): Readonly<Record<string, number>> {
