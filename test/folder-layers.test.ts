@@ -169,7 +169,7 @@ const FEATURES: readonly Folder[] = [
     "networks",
     "default-encryption host-gateway ipv6-egress internal-dns lan-networks load-balancing native-ipv6 publish-addresses",
   ),
-  ...independent("stacks", "migration-holds project-files compose-meaning hostnames"),
+  ...independent("stacks", "migration-holds project-files project-defaults compose-meaning hostnames"),
   ...independent("tasks", "lifecycle-hooks readiness schedules secret-variables sockets tmpfs-owners"),
   {
     folder: "features/monitoring/local-view",

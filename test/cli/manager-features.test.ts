@@ -88,6 +88,7 @@ const SAMPLES: Readonly<Record<Feature, ServiceSpec | null>> = {
   "allow-lists": null,
   "allow-list-labels": labelled({ "tswarm.allow-to": "none" }),
   "route-fallbacks": labelled({ ...ROUTE, "tswarm.http.fallback": "sorry" }),
+  "project-defaults": labelled({ "tswarm.stack.defaults": "0.7" }),
 };
 
 function report({ manager }: TestCluster, features: readonly Feature[]): Promise<void> {

@@ -1,8 +1,8 @@
 /** Reads the results of the route checks of a service's tasks, and whether each task gets requests. It is pure. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { CheckOutcome, type CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
+import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
 import { groupBy } from "../../async/get-or-add.js";
-import { answerText, checkResults, isInRotation, passes } from "../../model/ingress/check-results.js";
+import { answerText, checkResults, isInRotation, looksLikeStart, passes } from "../../model/ingress/check-results.js";
 import { runsWithTraffic } from "../../model/readiness/readiness.js";
 import { DEFAULT_PROGRESS_DEADLINE_MS, progressDeadlineMs } from "../../model/updates/progress-deadline.js";
 import { nameList } from "../../operations/name-list.js";
@@ -25,8 +25,8 @@ export interface CheckAnswer extends TaskResult {
   readonly isInRotation: boolean;
 }
 
-/** What a program that starts answers, or a server in front of it. */
-const START_STATUSES: readonly number[] = [502, 503, 504];
+export { looksLikeStart };
+
 /** The limit on the different answers that a sentence spells out. */
 const MAX_ANSWERS = 3;
 
@@ -59,11 +59,6 @@ export function mayBeStarting({ service, nowMs }: ServiceCase, { task, result, i
   const deadlineMs = progressDeadlineMs(service);
   const limitMs = Number.isFinite(deadlineMs) ? deadlineMs : DEFAULT_PROGRESS_DEADLINE_MS;
   return !result.hasPassed && nowMs - changedMs(task) < limitMs && (isServed || looksLikeStart(result));
-}
-
-export function looksLikeStart({ outcome, status }: CheckResult): boolean {
-  if (outcome === CheckOutcome.CHECK_BAD_STATUS) return START_STATUSES.includes(status);
-  return outcome !== CheckOutcome.CHECK_REDIRECT_LOOP;
 }
 
 /** Names the tasks with their answers: "each of web.1 on h1, web.2 on h2 answers 500 at https://example.com/". */

@@ -4,7 +4,7 @@ import { type CheckRequest, CheckResult } from "../../api/generated/tswarm/v1/ro
 import { timestampMs } from "../../api/time.js";
 import { checkResults, fails, passes, storedResults } from "./check-results.js";
 
-type Check = Pick<CheckRequest, "route" | "port" | "url" | "isCustom">;
+type Check = Pick<CheckRequest, "route" | "port" | "url" | "isCustom" | "isStrict">;
 
 /** Finds the same check among other results. An update may rename a route, or give it another port. */
 export function resultOf(check: Check, results: readonly CheckResult[] = []): CheckResult | undefined {
@@ -15,7 +15,7 @@ export function resultOf(check: Check, results: readonly CheckResult[] = []): Ch
 export function continuedResult(check: Check, known: readonly CheckResult[]): CheckResult {
   const before = resultOf(check, known);
   const kept = before && hasSamePath(before, check) ? before : { isRequired: before?.isRequired && !before.hasPassed };
-  return CheckResult.fromPartial({ ...kept, ...check });
+  return CheckResult.fromPartial({ ...kept, ...check, isStrict: check.isStrict });
 }
 
 /** Returns the result with which a new task begins. @param others the other tasks of its service */
@@ -32,12 +32,19 @@ export function inheritedResult(check: Check, task: Task, others: readonly Task[
     const isRetry = other.specVersion?.index === task.specVersion?.index && !result.hasPassed;
     return passes(result) || (result.isRequired && (!fails(result) || isRetry));
   });
-  const good = earlier.find(({ result }) => result.goodStatus !== 0 && hasSamePath(result, check));
+  // A rollback lowers the version, and may return to one that never had the page.
+  const good = earlier.find(
+    ({ other, result }) => result.goodStatus !== 0 && hasSamePath(result, check) && versionOf(other) <= versionOf(task),
+  );
   return CheckResult.fromPartial({ ...check, isRequired, goodStatus: good?.result.goodStatus });
 }
 
+function versionOf({ specVersion }: Task): number {
+  return specVersion?.index ?? 0;
+}
+
 /** Another host name is no excuse: an application that does not know it fails for its visitors. */
-function hasSamePath(a: Check, b: Check): boolean {
-  const pathOf = ({ url }: Check): string => url.replace(/^\w+:\/\/[^/]*/, "");
+export function hasSamePath(a: Pick<Check, "url">, b: Pick<Check, "url">): boolean {
+  const pathOf = ({ url }: Pick<Check, "url">): string => url.replace(/^\w+:\/\/[^/]*/, "");
   return pathOf(a) === pathOf(b);
 }

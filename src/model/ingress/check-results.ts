@@ -9,6 +9,10 @@ import { CHECK_RESULTS_LABEL } from "../labels/task-label.js";
 /** How long a check waits for the headers of an answer. */
 export const CHECK_TIMEOUT_MS = 10_000;
 
+export const FORBIDDEN = 403;
+export const TOO_MANY_REQUESTS = 429;
+
+const START_STATUSES: readonly number[] = [502, 503, 504];
 const NONE: readonly CheckResult[] = [];
 const PARSED = new WeakMap<object, readonly CheckResult[]>();
 
@@ -46,6 +50,27 @@ export function fails({ outcome }: Pick<CheckResult, "outcome">): boolean {
 /** Servers answer so to a host name that they do not know, and some to any request that is not for a WebSocket. */
 export function isRejection(status: number): boolean {
   return status === 400 || status === 421;
+}
+
+/** A server answers so when it cannot load its application, or when the application refuses the host name. */
+export function isLostPage(status: number, goodStatus: number): boolean {
+  return (status === FORBIDDEN || status === 404) && goodStatus >= 200 && goodStatus < 400;
+}
+
+/** Whether a check that does not pass has got what a program gives while it starts, or a server in front of it. */
+export function looksLikeStart({ outcome, status }: Pick<CheckResult, "outcome" | "status">): boolean {
+  if (outcome === CheckOutcome.CHECK_BAD_STATUS) return START_STATUSES.includes(status);
+  return outcome !== CheckOutcome.CHECK_REDIRECT_LOOP;
+}
+
+/** Whether a check fails with an answer that no start explains. Until a task has passed, an earlier one counts too. */
+export function answersWrongly(result: CheckResult): boolean {
+  return fails(result) && (!looksLikeStart(result) || (!result.hasPassed && result.hasAnsweredWrongly === true));
+}
+
+/** Whether the task has answered in HTTP, with whatever status. */
+export function hasAnswer({ outcome }: CheckResult): boolean {
+  return outcome >= CheckOutcome.CHECK_PASSED && outcome <= CheckOutcome.CHECK_REDIRECT_LOOP;
 }
 
 /** Whether the application lacks the path that a label names. That passes, so a misspelled path checks little. */

@@ -112,6 +112,7 @@ export const FEATURES = [
   "same-node",
   "allow-lists",
   "allow-list-labels",
+  "project-defaults",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

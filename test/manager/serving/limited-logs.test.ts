@@ -32,6 +32,17 @@ test("the connections of other services' tasks are refused", (t) => {
   for (const id of ["t2", "unknown"]) t.throws(ask(["t1", id]), { message: /this certificate may only/ });
 });
 
+test("only its own tasks are checked", (t) => {
+  const get = (kind: string, id: string): object =>
+    kind === "task" ? { serviceId: id } : Service.fromPartial({ spec: { annotations: { name: id } } });
+  const scope = new Scope({ kind: "service", names: ["web"] }, { get } as StoreReader);
+  const { path, requestSerialize } = AddressCheckService.checkTask;
+  const ask = (taskId: string) => () =>
+    LIMITED_CALLS.get(path)!.checked!(requestSerialize({ nodeId: "n1", taskId }), scope);
+  t.notThrows(ask("web"));
+  t.throws(ask("bank"), { message: /may only/ });
+});
+
 test("only the addresses of its own services are tried", (t) => {
   const get = (_kind: string, name: string): Service =>
     Service.fromPartial({
@@ -40,7 +51,7 @@ test("only the addresses of its own services are tried", (t) => {
     });
   const scope = new Scope({ kind: "service", names: ["web"] }, { get } as StoreReader);
   const own = { nodeId: "n1", serviceId: "web", url: "https://web.test/", waitMs: 0, address: "", port: 8080 };
-  for (const { path, requestSerialize } of Object.values(AddressCheckService)) {
+  for (const { path, requestSerialize } of [AddressCheckService.tryRoute, AddressCheckService.tryPort]) {
     const ask = (more: object) => () => LIMITED_CALLS.get(path)!.checked!(requestSerialize({ ...own, ...more }), scope);
     t.notThrows(ask({}));
     t.throws(ask({ serviceId: "bank", url: "https://bank.test/" }), { message: /may only/ });

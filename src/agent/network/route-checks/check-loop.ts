@@ -6,6 +6,7 @@ import {
   type CheckAnswer,
   type CheckState,
   checkIntervalMs,
+  isInDoubt,
   judgeAnswer,
   SHORT_INTERVAL_MS,
 } from "../../../model/ingress/check-verdict.js";
@@ -20,6 +21,9 @@ export interface CheckLoopOptions {
 /** A single shared error, because creating one takes longer than a check. */
 const ENDED = new Error("the wait of a route check has ended");
 
+/** So many failures make a task fail that has passed. */
+const MAX_CHECKS_AT_ONCE = 3;
+
 export class CheckLoop {
   /** Resolves after the first attempt. */
   readonly asked: Promise<void>;
@@ -30,6 +34,8 @@ export class CheckLoop {
   #sinceMs: number;
   #askedMs = Number.NEGATIVE_INFINITY;
   #suspectedMs = Number.NEGATIVE_INFINITY;
+  /** Those who wait for the result of a check that has yet to begin. */
+  readonly #waiting: (() => void)[] = [];
 
   constructor(result: CheckResult, options: CheckLoopOptions) {
     this.#options = options;
@@ -50,9 +56,21 @@ export class CheckLoop {
     this.#wake.abort(ENDED);
   }
 
+  /** Checks at once, and again while a task that has passed is in doubt. Resolves also when the loop is stopped. */
+  async checkNow(): Promise<void> {
+    for (let left = MAX_CHECKS_AT_ONCE; left > 0 && !this.#stop.signal.aborted; left--) {
+      await new Promise<void>((resolve) => {
+        this.#waiting.push(resolve);
+        this.#wake.abort(ENDED);
+      });
+      if (!isInDoubt(this.#state)) return;
+    }
+  }
+
   stop(): void {
     this.#stop.abort(ENDED);
     this.#wake.abort(ENDED);
+    for (const resolve of this.#waiting.splice(0)) resolve();
   }
 
   async #repeat(): Promise<void> {
@@ -62,23 +80,29 @@ export class CheckLoop {
   }
 
   async #check(afterMs: number): Promise<void> {
-    const { clock, ask, onAnswer } = this.#options;
+    const { clock, ask } = this.#options;
     const { signal } = this.#stop;
     const lastMs = this.#askedMs;
     const isSuspect = (): boolean => this.#suspectedMs > lastMs;
     const dueMs = clock.steady() + afterMs;
     const leftMs = (): number => (isSuspect() ? Math.min(dueMs, lastMs + SHORT_INTERVAL_MS) : dueMs) - clock.steady();
-    while (leftMs() > 0 && !signal.aborted) {
+    while (leftMs() > 0 && !signal.aborted && this.#waiting.length === 0) {
       this.#wake = new AbortController();
       await clock.pause(leftMs(), this.#wake.signal);
     }
     this.#askedMs = clock.steady();
+    const waiting = this.#waiting.splice(0);
     const answer = signal.aborted ? undefined : await ask(signal);
-    if (!answer || signal.aborted) return;
+    if (answer && !signal.aborted) this.#judge(answer, isSuspect());
+    for (const resolve of waiting) resolve();
+  }
+
+  #judge(answer: CheckAnswer, isSuspect: boolean): void {
+    const { clock, onAnswer } = this.#options;
     const { outcome, hasPassed } = this.result;
     // The task's status already says that it does not listen yet.
     if (outcome === CheckOutcome.CHECK_PENDING && answer.failure === CheckOutcome.CHECK_REFUSED) return;
-    this.#state = judgeAnswer(this.#state, answer, isSuspect());
+    this.#state = judgeAnswer(this.#state, answer, isSuspect);
     if (this.result.hasPassed && !hasPassed) this.#sinceMs = clock.steady();
     onAnswer();
   }

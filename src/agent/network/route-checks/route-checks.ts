@@ -70,6 +70,15 @@ export class RouteChecks {
     }
   }
 
+  /** @returns the results, each from an answer to a request that was sent after this call */
+  async checkNow(taskId: string): Promise<readonly CheckResult[]> {
+    const loops = this.#tasks.get(taskId)?.loops ?? [];
+    await Promise.all(loops.map((loop) => loop.checkNow()));
+    const present = this.#tasks.get(taskId)?.loops ?? [];
+    // The requests may have changed meanwhile.
+    return present.length > 0 && present !== loops ? this.checkNow(taskId) : present.map(({ result }) => result);
+  }
+
   suspect(taskId: string): void {
     for (const loop of this.#tasks.get(taskId)?.loops ?? []) loop.suspect();
   }

@@ -1,6 +1,7 @@
 /** The parts that give tasks their networks and names, and count their traffic. */
 import { connectTcp, namespacePath, openNamespace } from "../../../../netns/index.js";
 import { sandboxNamespace } from "../../../../overlay/names.js";
+import { unaryHandler } from "../../../agent/calls/call-handler.js";
 import { NameServer } from "../../../agent/dns/name-server.js";
 import { AgentNetwork } from "../../../agent/network/agent-network.js";
 import { isServing, loopbackPorts, servedPorts, silentPorts } from "../../../agent/network/kernel/listening-ports.js";
@@ -8,7 +9,9 @@ import { INGRESS_SANDBOX } from "../../../agent/network/wanted/node-wanted.js";
 import { findSandbox } from "../../../agent/task-traffic/find-sandbox.js";
 import { TaskTraffic } from "../../../agent/task-traffic/task-traffic.js";
 import { NodeTraffic } from "../../../agent/traffic/node-traffic.js";
+import { AddressCheckService } from "../../../api/generated/tswarm/v1/address_check.js";
 import { expandTask } from "../../../model/template/task-template.js";
+import { notFound } from "../../../rpc/status-error.js";
 import { rowOwnerOf, templateNodeOf } from "../agent-description.js";
 import type { Part, PartContext } from "../part.js";
 
@@ -48,6 +51,16 @@ export function network({ options, dataPlane, facts, parts }: PartContext): Part
     // Before its start it knows no task, and would save that over the record of the last agent.
     stop: () => starting && offers.stop(),
     onNode: (node) => offers.onNode(node),
+    handlers: [
+      unaryHandler(AddressCheckService.checkTask, async ({ taskId }) => {
+        if (!offers.tasks.some(({ id }) => id === taskId)) throw notFound(`the node has no network of task ${taskId}`);
+        const { tcp, udp } = servedPorts(sandboxNamespace(nodeId, taskId));
+        return {
+          results: (await offers.routeChecks?.checkNow(taskId)) ?? [],
+          isListening: tcp.length + udp.length > 0,
+        };
+      }),
+    ],
   };
 }
 

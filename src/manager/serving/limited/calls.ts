@@ -148,6 +148,9 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
     const ports = scope.read.get("service", serviceId)?.endpoint?.ports;
     if (!ports?.some(({ publishedPort }) => publishedPort === port)) throw scope.refusal();
   }),
+  checked(AddressCheckService.checkTask, ({ taskId }, scope) => {
+    scope.checkShown(scope.read.get("task", taskId)?.serviceId);
+  }),
   checked(PlannerService.compareSecret, ({ secretId }, scope) => {
     const secret = scope.read.get("secret", secretId);
     if (!secret || !scope.showsPayload(secret)) throw scope.refusal();

@@ -6,6 +6,7 @@ import { groupBy } from "../../../../async/get-or-add.js";
 import { type HttpRoute, isWildcard, serviceRouting } from "../../../../model/ingress/http-routes.js";
 import { NONE } from "../../../../model/ingress/http-settings.js";
 import { barePath, matchesPath, routeOfRequest } from "../../../../model/ingress/route-paths.js";
+import { hasNewDefaults } from "../../../../model/stacks/project-defaults.js";
 
 /** Every node gets the requests, so these limit their size. */
 const MAX_HOSTS = 3;
@@ -31,7 +32,9 @@ export function checkRequests(
   const byHost = groupBy(routes, ({ host }) => host);
   const all = services.map((service) => {
     const byPort = groupBy(candidates(service, byHost), ({ share }) => share.target!.port);
-    return [service.id, [...byPort.values()].flatMap(choose).map((one) => requestOf(one, byHost))] as const;
+    const requests = [...byPort.values()].flatMap(choose).map((one) => requestOf(one, byHost));
+    const isStrict = hasNewDefaults(service.spec);
+    return [service.id, isStrict ? requests.map((one) => ({ ...one, isStrict })) : requests] as const;
   });
   return new Map(all.filter(([, requests]) => requests.length > 0));
 }

@@ -1,0 +1,16 @@
+/**
+ * The defaults of a Compose project. They are those of the release of tswarm that created it, so that an upgrade changes
+ * nothing in a project that runs.
+ */
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+
+/** `tsctl up` gives it to the services of a project with the new defaults. Jobs lack it, since a write runs them. */
+export const DEFAULTS_LABEL = "tswarm.stack.defaults";
+
+export const FIRST_DEFAULTS = "0.6";
+export const NEW_DEFAULTS = "0.7";
+export type ProjectDefaults = typeof FIRST_DEFAULTS | typeof NEW_DEFAULTS;
+
+export function hasNewDefaults(spec: Pick<ServiceSpec, "annotations"> | undefined): boolean {
+  return spec?.annotations?.labels[DEFAULTS_LABEL] === NEW_DEFAULTS;
+}
