@@ -209,6 +209,11 @@ const FEATURES: readonly Folder[] = [
     reason: "new volumes are placed with regard to stored plans",
   },
   {
+    folder: "features/ingress/checks/feature.ts",
+    imports: `${CORE} ingress deployments/records.ts`,
+    reason: "a new task has to answer as its route did before the running deployment",
+  },
+  {
     folder: "features/storage/volumes features/storage/backups features/tasks/pre-start",
     imports: `${CORE} schedules ingress cluster-images history deployments/records.ts`,
     reason: "backups and steps use pinned volumes, whose moves restart tasks and whose advice names backups",

@@ -12,9 +12,10 @@ import {
   alternativeToOption,
   translateDockerArguments,
 } from "./docker-compatibility.js";
-import { CommandError, ExitCode } from "./failure.js";
+import { CommandError, DetailedError, ExitCode } from "./failure.js";
 import type { Action } from "./invocation.js";
 import { LocalConnections, sshSettings } from "./local-connections.js";
+import { detailsText } from "./render/error-details.js";
 import { visible } from "./render/table.js";
 import { readSettings } from "./settings.js";
 import type { Terminal } from "./terminal.js";
@@ -139,6 +140,7 @@ function report(error: unknown, terminal: Terminal): number {
   if (error instanceof CommanderError) return error.exitCode === 0 ? ExitCode.success : ExitCode.usage;
   if (error instanceof ClientError) {
     terminal.writeError(`tsctl: ${visible(error.message)}\n`);
+    if (error instanceof DetailedError) terminal.writeError(detailsText(error, terminal));
     return error instanceof CommandError ? error.exitCode : ExitCode.failure;
   }
   // An unexpected error is a bug of tsctl, so the stack is printed.

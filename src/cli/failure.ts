@@ -14,6 +14,19 @@ export class CommandError extends ClientError {
   }
 }
 
+/** An error with further lines: its cause, its effect and what to do. A line that begins with a space is quoted. */
+export class DetailedError extends CommandError {
+  override readonly name = "DetailedError";
+  constructor(
+    message: string,
+    readonly details: readonly string[],
+    /** Commands that help, each after what it is for. */
+    readonly hints: readonly (readonly [purpose: string, command: string])[] = [],
+  ) {
+    super(message);
+  }
+}
+
 /** An error in the command line itself, found before anything was sent. */
 export class UsageError extends CommandError {
   override readonly name = "UsageError";

@@ -14,11 +14,12 @@ import { replacesTasks } from "./plan/service-change.js";
 import { BY_ID } from "./plan/service-fields.js";
 import { checkService, isRolledBack } from "./progress/concurrent-changes.js";
 import { CrashLoops } from "./progress/crash-loops.js";
-import { isConditionMet, progressOf, wasStopped } from "./progress/service-progress.js";
+import { hasPassedSteps, isConditionMet, progressOf, wasStopped } from "./progress/service-progress.js";
 import type { StackView } from "./progress/stack-view.js";
 import { taskFailure } from "./progress/task-failure.js";
 import type { Dependency } from "./stack.js";
 import { RolloutError, type RolloutPlan, type RolloutService, type RolloutServiceState } from "./steps.js";
+import { NewCrashes } from "./verdict/new-crashes.js";
 
 interface AppliedService {
   /** The service as the rollout has written or found it. Any later change of its tasks is another client's. */
@@ -45,6 +46,7 @@ const CONDITION_TEXTS: Readonly<Record<string, string>> = {
   started: "start",
   healthy: "be healthy",
   completed: "complete",
+  migrated: "finish its pre-start steps",
   freed: "let go",
 };
 
@@ -58,9 +60,11 @@ export class AppliedServices {
   readonly #stops = new StopWait();
   readonly #health = new HealthWait();
   readonly #checks = new RouteCheckWait();
+  readonly #crashes: NewCrashes;
 
   constructor(plan: RolloutPlan) {
     this.#plan = plan;
+    this.#crashes = new NewCrashes(plan);
   }
 
   get isComplete(): boolean {
@@ -96,6 +100,7 @@ export class AppliedServices {
       if (!first) return assessed.has(service) || (condition === "released" && view.leftOver.length > 0);
       if (this.toleratedFailures.has(service)) return false;
       if (condition === "released") return !hasFreedResources(first.view);
+      if (condition === "migrated") return first.isRollingBack || !hasPassedSteps(first.view, first.progress);
       if (condition === "healthy" && first.unhealthy) return true;
       return (
         first.isRollingBack || !isConditionMet(condition as Dependency["condition"], first.view.service, first.progress)
@@ -156,11 +161,21 @@ export class AppliedServices {
       if (failure !== undefined) this.#fail(one, failure);
       else if (!isJob(one.view.service.spec) && wasStopped(one.view, one.progress))
         this.#fail(one, `service ${one.planned.name} has lost its node, and is not restarted: deploy again`);
+      else this.#checkCrashes(one);
     }
     const isWatched = ({ planned }: AssessedService): boolean =>
       !this.toleratedFailures.has(planned.key) || (this.isComplete && !this.#plan.isUndo);
     const loop = this.#crashLoops.find(counted.filter(isWatched));
     if (loop) this.#fail(loop.service, `service ${loop.service.planned.name} failed to start: ${loop.reason}`);
+  }
+
+  #checkCrashes(one: AssessedService): void {
+    const { planned, view } = one;
+    const isWritten = this.#applied.get(planned.key)!.baseline !== planned.before;
+    const crash = isWritten && !this.#plan.isUndo && this.#crashes.find(planned, view);
+    if (!crash) return;
+    const reason = `the new version of service ${planned.name} has crashed`;
+    this.#fail(one, reason, { updateCause: { kind: "task-failed", taskId: crash.id } });
   }
 
   /** An unhealthy service fails the rollout only if a dependent needs it healthy, or all services are written. */
@@ -176,13 +191,17 @@ export class AppliedServices {
   }
 
   /** Records a failure that the rollout tolerates. @throws RolloutError for any other */
-  #fail({ planned: { key, name }, view, progress, wasDownBefore }: AssessedService, reason: string): void {
+  #fail(
+    { planned: { key, name }, view, progress, wasDownBefore }: AssessedService,
+    reason: string,
+    verdict?: RolloutError["verdict"],
+  ): void {
     const { services, isUndo } = this.#plan;
     const dependencies = services.flatMap(({ dependsOn }) => dependsOn).filter(({ service }) => service === key);
     const isOptional = dependencies.length > 0 && dependencies.every((one) => one.isOptional);
     const report = reason === progress.failure && !isJob(view.service.spec) ? endedUpdate(view) : undefined;
     if (!isUndo && (this.isComplete || !isOptional))
-      throw new RolloutError(reason, name, taskFailure(view), wasDownBefore, report);
+      throw new RolloutError(reason, name, taskFailure(view), wasDownBefore, report, verdict);
     if (!this.toleratedFailures.has(key)) this.toleratedFailures.set(key, reason);
   }
 }

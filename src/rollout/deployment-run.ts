@@ -5,15 +5,16 @@ import {
   type DeploymentPlan,
   Deployment_State as State,
 } from "../api/generated/tswarm/v1/deployments.js";
-import { isHandingOver, isPruning, wouldUndo } from "../model/stacks/deployments.js";
-import { mayRunSchemaMigration } from "../model/updates/awaited-checks.js";
+import { isHandingOver, isPruning, undoesFailure, wouldUndo } from "../model/stacks/deployments.js";
 import type { Connection } from "../operations/connection.js";
 import { ClientError } from "../operations/failure.js";
-import { listNetworks } from "../operations/objects.js";
+import { listNetworks, serviceName } from "../operations/objects.js";
+import { removalWarnings } from "../operations/warnings/route-warnings.js";
 import { ConcurrentChangeError } from "./progress/concurrent-changes.js";
-import { readStackView, type StackView } from "./progress/stack-view.js";
+import { readStackView } from "./progress/stack-view.js";
 import { type RolloutReporter, type RoundResult, StackRollout } from "./rollout.js";
 import { RolloutError } from "./steps.js";
+import { undoObstacle } from "./undo-limits.js";
 import { planUndo } from "./undo-plan.js";
 
 /** A message may name each service of a stack, and has to fit into a record. */
@@ -45,7 +46,8 @@ export class DeploymentRun {
       return reporter.did(change);
     };
     const recorded = isResumed ? deployment.changes : undefined;
-    this.#forward = new StackRollout(connection, plan, { ...reporter, did }, recorded);
+    const noted: RolloutReporter["noted"] = (baseline) => this.#update({ baseline });
+    this.#forward = new StackRollout(connection, plan, { ...reporter, did, noted }, recorded, deployment.baseline);
   }
 
   /** Makes the rollout end after a running handover. It has no effect on an undo, or once the pruning has begun. */
@@ -67,8 +69,7 @@ export class DeploymentRun {
       if (signal.aborted) return { dueMs: 0 };
       if (!(error instanceof ClientError)) throw error;
       const failure = failureOf(error);
-      const undoes =
-        wouldUndo(this.plan, this.deployment) && !failure.isOld && !(error instanceof ConcurrentChangeError);
+      const undoes = undoesFailure(this.plan, this.deployment, failure) && !(error instanceof ConcurrentChangeError);
       if (isUndo) this.#update({ state: State.FAILED, undoFailure: failure.message });
       else this.#update({ state: undoes ? State.ROLLING_BACK : State.FAILED, failure });
       return { dueMs: 0 };
@@ -90,9 +91,15 @@ export class DeploymentRun {
   async #beginUndo(): Promise<StackRollout> {
     const networks = await listNetworks(this.#connection);
     const view = await readStackView(this.#connection, this.plan.stack);
-    checkNoSchemaMigration(this.deployment, view);
-    const { plan, notes } = planUndo(this.plan, this.deployment.changes, view, networks);
-    this.#update({ undoNotes: notes });
+    const obstacle = undoObstacle(this.plan, this.deployment, view);
+    if (obstacle) throw new ClientError(obstacle);
+    const undoWith = (guards: readonly string[]) =>
+      planUndo(this.plan, this.deployment.changes, view, networks, guards);
+    const guards: string[] = [];
+    for (const service of undoWith([]).plan.removals)
+      if ((await removalWarnings(this.#connection, [service])).length > 0) guards.push(serviceName(service));
+    const { plan, notes, kept } = undoWith(guards);
+    this.#update({ undoNotes: notes, kept: kept.length > 0 ? { names: kept } : undefined });
     const did: RolloutReporter["did"] = (change) =>
       this.#update({ undoChanges: [...this.deployment.undoChanges, change] });
     return new StackRollout(this.#connection, plan, { ...this.#reporter, did, progress() {} });
@@ -103,20 +110,11 @@ export class DeploymentRun {
   }
 }
 
-/** @throws ClientError when a service that failed or timed out may be in the middle of a schema migration */
-function checkNoSchemaMigration({ stack, failure, changes }: Deployment, { services }: StackView): void {
-  const suspected = changes.filter(({ name }) => failure && (failure.service || name) === name);
-  const found = suspected.find(({ id }) => mayRunSchemaMigration(services.get(id)?.tasks ?? []));
-  if (!found) return;
-  throw new ClientError(
-    `no old task of service ${found.name} answers, and the new version may be migrating its data: see "tsctl service logs ${found.name}" before "tsctl stack rollback ${stack}"`,
-  );
-}
-
 export function failureOf(error: Error): DeploymentFailure {
-  const { service, task, isOld, report } = error instanceof RolloutError ? error : ({} as Partial<RolloutError>);
+  const { service, task, isOld, report, verdict } =
+    error instanceof RolloutError ? error : ({} as Partial<RolloutError>);
   const message = error.message.slice(0, MAX_MESSAGE_LENGTH);
   // The data must not hold what was cut from the message.
   const data = message === error.message ? (report ?? { kind: "other" }) : undefined;
-  return DeploymentFailure.fromPartial({ message, service, task, isOld, report: data });
+  return DeploymentFailure.fromPartial({ message, service, task, isOld, report: data, route: verdict?.route });
 }

@@ -6,8 +6,9 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
-import type { StackChange } from "../api/generated/tswarm/v1/deployments.js";
+import type { Baseline, StackChange } from "../api/generated/tswarm/v1/deployments.js";
 import { forced, isJob } from "../model/service-spec.js";
+import { changesServices } from "../model/stacks/deployments.js";
 import { isStopped } from "../model/stacks/handover-stop.js";
 import { isComposeServer } from "../model/stacks/runs-once.js";
 import { isPaused, isUnfinished } from "../model/updates/last-converged.js";
@@ -16,17 +17,21 @@ import { serviceName } from "../operations/objects.js";
 import { AppliedServices } from "./applied-services.js";
 import { checkUnchanged, hasPlannedSpec, removedError, specDifferences, specToWrite } from "./changed-services.js";
 import { Handovers } from "./handovers.js";
+import { MigrationWait, migrationText } from "./migration-wait.js";
 import { replacesTasks } from "./plan/service-change.js";
 import { isRolledBack } from "./progress/concurrent-changes.js";
 import { progressOf, wasStopped } from "./progress/service-progress.js";
 import { leftOverText, type StackView } from "./progress/stack-view.js";
 import { taskFailure } from "./progress/task-failure.js";
 import type { RolloutPlan, RolloutRound, RolloutService, RolloutServiceState, RolloutStep } from "./steps.js";
+import { ReleaseVerdict } from "./verdict/release-verdict.js";
 
 export class RolloutPlanner {
   /** What the rollout has done, in order. */
   readonly changes: StackChange[];
+  readonly verdict: ReleaseVerdict;
   readonly #plan: RolloutPlan;
+  readonly #migrations: MigrationWait;
   readonly #applied: AppliedServices;
   readonly #handovers: Handovers;
   /** The services whose dependencies have been met, in the order in which they are to be written. */
@@ -40,17 +45,26 @@ export class RolloutPlanner {
   #leftOverNote: string | undefined;
   #convergedAtMs: number | undefined;
 
-  /** @param recorded the changes so far, when a new leader resumes the rollout */
-  constructor(plan: RolloutPlan, recorded?: readonly StackChange[]) {
+  /**
+   * @param recorded the changes so far, when a new leader resumes the rollout
+   * @param baseline the one that a former leader or a superseded deployment has noted
+   */
+  constructor(plan: RolloutPlan, recorded?: readonly StackChange[], baseline?: Baseline) {
     this.#plan = plan;
     this.changes = [...(recorded ?? [])];
     this.#phase = recorded ? "resuming" : "new";
     this.#applied = new AppliedServices(plan);
     this.#handovers = new Handovers(plan);
+    this.#migrations = new MigrationWait(plan);
+    this.verdict = new ReleaseVerdict(plan, this.changes, baseline);
   }
 
   /** Plans one round. The rollout is over after the step "clean-up". @throws ClientError when it has failed */
   next(view: StackView, nowMs: number): RolloutRound {
+    return this.verdict.around(view, () => this.#next(view, nowMs));
+  }
+
+  #next(view: StackView, nowMs: number): RolloutRound {
     const { services, isUndo } = this.#plan;
     const named = new Map([...view.services.values()].map((one) => [serviceName(one.service), one]));
     const unrecorded = this.#phase === "resuming" ? this.#unrecorded(named) : [];
@@ -63,11 +77,15 @@ export class RolloutPlanner {
       if (creates && view.leftOver.length > 0) return this.#awaitLeftOver(view);
       this.#begin(named);
     }
-    return this.#phase === "writing" ? this.#write(view, named, nowMs) : this.#prune(view);
+    const writes = changesServices(this.#plan) || this.#retries.size > 0;
+    const first = writes && this.verdict.beforeWrites(view);
+    if (first) return { steps: [first] };
+    return this.#phase === "writing" ? this.#write(view, named, nowMs) : this.#prune(view, nowMs);
   }
 
   /** Takes note of a step that was carried out. @param written the service as a write has left it */
   did(step: RolloutStep, written?: Service): void {
+    this.verdict.did(step);
     if (step.kind === "prepare") this.#handovers.prepared(step.service.name);
     if (step.kind === "override-budget") this.#budgetOverrides.delete(step.present);
     if (step.kind !== "write") return;
@@ -128,9 +146,14 @@ export class RolloutPlanner {
     if (this.#budgetOverrides.size > 0)
       return { steps: [...this.#budgetOverrides].map((present) => ({ kind: "override-budget", present })) };
     const isDetached = detach && this.#applied.isComplete;
-    const states = isDetached ? [] : this.#applied.assess(view, nowMs);
-    for (const [at, { progress, waitsFor }] of states.entries()) {
-      if (!progress && waitsFor.length === 0) this.#ready.add(services[at]!);
+    const assessed = isDetached ? [] : this.#applied.assess(view, nowMs);
+    const { states, check, dueMs: verdictDueMs } = this.verdict.judge(view, assessed, nowMs);
+    const notes: string[] = [];
+    for (const [at, { progress, waitsFor }] of assessed.entries()) {
+      const { name } = services[at]!;
+      if (progress || waitsFor.length > 0) continue;
+      if (this.#migrations.holds(name, named.get(name), nowMs)) notes.push(`waiting, because ${migrationText(name)}`);
+      else this.#ready.add(services[at]!);
     }
     const isReady = (name: string): boolean => [...this.#ready].some((one) => one.name === name);
     const isNextOrApplied = (name: string): boolean =>
@@ -141,6 +164,7 @@ export class RolloutPlanner {
     );
     const shown = {
       states: isDetached ? undefined : states,
+      notes,
       warnings: [...this.#applied.toleratedFailures.values()],
       handover: handover && serviceName(handover.predecessor!),
     };
@@ -158,8 +182,10 @@ export class RolloutPlanner {
         isUndo
           ? `its services have not started within ${time}`
           : `the stack ${stack} has not converged within ${time}: ${pendingText(states)}`;
-      return { ...shown, steps, dueMs, timeoutText };
+      return { ...shown, steps: check ? [check] : steps, dueMs: Math.min(dueMs, verdictDueMs), timeoutText };
     }
+    const lastCheck = this.verdict.beforeSuccess(view);
+    if (lastCheck) return { ...shown, steps: [lastCheck] };
     const stuck = services.flatMap(({ key, name }) => {
       const { service } = (isUndo && this.#applied.toleratedFailures.has(key) && named.get(name)) || {};
       if (!service || !isUnfinished(service)) return [];
@@ -168,8 +194,11 @@ export class RolloutPlanner {
     // Tasks of the failed version may still run, and need what the clean-up would remove.
     if (stuck.length > 0) return { ...shown, steps: [], failure: `${stuck.join("; ")}: see "tsctl why ${stack}"` };
     this.#phase = "pruning";
-    const pruning = this.#prune(view);
-    return { ...shown, ...pruning, notes: states.flatMap(({ progress }) => progress?.warning ?? []) };
+    const warnings = [
+      ...states.flatMap(({ progress }) => progress?.warning ?? []),
+      ...this.verdict.warnings(view, assessed),
+    ];
+    return { ...shown, ...this.#prune(view, nowMs), notes: warnings };
   }
 
   /** Returns how long the services still have to stay converged; Infinity while they have not converged. */
@@ -188,12 +217,12 @@ export class RolloutPlanner {
     return needsVerifying ? this.#convergedAtMs + verifyMs - nowMs : 0;
   }
 
-  #prune(view: StackView): RolloutRound {
+  #prune(view: StackView, nowMs: number): RolloutRound {
     const { removals, detach } = this.#plan;
     const steps = this.#removals(view);
     if (steps.length > 0) return { steps };
     if (removals.length > 0 && !detach && view.leftOver.length > 0) return this.#awaitLeftOver(view);
-    return { steps: [{ kind: "clean-up" }] };
+    return (removals.length > 0 && this.verdict.afterRemovals(view, nowMs)) || { steps: [{ kind: "clean-up" }] };
   }
 
   #removals({ services }: StackView): readonly RolloutStep[] {

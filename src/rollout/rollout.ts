@@ -2,14 +2,17 @@
 
 import { ControlService } from "../api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
-import type { StackChange } from "../api/generated/tswarm/v1/deployments.js";
+import type { Baseline, StackChange } from "../api/generated/tswarm/v1/deployments.js";
 import { ReleasesService } from "../api/generated/tswarm/v1/releases.js";
 import { ResolveImages, Writer } from "../api/generated/tswarm/v1/service_images.js";
+import { abortable } from "../async/timeout.js";
 import { stoppedSpec } from "../model/stacks/handover-stop.js";
+import type { UpdateCause } from "../model/status/update-report.js";
 import { isPaused } from "../model/updates/last-converged.js";
 import { type Connection, unlessStatus } from "../operations/connection.js";
 import { ClientError } from "../operations/failure.js";
 import { asOwnClient, type ImageOptions, writeNewService, writeService } from "../operations/image/service-writes.js";
+import { checkTasks } from "../operations/ingress/task-checks.js";
 import { serviceName } from "../operations/objects.js";
 import { withFailover } from "../operations/patient-connection.js";
 import { isVersionConflict } from "../operations/retry-on-conflict.js";
@@ -33,6 +36,10 @@ export interface RolloutReporter {
   progress(states: readonly RolloutServiceState[]): void;
   warn(text: string): void;
   tell(text: string): void;
+  /** Gets the baseline in a round of its own, so that it can be stored before the first write. */
+  noted?(baseline: Baseline): void;
+  /** Pauses an update, or rolls it back, as its failure action says. Only the leader can. */
+  failUpdate?(serviceId: string, cause: UpdateCause): Promise<void>;
 }
 
 export interface RoundResult {
@@ -55,12 +62,18 @@ export class StackRollout {
   #sinceMs: number;
   #conflicts = 0;
 
-  /** @param recorded the changes so far, when a new leader resumes the rollout */
-  constructor(connection: Connection, plan: RolloutPlan, reporter: RolloutReporter, recorded?: readonly StackChange[]) {
+  /** See {@link RolloutPlanner} for the last two parameters. */
+  constructor(
+    connection: Connection,
+    plan: RolloutPlan,
+    reporter: RolloutReporter,
+    recorded?: readonly StackChange[],
+    baseline?: Baseline,
+  ) {
     this.#connection = connection;
     this.#plan = plan;
     this.#reporter = reporter;
-    this.#planner = new RolloutPlanner(plan, recorded);
+    this.#planner = new RolloutPlanner(plan, recorded, baseline);
     this.#sinceMs = reporter.now();
   }
 
@@ -107,6 +120,14 @@ export class StackRollout {
     switch (step.kind) {
       case "record":
         return this.#record(step.change);
+      case "check":
+        return this.#planner.verdict.received(await abortable(checkTasks(connection, step.tasks, step.waitMs), signal));
+      case "note-baseline":
+        this.#reporter.noted?.(step.baseline);
+        return this.#planner.did(step);
+      case "fail-update":
+        await this.#reporter.failUpdate?.(step.present.id, step.cause);
+        return this.#planner.did(step);
       case "prepare":
         await prepareNewService(connection, this.#plan, step, signal, (text) => this.#reporter.tell(text));
         return this.#planner.did(step);

@@ -5,6 +5,7 @@ import type { Mount, Platform } from "../api/generated/docker/swarmkit/v1/types.
 import type { HookKey } from "../model/hooks/lifecycle-hooks.js";
 import { STACK_IMAGE_LABEL } from "../model/labels/stack-labels.js";
 import type { Meaning } from "../model/stacks/compose-meaning.js";
+import type { ProjectDefaults } from "../model/stacks/project-defaults.js";
 
 export { STACK_LABEL } from "../model/labels/stack-labels.js";
 /** The label with the image of a service as the file has it, before its digest was looked up. */
@@ -13,6 +14,8 @@ export const IMAGE_LABEL = STACK_IMAGE_LABEL;
 export interface Stack {
   readonly name: string;
   readonly meaning?: Meaning;
+  /** With Compose's meaning, what the files say about the project's releases. */
+  readonly options?: ProjectOptions;
   /** What cannot work in a cluster; one line each, with the edit that helps. They are refused together. */
   readonly obstacles?: readonly string[];
   /** The fixed addresses that no setting relies on. A mounted file still may. */
@@ -44,6 +47,12 @@ export interface Stack {
   readonly warnings: readonly string[];
 }
 
+export interface ProjectOptions {
+  readonly defaults?: ProjectDefaults | undefined;
+  /** Whether a failed release is undone. */
+  readonly rollsBack?: boolean | undefined;
+}
+
 export interface PayloadSource {
   readonly kind: "secret" | "config";
   readonly name: string;
@@ -66,6 +75,8 @@ export interface StackService {
   readonly spec: ServiceSpec;
   /** Whether the file says how many replicas there are; without that, a deployment keeps the present number. */
   readonly hasReplicas: boolean;
+  /** With Compose's meaning, whether the file sets the order of updates. */
+  readonly hasOrder?: boolean;
   readonly dependsOn: readonly Dependency[];
   /** The services whose mounts it has by `volumes_from`, by the targets. It shares their anonymous volumes too. */
   readonly mountOwners?: Readonly<Record<string, string>>;

@@ -1,13 +1,15 @@
 /** The types of a rollout: its plan, the steps that its planner decides on, and its error. */
-import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
+import type { Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type {
+  Baseline,
   DeploymentPlan,
+  FailedRoute,
   PlannedService,
   StackChange,
   UndoTarget,
 } from "../api/generated/tswarm/v1/deployments.js";
-import type { UpdateFailure } from "../model/status/update-report.js";
+import type { UpdateCause, UpdateFailure } from "../model/status/update-report.js";
 import type { Progress } from "../operations/convergence/view.js";
 import { ClientError } from "../operations/failure.js";
 import type { TaskFailure } from "./progress/task-failure.js";
@@ -21,6 +23,8 @@ export interface RolloutPlan extends DeploymentPlan {
   readonly services: readonly RolloutService[];
   /** An undo removes services first, and goes on when one does not start. */
   readonly isUndo?: boolean;
+  /** In an undo, whether these tasks of a service must not be stopped yet. */
+  readonly spares?: (tasks: readonly Task[]) => boolean;
 }
 
 export interface WriteStep {
@@ -35,6 +39,11 @@ export type RolloutStep =
   | { readonly kind: "prepare"; readonly service: RolloutService; readonly oldService: string }
   | { readonly kind: "stop" | "remove" | "override-budget"; readonly present: Service }
   | { readonly kind: "clean-up" }
+  /** Asks the nodes for fresh answers of route checks, which the next round gets. */
+  | { readonly kind: "check"; readonly tasks: readonly Task[]; readonly waitMs: number }
+  | { readonly kind: "note-baseline"; readonly baseline: Baseline }
+  /** Makes the cluster give up an update, as it does after a failure that it has seen itself. */
+  | { readonly kind: "fail-update"; readonly present: Service; readonly cause: UpdateCause }
   /** Records a change that a former leader made but did not record. */
   | { readonly kind: "record"; readonly change: StackChange };
 
@@ -77,6 +86,8 @@ export class RolloutError extends ClientError {
     readonly isOld: boolean,
     /** What the message says, if the cluster has given up the service's update. */
     readonly report?: UpdateFailure,
+    /** Set if the deployment has come to this verdict by itself, so that the service's update may still go on. */
+    readonly verdict?: { readonly updateCause: UpdateCause; readonly route?: FailedRoute },
   ) {
     super(message);
   }

@@ -15,9 +15,20 @@ import { rerunsSchemaMigration, versionToRestore } from "../model/updates/rollba
 import { safeRollback } from "../model/updates/safe-rollback.js";
 import { ClientError } from "../operations/failure.js";
 import { specDifferences } from "./changed-services.js";
+import { migrationText } from "./migration-wait.js";
 import { isRolledBack } from "./progress/concurrent-changes.js";
 import type { StackView } from "./progress/stack-view.js";
 import type { RolloutPlan, RolloutService } from "./steps.js";
+import { convertingSuccessor, keptImages, sparedBy } from "./undo-limits.js";
+import { isRouteSecret, returningValues } from "./undo-notes.js";
+
+export interface Undo {
+  readonly plan: RolloutPlan;
+  /** What stays as the deployment made it, and which secrets and variables go back. */
+  readonly notes: readonly string[];
+  /** The services that stay on their new version, apart from migrations. */
+  readonly kept: readonly string[];
+}
 
 /** Lists what a superseding deployment must undo of this one. Schema migrations are never undone. */
 export function undoTargets(plan: DeploymentPlan, changes: readonly StackChange[]): readonly UndoTarget[] {
@@ -54,22 +65,31 @@ function versionBefore(service: Service): Pick<UndoTarget, "spec" | "specVersion
 
 /**
  * Plans the undo. Handovers are undone first, because the other services may need the old ones in order to start.
- * @returns the rollout, and a line for each service that keeps something of the deployment
- * @throws ClientError when an old service is gone, or when the undo would open access
+ * @param guards the new services whose removal would open a route that they protect
+ * @throws ClientError when an old service is gone, when the undo would open access, or when everything has to stay
  */
 export function planUndo(
   failed: DeploymentPlan,
   changes: readonly StackChange[],
   view: StackView,
   networks: readonly Network[] = [],
-): { readonly plan: RolloutPlan; readonly notes: readonly string[] } {
-  const targets = targetsOf(failed, changes);
+  guards: readonly string[] = [],
+): Undo {
+  const all = targetsOf(failed, changes);
+  const successor = convertingSuccessor(failed, all, view);
+  if (successor)
+    throw new ClientError(
+      `service ${successor} has started a new image, which may have converted the data in its volume`,
+    );
+  const kept = keptServices(failed, all, view, guards);
+  const targets = all.filter(({ name }) => !kept.has(name));
+  if (targets.length === 0 && kept.size > 0) throw new ClientError([...kept.values()].join("; "));
   const oldServices = targets.filter(({ successors }) => successors.length > 0);
   const pruned = oldServices.find(({ id }) => !view.services.has(id));
   if (pruned) throw new ClientError(`service ${pruned.name} is already removed`);
   const newNames = oldServices.flatMap(({ successors }) => successors.map(({ name }) => name));
   const awaited = oldServices.filter(({ successors }) => successors.every(({ isNew }) => isNew));
-  const notes: string[] = [];
+  const notes = [...kept.values()];
   const networkOf = (target: string) => networks.find(({ id }) => id === target)?.spec;
   const services = targets.flatMap((recorded): RolloutService[] => {
     const { id, name, hasReplicas, successors } = recorded;
@@ -91,6 +111,7 @@ export function planUndo(
     const note = notesAbout(`service ${name}`, rollbackNotes);
     if (!spec) throw new ClientError(note ?? `service ${name}`);
     if (note) notes.push(note);
+    notes.push(...returningValues(name, before.spec, spec));
     const [first, condition] =
       successors.length > 0 ? [successors, "released"] : [newNames.includes(name) ? [] : awaited, "healthy"];
     const dependsOn = first.map((one) => ({ service: one.name, condition }));
@@ -99,10 +120,32 @@ export function planUndo(
     return [{ ...planned, before, spec: isRestored ? undefined : spec, target }];
   });
   const { stack, timeoutMs, prepared } = failed;
-  const obsolete = prepared.filter(({ action }) => action === "created");
+  const remaining = [...view.services.values()].flatMap(({ service: { id, spec } }) => {
+    const target = targets.find((one) => one.id === id);
+    return target ? (services.find(({ name }) => name === target.name)?.spec ?? target.spec ?? []) : spec!;
+  });
+  const obsolete = prepared.filter((one) => one.action === "created" && !isRouteSecret(one, stack, remaining));
   const removals = targets.flatMap(({ id, spec }) => (spec ? [] : (view.services.get(id)?.service ?? [])));
-  return {
-    plan: { ...DeploymentPlan.fromPartial({ stack, timeoutMs }), services, removals, obsolete, isUndo: true },
-    notes,
-  };
+  const own = { services, removals, obsolete, isUndo: true, spares: sparedBy(failed) };
+  return { plan: { ...DeploymentPlan.fromPartial({ stack, timeoutMs }), ...own }, notes, kept: [...kept.keys()] };
+}
+
+/** @returns a line for each service that the undo leaves alone, by its name */
+function keptServices(
+  failed: DeploymentPlan,
+  targets: readonly UndoTarget[],
+  view: StackView,
+  guards: readonly string[],
+): ReadonlyMap<string, string> {
+  const images = keptImages(failed, targets, view);
+  const successors = targets.flatMap((one) => one.successors.map(({ name }) => name));
+  const lines = targets.flatMap(({ id, name, spec }): [string, string][] => {
+    if (images.has(name)) return [[name, `service ${name} keeps its new image, because ${images.get(name)}`]];
+    // The old service of a handover cannot return beside the new one.
+    if (spec || successors.includes(name)) return [];
+    if (guards.includes(name))
+      return [[name, `service ${name} stays, because its removal would open a protected route`]];
+    return sparedBy(failed)(view.services.get(id)?.tasks ?? []) ? [[name, migrationText(name)]] : [];
+  });
+  return new Map(lines);
 }

@@ -53,6 +53,10 @@ export interface DeploymentStages {
   readonly builds: boolean;
   /** Runs once, when all checks have passed. */
   readonly beforeChanges?: (plan: StackPlan) => Promise<void>;
+  /** Changes what is submitted. */
+  readonly adjust?:
+    | ((deployment: DeploymentPlan, plan: StackPlan, display: StackDisplay) => Promise<DeploymentPlan>)
+    | undefined;
   /** Wraps the writing of the services, when all checks have passed. It runs again after the outcome "outdated". */
   readonly aroundRollout?:
     | ((
@@ -90,7 +94,7 @@ export async function deployLoaded(
   { given, invocation, checkStrict, settings, source }: DeploymentCommand,
   connection: Connection,
   stack: LoadedStack,
-  { builds, beforeChanges, aroundRollout = (rollOut) => rollOut() }: DeploymentStages,
+  { builds, beforeChanges, adjust, aroundRollout = (rollOut) => rollOut() }: DeploymentStages,
 ): Promise<number> {
   const flags = new FlagReader(invocation.flags);
   const beganMs = invocation.terminal.now();
@@ -123,7 +127,8 @@ export async function deployLoaded(
     if (!display.hasBegun) await beforeChanges?.(plan);
     await prepare(connection, plan, display, settings.rollsBack === true);
     const origin = originOf(plan, source, built !== undefined);
-    const deployment = deploymentOfFiles(plan, live, [...display.changes], { ...own, origin });
+    const ofFiles = deploymentOfFiles(plan, live, [...display.changes], { ...own, origin });
+    const deployment = (await adjust?.(ofFiles, plan, display)) ?? ofFiles;
     const outcome = await aroundRollout(
       () => carryOut(invocation, connection, deployment, display),
       display,

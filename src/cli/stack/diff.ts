@@ -3,7 +3,7 @@
 import { isArchiveSecret } from "../../model/stacks/project-files.js";
 import type { Connection } from "../../operations/connection.js";
 import { withoutReleased } from "../../rollout/clean-up.js";
-import { changesAnything } from "../../rollout/plan/plan.js";
+import { changesAnything, type StackPlan } from "../../rollout/plan/plan.js";
 import { readCorrections } from "../../stacks/deploy/corrected-overrides.js";
 import { newRights } from "../../stacks/deploy/new-rights.js";
 import type { CommandDefinition } from "../command-maker.js";
@@ -28,6 +28,7 @@ export async function showDifferences(
   invocation: Invocation,
   connection: Connection,
   stack: LoadedStack,
+  showMore?: (plan: StackPlan) => void,
 ): Promise<number> {
   const { terminal, settings } = invocation;
   const flags = new FlagReader(invocation.flags);
@@ -61,6 +62,7 @@ export async function showDifferences(
   } else {
     terminal.write(planText(plan, isPruned));
     for (const line of [...driftLines(plan), ...rightsLines(rights)]) terminal.write(`${visible(line)}\n`);
+    showMore?.(plan);
     for (const line of pauseLines(plan)) terminal.writeError(`${visible(line)}\n`);
     if (rights.some(({ isPrivilege }) => isPrivilege)) {
       terminal.writeError("a deployment grants these privileges only with --allow-privileges\n");

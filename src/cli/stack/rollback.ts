@@ -46,6 +46,7 @@ const rollBack: Action = async (invocation) => {
   };
   return withCurrentPlan(stack, display, async () => {
     const plan = await readRollbackPlan(connection, stack, wanted, allowsEmptyVolumes(invocation));
+    if (plan.isUndone) return showUndone(invocation, plan);
     // If the plan has to be made again, it must keep the target that the user has seen.
     wanted = plan.release.number;
     const deployment = deploymentOfRollback(plan, message, settings);
@@ -95,6 +96,15 @@ Examples:
   tsctl stack rollback --yes -m "checkout is broken" shop`,
   run: rollBack,
 };
+
+function showUndone(invocation: Invocation, plan: RollbackPlan): typeof ExitCode.success {
+  const { release, notes = [] } = plan;
+  const { terminal, settings, flags } = invocation;
+  if (settings.format === "json") printJson(invocation, flags.dryRun === true ? rollbackJson(plan) : []);
+  terminal.writeError(`nothing to change: ${visible(notes.join("; "))}\n`);
+  terminal.writeError(`to return all services to release ${release.number}, add --to ${release.number}\n`);
+  return ExitCode.success;
+}
 
 /** With --format json, the standard output has one document: the plan of a dry run, or else the changes that were made. */
 function showPlan(invocation: Invocation, plan: RollbackPlan, hasChanges: boolean): void {

@@ -1,34 +1,30 @@
 /** Runs a deployment for a command: submits it, shows its progress, and turns its outcome into an exit status. */
 import {
   type Deployment,
-  type DeploymentFailure,
   type DeploymentPlan,
   Deployment_State as State,
 } from "../../api/generated/tswarm/v1/deployments.js";
+import { ReleasesService } from "../../api/generated/tswarm/v1/releases.js";
 import { authorText } from "../../model/history/author.js";
 import { changesServices } from "../../model/stacks/deployments.js";
 import { isStopped } from "../../model/stacks/handover-stop.js";
-import { hasFailedAtStep, readUpdateFailure } from "../../model/status/update-report.js";
 import type { Connection } from "../../operations/connection.js";
 import { unlessFailed } from "../../operations/failure.js";
-import { listServices, serviceName } from "../../operations/objects.js";
+import { listServices, listTasks, serviceName } from "../../operations/objects.js";
 import { deployInClient, undoInterrupted } from "../../rollout/deploy-in-client.js";
 import type { DeploymentSettings } from "../../rollout/plan/deployment-plan.js";
-import { lastLines, stepFailure } from "../../rollout/progress/task-failure.js";
 import { type DeploymentWatcher, followDeployment, submitDeployment } from "../../rollout/submit.js";
 import type { AppliedChange } from "../../stacks/deploy/create-objects.js";
 import { CommandError, ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
-import { namesOf } from "../names.js";
-import { visible } from "../render/table.js";
 import { readWaitFlags } from "../service/progress/wait.js";
 import type { StackDisplay } from "./display.js";
+import { causeText, type FailureCause, readCause, showCause } from "./failure/cause.js";
+import { failureError } from "./failure/report.js";
 
 /** How often a plan is made while other clients change the stack. */
 const MAX_PLANS = 10;
-/** The number of log lines shown for a failed task: enough for its last error, without burying the message. */
-const LOG_LINES = 10;
 
 export const CANCELLED = "the deployment was cancelled";
 const INTERRUPTED = "the deployment was interrupted";
@@ -90,7 +86,7 @@ export async function carryOut(
     display.tell(`cancelling the deployment, after any running handover${plan.rollsBack ? " or migration" : ""}`);
     cancel.abort();
   });
-  let reason = "";
+  let cause: FailureCause | undefined;
   const watcher: DeploymentWatcher = {
     ...display.reports(),
     did: (change) => display.did(change as AppliedChange),
@@ -98,7 +94,7 @@ export async function carryOut(
     signal: interrupt.signal,
     cancellation: cancel.signal,
     async failed({ failure, state }) {
-      reason = (await unlessFailed(explainFailure(invocation, connection, failure!))) ?? failure!.message;
+      cause = await readCause(invocation, connection, failure!);
       if (state === State.ROLLING_BACK || state === State.ROLLED_BACK) display.tell(`rolling back the stack ${stack}`);
     },
   };
@@ -112,8 +108,9 @@ export async function carryOut(
     if (state === State.SUCCEEDED) return ExitCode.success;
     const isCancelled = cancel.signal.aborted && !interrupt.signal.aborted && !failure;
     if (state === State.OUTDATED && !interrupt.signal.aborted && !isCancelled) return "outdated";
-    if (display.isTakeover) throw new CommandError(reason || INTERRUPTED);
-    const stopped = state === State.SUPERSEDED ? "" : await stoppedNote(connection, plan);
+    if (display.isTakeover) throw new CommandError(cause ? showCause(invocation, cause) : INTERRUPTED);
+    const note = state === State.SUPERSEDED ? "" : await stoppedNote(connection, plan);
+    const stopped = note && `; ${note}`;
     if (isCancelled) {
       const end =
         state === State.INTERRUPTED || state === State.OUTDATED
@@ -121,8 +118,10 @@ export async function carryOut(
           : endText(deployment, display);
       throw new CommandError(`${CANCELLED}; ${end}${stopped}`, ExitCode.terminated);
     }
-    if (failure || !interrupt.signal.aborted)
-      throw new CommandError(`${reason && `${reason}; `}${endText(deployment, display)}${stopped}`);
+    if (cause && (failure!.service || display.changes.length > 0))
+      throw await failureOf(connection, deployment, cause, note);
+    if (cause) throw new CommandError(`${causeText(cause)}; ${leftoversText(stack, display)}`);
+    if (!interrupt.signal.aborted) throw new CommandError(endText(deployment, display) + stopped);
     display.conclude(`${INTERRUPTED}; ${keptText(stack)}${stopped}`);
     return ExitCode.interrupted;
   } finally {
@@ -136,19 +135,20 @@ export function leftoversText(stack: string, { changes }: StackDisplay): string 
   return changes.length === 0 ? "nothing was changed" : keptText(stack);
 }
 
-function endText(deployment: Deployment, display: StackDisplay): string {
-  const { stack, state, failure, undoFailure, undoNotes, supersededBy } = deployment;
-  if (state === State.SUPERSEDED)
-    return `a newer deployment by ${authorText(supersededBy)} has superseded this one: see "tsctl stack history ${stack}"`;
-  if (state === State.ROLLED_BACK) return ["the stack was rolled back", ...undoNotes].join("; ");
-  if (undoFailure) return `the stack could not be rolled back: ${undoFailure}`;
-  if (!failure) return `${INTERRUPTED}; ${leftoversText(stack, display)}`;
-  if (state === State.INTERRUPTED) return "stopped waiting for the rollback";
-  if (!failure.isOld) return leftoversText(stack, display);
-  return `it did not run before this deployment either: "tsctl service update --force ${failure.service}" retries it`;
+function supersededText({ stack, supersededBy }: Deployment): string {
+  return `a newer deployment by ${authorText(supersededBy)} has superseded this one: see "tsctl stack history ${stack}"`;
 }
 
-/** Names the old services that a handover has left stopped, as the end of a message; empty when there are none. */
+/** Describes the end of a deployment that has not failed by itself. */
+function endText(deployment: Deployment, display: StackDisplay): string {
+  const { stack, state, undoFailure, undoNotes } = deployment;
+  if (state === State.SUPERSEDED) return supersededText(deployment);
+  if (state === State.ROLLED_BACK) return ["the stack was rolled back", ...undoNotes].join("; ");
+  if (undoFailure) return `the stack could not be rolled back: ${undoFailure}`;
+  return `${INTERRUPTED}; ${leftoversText(stack, display)}`;
+}
+
+/** Names the old services that a handover has left stopped; empty when there are none. */
 async function stoppedNote(connection: Connection, { stack, origin, handovers }: DeploymentPlan): Promise<string> {
   if (handovers.length === 0) return "";
   const names = handovers.map(({ predecessor }) => serviceName(predecessor!));
@@ -157,25 +157,26 @@ async function stoppedNote(connection: Connection, { stack, origin, handovers }:
   const advice = origin?.restores
     ? "repeat the rollback, or deploy with --prune"
     : `deploy with --prune to go on, or go back with "tsctl stack rollback ${stack}"`;
-  return `; ${stopped.map(serviceName).join(", ")} ${stopped.length === 1 ? "stays" : "stay"} stopped: ${advice}`;
+  return `${stopped.length === 1 ? "service" : "services"} ${stopped.map(serviceName).join(", ")} ${stopped.length === 1 ? "stays" : "stay"} stopped: ${advice}`;
 }
 
-/** Shows what the failed task has written last. @returns the reason with the task and its node */
-export async function explainFailure(
-  invocation: Invocation,
+/** Reads what runs after a failed deployment. */
+async function failureOf(
   connection: Connection,
-  failure: DeploymentFailure,
-): Promise<string> {
-  const { message, service } = failure;
-  const isStep = service !== "" && hasFailedAtStep(readUpdateFailure(failure).report);
-  const task = isStep ? await stepFailure(connection, service) : failure.task;
-  if (!task) return message;
-  const { terminal } = invocation;
-  const { id, name, nodeId, reason } = task;
-  const nodeOf = await namesOf(invocation, connection, "node", [nodeId]);
-  const where = nodeId === "" ? "" : ` on ${nodeOf(nodeId)}`;
-  const lines = await lastLines(connection, id, LOG_LINES, terminal.now);
-  if (lines.length > 0) terminal.writeError(`the last lines of task ${visible(name)}${where}:\n`);
-  for (const line of lines) terminal.writeError(`  ${visible(line)}\n`);
-  return isStep || message.includes(name) || reason === "" ? message : `${message}; task ${name}${where}: ${reason}`;
+  deployment: Deployment,
+  cause: FailureCause,
+  stopped: string,
+): Promise<CommandError> {
+  const { stack, state, failure } = deployment;
+  const [releases, tasks] = await Promise.all([
+    unlessFailed(connection.call(ReleasesService.list, { stack, includesRunning: true })),
+    cause.task && unlessFailed(listTasks(connection, { idPrefixes: [cause.task.id] })),
+  ]);
+  const notes = [
+    failure!.isOld ? `service ${failure!.service} did not run before this deployment either` : "",
+    state === State.INTERRUPTED ? "stopped waiting for the rollback" : "",
+    state === State.SUPERSEDED ? supersededText(deployment) : "",
+    stopped,
+  ].filter(Boolean);
+  return failureError({ deployment, cause, releases, hasTask: Boolean(tasks?.length), notes });
 }

@@ -1,5 +1,6 @@
 /** Implements `tsctl up --dry-run`: shows the plan, and names the builds that it has left out. */
 import type { Connection } from "../../operations/connection.js";
+import type { StackPlan } from "../../rollout/plan/plan.js";
 import { visible } from "../render/table.js";
 import type { DeploymentCommand } from "../stack/deploy.js";
 import { showDifferences } from "../stack/diff.js";
@@ -9,8 +10,9 @@ export async function dryRun(
   { invocation, checkStrict }: DeploymentCommand,
   connection: Connection,
   stack: LoadedStack,
+  showMore?: (plan: StackPlan) => void,
 ): Promise<number> {
-  const status = await showDifferences(invocation, connection, stack);
+  const status = await showDifferences(invocation, connection, stack, showMore);
   const unbuilt = stack.services.flatMap(({ name, build }) => (build ? name : []));
   if (unbuilt.length > 0)
     invocation.terminal.writeError(`would build ${visible(unbuilt.join(", "))}, and deploy each image that differs\n`);

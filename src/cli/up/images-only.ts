@@ -2,6 +2,7 @@
  * Implements `tsctl up --images-only`, which gives the services, as they run, the images of the files. It needs no
  * secret and no mounted file of the project, and only the rights of a limited certificate.
  */
+import { hasNewDefaults } from "../../model/stacks/project-defaults.js";
 import { isScaledToZero, isStoppedByUser } from "../../model/stacks/user-stop.js";
 import { unlessStatus } from "../../operations/connection.js";
 import { listServices } from "../../operations/objects.js";
@@ -23,6 +24,7 @@ import { dryRun } from "./dry-run.js";
 import { refuseReplacement, replacedBy } from "./image-volumes.js";
 import type { ComposeProject } from "./project.js";
 import { withPulls } from "./pull-policy.js";
+import { planRelease } from "./release.js";
 import { selectServices } from "./selection.js";
 import { lostTexts } from "./variables.js";
 
@@ -54,7 +56,14 @@ export async function upImagesOnly(run: DeploymentCommand, project: ComposeProje
   const obstacles = [...(stack.obstacles ?? []), ...lost];
   if (obstacles.length > 0) throw new Refusal(obstacles);
   if (flags.isSet("--dry-run")) return dryRun(run, connection, stack);
-  const status = await deployLoaded(run, connection, stack, {
+  const release = await planRelease(
+    run,
+    connection,
+    stack,
+    services.some(({ spec }) => hasNewDefaults(spec)),
+  );
+  const status = await deployLoaded(release.command, connection, stack, {
+    adjust: release.adjust,
     builds: stack.services.some(({ build }) => build),
     async beforeChanges(plan) {
       if (!flags.isSet("--drop-image-volumes")) await refuseReplacement(connection, stack.name, replacedBy(plan));

@@ -17,7 +17,8 @@ import { RolloutError } from "../../rollout/steps.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import type { StackDisplay } from "../stack/display.js";
-import { carryOut, type DeploymentOutcome, explainFailure } from "../stack/run-deployment.js";
+import { explainFailure } from "../stack/failure/cause.js";
+import { carryOut, type DeploymentOutcome } from "../stack/run-deployment.js";
 
 export function findView({ services }: StackView, name: string): ServiceView | undefined {
   return [...services.values()].find(({ service }) => serviceName(service) === name);

@@ -11,19 +11,18 @@ import type { Invocation } from "../invocation.js";
 import type { DeploymentCommand, DeploymentStages } from "../stack/deploy.js";
 import { StackDisplay } from "../stack/display.js";
 import { CANCELLED, type DeploymentOutcome } from "../stack/run-deployment.js";
+import { WATCH_MS } from "./release.js";
 import type { Takeover } from "./takeover.js";
 
 /** The application is down meanwhile, so the wait has a limit also without --timeout. */
 const START_LIMIT_MS = 600_000;
-/** How long the tasks must run without a failure before the takeover is final, unless --verify says otherwise. */
-const VERIFY_MS = 15_000;
 const RESTORED = "the containers of docker compose are as they were";
 
 /** Gives a takeover its time limits, and keeps it from resolving tags: tasks must run the containers' images. */
 export function withTakeoverSettings(command: DeploymentCommand, { plan }: Takeover): DeploymentCommand {
   if (!plan) return command;
   const { invocation, settings } = command;
-  const verifyMs = invocation.flags.verify === undefined ? VERIFY_MS : settings.verifyMs;
+  const verifyMs = invocation.flags.verify === undefined ? WATCH_MS : settings.verifyMs;
   return {
     ...command,
     invocation: { ...invocation, flags: { ...invocation.flags, resolveImage: "never" } },

@@ -8,6 +8,7 @@ import type { StackPlan } from "../../rollout/plan/plan.js";
 import { STACK_LABEL, type Stack } from "../../rollout/stack.js";
 import { shortList } from "../../stacks/compose/warnings.js";
 import { checkMeaning } from "../../stacks/deploy/preconditions.js";
+import { skippedStepsWarnings } from "../../stacks/project/defaults/shared-code.js";
 import { findPathsConfig } from "../../stacks/project/paths-record.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
@@ -19,6 +20,7 @@ import { addDeploymentFlags, beginDeployment, deployLoaded } from "../stack/depl
 import { checkStackFeatures } from "../stack/features.js";
 import { readOrRefuse } from "../stack/files.js";
 import type { LoadedStack } from "../stack/load.js";
+import { withDefaults } from "./defaults.js";
 import { dryRun } from "./dry-run.js";
 import { addFolderFlags, withProjectFolder } from "./folder.js";
 import { refuseReplacement, replacedBy } from "./image-volumes.js";
@@ -28,6 +30,7 @@ import { refuseObstacles } from "./obstacles.js";
 import { onOneNode } from "./one-node.js";
 import { addServicesFlags, readProject } from "./project-flags.js";
 import { readPull, withPulls } from "./pull-policy.js";
+import { planRelease } from "./release.js";
 import { selectServices, withProfilesOf, withScaledToZero } from "./selection.js";
 import { findTakeover, folderOnNode, offerTakeover, type Takeover, withTakeoverObstacles } from "./takeover.js";
 import { aroundTakeover, withTakeoverSettings } from "./takeover-run.js";
@@ -73,7 +76,8 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
     stackServices,
   });
   const placed = await onOneNode(given, connection, folder.stack);
-  const whole: Stack = await withTakeoverObstacles(invocation, connection, takeover, placed);
+  const defaults = await withDefaults(given, connection, placed, stackServices, takeover);
+  const whole: Stack = await withTakeoverObstacles(invocation, connection, takeover, defaults.stack);
 
   const named = own ? await own.select(connection, whole, takeover) : selectServices(whole, given.args, flags);
   const live = await readLiveObjects(connection, named);
@@ -93,16 +97,28 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   const plan = await refuseObstacles(invocation, connection, stack, live);
   folder.show();
   await offerTakeover(invocation, takeover, chosen);
-  if (flags.isSet("--dry-run")) return dryRun(withTakeoverSettings(run, takeover), connection, stack);
+  const release = await planRelease(
+    withTakeoverSettings(run, takeover),
+    connection,
+    stack,
+    defaults.isNew,
+    own !== undefined || takeover.plan !== undefined,
+  );
+  if (flags.isSet("--dry-run")) return dryRun(release.command, connection, stack, defaults.show);
   warnOfOrphans(invocation, plan);
-  const status = await (own?.deploy ?? deployLoaded)(withTakeoverSettings(run, takeover), connection, stack, {
+  const status = await (own?.deploy ?? deployLoaded)(release.command, connection, stack, {
     builds: stack.services.some(({ build }) => build),
     // Only after the builds is it known which tasks are replaced.
     async beforeChanges(planned) {
       if (!flags.isSet("--drop-image-volumes")) await refuseReplacement(connection, stack.name, replacedBy(planned));
+      defaults.show(planned);
+      if (defaults.isNew && !own)
+        printWarnings(given.terminal, skippedStepsWarnings(planned, whole.services, stackServices));
+      await defaults.remember();
       await folder.remember();
       await rememberVariables(connection, live, flags.isSet("--accept-defaults") && given.args.length === 0);
     },
+    adjust: release.adjust,
     aroundRollout: aroundTakeover(invocation, connection, takeover, stack),
   });
   // `run` does not deploy its service, so what was pulled for that is left for the next `up`.
@@ -143,7 +159,11 @@ export const UP_COMMAND: CommandDefinition = {
       .option("--with-registry-auth", "Send registry credentials to the nodes");
     addFolderFlags(command);
     addDeploymentFlags(command);
-    addWaitFlags(command, "Leave the services running in the background, as without this flag")
+    addWaitFlags(
+      command,
+      "Leave the services running in the background, as without this flag",
+      "15s; with the defaults of 0.6, 1s",
+    )
       .option("--wait", "Wait until the services run and are healthy, as without this flag")
       .option("--no-wait", "Exit without waiting for the services to converge");
   },

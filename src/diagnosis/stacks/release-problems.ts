@@ -13,7 +13,7 @@ import { createdMs, serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { type Problem, problemAbout } from "../problem.js";
 import { namedSubject, serviceSubject, tsctl } from "../wording.js";
-import { deployCommand, deploymentsOf, servicesOfStack, wayBackNotes } from "./stacks.js";
+import { deployCommand, deploymentsOf, rollbackCommand, servicesOfStack, wayBackNotes } from "./stacks.js";
 
 /** A deployment that a client carries out itself counts as running for this long. */
 const CLIENT_MS = 10 * 60_000;
@@ -34,7 +34,7 @@ export function releaseProblems(snapshot: ClusterSnapshot, nowMs: number): reado
     const cause = [
       `its deployment${author ? ` by ${authorText(author)}` : ""} ${ENDS[state] ?? "has not been finished by its client"}`,
       `it has reached ${nameList(ahead)}, but not ${nameList(behind)}`,
-      `deploy a Compose file that works${canGoBack ? `, or return to release ${wayBack.release}` : ""}`,
+      `deploy a version that works${canGoBack ? `, or return to release ${wayBack.release}` : ""}`,
       ...wayBackNotes(wayBack),
     ];
     return {
@@ -47,7 +47,7 @@ export function releaseProblems(snapshot: ClusterSnapshot, nowMs: number): reado
             .filter(({ name }) => lacking.has(name)),
       summary: `it ${isGuess ? "may have" : "has"} only a part of release ${number}`,
       cause: cause.join("; "),
-      command: canGoBack ? tsctl("stack rollback", stack) : deployCommand(snapshot, stack),
+      command: canGoBack ? rollbackCommand(stack, wayBack) : deployCommand(snapshot, stack),
       sinceMs: timestampMs(half.time),
     };
   });

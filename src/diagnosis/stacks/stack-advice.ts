@@ -12,8 +12,7 @@ import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { commandLine } from "../next-step.js";
 import type { Problem, ServiceCommand, WordedProblem } from "../problem.js";
-import { tsctl } from "../wording.js";
-import { deployCommand, wayBackNotes, wayBackOf } from "./stacks.js";
+import { deployCommand, rollbackCommand, wayBackNotes, wayBackOf } from "./stacks.js";
 
 interface StackAdvice {
   /** They are added to the cause. */
@@ -85,7 +84,10 @@ function stackAdvice(snapshot: ClusterSnapshot, stack: string, step: ServiceComm
 /** The service's own rollback stays where the stack has no release to restore, or that would not change the service. */
 function rollbackAdvice(snapshot: ClusterSnapshot, stack: string, name: string): StackAdvice {
   const wayBack = wayBackOf(snapshot, stack);
-  const notes = [`correct the Compose file of ${stack} before its next deployment`, ...wayBackNotes(wayBack)];
+  const notes = [
+    `correct the program or its settings before the next deployment of ${stack}`,
+    ...wayBackNotes(wayBack),
+  ];
   if (wayBack?.refusal) return { notes, command: deployCommand(snapshot, stack) };
-  return wayBack?.services.includes(name) ? { notes, command: tsctl("stack rollback", stack) } : { notes };
+  return wayBack?.services.includes(name) ? { notes, command: rollbackCommand(stack, wayBack) } : { notes };
 }

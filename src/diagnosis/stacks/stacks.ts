@@ -45,6 +45,10 @@ export function wayBackNotes(wayBack: WayBack | undefined): readonly string[] {
   return [`a rollback to release ${wayBack.release} would be refused: ${wayBack.refusal}`];
 }
 
+export function rollbackCommand(stack: string, { needsTarget, release }: WayBack): string {
+  return tsctl(needsTarget ? `stack rollback --to ${release}` : "stack rollback", stack);
+}
+
 export function deployCommand(snapshot: ClusterSnapshot, stack: string): string {
   const isProject = servicesOfStack(snapshot, stack).some(({ spec }) => hasComposeMeaning(spec?.annotations?.labels));
   return tsctl(isProject ? "up -p" : "stack deploy -c FILE", stack);

@@ -15,7 +15,12 @@ import { markOutdatedFiles } from "../../model/stacks/project-files.js";
 import { hasRunToEnd } from "../../model/stacks/runs-once.js";
 import { type TaskStep, withStep } from "../../model/status/task-report.js";
 import { readUpdate, withUpdate } from "../../model/status/update-report.js";
-import { mayRunSchemaMigration, NO_PASSING_TASK } from "../../model/updates/awaited-checks.js";
+import {
+  LOCKED_TASK,
+  mayBeLocked,
+  mayRunSchemaMigration,
+  NO_PASSING_TASK,
+} from "../../model/updates/awaited-checks.js";
 import { hasRunWell, withRanWell } from "../../model/updates/ran-well.js";
 import { type SafeRollback, safeRollback } from "../../model/updates/safe-rollback.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
@@ -166,6 +171,7 @@ function rollbackObstacle(read: StoreReader, service: Service, previous: Service
   const earlier = tasks.filter(({ specVersion }) => specVersion?.index !== service.specVersion?.index);
   if (hasRunToEnd(previous, earlier)) return "task has completed, and would run again";
   if (mayRunSchemaMigration(tasks)) return NO_PASSING_TASK;
+  if (mayBeLocked(tasks)) return LOCKED_TASK;
   const [missing] = missingObjects(read, previous);
   if (missing) return `${missing} was removed`;
   const ports = addedPorts(previous.endpoint?.ports ?? [], service);

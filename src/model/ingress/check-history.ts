@@ -1,5 +1,6 @@
 /** Decides what a route check takes over from earlier tasks, and from before its route changed. This module is pure. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Baseline_Route } from "../../api/generated/tswarm/v1/deployments.js";
 import { type CheckRequest, CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
 import { timestampMs } from "../../api/time.js";
 import { checkResults, fails, passes, storedResults } from "./check-results.js";
@@ -18,8 +19,17 @@ export function continuedResult(check: Check, known: readonly CheckResult[]): Ch
   return CheckResult.fromPartial({ ...kept, ...check, isStrict: check.isStrict });
 }
 
-/** Returns the result with which a new task begins. @param others the other tasks of its service */
-export function inheritedResult(check: Check, task: Task, others: readonly Task[]): CheckResult {
+/**
+ * Returns the result with which a new task begins.
+ * @param others the other tasks of its service
+ * @param baseline what the check got before the running deployment, which counts for more than what it gets meanwhile
+ */
+export function inheritedResult(
+  check: Check,
+  task: Task,
+  others: readonly Task[],
+  baseline?: Pick<Baseline_Route, "works" | "goodStatus">,
+): CheckResult {
   const earlier = others
     .toSorted((a, b) => timestampMs(b.meta?.createdAt) - timestampMs(a.meta?.createdAt))
     .flatMap((other) => {
@@ -28,7 +38,7 @@ export function inheritedResult(check: Check, task: Task, others: readonly Task[
     });
   const running = earlier.filter(({ other }) => checkResults(other).length > 0);
   // A version that has never answered, and a restart of one that has yet to pass, leave the requirement as it was.
-  const isRequired = (running.length > 0 ? running : earlier.slice(0, 1)).some(({ other, result }) => {
+  const hasWorked = (running.length > 0 ? running : earlier.slice(0, 1)).some(({ other, result }) => {
     const isRetry = other.specVersion?.index === task.specVersion?.index && !result.hasPassed;
     return passes(result) || (result.isRequired && (!fails(result) || isRetry));
   });
@@ -36,10 +46,11 @@ export function inheritedResult(check: Check, task: Task, others: readonly Task[
   const good = earlier.find(
     ({ other, result }) => result.goodStatus !== 0 && hasSamePath(result, check) && versionOf(other) <= versionOf(task),
   );
-  return CheckResult.fromPartial({ ...check, isRequired, goodStatus: good?.result.goodStatus });
+  const isRequired = baseline ? baseline.works || running.some(({ result }) => passes(result)) : hasWorked;
+  return CheckResult.fromPartial({ ...check, isRequired, goodStatus: baseline?.goodStatus || good?.result.goodStatus });
 }
 
-function versionOf({ specVersion }: Task): number {
+export function versionOf({ specVersion }: Task): number {
   return specVersion?.index ?? 0;
 }
 

@@ -1,5 +1,6 @@
 /** Finds the requests from which a change of a service's labels takes an access rule, and the labels that prevent that. The module is pure. */
 import { getOrAdd } from "../../async/get-or-add.js";
+import { entryTexts } from "../text/split-words.js";
 import { HTTP_LABEL_PREFIX, type HttpRoute, httpRoutingOf, policiesOf, routeLabel } from "./http-routes.js";
 import { NONE } from "./http-settings.js";
 import { hostAndWildcard, routeOfRequest, sampleRequests } from "./route-paths.js";
@@ -69,6 +70,17 @@ export function withAccessRulesOf(strict: Labels, base: Labels): Labels | undefi
     if (more.length > 0) take(label("policy"), [...had, ...more].join(","));
   }
   return httpRoutingOf(labels) && openedRoute(strict, labels) === undefined ? labels : undefined;
+}
+
+/** Returns `base` with each list of clients from which `strict` has taken an address. */
+export function withClientListsOf(strict: Labels, base: Labels): Labels {
+  const lists = (httpRoutingOf(base)?.routes ?? []).flatMap(({ name }) => {
+    const label = routeLabel(name, "allow");
+    if (strictness(base[label]) < 2 || strictness(strict[label]) < 2) return [];
+    const kept = entryTexts(strict[label]!);
+    return entryTexts(base[label]!).every((entry) => kept.includes(entry)) ? [] : [[label, strict[label]!]];
+  });
+  return lists.length > 0 ? { ...base, ...Object.fromEntries(lists) } : base;
 }
 
 function isPlainMain(route: HttpRoute | undefined): boolean {

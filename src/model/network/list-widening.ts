@@ -49,17 +49,25 @@ export function droppedLists(before: Spec, after: PublishingSpec): readonly Allo
 }
 
 /**
- * Returns the lists that a rollback keeps of the failed version, because they are narrower.
- * @returns the label instead if each version allows something that the other forbids
+ * Returns the lists that a rollback keeps of the failed version, because they are narrower or were exchanged.
+ * @returns the label instead if the failed version's list cannot protect the ports of the previous one
  */
 export function narrowerLists(failed: Spec, previous: PublishingSpec): LabelValues | AllowLabel {
   const kept: Record<string, string | undefined> = {};
   for (const label of ALLOW_LABELS.filter((one) => widening(one, failed, previous))) {
     kept[label] = label === ALLOW_TO_LABEL ? failed!.annotations!.labels[label] : clientsFor(failed!, previous);
     const mixed = { ...previous, annotations: withLabelValues(previous.annotations!, { [label]: kept[label] }) };
-    if (widening(label, failed, mixed) || widening(label, previous, mixed)) return label;
+    if (widening(label, failed, mixed) || (label === ALLOW_FROM_LABEL && losesList(previous, mixed))) return label;
   }
   return kept;
+}
+
+/** Whether another list of clients leaves a port open to all that had a list. */
+function losesList(before: PublishingSpec, after: PublishingSpec): boolean {
+  const [had, has] = [before, after].map((spec) => allowListOf(ALLOW_FROM_LABEL, spec.annotations?.labels));
+  return (before.endpoint?.ports ?? [])
+    .map(transportPort)
+    .some((port) => clientsOf(had, port) && !clientsOf(has, port));
 }
 
 /** Returns a list of clients without the entries for ports that another version lacks. */

@@ -2,6 +2,7 @@
 import {
   type Deployment,
   type DeploymentBlocker,
+  type DeploymentFailure,
   type DeploymentPlan,
   DeploymentBlocker_Kind as Kind,
   Deployment_State as State,
@@ -36,6 +37,17 @@ export function isPruning({ changes }: Deployment): boolean {
 /** Whether a failure or a cancellation is followed by an undo. */
 export function wouldUndo({ rollsBack, prepared, inherited }: DeploymentPlan, { changes }: Deployment): boolean {
   return rollsBack && changes.length + prepared.length + inherited.length > 0;
+}
+
+/**
+ * Whether a failure is followed by an undo. That is of no use for a service that was broken before the deployment. A
+ * user who has asked for the undo still gets it after a crash.
+ */
+export function undoesFailure(plan: DeploymentPlan, deployment: Deployment, failure: DeploymentFailure): boolean {
+  const routes = deployment.baseline?.routes.filter(({ service }) => service === failure.service) ?? [];
+  const wasBroken = routes.length > 0 && routes.every(({ works, goodStatus }) => !works && goodStatus !== 0);
+  if (failure.isOld || failure.route?.wasBroken || (plan.isDefaultUndo && wasBroken)) return false;
+  return wouldUndo(plan, deployment) && !(failure.route && isPruning(deployment));
 }
 
 /** Returns the state of the release when its deployment leaves RUNNING; undefined when the release stays as it is. */

@@ -14,3 +14,7 @@ export type ProjectDefaults = typeof FIRST_DEFAULTS | typeof NEW_DEFAULTS;
 export function hasNewDefaults(spec: Pick<ServiceSpec, "annotations"> | undefined): boolean {
   return spec?.annotations?.labels[DEFAULTS_LABEL] === NEW_DEFAULTS;
 }
+
+/** The keys at the top of a Compose file that choose the defaults, and that switch the undo of failed releases off. */
+export const DEFAULTS_KEY = "x-tswarm-defaults";
+export const ROLLBACK_KEY = "x-tswarm-rollback";

@@ -1,8 +1,9 @@
 /** Says what the route checks of a service's tasks mean for its update, and for those who wait. This module is pure. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
-import { resultOf } from "../ingress/check-history.js";
-import { checkResults, fails, passes } from "../ingress/check-results.js";
+import { resultOf, versionOf } from "../ingress/check-history.js";
+import { answersWrongly, checkResults, FORBIDDEN, fails, isInRotation, passes } from "../ingress/check-results.js";
+import { portNoteOf } from "../status/task-facts.js";
 
 /**
  * Returns the checks that keep a task from replacing another one.
@@ -18,17 +19,52 @@ export function startingCheck(task: Task): CheckResult | undefined {
 }
 
 /**
- * Whether the newest version fails a check that no older task passes. It may be running a schema migration, so
- * nothing may bring the old version back unasked.
+ * Whether a task of the newest version may be migrating its data: it runs, and its check has had nothing but 502, 503,
+ * 504 or silence.
  */
-export function mayRunSchemaMigration(tasks: readonly Task[]): boolean {
-  const versionOf = (task: Task): number => task.specVersion?.index ?? 0;
-  const newest = tasks.reduce((most, task) => Math.max(most, versionOf(task)), 0);
-  const older = tasks.filter((task) => versionOf(task) < newest);
-  return tasks
-    .flatMap((task) => (versionOf(task) === newest ? awaitedChecks(task, true).filter(fails) : []))
-    .some((check) => !older.flatMap((task) => resultOf(check, checkResults(task)) ?? []).some(passes));
+export function mayBeMigrating(tasks: readonly Task[]): boolean {
+  return startingChecks(tasks).length > 0;
 }
 
-/** Completes "the previous version's …". */
+/**
+ * Whether such a task has a check that no older task passes. Bringing the old version back would start it on data that
+ * is half converted, so nothing may do that unasked.
+ */
+export function mayRunSchemaMigration(tasks: readonly Task[]): boolean {
+  const newest = newestVersion(tasks);
+  const older = tasks.filter((task) => versionOf(task) < newest);
+  return startingChecks(tasks).some(
+    (check) => !older.flatMap((task) => resultOf(check, checkResults(task)) ?? []).some(passes),
+  );
+}
+
+/** Whether a task that gets a route's requests has begun to answer 403. Its owner may have locked the site. */
+export function mayBeLocked(tasks: readonly Task[]): boolean {
+  const results = tasks.flatMap(checkResults);
+  const ofRoute = ({ route }: CheckResult): CheckResult[] => results.filter((one) => one.route === route);
+  return results.some((one) => fails(one) && one.status === FORBIDDEN && isInRotation(one, ofRoute(one)));
+}
+
+function startingChecks(tasks: readonly Task[]): readonly CheckResult[] {
+  const newest = newestVersion(tasks);
+  return tasks
+    .filter((task) => versionOf(task) === newest)
+    .flatMap((task) =>
+      checkResults(task).filter((one) => !one.hasPassed && !answersWrongly(one) && !listensElsewhere(task, one)),
+    );
+}
+
+/** A program that has opened other ports instead of the checked one has started, with a wrong setting. */
+function listensElsewhere(task: Task, { port }: CheckResult): boolean {
+  const { silent = [], listening = [], loopback = [] } = portNoteOf(task) ?? {};
+  const checked = `${port}/tcp`;
+  return silent.includes(checked) && [...listening, ...loopback].some((one) => one.endsWith("/tcp"));
+}
+
+function newestVersion(tasks: readonly Task[]): number {
+  return tasks.reduce((most, task) => Math.max(most, versionOf(task)), 0);
+}
+
+/** Both complete "the previous version's …". */
 export const NO_PASSING_TASK = "tasks no longer answer, and the new one may be migrating its data";
+export const LOCKED_TASK = "tasks would open a site that the new one has locked with 403";

@@ -5,7 +5,7 @@
  */
 
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { openedRoute, withAccessRulesOf } from "../ingress/route-opening.js";
+import { openedRoute, withAccessRulesOf, withClientListsOf } from "../ingress/route-opening.js";
 import { withLabelValues } from "../network/allow-list-labels.js";
 import { isLanNetwork } from "../network/lan-networks.js";
 import { narrowerLists } from "../network/list-widening.js";
@@ -56,7 +56,10 @@ export function safeRollback(
   const ofRoutes = opened === undefined ? before : withAccessRulesOf(tried, before);
   if (!ofRoutes) return refuse(opened!);
   const restricted = { ...lists, ...(ofPorts !== undefined && { [PUBLISH_LABEL]: ofPorts }) };
-  const { labels } = withLabelValues({ ...previous.annotations!, labels: ofRoutes }, restricted);
+  const { labels } = withLabelValues(
+    { ...previous.annotations!, labels: withClientListsOf(tried, ofRoutes) },
+    restricted,
+  );
   const kept = Object.keys({ ...before, ...labels }).filter((name) => labels[name] !== before[name]);
   if (kept.length === 0) return { spec: previous, notes: { lost } };
   const names = kept.sort().slice(0, MAX_NAMED_LABELS).join(", ") + (kept.length > MAX_NAMED_LABELS ? ", …" : "");

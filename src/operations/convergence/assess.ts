@@ -2,9 +2,16 @@
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
 import { groupBy } from "../../async/get-or-add.js";
 import { awaitedStep } from "../../model/hooks/pre-start.js";
-import { answerText, checkResults, fails, isUnknownPath } from "../../model/ingress/check-results.js";
+import {
+  answerText,
+  checkResults,
+  fails,
+  isUnknownPath,
+  TOO_MANY_REQUESTS,
+} from "../../model/ingress/check-results.js";
 import { routeLabel, serviceRouting } from "../../model/ingress/http-routes.js";
 import { silentRouteText, waitsForRoute } from "../../model/ingress/silent-routes.js";
 import { illnessOf, readinessOf, runsWithTraffic } from "../../model/readiness/readiness.js";
@@ -102,12 +109,15 @@ export function surplusText(service: string, possible: number, wanted: number): 
 
 function checkWarning(service: Service, tasks: readonly Task[]): string | undefined {
   const results = tasks.flatMap(checkResults);
-  const result = results.find(fails) ?? results.find(isUnknownPath);
+  const isLimited = ({ status }: CheckResult): boolean => status === TOO_MANY_REQUESTS;
+  const result = results.find(fails) ?? results.find(isUnknownPath) ?? results.find(isLimited);
   if (!result) return undefined;
   const label = routeLabel(result.route, "check");
   const advice = fails(result)
     ? `if that is expected, set the label ${label} to another path, or to none`
-    : `that passes its check, but the label ${label} may be misspelled`;
+    : isLimited(result)
+      ? `its rate limiter hides whether it works, so exempt 127.0.0.1, or set the label ${label} to another path`
+      : `that passes its check, but the label ${label} may be misspelled`;
   return `warning: service ${serviceName(service)} has a task that ${answerText(result)}: ${advice}`;
 }
 

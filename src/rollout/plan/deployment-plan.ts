@@ -17,7 +17,16 @@ export interface DeploymentSettings
   extends Partial<
     Pick<
       DeploymentPlan,
-      "origin" | "skipped" | "prunes" | "detach" | "rollsBack" | "ignoresBudget" | "retries" | "verifyMs" | "timeoutMs"
+      | "origin"
+      | "skipped"
+      | "prunes"
+      | "detach"
+      | "rollsBack"
+      | "isDefaultUndo"
+      | "ignoresBudget"
+      | "retries"
+      | "verifyMs"
+      | "timeoutMs"
     >
   > {
   /** Whether services start without those that they depend on. */
@@ -76,6 +85,7 @@ export function deploymentOf(
       resolve: images?.resolve ?? ResolveImages.WHEN_NEW,
       runsOnce: runsToCompletion(wanted.spec, awaited.has(wanted.name)),
       isResized: changes.some(({ part }) => part === "resources" || part === "mode"),
+      ...(wanted.buildKey && { isBuilt: true }),
     };
   };
   return { ...DeploymentPlan.fromPartial({ ...settings, stack }), services: services.map(planned), handovers };

@@ -38,6 +38,8 @@ export interface RollbackPlan {
   /** What the leader says about the choice of the release. */
   readonly notes?: readonly string[];
   readonly allowsEmptyVolumes?: boolean | undefined;
+  /** Whether there is nothing to do, because the newest release has been undone already. */
+  readonly isUndone?: boolean | undefined;
 }
 
 /** @param number 0 for the release before the present one @throws ClientError when the release cannot be restored */
@@ -49,10 +51,10 @@ export async function readRollbackPlan(
 ): Promise<RollbackPlan> {
   const objects = await readLiveObjects(connection, { name: stack, secrets: [] });
   const live = new Map(objects.services.map((service) => [nameOf(service), service]));
-  const { release, services, notes } = await planRollback(connection, stack, number, allowsEmptyVolumes);
+  const { release, services, notes, isUndone } = await planRollback(connection, stack, number, allowsEmptyVolumes);
   const plan = { release: release!, objects, steps: services.map((step) => ({ ...step, live: live.get(step.name) })) };
   const leaving = removalsOf(plan.steps).map(({ name }) => live.get(name)!);
-  return { ...plan, notes, allowsEmptyVolumes, handovers: planHandovers(servicePlans(plan), leaving) };
+  return { ...plan, notes, isUndone, allowsEmptyVolumes, handovers: planHandovers(servicePlans(plan), leaving) };
 }
 
 export function isWritten({ action }: RollbackStep): boolean {

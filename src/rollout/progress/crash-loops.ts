@@ -50,7 +50,7 @@ export class CrashLoops {
 }
 
 /** Whether a service is on its way, so that waiting for it ends. */
-function isStarting(progress: Progress): boolean {
+export function isStarting(progress: Progress): boolean {
   return !progress.converged && whyPending(progress) === undefined;
 }
 

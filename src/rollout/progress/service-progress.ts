@@ -40,3 +40,8 @@ export function isConditionMet(condition: Dependency["condition"], service: Serv
   const begun = condition === "started" ? running + starting.length : running;
   return begun + completed + surplus >= wanted;
 }
+
+/** Whether the pre-start steps of a service's present version have passed. Until then it gets no task of that version. */
+export function hasPassedSteps({ tasks, upToDate }: ServiceView, { step, converged }: Progress): boolean {
+  return step === undefined && (converged || tasks.some(({ id }) => upToDate.has(id)));
+}

@@ -7,6 +7,7 @@ import { stackName, wantedServices } from "./load.js";
 import { withImageKeys } from "./meaning/images.js";
 import { StackNames } from "./names.js";
 import { PROCESS_KEY } from "./process.js";
+import { readProjectOptions } from "./project-options.js";
 import { readStackFiles, type StackRequest } from "./request.js";
 import { readDependencies, readImage } from "./service.js";
 import { VariableError, type WhenUnset } from "./variables.js";
@@ -59,7 +60,9 @@ export function loadImages(given: StackRequest): ImagesOfStack {
       ...(build && request.readsBuilds && { build: readBuild(build, name, files.root.get("secrets"), notes) }),
     };
   });
-  const withMeaning = (stack: Stack): Stack => withImageKeys({ ...stack, meaning }, files.root, { names, notes });
+  const options = readProjectOptions(files.root, meaning, notes);
+  const withMeaning = (stack: Stack): Stack =>
+    withImageKeys({ ...stack, ...options, meaning }, files.root, { names, notes });
   return { name: names.stack, services, warnings: notes.warnings(), ...(meaning && { withMeaning }) };
 }
 

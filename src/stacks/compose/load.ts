@@ -15,6 +15,7 @@ import { Networks } from "./networks.js";
 import { StackFileError } from "./node.js";
 import { Payloads } from "./payloads.js";
 import { PublishedPorts } from "./ports.js";
+import { readProjectOptions } from "./project-options.js";
 import { readStackFiles, type StackFiles, type StackRequest } from "./request.js";
 import { readService } from "./service.js";
 import { withSidecars } from "./sidecars.js";
@@ -93,6 +94,7 @@ function stackOf(request: StackRequest, files: StackFiles, notes: ComposeWarning
     },
     externalVolumes: [...externalVolumes],
     ...ofProject,
+    ...readProjectOptions(root, request.meaning, notes),
     warnings: notes.warnings(),
   };
   if (!request.meaning) return stack;

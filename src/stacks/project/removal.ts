@@ -6,6 +6,7 @@ import { volumeName } from "../../model/stacks/project-volumes.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
 import { listPins } from "../../operations/volumes/pins.js";
+import { recordDefaults, recordedDefaults } from "./defaults/record.js";
 import { findPathsConfig, pathsIn, writePaths } from "./paths-record.js";
 import { rememberVariableNames } from "./variable-names.js";
 
@@ -16,6 +17,7 @@ export async function beforeRemoval(
   deployed: readonly Service[],
 ): Promise<void> {
   if (!deployed.some(({ spec }) => hasComposeMeaning(spec?.annotations?.labels))) return;
+  await recordDefaults(connection, stack, recordedDefaults(await findPathsConfig(connection, stack), deployed)!);
   await rememberVariableNames(connection, stack, deployed);
   const [config, { pins }] = await Promise.all([findPathsConfig(connection, stack), listPins(connection)]);
   // A damaged config is for the next `up` to report.

@@ -4,7 +4,7 @@ import { VARIABLES_LABEL } from "../../model/stacks/compose-meaning.js";
 import type { Connection } from "../../operations/connection.js";
 import { findPathsConfig, labelIn, writeLabel } from "./paths-record.js";
 
-const LABEL = "com.tswarm.project-variables";
+export const VARIABLE_NAMES_LABEL = "com.tswarm.project-variables";
 
 /** Returns the names that were set when `up` last changed a service. */
 export function variablesOf({ spec }: Pick<Service, "spec">): readonly string[] {
@@ -22,7 +22,7 @@ export async function readVariableNames(
   stack: string,
   deployed: readonly Service[],
 ): Promise<readonly string[]> {
-  return namesIn(labelIn(await findPathsConfig(connection, stack), LABEL), deployed);
+  return namesIn(labelIn(await findPathsConfig(connection, stack), VARIABLE_NAMES_LABEL), deployed);
 }
 
 /** @param deployed the stack's services @throws ClientError */
@@ -33,7 +33,7 @@ export function rememberVariableNames(
   added: readonly string[] = [],
   dropped: readonly string[] = [],
 ): Promise<void> {
-  return writeLabel(connection, stack, LABEL, (text) => {
+  return writeLabel(connection, stack, VARIABLE_NAMES_LABEL, (text) => {
     const before = namesIn(text, deployed);
     if (before.length + added.length === 0) return text;
     return [...new Set([...before.filter((name) => !dropped.includes(name)), ...added])].sort().join();

@@ -22,6 +22,7 @@ export interface WaitFlags {
 export function addWaitFlags(
   command: Command,
   detachHelp = "Exit immediately instead of waiting for the service to converge",
+  defaultVerify = DEFAULT_VERIFY,
 ): Command {
   return command
     .optionsGroup("Waiting:")
@@ -29,7 +30,7 @@ export function addWaitFlags(
     .option("-q, --quiet", "Suppress progress output")
     .option(
       "--verify <duration>",
-      "Time that all tasks must keep running for the service to count as converged (default: 1s)",
+      `Time that all tasks must keep running for the service to count as converged (default: ${defaultVerify})`,
     );
 }
 

@@ -78,7 +78,8 @@ export function withComposeMeaning(
   const each = services.map(({ newKeys: _, ...service }) => {
     const written = section.child(service.name)!;
     const isAwaited = awaited.some((one) => one.service === service.name);
-    const labelled = withComposeLabels(service, written, context.names.stack);
+    const hasOrder = written.get("deploy")?.get("update_config")?.get("order") !== undefined;
+    const labelled = withComposeLabels({ ...service, ...(hasOrder && { hasOrder }) }, written, context.names.stack);
     const literal = withTask(labelled, asText(labelled.spec.task!));
     return withImpliedDependencies(withEntrypoint(withRestart(literal, isAwaited), written), written, section);
   });

@@ -1,14 +1,18 @@
 /** Route checks. They need no label, and an older leader or agent cannot read the one that changes them. */
 import type { Node, Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { harmful } from "../../../../model/docker/docker-limits.js";
+import { baselineOf } from "../../../../model/ingress/baseline.js";
 import { inheritedResult } from "../../../../model/ingress/check-history.js";
 import { resultsLabel } from "../../../../model/ingress/check-results.js";
 import { checkLabel } from "../../../../model/ingress/http-routes.js";
 import { routeCapabilityOf, taskTarget } from "../../../../model/ingress/http-targets.js";
 import { hasFeature } from "../../../../model/labels/node-labels.js";
+import { stackOf } from "../../../../model/labels/stack-labels.js";
 import { CHECK_RESULTS_LABEL } from "../../../../model/labels/task-label.js";
 import type { StoreReader } from "../../../../store/tables.js";
+import { serviceName } from "../../../calls/names.js";
 import type { Feature } from "../../../feature.js";
+import { activeDeployment } from "../../stacks/deployments/records.js";
 import { routeTable } from "../route-table.js";
 import { ingressSettings } from "../settings.js";
 import { checkRequests } from "./requests.js";
@@ -33,6 +37,13 @@ function firstCheckResults(read: StoreReader, task: Task, node: Node): Readonly<
   // If another service holds a route, the node's first row corrects this.
   const requests = checkRequests([service], routeTable(read, [service]).routes).get(service.id) ?? [];
   const others = read.find("task", "service", service.id);
-  const label = resultsLabel(requests.map((request) => inheritedResult(request, task, others)));
+  const { baseline, restores } = activeDeployment(read, stackOf(service)) ?? {};
+  const label = resultsLabel(
+    requests.map((request) => {
+      const before = baselineOf(baseline, serviceName(service), request);
+      // A rollback may return to a version that never had the page.
+      return inheritedResult(request, task, others, before && restores ? { ...before, goodStatus: 0 } : before);
+    }),
+  );
   return label === undefined ? undefined : { [CHECK_RESULTS_LABEL]: label };
 }

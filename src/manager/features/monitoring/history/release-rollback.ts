@@ -1,4 +1,5 @@
 /** Decides what the return to a release means for each service of a stack. */
+import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -23,6 +24,7 @@ import { failedPrecondition, notFound } from "../../../../rpc/status-error.js";
 import { nameKey, type StoreReader } from "../../../../store/tables.js";
 import { serviceName } from "../../../calls/names.js";
 import { serviceChanges } from "../../../events/service-events.js";
+import { specVersionOf } from "../../../orchestrator/new-task.js";
 import { withoutCredentials } from "../../../task-rules/registry-credentials.js";
 import { missingObjects } from "../../../task-rules/task-references.js";
 import { routeSecrets } from "../../ingress/route-secrets.js";
@@ -35,6 +37,17 @@ import { findRevision } from "./revision-records.js";
 export function defaultTarget(read: StoreReader, stack: string): number | undefined {
   const releases = judgedReleases(read, stack);
   return isChangedSince(read, releases) ? lastWorking(releases) : previousRelease(releases);
+}
+
+/** Returns the newest release if a project's default has undone it, and nobody has changed a service since. */
+export function undoneRelease(read: StoreReader, stack: string): Release | undefined {
+  const newest = releasesOf(read, stack).at(-1);
+  const isAsUndone = newest?.undone && isDeepStrictEqual(newest.undone.specVersions, specVersionsOf(read, stack));
+  return isAsUndone && !isGood(newest) ? newest : undefined;
+}
+
+export function specVersionsOf(read: StoreReader, stack: string): Record<string, number> {
+  return Object.fromEntries(servicesOf(read, stack).map((service) => [service.id, specVersionOf(service)]));
 }
 
 /** Whether another client has changed the stack since its newest, good release. A partial rollback does not count. */
@@ -114,6 +127,14 @@ export function planRollback(read: StoreReader, release: Release): readonly Serv
     .map(serviceName)
     .filter((name) => !release.services.some((one) => one.name === name));
   return [...restored, ...added.map((name) => ({ name, action: Action.REMOVE, spec: undefined, changes: [] }))];
+}
+
+/** Plans a rollback that changes nothing. It names all services, since a client takes the others for removed. */
+export function unchangedServices(read: StoreReader, stack: string): readonly ServiceRollback[] {
+  return servicesOf(read, stack).map((service) => {
+    const spec = asWritten(withoutCredentials(service.spec!));
+    return { name: serviceName(service), action: Action.KEEP, spec, changes: [] };
+  });
 }
 
 interface RestoredService extends Pick<ServiceRollback, "action" | "changes"> {

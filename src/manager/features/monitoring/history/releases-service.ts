@@ -30,8 +30,11 @@ import {
   restorableRelease,
   rollbackNotes,
   serviceNamed,
+  unchangedServices,
+  undoneRelease,
 } from "./release-rollback.js";
 import { beginRelease, finishRelease, withRevisions } from "./releases.js";
+import { runningReleases } from "./running-releases.js";
 
 export function releasesService(context: ControlContext): UntypedServiceImplementation {
   const { store } = context;
@@ -43,19 +46,20 @@ export function releasesService(context: ControlContext): UntypedServiceImplemen
       await withRevisions(store, request.stack, (tx) => finishRelease(tx, request));
       return {};
     }),
-    list: control(context, ({ stack }: ListReleasesRequest) => store.view((read) => listReleases(read, stack))),
+    list: control(context, (request: ListReleasesRequest) => store.view((read) => listReleases(read, request))),
     planRollback: control(context, (request: PlanRollbackRequest) => checkedPlan(context, request)),
     restoreService: controlWrite(context, restoreService),
   };
 }
 
-function listReleases(read: StoreReader, stack: string): ListReleasesResponse {
+function listReleases(read: StoreReader, { stack, includesRunning }: ListReleasesRequest): ListReleasesResponse {
   const releases = releasesOf(read, stack);
   const obstacles = releases.map((one) => [one.number, obstacleOf(read, one, releases)]).filter(([, text]) => text);
   return {
     releases: judgedReleases(read, stack),
     obstacles: Object.fromEntries(obstacles),
     payloadIds: neededIds(read, stack),
+    running: includesRunning ? runningReleases(read, stack) : undefined,
   };
 }
 
@@ -66,6 +70,12 @@ async function checkedPlan(
 ): Promise<PlanRollbackResponse> {
   const { returns, ...plan } = store.view((read) => {
     const release = restorableRelease(read, stack, number);
+    const undone = number === 0 && undoneRelease(read, stack);
+    // Scripts roll back after each failed deployment, and must not take back what its undo has kept on purpose.
+    if (undone) {
+      const notes = [`release ${undone.number} of ${stack} has been rolled back already`];
+      return { release, services: unchangedServices(read, stack), notes, isUndone: true, returns: [] };
+    }
     const services = planRollback(read, release);
     const returns = services
       .filter(({ action }) => action === Action.UPDATE || action === Action.CREATE)

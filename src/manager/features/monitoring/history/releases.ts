@@ -25,6 +25,7 @@ import { releasedAs, withFinished, withSchemaMigrations } from "./release-compar
 import { judgedReleases, unrecordedRelease } from "./release-convergence.js";
 import { releasedSpecs } from "./release-needs.js";
 import { allKeptReleases, RELEASES, releasesOf, removeReleases, servicesOf, stackOf } from "./release-records.js";
+import { specVersionsOf } from "./release-rollback.js";
 import { orphanedRevisions, removeRevisions, storePresentRevision } from "./revision-records.js";
 
 /** Enough for a stack of a thousand services. */
@@ -103,6 +104,12 @@ export function finishRelease(tx: Transaction, { stack, number, state }: FinishR
   if (services.length > 0) save(tx, { ...finished, origin: withImageCommit(tx, finished, earlier) });
   else removeReleases(tx, releasesOf(tx, stack));
   removeOrphans(tx);
+}
+
+/** Records that a project's default has undone a release, and how that has left the services. */
+export function markUndone(tx: Transaction, stack: string, number: number): void {
+  const release = releasesOf(tx, stack).find((one) => one.number === number);
+  if (release) RELEASES.put(tx, { ...release, undone: { specVersions: specVersionsOf(tx, stack) } }, MAX_RELEASE_BYTES);
 }
 
 function save(tx: RecordWriter, release: Release): void {

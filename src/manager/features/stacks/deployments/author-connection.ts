@@ -3,8 +3,9 @@
  * each is checked against the author's certificate as it is at that moment.
  */
 import { status } from "@grpc/grpc-js";
+import { AddressCheckService } from "../../../../api/generated/tswarm/v1/address_check.js";
 import type { Author } from "../../../../api/generated/tswarm/v1/history.js";
-import { type FindDirectoriesRequest, VolumeAccessService } from "../../../../api/generated/tswarm/v1/volumes.js";
+import { VolumeAccessService } from "../../../../api/generated/tswarm/v1/volumes.js";
 import { type ClientCertificate, clientCertificates } from "../../../../model/labels/client-labels.js";
 import { type Connection, RpcError } from "../../../../operations/connection.js";
 import { callHandler, streamOfHandler } from "../../../../rpc/own-handlers.js";
@@ -18,9 +19,10 @@ interface Method {
   readonly path: string;
   requestSerialize(request: unknown): Buffer;
   requestDeserialize(bytes: Buffer): unknown;
+  responseDeserialize(bytes: Buffer): unknown;
 }
 
-const FIND_DIRECTORIES = VolumeAccessService.findDirectories;
+const NODE_METHODS = [VolumeAccessService.findDirectories, AddressCheckService.checkTask];
 const NODE_TIMEOUT_MS = 5000;
 
 /** These say that the log is busy or the term is over, which is no failure of a deployment. */
@@ -66,14 +68,15 @@ export function authorConnection(
       ({ checked }, scope) => checked && method.requestDeserialize(checked(method.requestSerialize(request), scope)),
     ) ?? request;
   /** Asks a node. Its errors become final ones: a node that does not answer must not make the leader retry. */
-  const findDirectories = (request: unknown, timeoutMs: number): Promise<unknown> =>
-    caller.ask(FIND_DIRECTORIES, request as FindDirectoriesRequest, timeoutMs).catch((error: unknown) => {
+  const askNode = (method: Method, request: unknown, timeoutMs: number): Promise<unknown> =>
+    caller.ask(method, request as { nodeId: string }, timeoutMs).catch((error: unknown) => {
       throw error instanceof StatusError ? new RpcError(error.message, error.code, error.refusal) : error;
     });
   async function call(method: Method, request: unknown, timeoutMs = NODE_TIMEOUT_MS): Promise<unknown> {
     const { path } = method;
     try {
-      if (path === FIND_DIRECTORIES.path) return await findDirectories(allowed(method, request), timeoutMs);
+      if (NODE_METHODS.some((one) => one.path === path))
+        return await askNode(method, allowed(method, request), timeoutMs);
       const response = await callHandler(handlerOf(path)!, { path, author }, allowed(method, request));
       return ifLimited(path, ({ shown }, scope) => shown?.(response, scope)) ?? response;
     } catch (error) {

@@ -13,7 +13,7 @@ import type { Transaction } from "../../../../store/transaction.js";
 import { Records } from "../../../resource-records.js";
 import { recordCodec } from "../../monitoring/history/record-codec.js";
 import { releasesOf, stackOf } from "../../monitoring/history/release-records.js";
-import { finishRelease } from "../../monitoring/history/releases.js";
+import { finishRelease, markUndone } from "../../monitoring/history/releases.js";
 
 export const DEPLOYMENT_KINDS = "tswarm.deployment";
 /** A plan is stored in parts, because that of a large stack does not fit into one entry of the log. */
@@ -69,6 +69,11 @@ export function runningPlans(read: StoreReader): readonly DeploymentPlan[] {
     .map((one) => getOrAdd(decoded, one, () => readPlan(read, one.id)));
 }
 
+/** Returns the deployment that is writing a stack's services, or undoing them. */
+export function activeDeployment(read: StoreReader, stack: string | undefined): Deployment | undefined {
+  return DEPLOYMENTS.all(read).find((one) => one.stack === stack && !isOver(one) && one.state !== State.WAITING);
+}
+
 /** Stores a deployment. Its release ends in the same transaction as its rollout. */
 export function saveDeployment(tx: Transaction, deployment: Deployment, plan: DeploymentPlan): void {
   const { id, stack, release: number } = deployment;
@@ -77,6 +82,10 @@ export function saveDeployment(tx: Transaction, deployment: Deployment, plan: De
   // The releases of a stack are removed with its last service.
   if (state !== undefined && releasesOf(tx, stack).some((one) => one.number === number))
     finishRelease(tx, { stack, number, state });
+  // A site that the undo has left broken is still a case for a rollback.
+  const isRepaired =
+    deployment.state === State.ROLLED_BACK && !deployment.kept?.names.includes(deployment.failure?.service ?? "");
+  if (plan.isDefaultUndo && isRepaired) markUndone(tx, stack, number);
   DEPLOYMENTS.put(tx, isOver(deployment) ? { ...deployment, blocker: undefined, endTime: tx.now } : deployment);
 }
 

@@ -1,4 +1,5 @@
 /** Carries out the deployments of one stack, one at a time, until none is left. See docs/design/deployments.md. */
+import { UpdateStatus_UpdateState as UpdateState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import {
   type Deployment,
   type DeploymentBlocker,
@@ -13,6 +14,7 @@ import { Wakeup } from "../../../../async/wakeup.js";
 import { stackOf as traceOf } from "../../../../log/stack-trace.js";
 import { STACK_LABEL } from "../../../../model/labels/stack-labels.js";
 import { blockerText, changesServices, isOver } from "../../../../model/stacks/deployments.js";
+import type { UpdateCause } from "../../../../model/status/update-report.js";
 import { ClientError } from "../../../../operations/failure.js";
 import { isOutdated } from "../../../../rollout/changed-services.js";
 import { DeploymentRun, failureOf } from "../../../../rollout/deployment-run.js";
@@ -22,6 +24,9 @@ import { StatusError } from "../../../../rpc/status-error.js";
 import type { StoreEvent } from "../../../../store/change.js";
 import { asStatus } from "../../../calls/write-error.js";
 import type { LeaderContext } from "../../../feature.js";
+import { ActionApplier } from "../../../orchestrator/action-applier.js";
+import { updateSettings } from "../../../orchestrator/update-settings.js";
+import { failUpdate } from "../../../orchestrator/updater.js";
 import { redactService } from "../../../task-rules/registry-credentials.js";
 import { servicesOf } from "../../monitoring/history/release-records.js";
 import { beginRelease, withRevisions } from "../../monitoring/history/releases.js";
@@ -153,7 +158,7 @@ export class StackRunner {
         const ended = superseded && { ...superseded, state: State.SUPERSEDED, supersededBy: next.author };
         if (ended) saveDeployment(tx, ended, this.#planOf(ended));
         const release = beginRelease(tx, { stack, origin, changesServices: changesServices(plan) }, next.author);
-        const running = { ...next, state: State.RUNNING, release, blocker: undefined };
+        const running = { ...next, state: State.RUNNING, release, blocker: undefined, baseline: superseded?.baseline };
         DEPLOYMENTS.put(tx, running);
         return running;
       });
@@ -184,6 +189,7 @@ export class StackRunner {
       progress: (states) => report({ services: states.map(deployedService) }),
       warn: (warning) => report({ warning }),
       tell: (note) => report({ note }),
+      failUpdate: (serviceId, cause) => this.#failUpdate(serviceId, cause),
     };
     const connection = authorConnection(this.#context, deployment.author, plan.certificateId);
     const run: DeploymentRun = new DeploymentRun(connection, plan, deployment, reporter, isResumed);
@@ -191,6 +197,16 @@ export class StackRunner {
     this.#savedAtMs = performance.now();
     this.#undoAtMs = undefined;
     return run;
+  }
+
+  #failUpdate(serviceId: string, cause: UpdateCause): Promise<void> {
+    const { store, random, features } = this.#context;
+    return store.update((tx) => {
+      const service = tx.get("service", serviceId);
+      if (service?.updateStatus?.state !== UpdateState.UPDATING) return;
+      const action = failUpdate(service, updateSettings(service), cause, store.clock.now());
+      new ActionApplier(store.clock, random, features).perform(tx, serviceId, [action]);
+    });
   }
 
   async #save(deployment: Deployment): Promise<void> {

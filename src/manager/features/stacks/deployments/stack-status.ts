@@ -18,7 +18,7 @@ import type { StoreReader } from "../../../../store/tables.js";
 import { serviceName } from "../../../calls/names.js";
 import { matchesRelease, runsOnce } from "../../monitoring/history/release-comparison.js";
 import { RELEASES, stackOf } from "../../monitoring/history/release-records.js";
-import { defaultTarget, obstacleOf } from "../../monitoring/history/release-rollback.js";
+import { defaultTarget, obstacleOf, undoneRelease } from "../../monitoring/history/release-rollback.js";
 import { stepJobOf } from "../../tasks/pre-start/step-job.js";
 import { halfRelease } from "./half-deployed-release.js";
 import { missingServices } from "./missing-services.js";
@@ -72,5 +72,6 @@ function wayBack(read: StoreReader, services: readonly Service[], releases: read
       ? []
       : [...changed].filter((one) => !isSchemaMigration(one)).map(serviceName),
     migrations: services.filter(ranSchemaMigration).map(serviceName),
+    needsTarget: undoneRelease(read, target.stack) && true,
   };
 }

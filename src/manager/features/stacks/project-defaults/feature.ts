@@ -1,7 +1,12 @@
 /** Guards the projects of `tsctl up` that have the new defaults, which an older leader would carry out wrongly. */
 import { harmful } from "../../../../model/docker/docker-limits.js";
 import { internalLabel } from "../../../../model/labels/label.js";
-import { DEFAULTS_LABEL, hasNewDefaults, NEW_DEFAULTS } from "../../../../model/stacks/project-defaults.js";
+import {
+  DEFAULTS_KEY,
+  DEFAULTS_LABEL,
+  hasNewDefaults,
+  NEW_DEFAULTS,
+} from "../../../../model/stacks/project-defaults.js";
 import type { Feature } from "../../../feature.js";
 
 export const PROJECT_DEFAULTS: Feature = {
@@ -10,6 +15,6 @@ export const PROJECT_DEFAULTS: Feature = {
     capability: "project-defaults",
     // An older leader would roll back to an image that cannot read the data of its successor.
     byService: ({ spec }) =>
-      hasNewDefaults(spec) && harmful("manager", `x-tswarm-defaults: ${NEW_DEFAULTS}`, "Docker verifies no release"),
+      hasNewDefaults(spec) && harmful("manager", `${DEFAULTS_KEY}: ${NEW_DEFAULTS}`, "Docker verifies no release"),
   },
 };

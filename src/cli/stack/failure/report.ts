@@ -1,0 +1,126 @@
+/** Words the end of a failed deployment: what has failed, why, what runs now, and what helps. This module is pure. */
+import { type Deployment, Deployment_State as State } from "../../../api/generated/tswarm/v1/deployments.js";
+import type { ListReleasesResponse, RunningReleases_Entry } from "../../../api/generated/tswarm/v1/releases.js";
+import { groupBy } from "../../../async/get-or-add.js";
+import { FORBIDDEN } from "../../../model/ingress/check-results.js";
+import { routeLabel } from "../../../model/ingress/http-routes.js";
+import { lastWorking } from "../../../model/stacks/releases.js";
+import { readUpdateFailure } from "../../../model/status/update-report.js";
+import { capital, firstFew } from "../../../model/text/format.js";
+import { DetailedError } from "../../failure.js";
+import { causeText, type FailureCause } from "./cause.js";
+
+const MAX_NAMED_SERVICES = 20;
+
+export interface FailedDeployment {
+  readonly deployment: Deployment;
+  readonly cause: FailureCause;
+  /** Undefined where the managers do not tell. */
+  readonly releases: ListReleasesResponse | undefined;
+  /** Whether a task that has failed still has its log. */
+  readonly hasTask: boolean;
+  /** What else the user has to know of the outcome. */
+  readonly notes: readonly string[];
+}
+
+export function failureError(failed: FailedDeployment): DetailedError {
+  const { deployment, cause, releases, notes } = failed;
+  const { stack, state, undoFailure, undoNotes } = deployment;
+  const log = cause.log.length > 0 ? [`The log of ${cause.place} says:`, ...cause.log.map((line) => `  ${line}`)] : [];
+  const outcome = [
+    ...(undoFailure ? [`the stack could not be rolled back: ${undoFailure}`] : []),
+    ...(state === State.ROLLED_BACK ? undoNotes : []),
+    ...notes,
+  ];
+  const running = releases?.running ? runningLines(stack, releases.running.entries) : withoutReleases(deployment);
+  const details = [...causeLines(deployment, cause).map(sentence), ...log, ...outcome.map(sentence), ...running];
+  return new DetailedError(headline(deployment), details, hintsOf(failed));
+}
+
+function headline({ stack, release, restores, state, kept, undoFailure }: Deployment): string {
+  const what = restores
+    ? `the rollback of ${stack} to release ${restores}`
+    : release
+      ? `release ${release} of ${stack}`
+      : `the deployment of ${stack}`;
+  if (state === State.ROLLED_BACK) return `${what} failed, and was ${kept ? "partly " : ""}rolled back`;
+  return `${what} failed${undoFailure ? ", and was not rolled back" : ""}`;
+}
+
+/** The leader's message describes the update at the time of its failure, which is over after an undo. */
+function causeLines({ state }: Deployment, cause: FailureCause): readonly string[] {
+  const { failure, task, place } = cause;
+  const { service, route } = failure;
+  if (route && task) {
+    const { status, route: name } = route.result!;
+    const isLostPage = status === FORBIDDEN || status === 404;
+    return [
+      `task ${place} ${task.reason}`,
+      ...(route.wasBroken ? ["this route did not work before the release either"] : []),
+      ...(isLostPage
+        ? [`if that answer is meant, set the label ${routeLabel(name, "check")} to another path, or to none`]
+        : []),
+    ];
+  }
+  const { cause: ofUpdate } = readUpdateFailure(failure).report ?? {};
+  if (state !== State.ROLLED_BACK || !ofUpdate) return [causeText(cause)];
+  const { kind, step, steps, quote, blocker, deadline } = ofUpdate;
+  if (kind === "task-failed" && task)
+    return [`the new version of service ${service} has failed; task ${place}: ${task.reason}`];
+  if (kind === "step-failed") return [`pre-start step ${step} of ${steps} of service ${service} failed: ${quote}`];
+  if (blocker?.kind === "check" && task) return [`after ${deadline}, task ${place} still ${blocker.text}`];
+  return [causeText(cause)];
+}
+
+/** Says which release each service runs. */
+export function runningLines(stack: string, entries: readonly RunningReleases_Entry[]): readonly string[] {
+  if (entries.length === 0) return ["The stack has no services."];
+  const nameOf = ({ service }: RunningReleases_Entry): string => service.replace(`${stack}_`, "");
+  const isPlain = ({ numbers, isDown }: RunningReleases_Entry): boolean => numbers.length === 1 && !isDown;
+  const byRelease = [...groupBy(entries.filter(isPlain), ({ numbers }) => numbers[0]!)].sort(([a], [b]) => a - b);
+  if (byRelease.length === 1 && entries.every(isPlain))
+    return [`All services run ${releasesText([byRelease[0]![0]])}.`];
+  return [
+    ...byRelease.map(
+      ([number, alike]) =>
+        `${capital(releasesText([number]))} runs in ${firstFew(alike.map(nameOf).sort(), MAX_NAMED_SERVICES)}.`,
+    ),
+    ...entries
+      .filter((one) => !isPlain(one))
+      .map(
+        (one) =>
+          `${nameOf(one)} ${one.isDown ? "has no running task, and is at" : "runs"} ${releasesText(one.numbers)}.`,
+      ),
+  ];
+}
+
+function releasesText(numbers: readonly number[]): string {
+  const known = numbers.filter((number) => number > 0);
+  const ofReleases = known.length > 0 ? [`release${known.length > 1 ? "s" : ""} ${known.join(" and ")}`] : [];
+  return [...ofReleases, ...(known.length < numbers.length ? ["a version of no release"] : [])].join(" and ");
+}
+
+/** COMPAT(0.6.0): its leader does not tell which release a task belongs to. */
+function withoutReleases({ state, stack }: Deployment): readonly string[] {
+  return state === State.ROLLED_BACK ? [] : [`The changes made so far are kept: see "tsctl stack ps ${stack}".`];
+}
+
+function hintsOf({ deployment, cause, releases, hasTask }: FailedDeployment): DetailedError["hints"] {
+  const { stack, state, kept, restores, failure } = deployment;
+  const earlier = lastWorking(releases?.releases ?? []);
+  const isBack = state === State.ROLLED_BACK && !kept;
+  const hints: (readonly [string, string] | false)[] = [
+    hasTask && cause.log.length > 0 && ["To see the whole log", `tsctl service logs ${cause.task!.id}`],
+    failure!.isOld && ["To try it again", `tsctl service update --force ${failure!.service}`],
+    !isBack && ["To see what is wrong", `tsctl why ${stack}`],
+    !isBack &&
+      !restores &&
+      !failure!.isOld &&
+      earlier !== undefined && [`To return to release ${earlier}`, `tsctl stack rollback --to ${earlier} ${stack}`],
+  ];
+  return hints.filter((hint) => hint !== false);
+}
+
+function sentence(text: string): string {
+  return capital(text) + (/\/$/.test(text) ? "" : ".");
+}

@@ -1,0 +1,103 @@
+/** The stage of `tsctl up` that finds out which defaults a project has, and gives its services what follows from them. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeRole, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { hasFeature, lacksFeature } from "../../model/labels/node-labels.js";
+import { isJob } from "../../model/service-spec.js";
+import { DEFAULTS_KEY, DEFAULTS_LABEL, FIRST_DEFAULTS, NEW_DEFAULTS } from "../../model/stacks/project-defaults.js";
+import { tasksAtOnce } from "../../model/volumes/volume-use.js";
+import type { Connection } from "../../operations/connection.js";
+import { listNetworks, listNodes, listTasks, nodeName } from "../../operations/objects.js";
+import type { ServicePlan, StackPlan } from "../../rollout/plan/plan.js";
+import { replacesTasks } from "../../rollout/plan/service-change.js";
+import type { Stack } from "../../rollout/stack.js";
+import { withLabels } from "../../stacks/compose/meaning/changes.js";
+import {
+  hasRoute,
+  needsRoom,
+  type OverlapFacts,
+  overlapLine,
+  withOverlaps,
+} from "../../stacks/project/defaults/overlap.js";
+import { recordDefaults, recordedDefaults } from "../../stacks/project/defaults/record.js";
+import { findPathsConfig } from "../../stacks/project/paths-record.js";
+import type { Invocation } from "../invocation.js";
+import { visible } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
+import type { Takeover } from "./takeover.js";
+
+export interface DefaultsStage {
+  readonly stack: Stack;
+  readonly isNew: boolean;
+  /** Says what the update of each routed service means for its visitors. */
+  show(plan: StackPlan): void;
+  /** Stores the defaults. It has to come before anything else is recorded of a new project. */
+  remember(): Promise<void>;
+}
+
+/**
+ * Changes nothing in the cluster.
+ * @param invocation one whose warnings --strict does not count
+ * @param given with its final mounts
+ * @param deployed the stack's services
+ */
+export async function withDefaults(
+  { terminal, flags }: Invocation,
+  connection: Connection,
+  given: Stack,
+  deployed: readonly Service[],
+  { plan, stored }: Takeover,
+): Promise<DefaultsStage> {
+  const recorded =
+    recordedDefaults(await findPathsConfig(connection, given.name), deployed) ?? (stored && FIRST_DEFAULTS);
+  const chosen = given.options?.defaults ?? recorded;
+  const older = chosen ? undefined : await olderManager(connection);
+  if (older) {
+    printWarnings(terminal, [
+      `the manager ${older} runs an older tswarm, so this project gets the defaults of ${FIRST_DEFAULTS}, which undo no failed release: after the upgrade, add "${DEFAULTS_KEY}: ${NEW_DEFAULTS}" to its file`,
+    ]);
+  }
+  const defaults = chosen ?? (older ? FIRST_DEFAULTS : NEW_DEFAULTS);
+  const isNew = defaults === NEW_DEFAULTS;
+  // A project of 0.6.0 needs no record while it has services.
+  const remember = async (): Promise<void> => {
+    if (isNew || defaults !== (recorded ?? defaults)) await recordDefaults(connection, given.name, defaults);
+  };
+  if (!isNew) return { stack: given, isNew, show() {}, remember };
+
+  const facts = await readFacts(connection, given, Boolean(plan ?? stored));
+  const services = given.services.map((one) =>
+    isJob(one.spec) ? one : withLabels(one, { [DEFAULTS_LABEL]: defaults }),
+  );
+  const stack = withOverlaps({ ...given, services }, facts);
+  // A dry run has built nothing, so it cannot tell whether a build changes.
+  const isReplaced = ({ wanted, changes }: ServicePlan): boolean =>
+    replacesTasks(changes) || (flags.dryRun === true && wanted.build !== undefined);
+  const show = ({ services: planned }: StackPlan): void => {
+    for (const { wanted, live } of planned.filter((one) => one.live && hasRoute(one.wanted) && isReplaced(one))) {
+      const line = overlapLine(wanted, stack, facts, tasksAtOnce(wanted.hasReplicas ? wanted.spec : live!.spec));
+      if (line && !flags.quiet) terminal.writeError(`${visible(line)}\n`);
+    }
+  };
+  return { stack, isNew, show, remember };
+}
+
+/** The leader takes itself for new enough until its node has reported otherwise. */
+async function olderManager(connection: Connection): Promise<string | undefined> {
+  const older = (await listNodes(connection, { roles: [NodeRole.MANAGER] })).find(({ description, managerStatus }) =>
+    managerStatus?.leader
+      ? lacksFeature(description, "project-defaults")
+      : !hasFeature(description, "project-defaults"),
+  );
+  return older && (nodeName(older) || older.id);
+}
+
+async function readFacts(connection: Connection, { services }: Stack, isTakenOver: boolean): Promise<OverlapFacts> {
+  const routed = services.filter(hasRoute);
+  const countsRoom = routed.some(needsRoom);
+  const [networks, nodes, tasks] = await Promise.all([
+    routed.length > 0 ? listNetworks(connection) : [],
+    countsRoom ? listNodes(connection) : [],
+    countsRoom ? listTasks(connection, { desiredStates: [TaskState.RUNNING] }) : [],
+  ]);
+  return { isTakenOver, networks, nodes, tasks };
+}

@@ -1,0 +1,26 @@
+/** Keeps an undo from stopping a task that may be migrating its data. The other services go back meanwhile. */
+import { getOrAdd } from "../async/get-or-add.js";
+import { progressDeadlineMs } from "../model/updates/progress-deadline.js";
+import type { ServiceView } from "../operations/convergence/view.js";
+import { ClientError } from "../operations/failure.js";
+import type { RolloutPlan } from "./steps.js";
+
+export function migrationText(service: string): string {
+  return `the new version of service ${service} has not answered yet, and may be migrating its data`;
+}
+
+export class MigrationWait {
+  readonly #spares: RolloutPlan["spares"];
+  readonly #sinceMs = new Map<string, number>();
+
+  constructor({ spares }: RolloutPlan) {
+    this.#spares = spares;
+  }
+
+  /** Whether the service has to wait. @throws ClientError after its progress deadline */
+  holds(name: string, view: ServiceView | undefined, nowMs: number): boolean {
+    if (!view || !this.#spares?.(view.tasks)) return false;
+    if (nowMs - getOrAdd(this.#sinceMs, name, () => nowMs) < progressDeadlineMs(view.service)) return true;
+    throw new ClientError(migrationText(name));
+  }
+}

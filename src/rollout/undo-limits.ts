@@ -1,0 +1,118 @@
+/** Decides what the undo of a failed deployment must leave as it is. The module is pure. */
+import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
+import type { Deployment, DeploymentPlan, UndoTarget } from "../api/generated/tswarm/v1/deployments.js";
+import { ResolveImages } from "../api/generated/tswarm/v1/service_images.js";
+import { parseImage } from "../model/images/image-reference.js";
+import { recordedIds } from "../model/images/service-images.js";
+import { versionOf } from "../model/ingress/check-history.js";
+import { checkResults, passes } from "../model/ingress/check-results.js";
+import { createdMs, isRunningWanted, stateOf } from "../model/task-states.js";
+import { mayBeLocked, mayBeMigrating, mayRunSchemaMigration } from "../model/updates/awaited-checks.js";
+import { writesToVolume } from "../model/volumes/writable-mounts.js";
+import { containerOf } from "../model/workload.js";
+import type { ServiceView } from "../operations/convergence/view.js";
+import { migrationText } from "./migration-wait.js";
+import type { StackView } from "./progress/stack-view.js";
+
+/** Returns the test for tasks that an undo must not stop. Whoever asks for the undo accepts more of a risk. */
+export function sparedBy({ isDefaultUndo }: DeploymentPlan): (tasks: readonly Task[]) => boolean {
+  return isDefaultUndo ? mayBeMigrating : mayRunSchemaMigration;
+}
+
+/** Says why nothing may be undone; undefined if the undo can begin. */
+export function undoObstacle(
+  plan: DeploymentPlan,
+  { failure, changes }: Deployment,
+  view: StackView,
+): string | undefined {
+  if (!failure) return undefined;
+  const named = [...view.services.values()].find(({ service }) => service.spec?.annotations?.name === failure.service);
+  if (named && mayBeLocked(named.tasks))
+    return `service ${failure.service} answers its visitors with 403, which may be a lock that an undo would open`;
+  // After any other failure, the undo waits for such a task.
+  const hasTimedOut = !failure.service || failure.route || failure.report?.report?.cause?.kind === "deadline";
+  const suspected = changes.filter(({ name }) => hasTimedOut && (failure.service || name) === name);
+  const migrating = suspected.find(({ id }) => sparedBy(plan)(view.services.get(id)?.tasks ?? []));
+  return migrating && migrationText(migrating.name);
+}
+
+/**
+ * Finds the services that a default undo leaves on their new image. That image may have converted data, which the old
+ * one could damage or fail to read.
+ * @returns the reasons, by the services' names
+ */
+export function keptImages(
+  plan: DeploymentPlan,
+  targets: readonly UndoTarget[],
+  view: StackView,
+): ReadonlyMap<string, string> {
+  const changed = (plan.isDefaultUndo ? targets : []).flatMap((target) => {
+    const planned = plan.services.find(({ name }) => name === target.name);
+    const own = view.services.get(target.id);
+    if (!target.spec || !own || planned?.runsOnce || target.successors.length > 0) return [];
+    const isOld = (task: Task): boolean => versionOf(task) <= (target.specVersion?.index ?? 0);
+    const [old, later] = [own.tasks.filter(isOld), own.tasks.filter((task) => !isOld(task))];
+    const [was, is] = [old, later].map(newestImage);
+    const isRenamed = imageText(target) !== imageText(own.service);
+    const isNew = was && is ? was !== is : isRenamed || planned?.resolve === ResolveImages.ALWAYS;
+    if (!isNew) return [];
+    const reason = later.some(hasStarted) && whyKept(own, old, planned?.isBuilt === true);
+    return { name: target.name, image: is ?? imageText(own.service), reason };
+  });
+  const kept = changed.flatMap(({ name, image, reason }): [string, string][] => {
+    const first = changed.find((other) => other.reason && other.image === image);
+    return first ? [[name, reason || `it shares that image with ${first.name}`]] : [];
+  });
+  return new Map(kept);
+}
+
+/** Names a service that has started with another image on the data of the one that it replaces. */
+export function convertingSuccessor(
+  plan: DeploymentPlan,
+  targets: readonly UndoTarget[],
+  view: StackView,
+): string | undefined {
+  const tasksOf = (name: string): readonly Task[] =>
+    [...view.services.values()].find(({ service }) => service.spec?.annotations?.name === name)?.tasks ?? [];
+  return (plan.isDefaultUndo ? targets : [])
+    .flatMap(({ name, successors }) =>
+      successors.map((successor) => ({ ...successor, was: newestImage(tasksOf(name)) })),
+    )
+    .find(
+      ({ name, kind, was }) =>
+        kind !== "port" && tasksOf(name).some((task) => hasStarted(task) && imageOf(task) !== was),
+    )?.name;
+}
+
+function whyKept({ service, tasks }: ServiceView, old: readonly Task[], isBuilt: boolean): string | undefined {
+  if (writesToVolume(service.spec)) return "it has started, and may have converted the data in its volume";
+  const hasPassingTask = old.some((task) => isRunningWanted(task) && checkResults(task).every(passes));
+  return isBuilt || (hasPassingTask && !mayBeMigrating(tasks))
+    ? undefined
+    : "it has started, and may have converted its data";
+}
+
+/** A task that is told to run may start before the undo has reached its node. */
+function hasStarted(task: Task): boolean {
+  const state = stateOf(task);
+  if (state > TaskState.FAILED) return false;
+  if (state === TaskState.SHUTDOWN) return task.status?.runtimeStatus !== undefined;
+  return state >= TaskState.STARTING || (state === TaskState.READY && task.desiredState === TaskState.RUNNING);
+}
+
+function newestImage(tasks: readonly Task[]): string | undefined {
+  const newest = tasks.toSorted((a, b) => versionOf(b) - versionOf(a) || createdMs(b) - createdMs(a))[0];
+  return newest && imageOf(newest);
+}
+
+/** Unlike a service as clients see it, a task has the digest or the ids that its tag stood for. */
+function imageOf({ spec }: Task): string {
+  const container = containerOf(spec);
+  if (!container) return "";
+  return parseImage(container.image)?.digest ?? (recordedIds(container, container.image).join() || container.image);
+}
+
+function imageText({ spec }: Pick<UndoTarget, "spec">): string {
+  return containerOf(spec?.task)?.image ?? "";
+}

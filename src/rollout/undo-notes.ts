@@ -1,0 +1,29 @@
+/** Names what an undo brings back that its user may have meant to retire, such as a leaked key. The module is pure. */
+import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import type { StackChange } from "../api/generated/tswarm/v1/deployments.js";
+import { isArchiveSecret } from "../model/stacks/project-files.js";
+import { readWorkload } from "../model/workload.js";
+import { routeSecrets } from "./plan/payload-versions.js";
+
+/** @returns no value, only names. It is empty if no secret and no variable goes back. */
+export function returningValues(name: string, present: ServiceSpec, earlier: ServiceSpec): readonly string[] {
+  const [now, then] = [present, earlier].map(({ task }) => readWorkload(task).settings);
+  const differing = [...now!.env, ...then!.env].filter((one) => !now!.env.includes(one) || !then!.env.includes(one));
+  const variables = new Set(differing.map((one) => one.split("=")[0]!));
+  const secrets = then!.secrets
+    .filter(({ secretId }) => !now!.secrets.some((one) => one.secretId === secretId))
+    .map(({ secretName }) => secretName)
+    .filter((secret) => !isArchiveSecret({ kind: "secret", name: secret }));
+  const all = [...listed("secret", new Set(secrets)), ...listed("variable", variables)];
+  return all.length > 0 ? [`service ${name} goes back to its earlier ${all.join(", and ")}`] : [];
+}
+
+/** Whether a route uses this secret. It takes the newest version, so a removal would bring an old password back. */
+export function isRouteSecret({ kind, name }: StackChange, stack: string, specs: readonly ServiceSpec[]): boolean {
+  const named = kind === "secret" ? specs.flatMap((spec) => routeSecrets(stack, spec)) : [];
+  return named.some((one) => [name, name.replace(/\.\d+$/, "")].includes(one));
+}
+
+function listed(noun: string, names: ReadonlySet<string>): readonly string[] {
+  return names.size > 0 ? [`${noun}${names.size > 1 ? "s" : ""} ${[...names].sort().join(", ")}`] : [];
+}

@@ -1,0 +1,65 @@
+/** Reads what the routes of a stack answer, and notes that as the baseline of a deployment. The module is pure. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { CheckTaskResponse } from "../../api/generated/tswarm/v1/address_check.js";
+import type { Baseline, Baseline_Route } from "../../api/generated/tswarm/v1/deployments.js";
+import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
+import { groupBy } from "../../async/get-or-add.js";
+import { checkResults, fails, passes, storedResults } from "../../model/ingress/check-results.js";
+import { createdMs, isWanted } from "../../model/task-states.js";
+import type { ServiceView } from "../../operations/convergence/view.js";
+import { serviceName } from "../../operations/objects.js";
+import type { StackView } from "../progress/stack-view.js";
+
+/** What nodes have just answered, by the ids of their tasks. */
+export type FreshAnswers = ReadonlyMap<string, CheckTaskResponse>;
+
+export interface TaskAnswer {
+  readonly task: Task;
+  readonly result: CheckResult;
+}
+
+/** The stored results stand for the further replicas of a large service. */
+const MAX_ASKED_TASKS = 8;
+
+/** Lists the tasks to ask for fresh answers. Those that do not pass come first. */
+export function tasksToAsk({ services }: StackView): readonly Task[] {
+  const rank = (task: Task): number => Number(checkResults(task).every(passes));
+  return [...services.values()].flatMap((view) =>
+    checkedTasks(view)
+      .sort((a, b) => rank(a) - rank(b))
+      .slice(0, MAX_ASKED_TASKS),
+  );
+}
+
+/** Returns the answers of a service's running tasks, in a list for each route. */
+export function answersByRoute(view: ServiceView, fresh: FreshAnswers | undefined): readonly (readonly TaskAnswer[])[] {
+  const answers = checkedTasks(view).flatMap((task) =>
+    (fresh?.get(task.id)?.results ?? checkResults(task)).map((result) => ({ task, result })),
+  );
+  return [...groupBy(answers, ({ result }) => result.route).values()];
+}
+
+export function baselineNow({ services }: StackView, fresh: FreshAnswers | undefined): Baseline {
+  const routes = [...services.values()].flatMap((view) => {
+    const running = answersByRoute(view, fresh).map((answers) => answers.map(({ result }) => result));
+    const entryOf = (results: readonly CheckResult[], works: boolean): Baseline_Route => {
+      const { route, port, url, goodStatus } = results.find(passes) ?? results[0]!;
+      const failingTasks = results.filter((one) => one.hasPassed && fails(one)).length;
+      return { service: serviceName(view.service), route, port, url, goodStatus, works, failingTasks };
+    };
+    return running.length > 0
+      ? running.map((results) => entryOf(results, results.some(passes)))
+      : lastResults(view).map((result) => entryOf([result], false));
+  });
+  return { routes };
+}
+
+function checkedTasks({ tasks, downNodes }: ServiceView): Task[] {
+  return tasks.filter((task) => checkResults(task).length > 0 && !downNodes?.has(task.nodeId));
+}
+
+/** A service that should run and does not is broken. One that was stopped has no baseline. */
+function lastResults({ tasks }: ServiceView): readonly CheckResult[] {
+  const newest = tasks.filter((task) => storedResults(task).length > 0).sort((a, b) => createdMs(b) - createdMs(a))[0];
+  return newest && tasks.some(isWanted) ? storedResults(newest) : [];
+}
