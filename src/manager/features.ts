@@ -8,6 +8,7 @@ import { RESTARTS } from "./features/cluster/restarts/feature.js";
 import { CLUSTER_IMAGES } from "./features/images/cluster-images/feature.js";
 import { IMAGES } from "./features/images/tags/feature.js";
 import { ROUTE_CHECKS } from "./features/ingress/checks/feature.js";
+import { HOSTLESS_CHECKS } from "./features/ingress/checks/hostless-feature.js";
 import { ROUTE_CONDITIONS } from "./features/ingress/conditions-feature.js";
 import { DNS_CHALLENGES } from "./features/ingress/dns-feature.js";
 import { ROUTE_FALLBACKS } from "./features/ingress/fallbacks-feature.js";
@@ -70,6 +71,7 @@ export const FEATURES: Features = combineFeatures([
   PROXY_PROTOCOL,
   ROUTE_FALLBACKS,
   ROUTE_CHECKS,
+  HOSTLESS_CHECKS,
   HOST_DIRECTORIES,
   VOLUMES,
   STANDALONE_CONTAINERS,

@@ -10,7 +10,7 @@ import {
 } from "../api/generated/docker/swarmkit/v1/types.js";
 import { PRE_STOP_FAILURE_LABEL, pausesOnPreStop } from "./hooks/early-pre-stop.js";
 import { hooksOf } from "./hooks/lifecycle-hooks.js";
-import { serviceRouting } from "./ingress/http-routes.js";
+import { hasHostlessCheck, serviceRouting } from "./ingress/http-routes.js";
 import { isLanNetwork } from "./network/lan-networks.js";
 import { algorithmOf, PREFER_LABEL, prefersSameNode } from "./network/load-balancing.js";
 import { PREDEFINED_NETWORKS, predefinedNetwork } from "./network/node-local-networks.js";
@@ -95,7 +95,8 @@ function* ofAlgorithm(spec: ServiceSpec): Iterable<string> {
 
 function* ofPreference(spec: ServiceSpec, hasOverlay: boolean): Iterable<string> {
   const hasMeshPort = spec.endpoint?.ports.some(({ publishMode }) => publishMode !== PublishMode.HOST);
-  const isEntered = hasMeshPort || serviceRouting(spec)?.target !== undefined;
+  const isRouted = serviceRouting(spec)?.target !== undefined && !hasHostlessCheck(spec.annotations?.labels);
+  const isEntered = hasMeshPort || isRouted;
   const noEffect = `label ${PREFER_LABEL} has no effect`;
   if (hasSinglePrimary(spec.task)) yield `${noEffect} with a single primary, which gets all connections`;
   else if (isEntered) {

@@ -82,6 +82,7 @@ const SAMPLES: Readonly<Record<Feature, ServiceSpec | null>> = {
   "route-conditions": labelled({ ...ROUTE, "tswarm.http.deny": "true" }),
   "proxy-protocol": null,
   "route-checks": labelled({ ...ROUTE, "tswarm.http.check": "/health" }),
+  "hostless-checks": labelled({ "tswarm.http.port": "8000", "tswarm.http.check": "/health" }),
   // An older leader only balances over all tasks, which gets a warning.
   "same-node": null,
   // Only the node of a task needs it.

@@ -3,9 +3,11 @@
  * it no request that it would refuse, and its status names the others until the other nodes have that row. While another task passes
  * a route check, the row also leaves out the port until this one has passed too.
  */
+
 import { EndpointState } from "../../api/generated/tswarm/v1/link.js";
 import { systemClock } from "../../async/clock.js";
 import type { Log } from "../../log/log.js";
+import { isHostless } from "../../model/ingress/hostless-checks.js";
 import type { ActivateOptions } from "../worker/sandbox-lifecycle.js";
 import { type LocalTask, type PublishedPort, routedPorts } from "./local-task.js";
 import type { StoredTask } from "./network-state-file.js";
@@ -115,6 +117,8 @@ export class RouteAdmission {
   #isOfNoUse(task: LocalTask, unproven: readonly number[]): boolean {
     const isUnproven = ({ protocol, targetPort }: PublishedPort) => protocol === "tcp" && unproven.includes(targetPort);
     if (task.ingressPorts.some(isUnproven)) return true;
+    // Without a route, the check stands for the whole task. Its port may serve nothing but the check.
+    if (unproven.length > 0 && task.checks?.some(isHostless)) return true;
     const peers = this.#host.peers(task);
     const ports = expectedPorts(task, peers).filter((port) => !isUnproven(port));
     return peers.isAnotherRouted === true && this.#host.sockets.silentPorts(task.id, ports).length === ports.length;

@@ -10,6 +10,7 @@ import type {
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Encryption } from "../../model/encryption/network-encryption.js";
 import { canEncrypt } from "../../model/encryption/node-encryption.js";
+import { httpUse } from "../../model/ingress/http-routes.js";
 import { askedTarget } from "../../model/ingress/http-targets.js";
 import { withInternalDns } from "../../model/network/internal-dns.js";
 import { withEgressDecision } from "../../model/network/ipv6-egress.js";
@@ -176,7 +177,8 @@ function networkIdsOf(task: Task, service: Service, { ingressId, localIds }: All
   if (!askedTarget(task) || ids.some((id) => id === ingress || localIds.has(id))) return ids;
   if (ingress !== undefined) return [ingress, ...ids];
   const command = "tsctl network create --ingress ingress";
-  throw new AllocationError({ kind: "no-ingress", text: "has HTTP routes", command }, INGRESS);
+  const text = `has ${httpUse(task.serviceAnnotations?.labels)}`;
+  throw new AllocationError({ kind: "no-ingress", text, command }, INGRESS);
 }
 
 /** Nobody has named the ingress network for a routed service, so its exhaustion needs an explanation. @throws AllocationError */

@@ -36,7 +36,7 @@ export interface TaskHooks extends NodeNeeds {
   taskSource(read: StoreReader, service: Service, place: Pick<Task, "slot" | "nodeId">): Service | undefined;
   /** Whether tasks that lack one of the service's HTTP ports are out of date. */
   replacesForRoutes(read: StoreReader, service: Service): boolean;
-  /** Whether a proxy serves a route of the service. The answer is costly. */
+  /** Whether a proxy serves a route of the service, or it is checked without one. The answer is costly. */
   isProxied(read: StoreReader, serviceId: string): boolean;
   /** Names a volume of the previous specification that was removed, so that an automatic rollback would start empty. */
   removedVolume(read: StoreReader, service: Service): string | undefined;

@@ -5,6 +5,7 @@ import type { Platform } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type Constraint, ConstraintError, parseConstraints } from "../../model/constraint.js";
 import { whyNotOnDocker } from "../../model/docker/docker-limits.js";
 import { ENCRYPTIONS, type Encryption, encryptionOf } from "../../model/encryption/network-encryption.js";
+import { hasHostlessCheck } from "../../model/ingress/http-routes.js";
 import { taskTarget } from "../../model/ingress/http-targets.js";
 import { hasNativeIpv6 } from "../../model/ports/native-ipv6.js";
 import { publishingOf, restrictsPorts } from "../../model/ports/publish-label.js";
@@ -59,7 +60,7 @@ export function requirementsOf(task: Task, clusterDefault: Strategy, features: N
   const notOnDocker = whyNotOnDocker(
     task.spec,
     task.networks.map(({ network }) => network),
-    taskTarget(task) !== undefined,
+    taskTarget(task) !== undefined && !hasHostlessCheck(task.serviceAnnotations?.labels),
     restrictsPorts(publishingOf(task)),
     hasNativeIpv6(publishingOf(task)),
   )?.what;

@@ -69,7 +69,7 @@ export const HTTP_LABELS: readonly Label[] = [
     parse: (text) =>
       text === "*" || text.split(",").every((name, at) => at < MAX_FALLBACK_USERS && SERVICE_NAME.test(name.trim())),
   }),
-  label("check", "the page that each task is asked for; by default the route's path", {
+  label("check", "the page that each task is asked for; by default the route's path. It needs a port, but no host", {
     form: "a path of up to 200 characters, such as /health, or none",
     parse: (text) => /^(?:none|\/(?!\/)[\w.~!$&()*+,;=:@%/?-]{0,199})$/.test(text),
   }),

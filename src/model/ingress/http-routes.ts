@@ -33,6 +33,7 @@ export const HTTP_PROTOCOL_LABEL = "tswarm.http.protocol";
 export const HTTP_WEIGHT_LABEL = "tswarm.http.weight";
 export const HTTP_CERTIFICATE_LABEL = "tswarm.http.certificate";
 export const HTTP_FALLBACK_FOR_LABEL = "tswarm.http.fallback-for";
+export const HTTP_CHECK_LABEL = "tswarm.http.check";
 
 export const MAX_HOSTS = 100;
 export const MAX_PATHS = 20;
@@ -44,8 +45,8 @@ const DNS_LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 const PATH_SEGMENT = /^[A-Za-z0-9._~-]+$/;
 /** The keys that a named route does not take from the main route. */
 const OWN_KEYS = ["path", "path-match", "redirect", "redirect-status", "strip-prefix", "policy", "fallback-for"];
-/** The keys of a service that is only a fallback, and has no host. */
-const HOSTLESS_KEYS = ["fallback-for", "port", "protocol"];
+/** The keys of a service that has no host, because it is only a fallback or only checked. */
+const HOSTLESS_KEYS = ["fallback-for", "check", "port", "protocol"];
 /** The keys that the release 87e7ad40 knows. */
 const FIRST_KEYS = ["host", "port", "path", "protocol", "weight", "certificate"];
 
@@ -59,7 +60,7 @@ export type CertificateSource =
 export interface HttpRoute {
   /** Empty for the main route. */
   readonly name: string;
-  /** In lower case. Empty for the main route of a service that is only a fallback. */
+  /** In lower case. Empty for the main route of a service that is only a fallback, or only checked. */
   readonly hosts: readonly string[];
   /** With the signs of route-paths.ts. One without a sign has no final slash, but for "/". */
   readonly paths: readonly string[];
@@ -105,7 +106,7 @@ export function parseHttpRouting(labels: Labels): HttpRouting | undefined {
     );
   }
   const routes = [
-    parseRoute("", main),
+    parseRoute("", main, {}, names.length === 0),
     ...names.map((name) => parseRoute(name, keysByRoute.get(name)!, main)),
   ] as const;
   checkTogether(routes);
@@ -140,8 +141,11 @@ function groupByRoute(labels: Labels): ReadonlyMap<string, Labels> {
   return routes;
 }
 
-/** @param main the keys of the main route, for a named one */
-function parseRoute(name: string, own: Labels, main: Labels = {}): HttpRoute {
+/**
+ * @param main the keys of the main route, for a named one
+ * @param isAlone whether the service has no other route
+ */
+function parseRoute(name: string, own: Labels, main: Labels, isAlone = false): HttpRoute {
   const refuse = (key: string, problem: string) => new HttpLabelError(`label ${routeLabel(name, key)}${problem}`);
   if (own.port !== undefined && own.upstream !== undefined)
     throw refuse("upstream", ": a route has a port or an upstream: remove one");
@@ -154,10 +158,14 @@ function parseRoute(name: string, own: Labels, main: Labels = {}): HttpRoute {
   const { host, port, protocol, weight, redirect, upstream, fallback = NONE, "fallback-for": users } = keys;
   if (users !== undefined && name !== "")
     throw refuse("fallback-for", `: only the main route can be a fallback: write ${HTTP_FALLBACK_FOR_LABEL}`);
-  if (host === undefined && (users === undefined || Object.keys(keys).some((key) => !HOSTLESS_KEYS.includes(key))))
+  const mayLackHost = keys.check === undefined ? users !== undefined : isAlone;
+  if (host === undefined && (!mayLackHost || Object.keys(keys).some((key) => !HOSTLESS_KEYS.includes(key))))
     throw refuse("host", " is missing: a route needs it, such as shop.example.com");
   if ((port ?? redirect ?? upstream) === undefined && keys.deny !== "true")
-    throw refuse("port", " is missing: a route needs it, such as 8000");
+    throw refuse(
+      "port",
+      ` is missing: ${(host ?? users) === undefined ? "a check" : "a route"} needs it, such as 8000`,
+    );
   for (const [key, needed] of [
     ["protocol", "port"],
     ["fallback", "port"],
@@ -251,10 +259,10 @@ function targetOf(routes: readonly HttpRoute[]): HttpTarget | undefined {
   return first && others.length > 0 ? { ...first, others: { routes: Object.fromEntries(others) } } : first;
 }
 
-/** Returns whether the release 87e7ad40 cannot read the labels. Its leader and its agents then route nothing to the service. */
+/** Returns whether the release 87e7ad40 cannot read the labels of routes. Its leader and its agents then route nothing to the service. */
 export function needsRouteRules(labels: Labels = {}): boolean {
   const routing = httpRoutingOf(labels);
-  if (!routing) return false;
+  if (!routing || hasHostlessCheck(labels)) return false;
   const isLater = (name: string) =>
     name.startsWith(HTTP_LABEL_PREFIX) && !FIRST_KEYS.includes(name.slice(HTTP_LABEL_PREFIX.length));
   const [{ certificate, hosts, target }] = routing.routes;
@@ -277,7 +285,17 @@ export function fallbackLabel(labels: Labels = {}): string | undefined {
 
 /** Returns the first label of a route check, which the release 0.5.0 cannot read either. */
 export function checkLabel(labels: Labels = {}): string | undefined {
-  return firstLabel(labels, (key) => key === "check");
+  return hasHostlessCheck(labels) ? undefined : firstLabel(labels, (key) => key === "check");
+}
+
+/** Returns whether the labels name a check, or "none", for a service without a route. The release 0.6.0 cannot read them. */
+export function hasHostlessCheck(labels: Labels | undefined): boolean {
+  return labels?.[HTTP_CHECK_LABEL] !== undefined && httpRoutingOf(labels)?.hosts.length === 0;
+}
+
+/** Names what a service has its HTTP port for. The text completes "the service has …". */
+export function httpUse(labels: Labels | undefined): string {
+  return hasHostlessCheck(labels) ? "a route check" : "HTTP routes";
 }
 
 function firstLabel(labels: Labels, isKey: (key: string) => boolean): string | undefined {
@@ -293,10 +311,12 @@ export const ROUTE_CAPABILITIES = [
   "route-conditions",
   "route-fallbacks",
   "route-checks",
+  "hostless-checks",
 ] as const;
 
 /** Returns what a node must be capable of to read the labels of a routed service. */
 export function routeCapability(labels: Labels | undefined): (typeof ROUTE_CAPABILITIES)[number] {
+  if (hasHostlessCheck(labels)) return "hostless-checks";
   if (checkLabel(labels)) return "route-checks";
   if (fallbackLabel(labels)) return "route-fallbacks";
   return conditionLabel(labels) ? "route-conditions" : needsRouteRules(labels) ? "route-rules" : "http-routes";
@@ -328,7 +348,8 @@ const ROUTINGS = new WeakMap<Labels, HttpRouting | undefined>();
 
 /** Returns the routing that a service's labels ask for. Labels that cannot be read, which an earlier release may have stored, route nothing. */
 export function httpRoutingOf(labels: Labels | undefined): HttpRouting | undefined {
-  if (!labels || (labels[HTTP_HOST_LABEL] ?? labels[HTTP_FALLBACK_FOR_LABEL]) === undefined) return undefined;
+  if (!labels || (labels[HTTP_HOST_LABEL] ?? labels[HTTP_FALLBACK_FOR_LABEL] ?? labels[HTTP_CHECK_LABEL]) === undefined)
+    return undefined;
   if (!ROUTINGS.has(labels)) {
     const routing = attempt(() => parseHttpRouting(labels), HttpLabelError);
     ROUTINGS.set(labels, routing);

@@ -19,7 +19,7 @@ export const LABEL_NAMES: readonly Label[] = [
   ...named({ places: ["service"], isInternal: true }, `tswarm.placement.platforms tswarm.migration.hold
     tswarm.stack.stopped com.tswarm.wide-integers tswarm.node-addresses tswarm.proxy-ports tswarm.pre-start.of
     tswarm.stack.joined-volumes tswarm.resolved-images tswarm.stack.variables tswarm.stack.overrides
-    tswarm.stack.stopped-by-user tswarm.docker-socket-default`),
+    tswarm.stack.stopped-by-user tswarm.stack.defaults tswarm.docker-socket-default`),
   ...named({ places: ["cluster"], isInternal: true }, `tswarm.client. tswarm.dashboard-token. tswarm.rehearsal-of`),
   ...named({ places: ["secret", "config"], isInternal: true }, `tswarm.stack.version-of`),
   ...named({ places: ["container"], restrictsAccess: true }, `com.tswarm.ipv6-egress tswarm.network-of`),

@@ -113,6 +113,7 @@ export const FEATURES = [
   "allow-lists",
   "allow-list-labels",
   "project-defaults",
+  "hostless-checks",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

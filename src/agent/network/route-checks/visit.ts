@@ -52,8 +52,8 @@ function redirectTarget({ scope }: CheckRequest, from: URL, { status, headers: {
   const url = new URL(location, from);
   // The proxy sends a visitor from HTTP back to HTTPS.
   if (url.protocol === "http:") url.protocol = from.protocol;
-  const isProxied = url.protocol === from.protocol && url.port === "";
-  return isProxied && routeOfRequest(scope, url.host, url.pathname)?.isFollowed ? url : undefined;
+  const isSamePort = url.protocol === from.protocol && url.port === from.port;
+  return isSamePort && routeOfRequest(scope, url.hostname, url.pathname)?.isFollowed ? url : undefined;
 }
 
 function setCookie(cookies: Map<string, string>, line: string): void {

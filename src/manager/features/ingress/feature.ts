@@ -2,8 +2,9 @@
 
 import { IngressService } from "../../../api/generated/tswarm/v1/ingress.js";
 import { HTTP_ROUTES } from "../../../model/docker/docker-limits.js";
+import { hostlessCheck } from "../../../model/ingress/hostless-checks.js";
 import { HTTP_LABELS } from "../../../model/ingress/http-labels.js";
-import { serviceRouting } from "../../../model/ingress/http-routes.js";
+import { hasHostlessCheck, serviceRouting } from "../../../model/ingress/http-routes.js";
 import { routeCapabilityOf } from "../../../model/ingress/http-targets.js";
 import { hostnameOf } from "../../calls/names.js";
 import { CHOSEN, WITH_ROLLBACK } from "../../control/hooks.js";
@@ -33,7 +34,7 @@ export const INGRESS: Feature<LeaderIngress> = {
     capability: "http-routes",
     // An older agent would neither open the port to the proxies, nor tell them of the task.
     byTask: (task) => routeCapabilityOf(task) === "http-routes",
-    byService: ({ spec }) => serviceRouting(spec) && HTTP_ROUTES,
+    byService: ({ spec }) => serviceRouting(spec) && !hasHostlessCheck(spec?.annotations?.labels) && HTTP_ROUTES,
     *byCluster(read) {
       if (!ingressSettings(read).isEnabled) return;
       yield {
@@ -73,7 +74,7 @@ export const INGRESS: Feature<LeaderIngress> = {
   shownCluster: withoutSealingKey,
   tasks: {
     replacesForRoutes,
-    isProxied,
+    isProxied: (read, id) => hostlessCheck(read.get("service", id)?.spec) !== undefined || isProxied(read, id),
     beforeRollback: (tx, service) => queueClaims(tx, { id: service.id, spec: service.previousSpec }, service),
     proxies: PROXY_NODES,
   },

@@ -9,12 +9,15 @@ import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/spec
 import {
   formatCertificateSource,
   HTTP_CERTIFICATE_LABEL,
+  HTTP_CHECK_LABEL,
   HTTP_HOST_LABEL,
   HTTP_WEIGHT_LABEL,
   HttpLabelError,
   type HttpRoute,
   type HttpRouting,
+  hasHostlessCheck,
   hasSameHttpLabels,
+  httpUse,
   parseHttpRouting,
   routeLabel,
   serviceRouting,
@@ -96,16 +99,19 @@ function checkRules(read: StoreReader, spec: ServiceSpec, stored: ServiceSpec | 
 /** @param before the stored specification, if that is routed too */
 function checkNetworks(read: StoreReader, spec: ServiceSpec, before: ServiceSpec | undefined): void {
   const known = serviceNetworks(before).map(({ target }) => target);
+  const [label, caller] = hasHostlessCheck(spec.annotations?.labels)
+    ? [HTTP_CHECK_LABEL, "the check"]
+    : [HTTP_HOST_LABEL, "the HTTPS proxy"];
   for (const { target } of serviceNetworks(spec)) {
     const network = read.get("network", target);
     if (!network || nodeLocalDriver(network) === undefined || known.includes(target)) continue;
     throw invalidArgument(
-      `label ${HTTP_HOST_LABEL}: the HTTPS proxy cannot reach tasks on the node-local network ${network.spec?.annotations?.name}: leave out the network`,
+      `label ${label}: ${caller} cannot reach tasks on the node-local network ${network.spec?.annotations?.name}: leave out the network`,
     );
   }
   if (before || read.all("network").some((network) => network.spec?.ingress)) return;
   throw failedPrecondition(
-    `label ${HTTP_HOST_LABEL} needs the ingress network, but there is none: run "tsctl network create --ingress ingress"`,
+    `label ${label} needs the ingress network, but there is none: run "tsctl network create --ingress ingress"`,
   );
 }
 
@@ -173,7 +179,8 @@ export function checkHttpLabels(spec: ServiceSpec, stored: ServiceSpec | undefin
   const labels = spec.annotations?.labels ?? {};
   if (hasSameHttpLabels(labels, stored?.annotations?.labels)) return;
   if (!orInvalid(HttpLabelError, () => parseHttpRouting(labels)) || !isJob(spec)) return;
-  throw invalidArgument(`label ${HTTP_HOST_LABEL}: a job cannot have HTTP routes: use the mode replicated or global`);
+  const label = hasHostlessCheck(labels) ? HTTP_CHECK_LABEL : HTTP_HOST_LABEL;
+  throw invalidArgument(`label ${label}: a job cannot have ${httpUse(labels)}: use the mode replicated or global`);
 }
 
 /** Checks the certificates that a deployment renews, and lists what would keep its routes from working. */
@@ -194,7 +201,10 @@ export function checkNetworkRemoval(read: StoreReader, network: Network): void {
   if (!network.spec?.ingress) return;
   const refusal = `ingress network ${network.spec.annotations?.name} cannot be removed`;
   const routed = read.all("service").find(({ spec }) => serviceRouting(spec)?.target);
-  if (routed) throw failedPrecondition(`${refusal}: service ${serviceName(routed)} has HTTP routes over it`);
+  if (routed)
+    throw failedPrecondition(
+      `${refusal}: service ${serviceName(routed)} has ${httpUse(routed.spec?.annotations?.labels)} over it`,
+    );
   if (ingressSettings(read).isEnabled)
     throw failedPrecondition(`${refusal}: the HTTPS proxy needs it; run "tsctl ingress disable" first`);
 }

@@ -192,7 +192,9 @@ function forwardAuthOf(read: StoreReader, url: URL, stack: string | undefined): 
   const names = stack ? [`${stack}_${url.hostname}`, url.hostname] : [url.hostname];
   const [service] = names.flatMap((name) => read.find("service", "name", nameKey(name)));
   const port = Number(url.port) || (url.protocol === "https:" ? 443 : 80);
-  const target = serviceRouting(service?.spec)?.routes.find((route) => route.target?.port === port)?.target;
+  // A port that is only checked must not be opened to the proxies by the label of another service.
+  const routes = serviceRouting(service?.spec)?.routes.filter(({ hosts, check }) => hosts.length > 0 || !check);
+  const target = routes?.find((route) => route.target?.port === port)?.target;
   if (!service || !target) {
     throw new Closed(
       `no service ${url.hostname} has a route to port ${port}: deploy the login service with one, or correct forward-auth`,

@@ -1,6 +1,6 @@
 /** Says what a write does to routes that its author may not expect. The module is pure. */
 import type { ProxyRoute } from "../../../api/generated/tswarm/v1/ingress.js";
-import { serviceRouting } from "../../../model/ingress/http-routes.js";
+import { hasHostlessCheck, serviceRouting } from "../../../model/ingress/http-routes.js";
 import { bypassOf } from "../../../model/ingress/route-bypass.js";
 import { lackingMiddlewares, middlewareLookUp } from "../../../model/traefik/counterparts.js";
 import type { StoreReader } from "../../../store/tables.js";
@@ -17,7 +17,12 @@ const INGRESS_OFF =
 
 /** Lists what keeps the routes of these services from working as their labels say. */
 export function routeWarnings(read: StoreReader, serviceIds: readonly string[]): readonly string[] {
-  const routed = new Set(serviceIds.filter((id) => serviceRouting(read.get("service", id)?.spec)));
+  const routed = new Set(
+    serviceIds.filter((id) => {
+      const spec = read.get("service", id)?.spec;
+      return serviceRouting(spec) && !hasHostlessCheck(spec?.annotations?.labels);
+    }),
+  );
   if (routed.size === 0) return [];
   const table = routeTable(read);
   const found = [...lostMiddlewares(read, [...routed]), ...table.unmet, ...bypasses(read, table.routes)];

@@ -1,9 +1,11 @@
 /** Route checks. They need no label, and an older leader or agent cannot read the one that changes them. */
+
 import type { Node, Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { harmful } from "../../../../model/docker/docker-limits.js";
 import { baselineOf } from "../../../../model/ingress/baseline.js";
 import { inheritedResult } from "../../../../model/ingress/check-history.js";
 import { resultsLabel } from "../../../../model/ingress/check-results.js";
+import { hostlessCheck } from "../../../../model/ingress/hostless-checks.js";
 import { checkLabel } from "../../../../model/ingress/http-routes.js";
 import { routeCapabilityOf, taskTarget } from "../../../../model/ingress/http-targets.js";
 import { hasFeature } from "../../../../model/labels/node-labels.js";
@@ -33,7 +35,8 @@ export const ROUTE_CHECKS: Feature = {
 
 function firstCheckResults(read: StoreReader, task: Task, node: Node): Readonly<Record<string, string>> | undefined {
   const service = taskTarget(task) && read.get("service", task.serviceId);
-  if (!service || !hasFeature(node.description, "route-checks") || !ingressSettings(read).isEnabled) return undefined;
+  if (!service || !hasFeature(node.description, "route-checks")) return undefined;
+  if (!ingressSettings(read).isEnabled && !hostlessCheck(service.spec)) return undefined;
   // If another service holds a route, the node's first row corrects this.
   const requests = checkRequests([service], routeTable(read, [service]).routes).get(service.id) ?? [];
   const others = read.find("task", "service", service.id);

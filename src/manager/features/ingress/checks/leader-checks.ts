@@ -54,7 +54,7 @@ export class LeaderChecks implements CheckLinks {
 
   #read(): Requests {
     return this.#store.view((read) =>
-      ingressSettings(read).isEnabled ? checkRequests(read.all("service"), this.#table().routes) : new Map(),
+      checkRequests(read.all("service"), ingressSettings(read).isEnabled ? this.#table().routes : []),
     );
   }
 

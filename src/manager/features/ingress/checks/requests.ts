@@ -1,8 +1,10 @@
-/** Chooses the route checks of each service from the routes that it holds. This module is pure. */
+/** Chooses the route checks of each service from the routes that it holds, or from its labels. This module is pure. */
+
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ProxyRoute, RouteShare } from "../../../../api/generated/tswarm/v1/ingress.js";
 import type { CheckRequest, CheckScope } from "../../../../api/generated/tswarm/v1/route_checks.js";
 import { groupBy } from "../../../../async/get-or-add.js";
+import { hostlessCheck } from "../../../../model/ingress/hostless-checks.js";
 import { type HttpRoute, isWildcard, serviceRouting } from "../../../../model/ingress/http-routes.js";
 import { NONE } from "../../../../model/ingress/http-settings.js";
 import { barePath, matchesPath, routeOfRequest } from "../../../../model/ingress/route-paths.js";
@@ -32,7 +34,8 @@ export function checkRequests(
   const byHost = groupBy(routes, ({ host }) => host);
   const all = services.map((service) => {
     const byPort = groupBy(candidates(service, byHost), ({ share }) => share.target!.port);
-    const requests = [...byPort.values()].flatMap(choose).map((one) => requestOf(one, byHost));
+    const hostless = hostlessCheck(service.spec);
+    const requests = hostless ? [hostless] : [...byPort.values()].flatMap(choose).map((one) => requestOf(one, byHost));
     const isStrict = hasNewDefaults(service.spec);
     return [service.id, isStrict ? requests.map((one) => ({ ...one, isStrict })) : requests] as const;
   });

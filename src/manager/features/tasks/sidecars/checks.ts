@@ -2,7 +2,7 @@
 
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import { stepsOf } from "../../../../model/hooks/pre-start.js";
-import { serviceRouting } from "../../../../model/ingress/http-routes.js";
+import { hasHostlessCheck, serviceRouting } from "../../../../model/ingress/http-routes.js";
 import { askedEgress } from "../../../../model/network/ipv6-egress.js";
 import { predefinedNetwork } from "../../../../model/network/node-local-networks.js";
 import { mayAdministerNetwork, readHostPrivileges } from "../../../../model/privileges/host-privileges.js";
@@ -44,7 +44,7 @@ function* ofSidecar(spec: ServiceSpec): Iterable<string> {
   const owned = {
     ports: spec.endpoint?.ports.length,
     networks: serviceNetworks(spec).length,
-    "HTTPS routes": serviceRouting(spec),
+    [hasHostlessCheck(spec.annotations?.labels) ? "a route check" : "HTTPS routes"]: serviceRouting(spec),
     "DNS settings": dnsConfig && [dnsConfig.nameservers, dnsConfig.search, dnsConfig.options].flat().length,
     "IPv6 settings": askedEgress(spec.task) !== undefined,
     "extra hosts": hosts.length,
