@@ -3,6 +3,7 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import {
   formatCertificateSource,
   type HttpRoute,
+  hasHostlessCheck,
   policiesOf,
   serviceRouting,
 } from "../../model/ingress/http-routes.js";
@@ -22,6 +23,10 @@ export function hostsCell(spec: ServiceSpec | undefined): string {
 export function routeSections(spec: ServiceSpec | undefined): Section[] {
   const [main, ...named] = serviceRouting(spec)?.routes ?? [];
   if (!main) return [];
+  if (hasHostlessCheck(spec?.annotations?.labels)) {
+    const shown = detailsOf(main).filter(([name]) => name === "Port" || name === "Fallback for");
+    return [["Route check", [["Path", main.check!], ...shown]]];
+  }
   return [
     ["HTTP routes", [...detailsOf(main), ...named.map((route): Section => [`Route ${route.name}`, detailsOf(route)])]],
   ];

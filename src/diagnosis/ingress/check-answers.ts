@@ -1,8 +1,10 @@
 /** Reads the results of the route checks of a service's tasks, and whether each task gets requests. It is pure. */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
 import { groupBy } from "../../async/get-or-add.js";
 import { answerText, checkResults, isInRotation, looksLikeStart, passes } from "../../model/ingress/check-results.js";
+import { hostlessCheck, isHostless } from "../../model/ingress/hostless-checks.js";
 import { runsWithTraffic } from "../../model/readiness/readiness.js";
 import { DEFAULT_PROGRESS_DEADLINE_MS, progressDeadlineMs } from "../../model/updates/progress-deadline.js";
 import { nameList } from "../../operations/name-list.js";
@@ -44,12 +46,15 @@ export function answersOf(snapshot: ClusterSnapshot, serviceId: string): readonl
       result,
       isServed,
       hasWorked: serving.length > 0 || result.goodStatus !== 0,
-      isInRotation: isInRotation(result, serving),
+      // Only the proxies leave out a task that has passed once.
+      isInRotation: (isHostless(result) && result.hasPassed) || isInRotation(result, serving),
     }));
   });
 }
 
+/** Whether the service may have checks: it has a route that may be served, or names a check without one. */
 export function isRouted(snapshot: ClusterSnapshot, serviceId: string): boolean {
+  if (hostlessCheck(snapshot.services.get(serviceId)?.spec)) return true;
   const { state, byService } = routesOf(snapshot);
   return state !== "off" && byService.has(serviceId);
 }

@@ -2,6 +2,7 @@
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { timestampMs } from "../../api/time.js";
+import { hostlessCheck } from "../../model/ingress/hostless-checks.js";
 import {
   HTTP_HOST_LABEL,
   HTTP_WEIGHT_LABEL,
@@ -36,6 +37,8 @@ const UPDATE_GRACE_MS = 5000;
 /** @param diagnosis what is wrong with the service's tasks, whose effects are not repeated */
 export function routeProblems(serviceCase: ServiceCase, diagnosis: ServiceDiagnosis): readonly Problem[] {
   const { snapshot, service } = serviceCase;
+  if (hostlessCheck(service.spec))
+    return problemsOf(serviceCase, { answer: doubtfulAnswers(serviceCase, diagnosis.slots) });
   if (service.spec?.annotations?.labels[HTTP_HOST_LABEL] === undefined) return [];
   const routing = serviceRouting(service.spec);
   const routes = routesOf(snapshot);
@@ -61,6 +64,11 @@ export function routeProblems(serviceCase: ServiceCase, diagnosis: ServiceDiagno
   const faults: Faults = routing
     ? { ...(routes.state === "on" && whileOn()), middlewares: lostMiddlewares(serviceCase) }
     : { labels: unreadableLabels(serviceCase) };
+  return problemsOf(serviceCase, faults);
+}
+
+function problemsOf(serviceCase: ServiceCase, faults: Faults): readonly Problem[] {
+  const { service } = serviceCase;
   return FAULTS.flatMap((what): Problem | [] => {
     const fault = faults[what];
     if (!fault) return [];

@@ -1,5 +1,7 @@
 /** Decides when a sent problem with route checks or HTTP requests has ended, and words that. This module is pure. */
+
 import { passes } from "../../model/ingress/check-results.js";
+import { hasHostlessCheck } from "../../model/ingress/http-routes.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { answersOf } from "../ingress/check-answers.js";
 import { backendOf, MANY } from "../ingress/failing-requests.js";
@@ -50,7 +52,10 @@ export function checkEnding(snapshot: ClusterSnapshot, { subject }: SentProblem)
   const passing = answersOf(snapshot, subject.id).filter(({ result }) => passes(result));
   const urls = new Set(passing.map(({ result }) => result.url));
   if (urls.size > 0) return `its route check passes at ${[...urls].join(", ")}`;
-  return getsRequests(snapshot, subject.id) ? "its tasks are no longer checked, and may still fail" : UNROUTED;
+  const isHostless = hasHostlessCheck(snapshot.services.get(subject.id)?.spec?.annotations?.labels);
+  return isHostless || getsRequests(snapshot, subject.id)
+    ? "its tasks are no longer checked, and may still fail"
+    : UNROUTED;
 }
 
 function getsRequests(snapshot: ClusterSnapshot, serviceId: string): boolean {

@@ -11,7 +11,7 @@ import { durationMs, humanDuration } from "../../api/time.js";
 import { PRE_START_OF_LABEL } from "../../model/hooks/pre-start.js";
 import { isClusterImage } from "../../model/images/cluster-images.js";
 import { parseImage, shortReference } from "../../model/images/image-reference.js";
-import { httpRoutingOf } from "../../model/ingress/http-routes.js";
+import { hasHostlessCheck, httpRoutingOf } from "../../model/ingress/http-routes.js";
 import { askedTarget, portNumbers } from "../../model/ingress/http-targets.js";
 import { NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
 import { DEFAULT_RESTART } from "../../model/policy-defaults.js";
@@ -218,7 +218,7 @@ export function silentPortCause({ snapshot, service }: ServiceCase, task: Task):
     );
   const published = [...new Set(dead.map(({ publishedPort }) => publishedPort))].filter((port) => port > 0);
   const ways = [
-    isRouteDead && "its HTTP routes",
+    isRouteDead && (hasHostlessCheck(task.serviceAnnotations?.labels) ? "its route check" : "its HTTP routes"),
     published.length > 0 && `published port ${published.join(", ")}`,
   ].filter(Boolean);
   const leads = ways.length > 0 ? `, the target of ${ways.join(" and of ")}` : "";

@@ -1,4 +1,5 @@
 /** Tests what `why` says about the results of route checks, and what ends a problem that was sent. */
+
 import test from "ava";
 import { Service, type Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
@@ -6,6 +7,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { BackupOverview } from "../../../src/api/generated/tswarm/v1/backups.js";
+import { IngressStatus } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { CheckOutcome, type CheckResult } from "../../../src/api/generated/tswarm/v1/route_checks.js";
 import { viewerSnapshot } from "../../../src/dashboard/server/hidden-values.js";
 import { describe } from "../../../src/diagnosis/explain/describe.js";
@@ -54,6 +56,14 @@ function update(state: UpdateState, hasOldTask: boolean, result = STARTING): Clu
   return serving([Service.fromPartial(fields)], { tasks: [fresh, ...old] });
 }
 
+/** A service that names a check and has no route, in a cluster whose proxy is off. */
+function hostless(results: readonly Result[]): ClusterObjects {
+  const api = routed("api", { check: "/up" }, results.length);
+  delete api.spec!.annotations!.labels["tswarm.http.host"];
+  const own = results.map((one) => ({ ...one, url: "http://localhost:8000/up", isCustom: true }));
+  return { ...site(own, {}, api), ingress: IngressStatus.fromPartial({ settings: {} }) };
+}
+
 const IN_STACK = routed("shop_web");
 IN_STACK.spec!.annotations!.labels[STACK_LABEL] = "shop";
 
@@ -92,6 +102,13 @@ const CASES: Readonly<Record<string, readonly [ClusterObjects, ...RegExp[]]>> = 
     site([{ ...WELL, status: 404, isCustom: true }]),
     /^shown warning route-answer.* misspelled/,
   ],
+  "without a route, all pass": [hostless([WELL])],
+  "without a route, a failing task stays behind the virtual IP": [
+    hostless([WELL, BROKEN]),
+    /^sent error route-check.* api.2 on h1 answers 500 at http:..localhost:8000.up, and stays/,
+  ],
+  "without a route, a replica starts": [hostless([WELL, STARTING]), /^shown warning route-check.* until it passes/],
+  "without a route, it has never passed": [hostless([NEVER]), /^shown warning route-answer.* never passed/],
   "an update waits beside an old task": [
     update(UpdateState.UPDATING, true),
     /^shown warning update-stalled: its update waits at a route check.* answers 503 .* tsctl service rollback web$/,
