@@ -13,8 +13,10 @@ const PROGRAM = [process.execPath, join(BUILD, "test/https/programs/breakable.js
 test.serial.before(async () => {
   // On a busy machine a restart could otherwise take so long that the node counts as down.
   await bed().tsctl("update", "--dispatcher-heartbeat", "60s");
-  await bed().enable();
 });
+
+/** The first route enables the proxy, so that the first test runs without it. */
+let enabling: Promise<void> | undefined;
 
 function tsctl(line: string): Promise<Outcome> {
   return bed().cluster.outcomeMeanwhile(line.split(" "));
@@ -36,9 +38,14 @@ class Site {
     return readFileSync(join(this.#folder, "checks"), { encoding: "utf8", flag: "a+" });
   }
 
-  create(flags: string, route: Record<string, string> = {}): Promise<void> {
+  async create(flags: string, route: Record<string, string> = {}): Promise<void> {
+    enabling ??= bed().enable();
+    await enabling;
+    await this.createWith(flags, { host: `${this.name}.test`, certificate: "none", ...route });
+  }
+
+  createWith(flags: string, labels: Record<string, string>): Promise<void> {
     const own = `--env FAULTS=${this.#folder} --env TASK={{.Task.ID}} --verify 0s --rollback-monitor 200ms ${flags}`;
-    const labels = { host: `${this.name}.test`, certificate: "none", ...route };
     return bed().createService(this.name, labels, own.split(" "), PROGRAM);
   }
 
@@ -84,6 +91,49 @@ class Site {
     await bed().cluster.until(`${command} ${this.name} shows "${text}"`, isShown);
   }
 }
+
+test.serial("services without a route are checked while the proxy is off, and nothing is opened", async (t) => {
+  await bed().tsctl("network", "create", "--internal", "inner");
+  const [inner, outer] = [new Site("inner"), new Site("outer")];
+  const flags = "--update-order start-first --env OTHER_PORT=9000";
+  await Promise.all([
+    inner.createWith(`${flags} --network inner --constraint node.hostname==host2`, { check: "/ready" }),
+    outer.createWith(`${flags} -p 8082:9000`, { check: "/ready" }),
+    bed().tsctl(
+      ..."service create --name caller --network inner --update-monitor 200ms --verify 0s -- sleep 1d".split(" "),
+    ),
+  ]);
+  const atVirtualIp = async (port: number): Promise<string> => {
+    const curl = ["curl", "-sS", "-H", "Connection: close", "-w", "%{http_code}\n", `http://inner:${port}/?[1-6]`];
+    return [...new Set((await bed().tsctl("exec", "caller", ...curl)).trim().split("\n"))].sort().join();
+  };
+  const answers = (): Promise<readonly string[]> =>
+    Promise.all([atVirtualIp(8000), atVirtualIp(9000), outer.answers(8082)]);
+  t.notRegex(await bed().tsctl("exec", "inner", "ip", "route"), /default/);
+  t.like(await bed().status(), { settings: { isEnabled: false }, routes: { length: 0 } });
+  t.regex(
+    await bed().tsctl("service", "inspect", "--pretty", "inner"),
+    /Route check:\s+Path:\s+\/ready\s+Port:\s+8000/,
+  );
+
+  const updates = [inner, outer].map((site) => {
+    site.setFault("2", "login");
+    return site.update("--env-add VERSION=2");
+  });
+  const failure = "answers 500 after a redirect from http://localhost:8000/ready";
+  for (const command of ["service inspect", "service ps --no-trunc", "why"])
+    await Promise.all([inner, outer].map((site) => site.untilShown(command, failure)));
+  t.deepEqual(await answers(), ["1 200", "1 200", "1 200"]);
+  t.notRegex((await tsctl("why inner")).stdout, /proxy|HTTP routes/);
+
+  for (const site of [inner, outer]) site.setFault("2", "");
+  for (const { status, stderr } of await Promise.all(updates)) {
+    t.is(status, 0, stderr);
+    t.notRegex(stderr, /warning/);
+  }
+  t.deepEqual(await answers(), ["2 200", "2 200", "2 200"]);
+  await bed().tsctl("service", "rm", "inner", "outer", "caller");
+});
 
 test.serial(
   "a broken version gets no request, also after its agent restarts, and takes over once it works",
