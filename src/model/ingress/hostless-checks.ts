@@ -1,4 +1,4 @@
-/** Describes the route check of a service that has no route. It runs whether or not the proxy does. This module is pure. */
+/** Describes the check of a service without a route, which needs no proxy. This module is pure. */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { CheckRequest } from "../../api/generated/tswarm/v1/route_checks.js";
 import { serviceRouting } from "./http-routes.js";

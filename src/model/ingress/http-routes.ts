@@ -259,7 +259,10 @@ function targetOf(routes: readonly HttpRoute[]): HttpTarget | undefined {
   return first && others.length > 0 ? { ...first, others: { routes: Object.fromEntries(others) } } : first;
 }
 
-/** Returns whether the release 87e7ad40 cannot read the labels of routes. Its leader and its agents then route nothing to the service. */
+/**
+ * Returns whether the release 87e7ad40 cannot read the labels of routes. Its leader and its agents then route nothing
+ * to the service.
+ */
 export function needsRouteRules(labels: Labels = {}): boolean {
   const routing = httpRoutingOf(labels);
   if (!routing || hasHostlessCheck(labels)) return false;
@@ -288,7 +291,7 @@ export function checkLabel(labels: Labels = {}): string | undefined {
   return hasHostlessCheck(labels) ? undefined : firstLabel(labels, (key) => key === "check");
 }
 
-/** Returns whether the labels name a check, or "none", for a service without a route. The release 0.6.0 cannot read them. */
+/** Returns whether the labels name a check, or "none", but no host. The release 0.6.0 cannot read such labels. */
 export function hasHostlessCheck(labels: Labels | undefined): boolean {
   return labels?.[HTTP_CHECK_LABEL] !== undefined && httpRoutingOf(labels)?.hosts.length === 0;
 }
