@@ -28,6 +28,7 @@ const RELEASES = [
   ["0.3.0", "2b5ef5b7"],
   ["0.4.0", "9a3bfbf0"],
   ["0.5.0", "088627d5"],
+  ["0.6.0", "8e0b8e6f"],
 ] as const;
 
 const git = (...args: readonly string[]) => spawnSync("git", ["-C", PROJECT, ...args], { encoding: "utf8" });

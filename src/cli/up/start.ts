@@ -29,8 +29,9 @@ import { warnOfUpdate } from "../member-warnings.js";
 import { printWarnings } from "../render/warnings.js";
 import { addWaitFlags } from "../service/progress/wait.js";
 import { StackDisplay } from "../stack/display.js";
+import { explainFailure } from "../stack/failure/cause.js";
 import { readOrRefuse } from "../stack/files.js";
-import { explainFailure, readSettings } from "../stack/run-deployment.js";
+import { readSettings } from "../stack/run-deployment.js";
 import { parseWhole } from "../values/amount.js";
 import { addServicesFlags } from "./project-flags.js";
 import {

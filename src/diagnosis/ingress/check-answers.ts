@@ -27,8 +27,6 @@ export interface CheckAnswer extends TaskResult {
   readonly isInRotation: boolean;
 }
 
-export { looksLikeStart };
-
 /** The limit on the different answers that a sentence spells out. */
 const MAX_ANSWERS = 3;
 

@@ -10,9 +10,11 @@ import {
   fails,
   isRejection,
   isUnknownPath,
+  looksLikeStart,
   passes,
   storedResults,
 } from "../../model/ingress/check-results.js";
+import { isHostless } from "../../model/ingress/hostless-checks.js";
 import { routeLabel } from "../../model/ingress/http-routes.js";
 import { readUpdate } from "../../model/status/update-report.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
@@ -26,15 +28,7 @@ import { rollBackForCheck } from "../services/rollback-advice.js";
 import type { Slot } from "../services/slots.js";
 import { serviceSubject, tsctl } from "../wording.js";
 import type { RouteFault } from "./access-problems.js";
-import {
-  answersOf,
-  answersText,
-  type CheckAnswer,
-  isRouted,
-  looksLikeStart,
-  mayBeStarting,
-  type TaskResult,
-} from "./check-answers.js";
+import { answersOf, answersText, type CheckAnswer, isRouted, mayBeStarting, type TaskResult } from "./check-answers.js";
 import { sidecarNote } from "./failing-requests.js";
 
 /** After this time without a first result, the lack of one is shown. */
@@ -61,7 +55,7 @@ export function checkProblems(
   const rollBack = isQuiet && mayMigrateSchema ? undefined : rollBackForCheck(serviceCase, sorted[0]!);
   const notes = [
     answersText(snapshot, sorted, rotationNote),
-    isServed && !result.hasPassed && "another task serves the visitors",
+    isServed && !result.hasPassed && `another task serves the ${isHostless(result) ? "clients" : "visitors"}`,
     isRejection(result.status) && HOST_HINT,
     isQuiet && looksLikeStart(result) && "the program may still be starting",
     rollBack && mayMigrateSchema && "before a rollback, see in its log that it is not migrating its data",
@@ -167,6 +161,7 @@ function holdsUpdate({ service }: ServiceCase, { task, result, hasWorked }: Chec
 function rotationNote({ result, isInRotation, isServed }: CheckAnswer): string {
   if (!isInRotation)
     return result.hasPassed ? ", and is out of rotation" : "; as a new task, it gets no requests until it passes";
+  if (isHostless(result)) return ", and stays in rotation because the service has no route";
   return `, and stays in rotation because ${isServed ? "most tasks fail" : "no task passes"}`;
 }
 

@@ -2,9 +2,7 @@
 import type { Baseline, Baseline_Route } from "../../api/generated/tswarm/v1/deployments.js";
 import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
 import { hasSamePath } from "./check-history.js";
-
-/** The checks of services without a route all have this host, so their URLs say nothing about each other. */
-const WITHOUT_ROUTE = "http://localhost:";
+import { isHostless } from "./hostless-checks.js";
 
 /**
  * A route keeps its baseline when it gets another name, port or host, or passes to another service.
@@ -20,6 +18,6 @@ export function baselineOf(
   return (
     own.find(({ route }) => route === check.route) ??
     own.find(({ port }) => port === check.port) ??
-    routes.find(({ url }) => url === check.url && !url.startsWith(WITHOUT_ROUTE))
+    routes.find(({ url }) => url === check.url && !isHostless(check))
   );
 }
