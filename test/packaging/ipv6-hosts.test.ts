@@ -75,7 +75,7 @@ async function deploy({ laptop, type }: Day): Promise<void> {
   for (const [name, contents] of Object.entries(files)) writeFileSync(join(laptop.bed.shared, name), contents);
   await laptop.startEngine();
   await type("cp /bed/Dockerfile /bed/compose.yaml .; docker load -i /bed/busybox.tar");
-  await type("tsctl up");
+  await type("tsctl up && tsctl service scale shop_web=3");
 }
 
 async function reachTasks({ t, hosts, type }: Day): Promise<void> {

@@ -16,12 +16,14 @@ import { getDependencies } from "../../src/packages/dependencies.js";
 import { readRecipe } from "../../src/packages/recipe.js";
 import { architectureOf } from "../../src/packages/version.js";
 import { chapters, codeBlock } from "../docs/markdown.js";
+import { examplesOf, missingWords } from "../guides/examples.js";
 import { IS_SOAK } from "../soak.js";
 import { PROJECT, sourceText } from "../sources.js";
 import { beginNotification, checkPackagedNode, checkProtectedRoute } from "./first-steps.js";
 import { bootSshHosts, type SshHost } from "./ssh-hosts.js";
 
 const PAGE = "docs/first-cluster.md";
+const BROKEN = "Release a broken version";
 
 /** Lets npm download, outside of the bed, all that the installation and the making of a package need. @returns the lines of an .npmrc */
 async function fillCache(folder: string): Promise<string> {
@@ -88,6 +90,10 @@ test("three commands lead from plain hosts to one's own code behind HTTPS, with 
     }
   };
   await everyHostAnswers("Hello from the shop");
+  for (const { text, shown } of examplesOf("first-cluster").filter(({ chapter }) => chapter === BROKEN))
+    t.deepEqual(missingWords(shown, await type(`${text} || true`)), [], text);
+  await everyHostAnswers("Hello from the shop");
+  await type(codeBlock(chapters(PAGE).get("Run on every host")!, "sh"));
   t.is(await type("tsctl service ps shop_web --format '{{.Node}}' | sort"), "host1\nhost2\nhost3\n");
   const info = (at: number) => hosts[at]!.bed.run("curl -s --unix-socket /run/docker.sock http://engine/info");
   t.notRegex(await info(0), /io\.containerd\.snapshotter/);

@@ -26,6 +26,7 @@ export const FIRST_CLUSTER: Walkthrough = {
     { at: "FROM", file: "Dockerfile" },
     { at: "services:", file: "compose.yaml" },
     { at: "curl", repeat: true },
+    { at: "tsctl up", status: 1, check: "curl -f https://shop.example.com" },
     { at: "root@host4", check: "tsctl node ls | grep 'host4 *Ready'" },
   ],
 };
