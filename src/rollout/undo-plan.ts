@@ -1,12 +1,14 @@
 /** Plans the rollout that takes back what a failed deployment has done. The module is pure. */
 import { isDeepStrictEqual } from "node:util";
 import type { Network, Service } from "../api/generated/docker/swarmkit/v1/objects.js";
+import { UpdateStatus_UpdateState as UpdateState } from "../api/generated/docker/swarmkit/v1/types.js";
 import {
   DeploymentPlan,
   PlannedService,
   type StackChange,
   UndoTarget,
 } from "../api/generated/tswarm/v1/deployments.js";
+import { isJob } from "../model/service-spec.js";
 import { isStopped } from "../model/stacks/handover-stop.js";
 import { isStoppedByUser } from "../model/stacks/user-stop.js";
 import { notesAbout } from "../model/status/update-report.js";
@@ -33,6 +35,15 @@ export interface Undo {
 /** Lists what a superseding deployment must undo of this one. Schema migrations are never undone. */
 export function undoTargets(plan: DeploymentPlan, changes: readonly StackChange[]): readonly UndoTarget[] {
   return targetsOf(plan, changes).filter(({ name, spec }) => !spec || !runsOnce(plan, name));
+}
+
+/** Lists the updates that a deployment finds under way and only waits for, as after an interruption. */
+export function adoptedUpdates(plan: DeploymentPlan): readonly UndoTarget[] {
+  return plan.services.flatMap(({ name, before, spec, runsOnce }) => {
+    if (spec || runsOnce || !before || before.updateStatus?.state !== UpdateState.UPDATING || isJob(before.spec))
+      return [];
+    return { ...UndoTarget.fromPartial({ id: before.id, name }), ...versionBefore(before) };
+  });
 }
 
 function runsOnce({ services }: DeploymentPlan, name: string): boolean {

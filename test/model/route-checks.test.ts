@@ -6,11 +6,14 @@ import { CheckOutcome, type CheckResult } from "../../src/api/generated/tswarm/v
 import { taskToJson } from "../../src/engine-api/swarm/convert/task.js";
 import { continuedResult, inheritedResult } from "../../src/model/ingress/check-history.js";
 import { passes } from "../../src/model/ingress/check-results.js";
-import { judgeAnswer } from "../../src/model/ingress/check-verdict.js";
+import { type CheckState, checkIntervalMs, judgeAnswer } from "../../src/model/ingress/check-verdict.js";
+import { writeReport } from "../../src/model/status/task-report.js";
 import { mayRunSchemaMigration } from "../../src/model/updates/awaited-checks.js";
 import { BROKEN_AT_START, BROKEN_LATER, PASSING, REQUIRED, UNASKED, withResult } from "../check-results.js";
 
 const CHECK = { route: "", port: 8000, url: "https://a.test/", isCustom: false };
+
+const STRICT: CheckResult = { ...REQUIRED, isStrict: true };
 
 /** The status 0 is a time-out, and the verdicts have a sign for each answer. */
 const ANSWERS: Record<string, readonly [CheckResult, readonly number[], verdicts: string, isSuspect?: true]> = {
@@ -23,6 +26,15 @@ const ANSWERS: Record<string, readonly [CheckResult, readonly number[], verdicts
   "a new rejection fails": [REQUIRED, [400, 421], "--"],
   "a rejection as before passes": [{ ...REQUIRED, goodStatus: 400 }, [400], "+"],
   "a first release may reject": [UNASKED, [400, 400], "++"],
+  "a new project must keep its page": [STRICT, [404, 403, 401], "--+"],
+  "also after a redirect": [{ ...STRICT, goodStatus: 302 }, [404], "-"],
+  "an API of a new project may lack one": [{ ...STRICT, goodStatus: 404 }, [404, 403], "++"],
+  "a 429 stands for the error before it": [REQUIRED, [500, 429, 429, 200], "---+"],
+  "also across a time-out": [REQUIRED, [503, 0, 429], "---"],
+  "also in a task that has passed": [PASSING, [500, 429, 429], "++-"],
+  "also for a new agent": [BROKEN_AT_START, [429], "-"],
+  "a 429 stands for the pass before it": [PASSING, [429, 429, 429], "+++"],
+  "a first 429 passes, and excuses no lost page": [STRICT, [429, 404, 404, 404], "+++-"],
 };
 
 for (const [title, [result, statuses, expected, isSuspect]] of Object.entries(ANSWERS)) {
@@ -36,6 +48,20 @@ for (const [title, [result, statuses, expected, isSuspect]] of Object.entries(AN
     t.is(verdicts.join(""), expected);
   });
 }
+
+/** Counts the checks of a task that always gives one answer. */
+function checksWithin(limitMs: number, status: number): number {
+  let state: CheckState = { result: REQUIRED, failures: 0 };
+  let count = 0;
+  for (let ms = 0; ms <= limitMs; ms += checkIntervalMs(state, ms), count++)
+    state = judgeAnswer(state, { status, isRedirected: false });
+  return count;
+}
+
+test("a task that keeps answering with an error is asked less and less often", (t) => {
+  t.deepEqual([checksWithin(60_000, 500), checksWithin(600_000, 500)], [7, 25]);
+  t.true(checksWithin(60_000, 502) > 40, "a start is followed closely");
+});
 
 function task(version: number, result: CheckResult, state = TaskState.RUNNING): Task {
   return Task.fromPartial({
@@ -68,6 +94,18 @@ for (const [title, [others, isRequired, goodStatus]] of Object.entries(EARLIER))
   });
 }
 
+test("a deployment's baseline counts for more than what the old task answers meanwhile", (t) => {
+  const begun = (old: CheckResult, works: boolean): CheckResult =>
+    inheritedResult(CHECK, task(3, UNASKED), [task(2, old)], { works, goodStatus: 302 });
+  t.like(begun(BROKEN_LATER, true), { isRequired: true, goodStatus: 302 });
+  t.like(begun(REQUIRED, false), { isRequired: false });
+  t.like(begun(PASSING, false), { isRequired: true });
+});
+
+test("a rollback need not have the page of a later version", (t) => {
+  t.is(inheritedResult(CHECK, task(1, UNASKED), [task(2, PASSING)]).goodStatus, 0);
+});
+
 test("another path begins anew, and frees no task that has yet to pass", (t) => {
   const url = "https://a.test/health";
   t.deepEqual(continuedResult(CHECK, [BROKEN_LATER]), BROKEN_LATER);
@@ -75,12 +113,24 @@ test("another path begins anew, and frees no task that has yet to pass", (t) => 
   t.deepEqual(continuedResult({ ...CHECK, url }, [BROKEN_AT_START]), { ...UNASKED, url, isRequired: true });
 });
 
+const STARTING: CheckResult = { ...BROKEN_AT_START, status: 503 };
+
+function listeningOn(...listening: readonly string[]): Task {
+  const silent = task(2, REQUIRED);
+  const ports = { silent: ["8000/tcp"], listening, loopback: [] };
+  return { ...silent, status: { ...silent.status!, ...writeReport({ ports }) } };
+}
+
 for (const [title, tasks, expected] of [
-  ["an old task passes", [task(1, PASSING), task(1, BROKEN_LATER), task(2, BROKEN_AT_START)], false],
-  ["the old task has stopped", [ended(1, PASSING), task(2, BROKEN_AT_START)], true],
-  ["the old task fails too", [task(1, BROKEN_LATER), task(2, BROKEN_AT_START)], true],
-  ["only a new task passes", [task(2, PASSING), task(2, BROKEN_AT_START)], true],
-  ["the new task does not listen", [task(2, REQUIRED)], false],
+  ["an old task passes", [task(1, PASSING), task(1, BROKEN_LATER), task(2, STARTING)], false],
+  ["the old task has stopped", [ended(1, PASSING), task(2, STARTING)], true],
+  ["the old task fails too", [task(1, BROKEN_LATER), task(2, STARTING)], true],
+  ["only a new task passes", [task(2, PASSING), task(2, STARTING)], true],
+  ["the new task answers 500", [ended(1, PASSING), task(2, BROKEN_AT_START)], false],
+  ["the new task has answered 500 before", [task(2, { ...STARTING, hasAnsweredWrongly: true })], false],
+  ["the new task has passed before", [task(2, { ...STARTING, hasPassed: true })], false],
+  ["the new task does not listen", [listeningOn()], true],
+  ["the new task listens on another port", [listeningOn("9000/tcp")], false],
   ["the new task has crashed beside a failing old one", [task(1, BROKEN_LATER), ended(2, REQUIRED)], false],
 ] as const) {
   test(`a migration is ${expected ? "" : "not "}suspected when ${title}`, (t) => {

@@ -178,7 +178,7 @@ export function addDeploymentFlags(command: Command): void {
   command
     .option("--keep-images", "Copy the images from their registries into the cluster, so that nodes need no login")
     .option("--strict", "Fail on any warning, and change nothing if it is known beforehand")
-    .option("--rollback-on-failure", "Roll back the whole stack if a service fails")
+    .option("--rollback-on-failure", "Roll back the whole stack if the release fails")
     .option(OVERRIDES_FLAG, "Let services switch to the settings that 0.5.0 lost when it merged files")
     .option("--allow-privileges", "Allow an existing stack to add privileged, devices, gpus or a looser security_opt");
   addMessageFlag(command);

@@ -8,6 +8,7 @@ import { CheckOutcome, type CheckResult } from "../../api/generated/tswarm/v1/ro
 import {
   CHECK_TIMEOUT_MS,
   fails,
+  isLostPage,
   isRejection,
   isUnknownPath,
   looksLikeStart,
@@ -59,7 +60,7 @@ export function checkProblems(
     isRejection(result.status) && HOST_HINT,
     isQuiet && looksLikeStart(result) && "the program may still be starting",
     rollBack && mayMigrateSchema && "before a rollback, see in its log that it is not migrating its data",
-    !result.hasPassed && !isQuiet && labelNote(result),
+    (isLostPage(result.status, result.goodStatus) || !result.hasPassed) && !isQuiet && labelNote(result),
   ];
   const text = notes.filter(Boolean).join("; ") + sidecarNote(serviceCase);
   const cause = withCallees(serviceCase, { text, command: tsctl("service logs --tail 50", task.id) }, rollBack);

@@ -73,7 +73,7 @@ export class ReleaseVerdict {
     const { service: name, verdict, message } = this.#failure;
     const present = [...view.services.values()].find(({ service }) => serviceName(service) === name)?.service;
     const state = present?.updateStatus?.state;
-    if (state === UpdateState.UPDATING && !this.#hasFailedUpdate && this.#changes.some(({ id }) => id === present!.id))
+    if (state === UpdateState.UPDATING && !this.#hasFailedUpdate && this.#written.includes(present!.id))
       return { steps: [{ kind: "fail-update", present: present!, cause: verdict!.updateCause }] };
     if (state !== UpdateState.ROLLBACK_STARTED || this.#plan.origin?.restores) throw this.#failure;
     const timeoutText = (time: string): string => `${message}; its rollback has not finished within ${time}`;
@@ -106,6 +106,8 @@ export class ReleaseVerdict {
 
   /** Returns the step that has to precede a success, since no stored answer need be newer than the last change. */
   beforeSuccess(view: StackView): RolloutStep | undefined {
+    // An undo has no verdict, but a failed check would go on reporting the old fault until its next turn.
+    if (this.#plan.isUndo) return this.#check(view, BASELINE_WAIT_MS);
     return this.#isActive ? this.#check(view, VERDICT_WAIT_MS) : undefined;
   }
 
@@ -127,12 +129,15 @@ export class ReleaseVerdict {
   }
 
   get #isActive(): boolean {
-    const { isUndo, detach, inherited } = this.#plan;
-    return !isUndo && !detach && this.#changes.length + inherited.length > 0;
+    return !this.#plan.isUndo && !this.#plan.detach && this.#written.length > 0;
+  }
+
+  get #written(): readonly string[] {
+    return [...this.#changes, ...this.#plan.inherited].map(({ id }) => id);
   }
 
   #facts(view: StackView, states: readonly RolloutServiceState[]): RouteFacts {
-    return { view, states, baseline: this.#baseline, fresh: this.#fresh, changes: this.#changes };
+    return { view, states, baseline: this.#baseline, fresh: this.#fresh, written: this.#written };
   }
 
   #check(view: StackView, waitMs: number): RolloutStep | undefined {

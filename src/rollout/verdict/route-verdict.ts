@@ -3,7 +3,7 @@
  * call and reads no clock. docs/reference/route-checks.md has the rules.
  */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { Baseline, DeploymentPlan, StackChange } from "../../api/generated/tswarm/v1/deployments.js";
+import type { Baseline, DeploymentPlan } from "../../api/generated/tswarm/v1/deployments.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { baselineOf } from "../../model/ingress/baseline.js";
 import {
@@ -40,7 +40,8 @@ export interface RouteFacts {
   readonly view: StackView;
   readonly baseline: Baseline | undefined;
   readonly fresh: FreshAnswers | undefined;
-  readonly changes: readonly StackChange[];
+  /** The ids of the services that the deployment has written, or whose updates it has taken on. */
+  readonly written: readonly string[];
   /** Those of the plan's services, in its order. */
   readonly states: readonly RolloutServiceState[];
 }
@@ -116,7 +117,7 @@ export class RouteVerdict {
     return [...view.services.values()].filter(({ service }) => !left.has(serviceName(service)));
   }
 
-  #faultsOf(view: ServiceView, { baseline, fresh, changes }: RouteFacts): readonly RouteFault[] {
+  #faultsOf(view: ServiceView, { baseline, fresh, written }: RouteFacts): readonly RouteFault[] {
     const name = serviceName(view.service);
     return answersByRoute(view, fresh).flatMap((all) => {
       // An old task may fail on what the release has changed already, and is about to be replaced.
@@ -130,7 +131,7 @@ export class RouteVerdict {
         const isAsBefore = failing.length < answers.length && failing.length <= before.failingTasks;
         return isAsBefore && failing.every((one) => one.result.hasPassed) ? [] : { ...worst, view, wasBroken: false };
       }
-      if (!changes.some(({ id }) => id === view.service.id) || !this.#hasNewTasks(name)) return [];
+      if (!written.includes(view.service.id) || !this.#hasNewTasks(name)) return [];
       if (result.isRequired && !result.hasPassed) return { ...worst, view, wasBroken: false };
       if (before?.goodStatus || result.goodStatus) return { ...worst, view, wasBroken: before !== undefined };
       // An error from a route that has never worked is only a warning, since the site may wait for its installation.

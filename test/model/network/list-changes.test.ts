@@ -60,8 +60,9 @@ for (const [previous, failed, restored] of [
   ["80:80", "from=10.0.0.1", "from=10.0.0.1 80:80"],
   ["from=10.0.0.1:5432", "from=10.0.0.1:5433 5433:5432", "from=10.0.0.1:5432"],
   ["", "from=10.0.0.1:5433 5433:5432", undefined],
-  ["from=10.0.0.1", "from=10.0.0.2", undefined],
-  ["to=public:80", "to=public:443", undefined],
+  ["from=10.0.0.1", "from=10.0.0.2", "from=10.0.0.2"],
+  ["to=public:80", "to=public:443", "to=public:443"],
+  ["from=10.0.0.1 1:1 2:2", "from=10.0.0.2:1 1:1", undefined],
 ] as const) {
   test(`an automatic rollback from "${failed}" to "${previous}" ${restored === undefined ? "pauses" : "opens nothing"}`, (t) => {
     const { spec: result, notes } = safeRollback(spec(failed), spec(previous));

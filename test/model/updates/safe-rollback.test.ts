@@ -59,6 +59,8 @@ const CASES: Record<string, readonly [previous: string, failed: string, restored
     `host=*.a.test routes.b.host=b.a.test routes.b.${AUTH}`,
   ],
   "a password with an exempt path": ["", `${AUTH} ${OPEN_API}`, `${AUTH} ${OPEN_API}`],
+  "an exchanged address": ["allow=10.0.0.1", "allow=10.0.0.2", "allow=10.0.0.2"],
+  "a further address": ["allow=10.0.0.1", "allow=10.0.0.1,10.0.0.2", "allow=10.0.0.1"],
   "an exemption from an older password": [AUTH, `${AUTH} allow=10.0.0.0/8 ${OPEN_API}`, `${AUTH} allow=10.0.0.0/8`],
   "the removal of an exempt path": [`${AUTH} ${OPEN_API}`, AUTH, `${AUTH} routes.api.path=/api`],
   "a protected path below another port": [

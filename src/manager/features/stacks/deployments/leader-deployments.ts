@@ -15,7 +15,7 @@ import {
 import type { Author } from "../../../../api/generated/tswarm/v1/history.js";
 import { getOrAdd } from "../../../../async/get-or-add.js";
 import { isOver, isPruning } from "../../../../model/stacks/deployments.js";
-import { undoTargets } from "../../../../rollout/undo-plan.js";
+import { adoptedUpdates, undoTargets } from "../../../../rollout/undo-plan.js";
 import { notFound, StatusError, unavailable, unimplemented } from "../../../../rpc/status-error.js";
 import type { StoreEvent } from "../../../../store/change.js";
 import { isTermOver } from "../../../calls/write-error.js";
@@ -83,7 +83,9 @@ export class LeaderDeployments implements LeaderPart {
       return certificateOf(read, author);
     });
     const certificateId = certificate?.id ?? "";
-    const inherited = this.#inheritedUndo(given, certificate?.limit && certificateId);
+    const superseded = this.#inheritedUndo(given, certificate?.limit && certificateId);
+    const adopted = given.rollsBack ? adoptedUpdates(given) : [];
+    const inherited = [...superseded, ...adopted.filter(({ id }) => !superseded.some((one) => one.id === id))];
     const parts = partsOf(id, { ...given, inherited, certificateId });
     this.#storing.add(id);
     try {

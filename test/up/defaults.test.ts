@@ -1,0 +1,170 @@
+/** Tests which services of a new project overlap, which wait for each other, and how its defaults are found. */
+import test from "ava";
+import { Config, Node, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { UpdateConfig_UpdateOrder as Order, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { DEFAULTS_LABEL } from "../../src/model/stacks/project-defaults.js";
+import { PATHS_LABEL } from "../../src/model/stacks/project-volumes.js";
+import type { StackPlan } from "../../src/rollout/plan/plan.js";
+import type { Stack } from "../../src/rollout/stack.js";
+import { type OverlapFacts, overlapLine, withOverlaps } from "../../src/stacks/project/defaults/overlap.js";
+import { recordedDefaults } from "../../src/stacks/project/defaults/record.js";
+import { dependenciesOf, possibleWorkers } from "../../src/stacks/project/defaults/shared-code.js";
+import { loadFiles } from "../stacks/load-text.js";
+
+const ROUTE = { "tswarm.http.host": "shop.test", "tswarm.http.port": "80" };
+const GIB = 2 ** 30;
+
+function load(content: object, isProject = true): Stack {
+  const files = { "compose.yaml": JSON.stringify(content) };
+  return loadFiles(files, { readsBuilds: true, ...(isProject && { meaning: "compose" }) });
+}
+
+const web = (keys: object = {}, deploy: object = {}): object => ({
+  build: ".",
+  deploy: { labels: ROUTE, ...deploy },
+  ...keys,
+});
+const reserving = (memory: string): object => web({}, { resources: { reservations: { memory } } });
+
+const FACTS: OverlapFacts = {
+  isTakenOver: false,
+  networks: [],
+  nodes: [Node.fromPartial({ id: "n1", spec: {}, description: { resources: { memoryBytes: 4 * GIB } } })],
+  tasks: [
+    Task.fromPartial({
+      nodeId: "n1",
+      spec: { resources: { reservations: { memoryBytes: GIB } } },
+      status: { state: TaskState.RUNNING },
+    }),
+  ],
+};
+
+/** The reason for which the service is down during an update; undefined if its tasks overlap. */
+const OVERLAPS: Readonly<Record<string, readonly [services: object, reason?: string, facts?: Partial<OverlapFacts>]>> =
+  {
+    "two labels": [{ web: web() }],
+    "other settings of updates": [{ web: web({}, { update_config: { delay: "1s" } }) }],
+    "a published port, a tmpfs and a read-only mount": [
+      { web: web({ ports: ["80:80"], tmpfs: "/tmp", volumes: ["/etc/ssl:/ssl:ro"] }) },
+    ],
+    "room for two": [{ web: reserving("1500m") }],
+    "start-first in spite of a name": [
+      { web: web({ container_name: "web" }, { update_config: { order: "start-first" } }) },
+    ],
+    "an order": [{ web: web({}, { update_config: { order: "stop-first" } }) }, "its order is stop-first"],
+    "a pulled image": [{ web: web({ build: undefined, image: "nginx" }) }, "does not build its image"],
+    "a takeover": [{ web: web() }, "taken over", { isTakenOver: true }],
+    container_name: [{ web: web({ container_name: "web" }) }, "container_name"],
+    "a writable mount": [{ web: web({ volumes: ["/srv:/data"] }) }, "write to /data"],
+    "a port of the host": [{ web: web({ ports: [{ target: 81, published: 81, mode: "host" }] }) }, "port of its host"],
+    "the host's network": [{ web: web({ network_mode: "host" }) }, "network of its host"],
+    "a device": [{ web: web({ devices: ["/dev/fuse"] }) }, "a device"],
+    "at-most-one": [{ web: web({}, { labels: { ...ROUTE, "tswarm.at-most-one": "true" } }) }, "only one task"],
+    "no room for two": [{ web: reserving("2g") }, "no node has room"],
+    "one replica for each node": [{ web: web({}, { placement: { max_replicas_per_node: 1 } }) }, "no node has room"],
+    "a sidecar that writes": [
+      { web: web(), log: { image: "a", network_mode: "service:web", volumes: ["/srv:/log"] } },
+      "its sidecar log",
+    ],
+  };
+
+for (const [title, [services, reason, more]] of Object.entries(OVERLAPS)) {
+  test(`a routed service with ${title} ${reason ? "stops" : "starts"} first`, (t) => {
+    const facts = { ...FACTS, ...more };
+    const stack = withOverlaps(load({ services }), facts);
+    const service = stack.services.find(({ name }) => name === "web")!;
+    t.is(service.spec.update?.order === Order.START_FIRST, reason === undefined);
+    t.regex(
+      overlapLine(service, stack, facts, 1)!,
+      new RegExp(reason ? `down for a moment.*${reason}` : "beside the old"),
+    );
+    t.is(overlapLine(service, stack, facts, 2) === undefined, reason !== undefined, "a second replica serves");
+  });
+}
+
+test("a service without a route keeps its order", (t) => {
+  const stack = load({ services: { worker: { build: "." } } });
+  t.deepEqual(withOverlaps(stack, FACTS), stack);
+});
+
+/** Plans an update of all services, or their creation. */
+function planOf(services: object, isUpdate = true): StackPlan {
+  const planned = load({ services }).services.map((wanted) => ({
+    wanted,
+    name: wanted.name,
+    live: isUpdate ? Service.fromPartial({ spec: wanted.spec }) : undefined,
+    action: isUpdate ? ("update" as const) : ("create" as const),
+    changes: [],
+  }));
+  return { stack: "shop", networks: [], drift: [], payloads: [], orphans: [], services: planned };
+}
+
+const STEPS = { pre_start: [{ command: "migrate" }] };
+const WORKER = { build: "." };
+const JOB = { build: ".", deploy: { mode: "replicated-job", labels: { "tswarm.schedule": "0 3 * * *" } } };
+
+const WAITS: Readonly<Record<string, readonly [services: object, waits: readonly string[], isUpdate?: false]>> = {
+  "a worker waits for the steps and the check": [
+    { web: web(STEPS), worker: WORKER },
+    ["worker: web migrated", "worker: web healthy"],
+  ],
+  "in a first release only for the steps": [{ web: web(STEPS), worker: WORKER }, ["worker: web migrated"], false],
+  "a job waits for the steps": [{ web: web(STEPS), report: JOB }, ["report: web migrated"]],
+  "so does a server": [{ web: web(STEPS), api: { ...WORKER, expose: [80] } }, ["api: web migrated"]],
+  "an image is shared too": [
+    { web: web({ build: undefined, image: "a" }), worker: { image: "a" } },
+    ["worker: web healthy"],
+  ],
+  "other code waits for nothing": [{ web: web(STEPS), worker: { build: "./worker" }, db: { image: "db" } }, []],
+  "depends_on comes first": [
+    { web: web({ ...STEPS, depends_on: ["cache"] }), cache: { image: "c", depends_on: ["worker"] }, worker: WORKER },
+    ["web: cache started", "cache: worker started"],
+  ],
+  "two services with steps take turns": [{ a: { ...WORKER, ...STEPS }, b: { ...WORKER, ...STEPS } }, ["b: a migrated"]],
+};
+
+for (const [title, [services, waits, isUpdate]] of Object.entries(WAITS)) {
+  test(`shared code: ${title}`, (t) => {
+    const plan = planOf(services, isUpdate);
+    const all = dependenciesOf(
+      plan,
+      possibleWorkers(plan).map(({ name }) => name),
+    );
+    const found = [...all].flatMap(([name, list]) => list.map((one) => `${name}: ${one.service} ${one.condition}`));
+    t.deepEqual(found.sort(), [...waits].sort());
+  });
+}
+
+const configWith = (labels: Record<string, string>): Config =>
+  Config.fromPartial({ spec: { annotations: { labels: { [PATHS_LABEL]: '{"paths":[]}', ...labels } } } });
+const serviceWith = (labels: Record<string, string>): Service =>
+  Service.fromPartial({ spec: { annotations: { labels } } });
+
+for (const [title, config, services, expected] of [
+  ["nothing", undefined, [], undefined],
+  ["only a record of pulls", configWith({}), [], undefined],
+  ["services of 0.6.0", undefined, [serviceWith({})], "0.6"],
+  ["the variables that 0.6.0 has left", configWith({ "com.tswarm.project-variables": "A" }), [], "0.6"],
+  ["the paths that 0.6.0 has left", configWith({ [PATHS_LABEL]: '{"paths":[{"name":"./data"}]}' }), [], "0.6"],
+  [
+    "a record, and services of an older tsctl",
+    configWith({ "com.tswarm.project-defaults": "0.7" }),
+    [serviceWith({})],
+    "0.7",
+  ],
+  ["new services whose record was removed", undefined, [serviceWith({ [DEFAULTS_LABEL]: "0.7" })], "0.7"],
+] as const) {
+  test(`a project with ${title} has ${expected ? `the defaults of ${expected}` : "never been deployed"}`, (t) => {
+    t.is(recordedDefaults(config, services), expected);
+  });
+}
+
+test("the keys at the top of a file are read, and never ignored in silence", (t) => {
+  const services = { web: { image: "a" } };
+  const keys = { "x-tswarm-defaults": 0.7, "x-tswarm-rollback": false };
+  t.like(load({ services, ...keys }), { options: { defaults: "0.7", rollsBack: false }, warnings: [] });
+  t.throws(() => load({ services, "x-tswarm-defaults": "new" }), { message: /0\.6, 0\.7/ });
+  t.regex(load({ services, ...keys }, false).warnings.join(), /x-tswarm-rollback has no effect here/);
+  t.regex(load({ services, "x-tswarm-rolback": false }).warnings.join(), /x-tswarm-rolback has no effect/);
+  t.regex(load({ services: { web: { image: "a", ...keys } } }).warnings.join(), /move it to the top/);
+});
