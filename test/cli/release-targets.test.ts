@@ -102,7 +102,7 @@ test("what --rollback-on-failure has restored is no new release", async (t) => {
   });
   await deploy(file("1"), "--verify 0s");
   const line = deployLine(file("bad"), "--rollback-on-failure --verify 0s --timeout 60s");
-  t.regex((await tsctl(line)).stderr, /the stack was rolled back/);
+  t.regex((await tsctl(line)).stderr, /^tsctl: .* failed, and was rolled back$/m);
   await deploy(pair(3));
   t.deepEqual(await history("{{.State}}"), ["deployed", "failed", "detached"]);
   t.regex((await succeed("stack rollback --dry-run shop")).stdout, /^roll back shop to release 1\n/);

@@ -150,7 +150,10 @@ test.serial("it comes back when its successor fails", async (t) => {
     },
     deploy: { ...ON_WORKER, restart_policy: { condition: "none" } },
   };
-  t.regex(await tsctl(t, `${deploy("postgres", unhealthy)} --prune --rollback-on-failure`, 1), /was rolled back\n$/);
+  t.regex(
+    await tsctl(t, `${deploy("postgres", unhealthy)} --prune --rollback-on-failure`, 1),
+    /^tsctl: .* failed, and was rolled back$/m,
+  );
   await expectIntact(t, 5);
 });
 

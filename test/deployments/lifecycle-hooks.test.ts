@@ -75,7 +75,8 @@ test.serial(
   async (t) => {
     t.not((await deploy({ post_start: [{ command: "absent" }] })).status, 0);
     t.regex(flat("service ps --no-trunc shop_db"), /post_start hook 1 exited with status 12[67]: .*absent/);
-    const cause = /post_start hook 1 exited with status 12[67]; correct the Compose file [^;]*; output: .*absent/;
+    const cause =
+      /post_start hook 1 exited with status 12[67]; correct the program or its settings [^;]*; output: .*absent/;
     await cluster.until("why names the hook", async () =>
       cause.test((await cluster.outcomeMeanwhile(["why"])).stdout.replace(/\s+/g, " ")),
     );

@@ -67,7 +67,7 @@ test.serial("a stack's step reaches the service it depends on, and a second depl
   );
   const failed = cluster.outcome(["stack", "deploy", "-c", file, "site"]);
   t.is(failed.status, 1);
-  t.regex(failed.stderr, /the last lines of task site_web-pre-start.*\n.*404 Not Found/);
+  t.regex(failed.stderr, /The log of site_web-pre-start.*\n.*404 Not Found/);
   t.is(tasksOf("site_web"), "");
   t.regex(cluster.outcome(["stack", "diff", "-c", file, "site"]).stdout, /its pre-start step is retried/);
 

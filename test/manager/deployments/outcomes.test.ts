@@ -45,7 +45,7 @@ for (const driver of ["the leader", "tsctl"]) {
     const { stderr } = await run(deploy(migrating("2", "bad"), "--rollback-on-failure"), 1);
     t.regex(
       stderr,
-      /the stack was rolled back; service shop_migrate stays as it is, since migrations are not undone\n$/,
+      /was rolled back\n.*Service shop_migrate stays as it is, since migrations are not undone\.\n {2}Release 1 runs in web\.\n {2}Release 2 runs in migrate\.\n/s,
     );
     t.deepEqual(images(), ["migrate:2", "web:1"]);
     await run(deploy(migrating("2", "2")));
@@ -61,13 +61,13 @@ for (const driver of ["the leader", "tsctl"]) {
     await shop.untilBegun("web:slow");
     await shop.cluster.manager.store.update((tx) => {
       const task = tx.all("task").find(({ status }) => status?.state === TaskState.STARTING)!;
-      const labels = { ...task.annotations!.labels, ...withResult(BROKEN_AT_START).labels };
+      const labels = { ...task.annotations!.labels, ...withResult({ ...BROKEN_AT_START, status: 503 }).labels };
       tx.update("task", { ...task, annotations: { ...task.annotations!, labels } });
     });
     await shop.settle("web:slow", TaskState.RUNNING);
     const ticks = setInterval(() => shop.cluster.clock.advance(1), 20);
     t.teardown(() => clearInterval(ticks));
-    t.regex((await failed).stderr, /answers 500.*could not be rolled back: no old task of service shop_web answers/s);
+    t.regex((await failed).stderr, /answers 503.*could not be rolled back: .* shop_web .* may be migrating its data/s);
     t.deepEqual(shop.images(), ["web:slow"]);
   });
 

@@ -67,7 +67,7 @@ test("a pipeline's deployment is undone in its name, and ends when its certifica
   const { run, deploy, pipeline, untilBegun, untilState, images, last } = await withCertificate(t, "--stack shop");
   t.regex(
     (await pipeline(deploy(chain("2", "bad"), "--images-only --rollback-on-failure")).outcome).stderr,
-    /the stack was rolled back\n$/,
+    /^tsctl: .* failed, and was rolled back$/m,
   );
   t.regex((await run("service history shop_web")).stdout, /certificate ci/);
   const client = pipeline(deploy(chain("slow", "3"), "--images-only"));

@@ -78,7 +78,7 @@ test("an undo that has paused is a failure, and nothing says that it was rolled 
   const { stderr } = await run(deploy(web("bad"), "--rollback-on-failure"), 1);
   t.regex(
     stderr,
-    /the stack could not be rolled back: the rollback of service shop_web is paused: see "tsctl why shop"\n$/,
+    /The stack could not be rolled back: the rollback of service shop_web is paused: see "tsctl why shop"\.\n/,
   );
   t.deepEqual(states(), ["SUCCEEDED", "FAILED"]);
   const why = (await run("why --timeout 60s shop")).stdout.replace(/\s+/g, " ");

@@ -63,7 +63,10 @@ for (const mode of ["replicated", "global"]) {
     const { run, deploy, expect, keepIn, service } = await startShop(t, { old: web });
     const { id, spec } = service("shop_old")!;
     keepIn("shop_new", TaskState.FAILED);
-    t.regex((await run(`${deploy({ new: web })} --rollback-on-failure`, 1)).stderr, /the stack was rolled back\n$/);
+    t.regex(
+      (await run(`${deploy({ new: web })} --rollback-on-failure`, 1)).stderr,
+      /^tsctl: .* failed, and was rolled back$/m,
+    );
     t.like(service("shop_old"), { id, spec });
     expect("shop_old");
     keepIn("shop_new", TaskState.RUNNING);
@@ -100,7 +103,7 @@ test.serial("an existing service gives the port back before its predecessor retu
   const taking = { image: "api:2", ports: WEB.ports, deploy: { restart_policy: { condition: "none" } } };
   const { stdout, stderr } = await run(`${deploy({ api: taking })} --rollback-on-failure`, 1);
   t.is(stdout, "service shop_old stopped\nservice shop_api updated\n");
-  t.regex(stderr, /the stack was rolled back\n$/);
+  t.regex(stderr, /^tsctl: .* failed, and was rolled back$/m);
   expect("shop_api", "shop_old");
   t.is(service("shop_old")?.endpoint?.ports[0]?.publishedPort, 8080);
 });
