@@ -1,4 +1,5 @@
 /** Answers the calls that reach the fake hosts. Every host has every image, and every backup succeeds. */
+import { AddressCheckService, type CheckTaskRequest } from "../../src/api/generated/tswarm/v1/address_check.js";
 import { FindLocalResponse, ImageLookUpService } from "../../src/api/generated/tswarm/v1/image_look_up.js";
 import {
   Consistency,
@@ -17,6 +18,7 @@ import { unimplemented } from "../../src/rpc/status-error.js";
 import type { Host } from "./host.js";
 
 const ANSWERS: Readonly<Record<string, (host: Host, request: never) => unknown>> = {
+  [AddressCheckService.checkTask.path]: (host, { taskId }: CheckTaskRequest) => host.checkTask(taskId),
   [VolumeAccessService.list.path]: (host, { name: only }: VolumeListRequest) => {
     const names = [...host.volumes.keys()].filter((name) => only === "" || name === only);
     return VolumeListResponse.fromPartial({ volumes: names.map((name) => ({ name, driver: "local", copyId: name })) });

@@ -2,24 +2,39 @@
 import { nextAction } from "../../src/agent/worker/task-step.js";
 import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeDescription, TaskState, TaskStatus } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import type { CheckTaskResponse } from "../../src/api/generated/tswarm/v1/address_check.js";
 import { timestampOf } from "../../src/api/time.js";
 import { systemClock as clock } from "../../src/async/clock.js";
 import type { LeaderLink } from "../../src/manager/dispatcher/leader-link.js";
+import type { CheckLinks } from "../../src/manager/link/link-service.js";
+import { taskTarget } from "../../src/model/ingress/http-targets.js";
 import * as Labels from "../../src/model/labels/node-labels.js";
 import { EXISTING_VOLUMES_LABEL } from "../../src/model/labels/task-label.js";
 import { ownerTaskId } from "../../src/model/sidecars.js";
 import { containerOf } from "../../src/model/workload.js";
+import { notFound } from "../../src/rpc/status-error.js";
 import type { StoreReader } from "../../src/store/tables.js";
 import type { SeededRandom } from "../simulation/random.js";
 import { variableOf } from "./application.js";
+import { type Programs, STORY_PROGRAMS } from "./programs.js";
 import type { Observer, Process } from "./site.js";
+import { TaskChecks } from "./task-checks.js";
 
 interface Run {
   task: Task;
   status: TaskStatus;
   process?: Process | undefined;
+  /** A routed task has them while it takes requests. */
+  checks?: TaskChecks | undefined;
   /** The call to the runtime that is in progress. */
   call?: { readonly name: string; readonly cancel: () => void } | undefined;
+}
+
+/** A routed task that runs, and has not been told to stop. */
+export interface Server {
+  readonly task: Task;
+  readonly process: Process;
+  readonly checks: TaskChecks;
 }
 
 /** The part of an agent that gives tasks their mounts. Its work takes no virtual time. */
@@ -37,8 +52,10 @@ export class Host {
   readonly volumes = new Map<string, boolean>();
   /** Without it, volumes have no files. */
   storage: Storage | undefined;
+  programs: Programs = STORY_PROGRAMS;
   readonly #runs = new Map<string, Run>();
   #link: LeaderLink | undefined;
+  #checkLinks: CheckLinks | undefined;
 
   constructor(
     readonly name: string,
@@ -52,6 +69,12 @@ export class Host {
   /** The tasks whose processes live, whatever the store says. */
   get running(): readonly Task[] {
     return [...this.#runs.values()].filter(({ process }) => process).map(({ task }) => task);
+  }
+
+  get servers(): readonly Server[] {
+    return [...this.#runs.values()].flatMap(({ task, process, checks }) =>
+      checks ? { task, process: process!, checks } : [],
+    );
   }
 
   get tasks(): readonly Task[] {
@@ -83,6 +106,18 @@ export class Host {
     for (const run of this.#runs.values()) this.#report(run);
   }
 
+  /** Is called for each new leader, and whenever its requests have changed. */
+  followChecks(leader: CheckLinks): void {
+    this.#checkLinks = leader;
+    for (const { checks } of this.servers) checks.follow(leader);
+  }
+
+  async checkTask(taskId: string): Promise<CheckTaskResponse> {
+    const { process, checks } = this.#runs.get(taskId) ?? {};
+    if (!process) throw notFound(`the node has no network of task ${taskId}`);
+    return { isListening: this.programs.listens(process), results: (await checks?.checkNow()) ?? [] };
+  }
+
   assign(task: Task): void {
     const run = this.#runs.get(task.id) ?? { task, status: task.status! };
     this.#runs.set(task.id, run);
@@ -101,12 +136,12 @@ export class Host {
     if (action.kind === "advance" || action.kind === "rest" || action.call === run.call?.name) return;
     if (action.call === "start" && ownerState < TaskState.RUNNING) return;
     run.call?.cancel();
-    const soon = (mostMs: number, state: TaskState, err?: string): void => {
-      const cancel = clock.after(this.random.between(20, mostMs), () => this.#enter(run, state, err));
+    const soon = (mostMs: number, state: TaskState, err?: string, exactMs?: number): void => {
+      const cancel = clock.after(exactMs ?? this.random.between(20, mostMs), () => this.#enter(run, state, err));
       run.call = { name: action.call, cancel };
     };
-    const fail = (): void => soon(800, TaskState.FAILED, "task: non-zero exit (1)");
-    const version = variableOf(run.task.spec, "VERSION");
+    const fail = (afterMs?: number): void => soon(800, TaskState.FAILED, "task: non-zero exit (1)", afterMs);
+    const version = this.programs.versionOf(run.task);
     const after = (work: Promise<void>, next: () => void): void => {
       run.call = { name: action.call, cancel: () => {} };
       work.then(next, (error: Error) => soon(100, TaskState.REJECTED, error.message));
@@ -127,11 +162,14 @@ export class Host {
         if (this.storage) after(this.storage.start(run.task), start);
         else start();
         break;
-      case "wait":
-        if (version.endsWith(isMigration(run.task) ? "unmigratable" : "crashing")) fail();
-        else if (isMigration(run.task)) soon(4000, TaskState.COMPLETE);
+      case "wait": {
+        const exit = this.programs.exitOf(run.process!);
+        if (exit?.isFailure) fail(exit.afterMs);
+        else if (exit) soon(4000, TaskState.COMPLETE, "", exit.afterMs);
         break;
+      }
       case "shutdown":
+        this.#withdraw(run);
         soon(run.process ? 2000 : 50, TaskState.SHUTDOWN);
     }
   }
@@ -146,7 +184,7 @@ export class Host {
 
   #start(task: Task): Process {
     const name = volumeOf(task);
-    const version = variableOf(task.spec, "VERSION");
+    const version = this.programs.versionOf(task);
     const volume = name === undefined ? undefined : { name, isEmpty: !this.volumes.get(name) };
     if (name !== undefined) this.volumes.set(name, true);
     return {
@@ -166,13 +204,23 @@ export class Host {
     run.call = undefined;
     run.status = TaskStatus.fromPartial({ state, err, message, timestamp: timestampOf(clock.now()) });
     if (process && state > TaskState.RUNNING) {
+      this.#withdraw(run);
       run.process = undefined;
       this.storage?.end(task);
       this.observer.ended(process, state === TaskState.SHUTDOWN);
     }
+    if (process && state === TaskState.RUNNING && taskTarget(task)) {
+      run.checks = new TaskChecks(task, (request) => this.programs.answer(process, request));
+      run.checks.follow(this.#checkLinks!);
+    }
     this.#advance(run);
     if (run.status.state === state) this.#report(run);
     for (const other of this.#runs.values()) if (ownerTaskId(other.task) === task.id) this.#advance(other);
+  }
+
+  #withdraw(run: Run): void {
+    run.checks?.stop();
+    run.checks = undefined;
   }
 
   #report({ task, status }: Run): void {

@@ -108,6 +108,13 @@ export class SimulatedSite implements Site {
     });
     await leader.work.start();
     const link = leader.work.registrar.open(nodeId, () => {});
+    const checks = FEATURES.all.flatMap((one) => leader.work.partOf(one)?.routeChecks ?? [])[0]!;
+    const followChecks = (): void => {
+      for (const host of this.hosts) host.followChecks(checks);
+    };
+    // It takes the place of the links, which would send the requests to the nodes.
+    checks.follow(followChecks);
+    followChecks();
     for (const host of this.hosts) {
       await admit(leader.store, host.id, NodeRole.WORKER);
       await host.connect(link);
