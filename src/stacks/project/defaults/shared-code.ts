@@ -80,12 +80,17 @@ export function skippedStepsWarnings(
     const live = deployed.find((one) => nameOf(one) === nameOf(service));
     return live && containerOf(lastConverged(live).spec?.task)?.image;
   };
+  const imageOf = (text = ""): string => parseImage(text)?.digest ?? text;
+  // With --no-build the builds are not read, and each service has its own name for the image that they share.
+  const ranOneBuild = (one: StackService, other: StackService): boolean =>
+    Boolean(one.buildKey && other.buildKey && deployedImage(one)) &&
+    imageOf(deployedImage(one)) === imageOf(deployedImage(other));
   return services.flatMap(({ action, wanted, changes }) => {
     const inFile = whole.find(({ name }) => name === wanted.name)!;
     const hasNewCode = action === "create" || changes.some(({ field }) => field.includes("image"));
-    const imageOf = (text = ""): string => parseImage(text)?.digest ?? text;
     const image = imageOf(containerOf(wanted.spec.task)?.image);
-    const owner = hasNewCode && left.find((one) => sharesCode(inFile, one) && imageOf(deployedImage(one)) !== image);
+    const sharing = left.filter((one) => sharesCode(inFile, one) || ranOneBuild(inFile, one));
+    const owner = hasNewCode && sharing.find((one) => imageOf(deployedImage(one)) !== image);
     if (!owner) return [];
     return `${wanted.name} shares its image with ${owner.name}, whose pre-start steps have not run for this version: "tsctl up ${owner.name} ${wanted.name}" runs them first`;
   });
