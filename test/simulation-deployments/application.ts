@@ -10,7 +10,8 @@ export type Role = "web" | "admin" | "db" | "vpn" | "sidecar";
 
 /**
  * A version is a name such as "v3", which may end in its defect. "v3-broken" never becomes healthy, "v3-crashing" exits
- * while tsctl still watches it, and the migration of "v3-unmigratable" fails.
+ * while tsctl still watches it, and the migration of "v3-unmigratable" fails. "v3-erring" runs and answers 500; in the
+ * database, it makes web answer so.
  */
 export interface Application extends Readonly<Record<Role, string>> {
   /** The names of the services; "" leaves one out. */
@@ -66,6 +67,7 @@ export const IMAGES = { db: "postgres:17", other: "app:1" } as const;
 const HOST = "{{.Node.Hostname}}";
 
 export const canRun = (version: string): boolean => !/broken|crashing/.test(version);
+export const errs = (version: string): boolean => version.endsWith("erring");
 export const isGood = (version: string): boolean => !version.includes("-");
 
 /** Lists the services that keep running, with their names in the file. */

@@ -13,7 +13,7 @@ function story(title: string, first: Partial<Application>, ...actions: readonly 
 }
 
 story(
-  "an undo warns of the path that it opens",
+  "an undo opens no path in silence",
   {},
   edit({ adminName: "admin", password: "p1", web: "v1-broken" }),
   OR_UNDO,

@@ -1,5 +1,7 @@
 /** Answers the calls that reach the fake hosts. Every host has every image, and every backup succeeds. */
+import { createHash } from "node:crypto";
 import { AddressCheckService, type CheckTaskRequest } from "../../src/api/generated/tswarm/v1/address_check.js";
+import { ComposeProjectsService, FindProjectResponse } from "../../src/api/generated/tswarm/v1/compose_projects.js";
 import { FindLocalResponse, ImageLookUpService } from "../../src/api/generated/tswarm/v1/image_look_up.js";
 import {
   Consistency,
@@ -17,14 +19,23 @@ import type { LeaderContext } from "../../src/manager/feature.js";
 import { unimplemented } from "../../src/rpc/status-error.js";
 import type { Host } from "./host.js";
 
+export function digestOf(text: string): string {
+  return `sha256:${createHash("sha256").update(text).digest("hex")}`;
+}
+
 const ANSWERS: Readonly<Record<string, (host: Host, request: never) => unknown>> = {
   [AddressCheckService.checkTask.path]: (host, { taskId }: CheckTaskRequest) => host.checkTask(taskId),
+  [ComposeProjectsService.find.path]: () => FindProjectResponse.fromPartial({}),
   [VolumeAccessService.list.path]: (host, { name: only }: VolumeListRequest) => {
     const names = [...host.volumes.keys()].filter((name) => only === "" || name === only);
     return VolumeListResponse.fromPartial({ volumes: names.map((name) => ({ name, driver: "local", copyId: name })) });
   },
   [VolumeAccessService.findUsers.path]: () => ({ containers: [], listeners: "" }),
-  [ImageLookUpService.askRegistry.path]: () => ({ digest: `sha256:${"1".repeat(64)}`, problem: "", isDenied: false }),
+  [ImageLookUpService.askRegistry.path]: (_, { image }: { readonly image: string }) => ({
+    digest: digestOf(image),
+    problem: "",
+    isDenied: false,
+  }),
   [ImageLookUpService.findLocal.path]: () => FindLocalResponse.fromPartial({}),
   [ResticService.step.path]: (_, { runId: id, step }: ResticStepRequest) => {
     const snapshot = { id, time: timestampOf(Date.now()), bytes: 1000, consistency: Consistency.CONSISTENCY_STOPPED };

@@ -11,12 +11,13 @@ import { taskTarget } from "../../src/model/ingress/http-targets.js";
 import * as Labels from "../../src/model/labels/node-labels.js";
 import { EXISTING_VOLUMES_LABEL } from "../../src/model/labels/task-label.js";
 import { ownerTaskId } from "../../src/model/sidecars.js";
+import { plainStep, writeReport } from "../../src/model/status/task-report.js";
 import { containerOf } from "../../src/model/workload.js";
 import { notFound } from "../../src/rpc/status-error.js";
 import type { StoreReader } from "../../src/store/tables.js";
 import type { SeededRandom } from "../simulation/random.js";
 import { variableOf } from "./application.js";
-import { type Programs, STORY_PROGRAMS } from "./programs.js";
+import type { Programs } from "./programs.js";
 import type { Observer, Process } from "./site.js";
 import { TaskChecks } from "./task-checks.js";
 
@@ -46,13 +47,14 @@ export interface Storage {
   answer(path: string, requests: readonly Buffer[]): Promise<Buffer> | undefined;
 }
 
+const LISTEN_POLL_MS = 500;
+
 export class Host {
   readonly id: string;
   /** Whether each volume has data. */
   readonly volumes = new Map<string, boolean>();
   /** Without it, volumes have no files. */
   storage: Storage | undefined;
-  programs: Programs = STORY_PROGRAMS;
   readonly #runs = new Map<string, Run>();
   #link: LeaderLink | undefined;
   #checkLinks: CheckLinks | undefined;
@@ -62,6 +64,7 @@ export class Host {
     private readonly read: StoreReader,
     private readonly random: SeededRandom,
     private readonly observer: Pick<Observer, "started" | "ended">,
+    public programs: Programs,
   ) {
     this.id = name.padEnd(25, "0");
   }
@@ -212,10 +215,25 @@ export class Host {
     if (process && state === TaskState.RUNNING && taskTarget(task)) {
       run.checks = new TaskChecks(task, (request) => this.programs.answer(process, request));
       run.checks.follow(this.#checkLinks!);
+      if (!this.programs.listens(process)) this.#noteSilence(run, process);
     }
     this.#advance(run);
     if (run.status.state === state) this.#report(run);
     for (const other of this.#runs.values()) if (ownerTaskId(other.task) === task.id) this.#advance(other);
+  }
+
+  /** Says in the task's status that nothing listens on its routed port, for as long as that is so. */
+  #noteSilence(run: Run, process: Process): void {
+    const { status, task } = run;
+    const ports = { silent: [`${taskTarget(task)!.port}/tcp`], listening: [], loopback: [] };
+    run.status = { ...status, ...writeReport({ step: plainStep(status.message), ports }) };
+    const look = (): void => {
+      if (!run.checks) return;
+      if (!this.programs.listens(process)) return void clock.after(LISTEN_POLL_MS, look);
+      run.status = { ...status, timestamp: timestampOf(clock.now()) };
+      this.#report(run);
+    };
+    look();
   }
 
   #withdraw(run: Run): void {

@@ -1,7 +1,7 @@
 /** What has really happened during a story. The rules judge by this, and not by what the managers report. */
 import type { Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { Application } from "./application.js";
-import type { Process } from "./site.js";
+import type { Inspector, Process } from "./site.js";
 import type { Step } from "./story.js";
 
 /** A step that has run a client. */
@@ -15,6 +15,7 @@ export interface Act {
 }
 
 export interface Journal {
+  readonly inspector: Inspector | undefined;
   readonly running: Set<Process>;
   readonly doors: Map<string, "admitted" | "refused" | "absent">;
   /** The acts since the stack was last at rest. */

@@ -6,7 +6,9 @@ import { accessRule } from "./rules/access.js";
 import { dataRule } from "./rules/data.js";
 import { migrationRule } from "./rules/migrations.js";
 import { outcomeRule } from "./rules/outcomes.js";
+import { reportRule } from "./rules/reports.js";
 import { rollbackRule } from "./rules/rollbacks.js";
+import { routeRule } from "./rules/routes.js";
 import { servingRule } from "./rules/serving.js";
 import type { Observer, Process, Site } from "./site.js";
 import { Trace } from "./trace.js";
@@ -18,9 +20,12 @@ const RULES: readonly (readonly [number, RuleMaker])[] = [
   [3, accessRule],
   [4, migrationRule],
   [5, outcomeRule],
+  [6, routeRule],
+  [6, reportRule],
 ];
 
 export class Judge extends Trace implements Observer, Journal {
+  readonly inspector: Journal["inspector"];
   readonly running = new Set<Process>();
   readonly doors: Journal["doors"] = new Map();
   readonly acts: Act[] = [];
@@ -31,6 +36,7 @@ export class Judge extends Trace implements Observer, Journal {
   constructor(site: Site) {
     super(site);
     this.#site = site;
+    this.inspector = site.inspector;
     this.#restedMs = site.now();
     this.#rules = RULES.map(([number, make]) => make(this, (text) => this.broken(number, text)));
   }

@@ -64,6 +64,14 @@ const FAULTS: readonly (readonly [fault: string, violation: string, features: Fe
       return spec;
     }),
   ],
+  [
+    "an update switches the route checks off",
+    "rule 6, status 0",
+    storing(({ annotations }) => {
+      const check = annotations!.labels["tswarm.http.host"] && { "tswarm.http.check": "none" };
+      return { annotations: { ...annotations!, labels: { ...annotations!.labels, ...check } } };
+    }),
+  ],
 ];
 
 async function storyWith(violation: string, features: Features): Promise<Story | undefined> {

@@ -1,6 +1,6 @@
 /** What the programs on the fake hosts do. The stories have one kind, and other tests may bring their own. */
 import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { variableOf } from "./application.js";
+import { errs, variableOf } from "./application.js";
 import type { Process } from "./site.js";
 
 export interface Request {
@@ -24,12 +24,17 @@ export interface Programs {
   exitOf(process: Process): Exit | undefined;
 }
 
-export const STORY_PROGRAMS: Programs = {
-  versionOf: ({ spec }) => variableOf(spec, "VERSION"),
-  answer: () => 200,
-  listens: ({ role }) => role !== "sidecar" && role !== "migration",
-  exitOf({ role, version }) {
-    if (role === "migration") return { isFailure: version.endsWith("unmigratable") };
-    return version.endsWith("crashing") ? { isFailure: true } : undefined;
-  },
-};
+/** @param running lists the tasks of all hosts whose processes live */
+export function storyPrograms(running: () => readonly Task[]): Programs {
+  const versionOf = ({ spec }: Task): string => variableOf(spec, "VERSION");
+  const isBadDatabase = (task: Task): boolean => variableOf(task.spec, "ROLE") === "db" && errs(versionOf(task));
+  return {
+    versionOf,
+    answer: ({ role, version }) => (errs(version) || (role === "web" && running().some(isBadDatabase)) ? 500 : 200),
+    listens: ({ role }) => role !== "sidecar" && role !== "migration",
+    exitOf({ role, version }) {
+      if (role === "migration") return { isFailure: version.endsWith("unmigratable") };
+      return version.endsWith("crashing") ? { isFailure: true } : undefined;
+    },
+  };
+}

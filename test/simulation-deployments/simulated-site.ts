@@ -15,14 +15,17 @@ import { type Connection, RpcError } from "../../src/operations/connection.js";
 import { unimplemented } from "../../src/rpc/status-error.js";
 import type { StoreEvent } from "../../src/store/change.js";
 import { CommittedState } from "../../src/store/committed-state.js";
+import type { Store } from "../../src/store/store.js";
 import { admit } from "../manager/admitted-nodes.js";
 import { SeededRandom } from "../simulation/random.js";
 import { type Client, passwordLine } from "./application.js";
 import { runDocker, withoutSidecars } from "./docker-client.js";
 import { Host } from "./host.js";
 import { hostCalls } from "./host-calls.js";
+import { inspectorOf } from "./inspector.js";
 import { type Caller, Leader } from "./leader.js";
-import type { Command, Observer, Site } from "./site.js";
+import { storyPrograms } from "./programs.js";
+import type { Command, Inspector, Observer, Site } from "./site.js";
 import { HOSTS } from "./story.js";
 import { loadTsctl, type Tsctl, WIRES } from "./tsctl-client.js";
 
@@ -58,6 +61,7 @@ export class SimulatedSite implements Site {
   readonly disturbances = new Map<string, number>();
   readonly connection: Connection;
   readonly hosts: readonly Host[];
+  readonly inspector: Inspector;
   readonly state: CommittedState;
   readonly #random: SeededRandom;
   readonly #nodes: LeaderContext["caller"];
@@ -86,7 +90,9 @@ export class SimulatedSite implements Site {
         this.#observer?.ended(process, wasStopped);
       },
     };
-    this.hosts = HOSTS.map((name) => new Host(name, this.state, this.#random, observer));
+    const programs = storyPrograms(() => this.hosts.flatMap(({ running }) => running));
+    this.hosts = HOSTS.map((name) => new Host(name, this.state, this.#random, observer, programs));
+    this.inspector = inspectorOf(this.hosts, this.state, this.stack);
     this.#nodes = hostCalls(this.hosts, (mostMs) => this.#pause(mostMs));
     this.connection = this.connect({});
     this.state.hub.watch([{ kind: "task" }, { kind: "service" }, { kind: "secret" }], 0, (events) =>
@@ -120,6 +126,11 @@ export class SimulatedSite implements Site {
       await host.connect(link);
     }
     this.#leader = leader;
+  }
+
+  /** That of the present leader. */
+  get store(): Store {
+    return this.#leader!.store;
   }
 
   now(): number {

@@ -35,7 +35,19 @@ export interface Command {
   kill(): void;
 }
 
+/** Services have their names in the file. */
+export interface Inspector {
+  /** @returns the worst status that a visitor of the service's route may get now */
+  visit(service: string): number;
+  /** Lists the services that should keep running, with the versions of their tasks that run and are meant to. */
+  versions(): ReadonlyMap<string, readonly string[]>;
+  /** Returns the version that a release has recorded for a service. */
+  versionIn(release: number, service: string): string | undefined;
+}
+
 export interface Site extends Place {
+  /** Only a simulated site has one. */
+  readonly inspector?: Inspector;
   readonly connection: Connection;
   now(): number;
   sleep(ms: number): Promise<void>;

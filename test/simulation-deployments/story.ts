@@ -57,8 +57,13 @@ export function storyOf(seed: number): Story {
   return { seed, first, actions };
 }
 
+/** The programs on a real cluster cannot answer 500, so these versions become good ones. */
+export function withoutErrors(story: Story): Story {
+  return JSON.parse(JSON.stringify(story).replaceAll("-erring", ""));
+}
+
 function version(random: SeededRandom, number: number): string {
-  return `v${number}${random.pick(["", "", "", "", "-broken", "-broken", "-crashing"])}`;
+  return `v${number}${random.pick(["", "", "", "", "", "-broken", "-broken", "-crashing", "-erring", "-erring"])}`;
 }
 
 function edit(random: SeededRandom, number: number): Partial<Application> {

@@ -6,7 +6,7 @@ import { releasedBuild } from "../../cluster/released-build.js";
 import { STEADY_LEADER } from "../../cluster/with-cluster.js";
 import { seedsIn } from "../../seed-ranges.js";
 import { Player, prepareCluster } from "../player.js";
-import { HOSTS, storyOf } from "../story.js";
+import { HOSTS, storyOf, withoutErrors } from "../story.js";
 import { VISITOR } from "./doors.js";
 import { type Bed, RealSite } from "./real-site.js";
 import { witnessImage } from "./witness.js";
@@ -45,7 +45,7 @@ for (const seed of seedsIn("REAL_STORY_SEEDS", "1-10")) {
     t.timeout(LIMIT_MS);
     await stories.run(async () => {
       const site = new RealSite(bed, seed);
-      const player = new Player(site, storyOf(seed));
+      const player = new Player(site, withoutErrors(storyOf(seed)));
       await player.play().finally(() => site.close());
       await site.run("tsctl", ["stack", "rm", site.stack]).status;
       const { violations, trace } = player.judge;

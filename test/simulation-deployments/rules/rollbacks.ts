@@ -44,7 +44,11 @@ export const rollbackRule: RuleMaker = (journal, broken) => {
     )
       broken(`stack rollback has skipped a version: ${textOf(now)} instead of ${textOf(previous)}`);
     if (!isDeploymentBy(act, "tsctl") || !hasFlag(act, "--rollback-on-failure") || !isWhole(before)) return;
-    if (!isDeployed(act, now) && textOf(now) !== textOf(before) && !WOULD_OPEN.test(act.output()))
+    // An undo removes no login, so a new service stays if it protects a path.
+    const isGuard = ({ id, role }: State): boolean =>
+      role === "admin" && act.app.password !== "" && !before.some((old) => old.id === id);
+    const undone = now.filter((state) => !isGuard(state));
+    if (!isDeployed(act, now) && textOf(undone) !== textOf(before) && !WOULD_OPEN.test(act.output()))
       broken(`half a release: ${textOf(now)} instead of ${textOf(before)}`);
   }
 

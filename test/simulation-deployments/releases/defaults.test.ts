@@ -1,0 +1,91 @@
+/** Which projects have the new defaults, and what a rollback does after their undo. */
+import { configured, type File, ONE_REPLICA, routed } from "./files.js";
+import { answering } from "./programs.js";
+import { type Shop, scenario } from "./shop.js";
+
+const OLD: File = { ...ONE_REPLICA, "x-tswarm-defaults": "0.6" };
+const NEW: File = { ...ONE_REPLICA, "x-tswarm-defaults": "0.7" };
+
+scenario("x-tswarm-rollback: false switches only the undo off", async (t, shop) => {
+  const file = { ...ONE_REPLICA, "x-tswarm-rollback": false };
+  await shop.given(file);
+  shop.build("v2", answering(500));
+  const up = await shop.up(file);
+  t.like(up, { status: 1, failedVisits: 0, runs: { web: "v1, v2" } });
+  t.regex(up.output, /web runs releases 1 and 2\./);
+  t.like(await shop.tsctl("stack", "rollback", "-y", "shop"), { status: 0, failedVisits: 0, runs: { web: "v1" } });
+});
+
+scenario("a project with the defaults of 0.6 stops first, accepts 404, and undoes nothing", async (t, shop) => {
+  await shop.given(OLD);
+  shop.build("v2", answering(404));
+  t.like(await shop.up(OLD), { status: 0, runs: { web: "v2" } });
+  t.true(shop.lives("web v1")[0]!.endedMs! <= shop.lives("web v2")[0]!.startedMs);
+  shop.build("v3", answering(500));
+  t.like(await shop.up(OLD), { status: 1, runs: { web: "v3" } });
+});
+
+const HISTORIES: readonly (readonly [title: string, history: (shop: Shop) => Promise<unknown>, isNew: boolean])[] = [
+  ["a project keeps the old defaults without the line", (shop) => shop.given(OLD), false],
+  ["a project keeps the old defaults after down", (shop) => shop.given(OLD).then(() => downAndUp(shop)), false],
+  ["a project keeps the new defaults after down", (shop) => shop.given(ONE_REPLICA).then(() => downAndUp(shop)), true],
+  ["one line switches an old project", (shop) => shop.given(OLD).then(() => shop.given(NEW)), true],
+];
+
+async function downAndUp(shop: Shop): Promise<void> {
+  const { status, output } = await shop.tsctl("down", "--project-name", "shop");
+  if (status !== 0) throw new Error(output);
+  await shop.given(ONE_REPLICA);
+}
+
+for (const [title, history, isNew] of HISTORIES) {
+  scenario(title, async (t, shop) => {
+    await history(shop);
+    shop.build("v2", answering(404));
+    t.like(await shop.up(ONE_REPLICA), isNew ? { status: 1, runs: { web: "v1" } } : { status: 0, runs: { web: "v2" } });
+  });
+}
+
+scenario("stack deploy keeps Swarm's order, and does not watch for 15 s", async (t, shop) => {
+  const fileOf = (version: string): File => ({ services: { web: routed(configured(version)) } });
+  await shop.given(fileOf("v1"), "deploy");
+  const deploy = await shop.deploy(fileOf("v2"));
+  t.is(deploy.status, 0);
+  t.true(shop.lives("web v1")[0]!.endedMs! <= shop.lives("web v2")[0]!.startedMs);
+  t.true(deploy.seconds < 15, `${deploy.seconds} s`);
+});
+
+/** Deploys two good releases, and a third one that is undone. */
+async function givenUndone(shop: Shop): Promise<void> {
+  await shop.given(ONE_REPLICA);
+  shop.build("v2");
+  await shop.given(ONE_REPLICA);
+  shop.build("v3", answering(500));
+  const { status, runs } = await shop.up(ONE_REPLICA);
+  if (status !== 1 || runs.web !== "v2") throw new Error("the third release was not undone");
+}
+
+scenario("the rollback after a default undo changes nothing, and says so", async (t, shop) => {
+  await givenUndone(shop);
+  const rollback = await shop.tsctl("stack", "rollback", "-y", "shop");
+  t.like(rollback, { status: 0, started: "", stopped: "", runs: { web: "v2" } });
+  t.regex(rollback.output, /nothing to change.*rolled back/);
+});
+
+scenario("a rollback with --to works after a default undo", async (t, shop) => {
+  await givenUndone(shop);
+  t.like(await shop.tsctl("stack", "rollback", "-y", "--to", "1", "shop"), { status: 0, runs: { web: "v1" } });
+});
+
+scenario("a good release after a default undo can be rolled back", async (t, shop) => {
+  await givenUndone(shop);
+  shop.build("v4");
+  t.like(await shop.up(ONE_REPLICA), { status: 0, failedVisits: 0, runs: { web: "v4" } });
+  t.like(await shop.tsctl("stack", "rollback", "-y", "shop"), { status: 0, failedVisits: 0, runs: { web: "v2" } });
+});
+
+scenario("the same broken release fails again after its undo", async (t, shop) => {
+  await givenUndone(shop);
+  t.like(await shop.up(ONE_REPLICA), { status: 1, failedVisits: 0, runs: { web: "v2" } });
+  t.like(await shop.tsctl("stack", "rollback", "-y", "shop"), { status: 0, started: "", runs: { web: "v2" } });
+});

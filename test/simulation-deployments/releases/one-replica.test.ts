@@ -1,0 +1,107 @@
+/** A new project that builds one replica, and is deployed by `tsctl up` without flags. */
+import { BUILT, ONE_REPLICA, routed } from "./files.js";
+import { answering, crashing, GOOD, limited, MINUTE, NEVER, type Program, SECOND, starting } from "./programs.js";
+import { scenario } from "./shop.js";
+
+const GOOD_RELEASES: Readonly<Record<string, Program>> = {
+  "answers at once": GOOD,
+  "listens after 30 s": { bootMs: 30 * SECOND },
+  "answers 502 for two minutes": starting(502, 2 * MINUTE),
+  "answers 500 for 20 s": starting(500, 20 * SECOND),
+  "limits the check after one answer": limited(1, 200),
+};
+
+for (const [title, program] of Object.entries(GOOD_RELEASES)) {
+  scenario(`no visitor notices a good release that ${title}`, async (t, shop) => {
+    await shop.given(ONE_REPLICA);
+    shop.build("v2", program);
+    t.like(await shop.up(ONE_REPLICA), { status: 0, failedVisits: 0, runs: { web: "v2" } });
+  });
+}
+
+for (const status of [500, 404, 403]) {
+  scenario(`a release that answers ${status} is undone after 60 s, and no visitor notices it`, async (t, shop) => {
+    await shop.given(ONE_REPLICA);
+    shop.build("v2", answering(status));
+    const up = await shop.up(ONE_REPLICA);
+    t.like(up, { status: 1, failedVisits: 0, runs: { web: "v1" }, stopped: "web v2" });
+    const { checks } = shop.lives("web v2")[0]!;
+    const seconds = (up.endedMs - checks[0]!.atMs) / SECOND;
+    t.true(seconds >= 60 && seconds <= 90, `${seconds} s`);
+    t.true(checks.length <= 15, `each of ${checks.length} checks may have sent a mail`);
+    t.regex(up.output, new RegExp(`tsctl: .*${status}`, "s"));
+    t.regex(up.output, /All services run release 1\./);
+    t.notRegex(up.output, /changes made so far are kept/);
+    if (status !== 500) t.regex(up.output, /tswarm\.http\.check/);
+  });
+}
+
+scenario("a release that crashes at once is undone, and no visitor notices it", async (t, shop) => {
+  await shop.given(ONE_REPLICA);
+  shop.build("v2", crashing(100, NEVER));
+  const up = await shop.up(ONE_REPLICA);
+  t.like(up, { status: 1, failedVisits: 0, runs: { web: "v1" } });
+  t.true(up.seconds <= 90, `${up.seconds} s`);
+});
+
+scenario("a release that answers well and crashes after 10 s is undone", async (t, shop) => {
+  await shop.given(ONE_REPLICA);
+  shop.build("v2", crashing(10 * SECOND));
+  const up = await shop.up(ONE_REPLICA);
+  t.like(up, { status: 1, answer: 200, runs: { web: "v1" } });
+  t.true(shop.lives("web v2").filter(({ wasStopped }) => !wasStopped).length === 1, "the first crash decides");
+});
+
+scenario("a crash fails the release, although the next task of that version works", async (t, shop) => {
+  await shop.given(ONE_REPLICA);
+  shop.build("v2", { crash: () => (shop.lives("web v2").length === 1 ? 3 * SECOND : undefined) });
+  t.like(await shop.up(ONE_REPLICA), { status: 1, answer: 200, runs: { web: "v1" } });
+});
+
+for (const [flags, watchS] of [
+  [[], 15],
+  [["--verify", "40s"], 40],
+  [["--verify", "2s"], 2],
+] as const) {
+  scenario(`${["up", ...flags].join(" ")} watches for ${watchS} s after the last task is ready`, async (t, shop) => {
+    await shop.given(ONE_REPLICA);
+    shop.build("v2", starting(502, 20 * SECOND));
+    const { status, endedMs } = await shop.up(ONE_REPLICA, ...flags);
+    const seconds = (endedMs - shop.lives("web v2")[0]!.checks.find((one) => one.status === 200)!.atMs) / SECOND;
+    t.is(status, 0);
+    t.true(seconds >= watchS && seconds <= watchS + 10, `${seconds} s`);
+  });
+}
+
+scenario("a release that never ends its start fails at the default deadline, and is not stopped", async (t, shop) => {
+  const file = { services: { web: routed(BUILT, {}) } };
+  await shop.given(file);
+  shop.build("v2", answering(503));
+  const up = await shop.up(file);
+  t.like(up, { status: 1, failedVisits: 0, stopped: "", runs: { web: "v1, v2" } });
+  t.regex(up.output, /stack rollback/);
+  t.true(up.seconds >= 600 && up.seconds <= 630, `${up.seconds} s`);
+});
+
+scenario("the plan says that the tasks overlap", async (t, shop) => {
+  await shop.given(ONE_REPLICA);
+  shop.build("v2");
+  t.regex((await shop.up(ONE_REPLICA, "--dry-run")).output, /overlap|side by side|start.first|starts? .*first/);
+});
+
+const STOPS_FIRST = {
+  "an order in the file": { deploy: { update_config: { order: "stop-first" } } },
+  container_name: { container_name: "web" },
+  "a writable volume": { volumes: ["uploads:/uploads"] },
+  "at-most-one": { deploy: { labels: { "tswarm.at-most-one": "true" } } },
+};
+
+for (const [title, keys] of Object.entries(STOPS_FIRST)) {
+  scenario(`two tasks never run side by side with ${title}`, async (t, shop) => {
+    const file = { services: { web: routed({ ...BUILT, ...keys }) }, volumes: { uploads: {} } };
+    await shop.given(file);
+    shop.build("v2");
+    t.like(await shop.up(file), { status: 0, runs: { web: "v2" } });
+    t.true(shop.lives("web v1")[0]!.endedMs! <= shop.lives("web v2")[0]!.startedMs);
+  });
+}
