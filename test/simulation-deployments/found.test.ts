@@ -12,12 +12,7 @@ function story(title: string, first: Partial<Application>, ...actions: readonly 
   test.serial(title, (t) => breaksNoRule(t, { seed: 1, first, actions }));
 }
 
-story(
-  "an undo opens no path in silence",
-  {},
-  edit({ adminName: "admin", password: "p1", web: "v1-broken" }),
-  OR_UNDO,
-);
+story("an undo opens no path in silence", {}, edit({ adminName: "admin", password: "p1", web: "v1-broken" }), OR_UNDO);
 story(
   "a renamed service warns of the port that it opens",
   { adminName: "admin", port: "ingress" },

@@ -54,7 +54,20 @@ export function storyOf(seed: number): Story {
       ...(canBeLost && random.chance(0.15) && { lostMs: delayMs() }),
     };
   });
-  return { seed, first, actions };
+  return { seed, first, actions: [...actions, ...(random.chance(0.4) ? erringRelease(random) : [])] };
+}
+
+/** By chance alone, few stories would have an undisturbed deployment that breaks a working route. */
+function erringRelease(random: SeededRandom): readonly Step[] {
+  const deploy = (...flags: readonly string[]): Step => ({ kind: "deploy", client: "tsctl", flags });
+  const [good, bad] = [`v${STEPS + 1}`, `v${STEPS + 2}-erring`];
+  return [
+    { kind: "edit", set: { web: good, admin: good, db: good, vpn: good, sidecar: good } },
+    deploy("--prune"),
+    { kind: "edit", set: { [random.pick(["web", "admin", "db"])]: bad } },
+    ...(random.chance(0.3) ? [{ kind: "edit", set: edit(random, STEPS + 3) } as const] : []),
+    deploy("--prune", ...random.pick([[], UNDO])),
+  ];
 }
 
 /** The programs on a real cluster cannot answer 500, so these versions become good ones. */
