@@ -1,5 +1,5 @@
 /** The verdict is about routes, whichever service has changed. */
-import { BUILT, behindNginx, configured, DEADLINE_S, ONE_REPLICA, routed, withDatabase } from "./files.js";
+import { BUILT, behindNginx, configured, DEADLINE_S, labelled, ONE_REPLICA, routed, withDatabase } from "./files.js";
 import { answering, MINUTE, NEEDS_DB, SECOND, SLOW_DB, starting } from "./programs.js";
 import { type Shop, scenario } from "./shop.js";
 
@@ -100,4 +100,29 @@ scenario("a route that the release stops has no baseline", async (t, shop) => {
   await shop.given(ONE_REPLICA);
   const up = await shop.up({ services: { web: routed({ ...BUILT, deploy: { replicas: 0 } }) } });
   t.like(up, { status: 0, stopped: "web v1", started: "" });
+});
+
+scenario("a service without a route is judged by the port and the path that it names", async (t, shop) => {
+  const file = { services: { api: labelled(BUILT, { "tswarm.http.port": "80", "tswarm.http.check": "/up" }) } };
+  await shop.given(file);
+  shop.build("v2", { answer: ({ path }) => (path === "/up" ? 500 : 200) });
+  t.like(await shop.up(file), { status: 1, runs: { api: "v1" } });
+  shop.build("v3", { answer: ({ path }) => (path === "/up" ? 200 : 500) });
+  t.like(await shop.up(file), { status: 0, runs: { api: "v3" } });
+});
+
+scenario("a release fails if a route has needed the service that it removes", async (t, shop) => {
+  await shop.given(behindNginx(BUILT));
+  const { nginx } = behindNginx(BUILT).services;
+  const up = await shop.up({ services: { nginx: nginx! } }, "--remove-orphans");
+  t.is(up.status, 1);
+  t.regex(up.output, /502/);
+});
+
+scenario("a fix behind an unchanged front that is still broken is not undone", async (t, shop) => {
+  await shop.given(behindNginx(BUILT));
+  shop.define("v1", answering(500));
+  await shop.site.sleep(MINUTE);
+  shop.build("v2", answering(500));
+  t.like(await shop.up(behindNginx(BUILT)), { runs: { php: "v2" }, started: "php v2" });
 });

@@ -1,5 +1,6 @@
 /** What the undo of a failed release takes back, and what it leaves. */
 import { routeTable } from "../../../src/manager/features/ingress/route-table.js";
+import { passwordLine } from "../application.js";
 import {
   BUILT,
   configured,
@@ -172,3 +173,14 @@ for (const [command, flags] of [
     t.notRegex(outcome.output, /token-v|password-v/);
   });
 }
+
+scenario("an undo keeps the login that the failed release has added", async (t, shop) => {
+  await shop.given(ONE_REPLICA);
+  shop.build("v2", answering(500));
+  const web = routed(BUILT, { ...DEADLINE, "tswarm.http.basic-auth": "secret:users" });
+  const secrets = { users: { file: shop.write("users", `${passwordLine("p1")}\n`) } };
+  t.like(await shop.up({ services: { web }, secrets }), { status: 1, runs: { web: "v1" } });
+  const { routes, passwordFiles } = routeTable(shop.site.state);
+  const { secretId } = routes[0]!.shares[0]!.rules!.basicAuth!;
+  t.is(passwordFiles.find((one) => one.secretId === secretId)?.text.trim(), passwordLine("p1"));
+});
