@@ -19,6 +19,7 @@ import type { StackView } from "./progress/stack-view.js";
 import { taskFailure } from "./progress/task-failure.js";
 import type { Dependency } from "./stack.js";
 import { RolloutError, type RolloutPlan, type RolloutService, type RolloutServiceState } from "./steps.js";
+import { EarlyCrashes, type Resumptions } from "./verdict/early-crashes.js";
 import { NewCrashes } from "./verdict/new-crashes.js";
 
 interface AppliedService {
@@ -40,6 +41,8 @@ interface AssessedService {
   /** Whether its update is being rolled back, so that its tasks are not those that dependents wait for. */
   readonly isRollingBack: boolean;
   readonly unhealthy: Task | undefined;
+  /** Whether a crash has paused its update, which a restart of the database may explain. */
+  readonly isExcused: boolean;
 }
 
 const CONDITION_TEXTS: Readonly<Record<string, string>> = {
@@ -61,10 +64,13 @@ export class AppliedServices {
   readonly #health = new HealthWait();
   readonly #checks = new RouteCheckWait();
   readonly #crashes: NewCrashes;
+  readonly #earlyCrashes: EarlyCrashes;
+  #excused: readonly ServiceView[] = [];
 
   constructor(plan: RolloutPlan) {
     this.#plan = plan;
     this.#crashes = new NewCrashes(plan);
+    this.#earlyCrashes = new EarlyCrashes(plan);
   }
 
   get isComplete(): boolean {
@@ -74,6 +80,11 @@ export class AppliedServices {
   /** Whether a task has failed between the last two assessments. */
   get hasNewFailure(): boolean {
     return this.#crashLoops.hasNewFailure;
+  }
+
+  /** Says which of the updates that were paused at the last assessment can go on. */
+  resumptions(nowMs: number): Resumptions {
+    return this.#earlyCrashes.resumptions(this.#excused, nowMs);
   }
 
   has({ key }: RolloutService): boolean {
@@ -91,6 +102,7 @@ export class AppliedServices {
     const assessed = new Map<string, AssessedService | undefined>(
       services.map((one) => [one.key, this.#assess(one, view)]),
     );
+    this.#excused = [...assessed.values()].flatMap((one) => (one?.isExcused ? one.view : []));
     this.#checkFailures(
       [...assessed.values()].filter((one) => one !== undefined),
       nowMs,
@@ -130,7 +142,11 @@ export class AppliedServices {
       applied.checkedVersion = version;
     }
     const { rollbackWanted } = applied;
-    const found = progressOf({ ...view, rollbackWanted });
+    const { isUndo, detach, origin } = this.#plan;
+    const isJudged = baseline !== planned.before && !isUndo && !detach && !origin?.restores;
+    const isExcused = isJudged && this.#earlyCrashes.excuses(planned, view);
+    const seen = progressOf({ ...view, rollbackWanted });
+    const found = isExcused ? { ...seen, converged: false, failure: undefined } : seen;
     // A schema migration has to complete even if the services that depend on it need no write.
     const mustComplete =
       planned.runsOnce && !isJob(view.service.spec) && !isConditionMet("completed", view.service, found);
@@ -139,7 +155,7 @@ export class AppliedServices {
     const progress =
       mustComplete || (unhealthy && (planned.spec || wasDownBefore)) ? { ...found, converged: false } : found;
     const isRollingBack = isRolledBack(view.service) && !rollbackWanted;
-    return { planned, view, wasDownBefore, progress, isRollingBack, unhealthy };
+    return { planned, view, wasDownBefore, progress, isRollingBack, unhealthy, isExcused };
   }
 
   #checkFailures(assessed: readonly AssessedService[], nowMs: number): void {

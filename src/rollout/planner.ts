@@ -176,13 +176,20 @@ export class RolloutPlanner {
     });
     const ofHandovers = this.#handovers.next(view, isNextOrApplied, this.changes, nowMs);
     if (ofHandovers) return { ...shown, ...ofHandovers };
+    const { services: resumed, dueMs: resumeDueMs } = this.#applied.resumptions(nowMs);
+    if (resumed.length > 0) return { ...shown, steps: resumed.map((present) => ({ kind: "resume-update", present })) };
     const dueMs = isDetached ? 0 : this.#verifyLeftMs(states, nowMs);
     if (dueMs > 0) {
       const timeoutText = (time: string): string =>
         isUndo
           ? `its services have not started within ${time}`
           : `the stack ${stack} has not converged within ${time}: ${pendingText(states)}`;
-      return { ...shown, steps: check ? [check] : steps, dueMs: Math.min(dueMs, verdictDueMs), timeoutText };
+      return {
+        ...shown,
+        steps: check ? [check] : steps,
+        dueMs: Math.min(dueMs, verdictDueMs, resumeDueMs),
+        timeoutText,
+      };
     }
     const lastCheck = this.verdict.beforeSuccess(view);
     if (lastCheck) return { ...shown, steps: [lastCheck] };

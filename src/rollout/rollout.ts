@@ -128,6 +128,13 @@ export class StackRollout {
       case "fail-update":
         await this.#reporter.failUpdate?.(step.present.id, step.cause);
         return this.#planner.did(step);
+      case "resume-update": {
+        const { id, meta, spec } = step.present;
+        const change = { serviceId: id, serviceVersion: meta?.version, spec: spec! };
+        const options = { ...asOwnClient(spec, spec!), resolve: ResolveImages.NEVER, takesOverRoutes: true };
+        await withSubject(`service ${serviceName(step.present)}`, writeService(connection, change, options));
+        return;
+      }
       case "prepare":
         await prepareNewService(connection, this.#plan, step, signal, (text) => this.#reporter.tell(text));
         return this.#planner.did(step);

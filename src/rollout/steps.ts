@@ -37,7 +37,7 @@ export interface WriteStep {
 export type RolloutStep =
   | WriteStep
   | { readonly kind: "prepare"; readonly service: RolloutService; readonly oldService: string }
-  | { readonly kind: "stop" | "remove" | "override-budget"; readonly present: Service }
+  | { readonly kind: "stop" | "remove" | "override-budget" | "resume-update"; readonly present: Service }
   | { readonly kind: "clean-up" }
   /** Asks the nodes for fresh answers of route checks, which the next round gets. */
   | { readonly kind: "check"; readonly tasks: readonly Task[]; readonly waitMs: number }
