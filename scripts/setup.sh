@@ -126,7 +126,11 @@ packages_of_compiler='
 gcc gcc
 gencat libc6-dev'
 
+# The libraries are those of php-fpm, which is only unpacked.
 packages_of_soak='
+libargon2.so.1 libargon2-1
+libsodium.so.23 libsodium23
+libxml2.so.2 libxml2
 gunicorn gunicorn
 /usr/lib/python3/dist-packages/grpc python3-grpcio
 /usr/lib/python3/dist-packages/websockets python3-websockets
@@ -273,6 +277,7 @@ if [ "$mode" = soak ]; then
   # Servers that route checks must not misjudge.
   bash scripts/setup/fetch-package.sh etcd-server usr/bin/etcd 9>&-
   bash scripts/setup/fetch-package.sh nginx usr/sbin/nginx 9>&-
+  bash scripts/setup/fetch-package.sh php8.2-fpm usr/sbin/php-fpm8.2 9>&-
   bash scripts/setup/fetch-docker-tools.sh 9>&- || say "test/up/differential.test.ts and merges.test.ts will fail without the current Compose"
   bash scripts/setup/fetch-oauth2-proxy.sh 9>&- || say "test/https/sign-in.test.ts will fail without oauth2-proxy"
   bash scripts/setup/fetch-from-conda.sh Gitea 1 9>&- || say "test/up/applications/gitea.test.ts will fail without Gitea"

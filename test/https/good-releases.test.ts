@@ -6,9 +6,10 @@ import { until } from "../../scripts/fabric/poll.js";
 import { BUILD } from "../../src/host/installation.js";
 import { passes } from "../../src/model/ingress/check-results.js";
 import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
-import { problemText, untilProblems } from "../monitoring/faults/fault.js";
 import { receive } from "../monitoring/receiver.js";
+import { alarmsOf } from "./false-alarms.js";
 import { PYTHON_FILES } from "./programs/python-files.js";
+import { nginxConfig } from "./projects/nginx-and-php.js";
 import { useHttpsBed } from "./use-bed.js";
 
 const PYTHON = "/usr/bin/python3 -B";
@@ -45,11 +46,6 @@ function write(name: string, content: string): string {
   const file = join(bed().cluster.directory, name);
   writeFileSync(file, content);
   return file;
-}
-
-function nginxConfig(server: string): string {
-  const folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((kind) => `${kind}_temp_path nginx;`);
-  return `daemon off; master_process off; events {} http { access_log off; ${folders.join(" ")} server { ${server} } }`;
 }
 
 /** @returns the command's output */
@@ -101,16 +97,12 @@ test("100 good deployments cause no failure, warning, problem or message", async
   await Promise.all([...quick, ...migrating]);
   await twoHeartbeats();
 
-  // The hosts share this machine, of whose disk and load they may rightly warn.
-  const problems = (await untilProblems(cluster, "why answers", () => true)).filter(
-    ({ subject }) => subject.kind !== "node",
-  );
+  const alarms = await alarmsOf(cluster, outputs);
   const logs = await Promise.all(SITES.map(({ name }) => cluster.outcomeMeanwhile(["service", "logs", `${name}_web`])));
   const results = await Promise.all(SITES.map(({ name }) => bed().checkResults(`${name}_web`)));
   t.deepEqual(
     {
-      warnings: outputs.flatMap((output) => output.match(/^(warning|\S+ answers 5).*/gim) ?? []),
-      problems: problems.map(problemText),
+      ...alarms,
       messages: messages().map(({ title, message }) => `${title}: ${message}`),
       logged: logs.flatMap(
         ({ stdout, stderr }) =>
