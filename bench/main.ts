@@ -19,6 +19,7 @@ const GROUPS = [
   "native-ipv6",
   "https",
   "route-checks",
+  "project-releases",
   "dns",
   "store",
   "cluster",

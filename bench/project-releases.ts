@@ -1,0 +1,69 @@
+/**
+ * Measures a good `tsctl up` of a project that builds one replica, beside the last version without the defaults of new
+ * projects. Each version has a cluster of its own, and they take turns. Usage: project-releases.js [ROUNDS]
+ */
+import { BUILD } from "../scripts/fabric/programs.js";
+import { WATCH_MS } from "../src/cli/up/release.js";
+import { releasedBuild } from "../test/cluster/released-build.js";
+import { HttpsBed } from "../test/https/bed.js";
+import { nodeImage, nodeSite } from "../test/https/projects/node-site.js";
+import { Project, prepare } from "../test/https/projects/project.js";
+import { removeOnSignal } from "./remove-on-signal.js";
+import { type Figure, median, printFigures, spread } from "./table.js";
+
+const BEFORE_DEFAULTS = "8e0b8e6f";
+const EARLIER_WATCH_MS = 1000;
+const ROUNDS = Number(process.argv[2] ?? 7);
+
+interface Side {
+  readonly project: Project;
+  readonly flags: readonly string[];
+  readonly watchMs: number;
+  /** The time of each deployment without its watch. */
+  readonly seconds: number[];
+}
+
+const beds: HttpsBed[] = [];
+let version = 1;
+
+async function start(build: string): Promise<Project> {
+  const tag = `u${beds.length}${process.pid % 10_000}`;
+  const bed = await HttpsBed.start({ tag, hosts: ["host1"], engines: {}, build });
+  beds.push(bed);
+  await prepare(bed, nodeImage());
+  const project = new Project(bed, "shop", build);
+  await project.begin(nodeSite(project, version), "--verify", "0s");
+  return project;
+}
+
+async function measure({ project, flags, watchMs, seconds }: Side): Promise<void> {
+  const { status, output, begunMs, endedMs } = await project.up(nodeSite(project, ++version), ...flags);
+  if (status !== 0) throw new Error(output);
+  seconds.push((endedMs - begunMs - watchMs) / 1000);
+}
+
+function compared(what: string, { seconds }: Side, before: Side): readonly Figure[] {
+  return [
+    { what: `${what}, s`, value: spread(seconds), beside: `${spread(before.seconds)} with ${BEFORE_DEFAULTS}` },
+    { what: "the ratio of the medians", value: (median(seconds) / median(before.seconds)).toFixed(2), beside: "≤ 1.1" },
+  ];
+}
+
+const remove = async (): Promise<void> => void (await Promise.all(beds.map((bed) => bed.remove())));
+removeOnSignal({ remove });
+try {
+  const [earlier, project] = [await start(releasedBuild(BEFORE_DEFAULTS)), await start(BUILD)];
+  const before: Side = { project: earlier, flags: [], watchMs: EARLIER_WATCH_MS, seconds: [] };
+  const plain: Side = { project, flags: [], watchMs: WATCH_MS, seconds: [] };
+  // A long watch could hide other waits that run at the same time.
+  const brief: Side = { project, flags: ["--verify", `${EARLIER_WATCH_MS}ms`], watchMs: EARLIER_WATCH_MS, seconds: [] };
+  const sides = [before, plain, brief];
+  for (let round = 0; round < ROUNDS; round++)
+    for (let turn = 0; turn < sides.length; turn++) await measure(sides[(round + turn) % sides.length]!);
+  printFigures([
+    ...compared("up without flags, less its watch", plain, before),
+    ...compared("the same with the earlier watch of 1 s", brief, before),
+  ]);
+} finally {
+  await remove();
+}
