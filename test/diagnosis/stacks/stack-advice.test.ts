@@ -23,9 +23,13 @@ const DEPLOY = "tsctl stack deploy -c FILE shop";
 const rollBack = (service: string): NextStep => ({ verb: "rollback", service });
 
 const ADVICE: readonly (readonly [given: NextStep, note: RegExp, command?: string])[] = [
-  [rollBack("shop_web"), /Compose file.*shop_migrate has run since release 3/, "tsctl stack rollback shop"],
-  [rollBack("shop_db"), /Compose file.*shop_migrate/, "tsctl service rollback shop_db"],
-  [rollBack("wiki_web"), /Compose file of wiki before its next deployment$/],
+  [
+    rollBack("shop_web"),
+    /the program or its settings.*shop_migrate has run since release 3/,
+    "tsctl stack rollback shop",
+  ],
+  [rollBack("shop_db"), /the program or its settings.*shop_migrate/, "tsctl service rollback shop_db"],
+  [rollBack("wiki_web"), /the program or its settings before the next deployment of wiki$/],
   [rollBack("wiki"), /^$/],
   [updateService("shop_db", "--label-add", "a=0 3 * * *"), /set "a=0 3 \* \* \*" in deploy.labels of db /, DEPLOY],
   [updateService("shop_web", "--http-port", "3000"), /set "tswarm.http.port=3000" in deploy.labels of web /, DEPLOY],

@@ -33,7 +33,8 @@ export function failureError(failed: FailedDeployment): DetailedError {
     ...notes,
   ];
   const running = releases?.running ? runningLines(stack, releases.running.entries) : withoutReleases(deployment);
-  const details = [...causeLines(deployment, cause).map(sentence), ...log, ...outcome.map(sentence), ...running];
+  const [first, ...more] = causeLines(deployment, cause);
+  const details = [`Cause: ${first}`, ...more.map(sentence), ...log, ...outcome.map(sentence), ...running];
   return new DetailedError(headline(deployment), details, hintsOf(failed));
 }
 

@@ -15,8 +15,9 @@ import { findRevision } from "./revision-records.js";
 
 export function runningReleases(read: StoreReader, stack: string): RunningReleases {
   const all = releasesOf(read, stack).toReversed();
-  // A failed release also lists the services that it has not changed. Those belong to the last good one.
-  const releases = [...all.filter(isGood).slice(0, 1), ...all];
+  // A failed release also lists the services that it has not changed. Those belong to an earlier one.
+  const sinceGood = all.slice(0, all.findIndex(isGood) + 1 || all.length);
+  const releases = [...sinceGood.toReversed(), ...all];
   const entries = servicesOf(read, stack).map((service) => {
     const tasks = read.find("task", "service", service.id);
     const running = tasks.filter(isRunningWanted);
