@@ -71,8 +71,22 @@ export class DeploymentRun {
       const failure = failureOf(error);
       const undoes = undoesFailure(this.plan, this.deployment, failure) && !(error instanceof ConcurrentChangeError);
       if (isUndo) this.#update({ state: State.FAILED, undoFailure: failure.message });
-      else this.#update({ state: undoes ? State.ROLLING_BACK : State.FAILED, failure });
+      else {
+        const undoFailure = (undoes && (await this.#foreseeObstacle(failure))) || "";
+        this.#update({ state: undoes && !undoFailure ? State.ROLLING_BACK : State.FAILED, failure, undoFailure });
+      }
       return { dueMs: 0 };
+    }
+  }
+
+  /** Keeps clients from announcing an undo that will not begin. If the stack cannot be read, the undo reports that. */
+  async #foreseeObstacle(failure: DeploymentFailure): Promise<string | undefined> {
+    try {
+      const view = await readStackView(this.#connection, this.plan.stack);
+      return undoObstacle(this.plan, { ...this.deployment, failure }, view);
+    } catch (error) {
+      if (error instanceof ClientError) return undefined;
+      throw error;
     }
   }
 
