@@ -1,4 +1,4 @@
-/** The stage of `tsctl up` that finds out which defaults a project has, and gives its services what follows from them. */
+/** The stage of `tsctl up` that finds out which defaults a project has, and applies them to its services. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { hasFeature, lacksFeature } from "../../model/labels/node-labels.js";

@@ -48,7 +48,8 @@ export const LABEL_NAMES: readonly Label[] = [
   ...named({ places: ["container"], isInternal: true }, `com.tswarm.image-ids tswarm.stack.container-name
     tswarm.stack.exposed com.tswarm.project-files com.tswarm.file-edits`),
   ...named({ places: ["service", "container"], isInternal: true }, `tswarm.stack.meaning`),
-  ...named({ places: ["config"], isInternal: true }, `com.tswarm.project-paths com.tswarm.takeover`),
+  ...named({ places: ["config"], isInternal: true }, `com.tswarm.project-paths com.tswarm.project-variables
+    com.tswarm.project-defaults com.tswarm.takeover`),
   ...named({ places: ["container"], restrictsAccess: true, reserves: /^(?:com\.)?tswarm\.docker[-_.]?sock/i },
     `com.tswarm.docker-socket com.tswarm.docker-socket.read-only`),
   ...named({ places: ["container"], restrictsAccess: true, reserves: /^(?:com\.)?tswarm[._-](?:secrets?[._-]?env|env[._-]?(?:from[._-]?)?secret)/i },

@@ -4,6 +4,8 @@ import { directoryVolumeName } from "../volumes/volume-directories.js";
 
 /** The label of that config with the paths, as JSON. */
 export const PATHS_LABEL = "com.tswarm.project-paths";
+/** On the same config: the names of the variables that the project was deployed with. */
+export const VARIABLE_NAMES_LABEL = "com.tswarm.project-variables";
 export const PATHS_CONFIG_SUFFIX = ".project-paths";
 
 export function pathsConfigName(stack: string): string {

@@ -41,7 +41,7 @@ export function isConditionMet(condition: Dependency["condition"], service: Serv
   return begun + completed + surplus >= wanted;
 }
 
-/** Whether the pre-start steps of a service's present version have passed. Until then it gets no task of that version. */
+/** Whether the pre-start steps of a service's present version have passed. Until then that version gets no task. */
 export function hasPassedSteps({ tasks, upToDate }: ServiceView, { step, converged }: Progress): boolean {
   return step === undefined && (converged || tasks.some(({ id }) => upToDate.has(id)));
 }

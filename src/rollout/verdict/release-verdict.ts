@@ -23,7 +23,7 @@ const BASELINE_WAIT_MS = 2000;
 const VERDICT_WAIT_MS = 2.5 * CHECK_TIMEOUT_MS;
 
 export interface Judgement {
-  /** The given states, in which a service with a failing route has not converged, and those of further such services. */
+  /** The given states, and those of further services with a failing route. Such a service has not converged. */
   readonly states: readonly RolloutServiceState[];
   /** The step that has to come before any other. */
   readonly check: RolloutStep | undefined;

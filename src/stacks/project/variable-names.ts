@@ -1,10 +1,10 @@
 /** Remembers the names of a project's variables that have had a value, also after `tsctl down`. It keeps no value. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { VARIABLES_LABEL } from "../../model/stacks/compose-meaning.js";
+import { VARIABLE_NAMES_LABEL } from "../../model/stacks/project-volumes.js";
 import type { Connection } from "../../operations/connection.js";
 import { findPathsConfig, labelIn, writeLabel } from "./paths-record.js";
-
-export const VARIABLE_NAMES_LABEL = "com.tswarm.project-variables";
 
 /** Returns the names that were set when `up` last changed a service. */
 export function variablesOf({ spec }: Pick<Service, "spec">): readonly string[] {

@@ -140,7 +140,7 @@ test.serial("the advice for a bad version takes back its release, and names the 
     now() + MINUTE_MS,
   );
   t.like(problems, [{ subject: { name: "shop_api" }, command: "tsctl stack rollback shop" }]);
-  t.regex(problems[0]!.cause, /Compose file.*a migration of shop_db has run since release 1/);
+  t.regex(problems[0]!.cause, /the program or its settings.*a migration of shop_db has run since release 1/);
   await run("stack rollback shop --yes --verify 0s");
   t.deepEqual(images(), ["api:1", "db:1"]);
 });

@@ -6,13 +6,12 @@ import {
   hasNewDefaults,
   NEW_DEFAULTS,
   type ProjectDefaults,
+  RECORDED_DEFAULTS_LABEL,
 } from "../../../model/stacks/project-defaults.js";
+import { VARIABLE_NAMES_LABEL } from "../../../model/stacks/project-volumes.js";
 import type { Connection } from "../../../operations/connection.js";
 import { ClientError } from "../../../operations/failure.js";
 import { labelIn, pathsIn, writeLabel } from "../paths-record.js";
-import { VARIABLE_NAMES_LABEL } from "../variable-names.js";
-
-const LABEL = "com.tswarm.project-defaults";
 
 /**
  * @param config the project's record of paths
@@ -23,7 +22,7 @@ export function recordedDefaults(
   config: Config | undefined,
   deployed: readonly Service[],
 ): ProjectDefaults | undefined {
-  const text = labelIn(config, LABEL);
+  const text = labelIn(config, RECORDED_DEFAULTS_LABEL);
   if (text !== undefined) return text === FIRST_DEFAULTS ? FIRST_DEFAULTS : NEW_DEFAULTS;
   if (deployed.some(({ spec }) => hasNewDefaults(spec))) return NEW_DEFAULTS;
   // COMPAT(0.6.0): it recorded no defaults. The config alone shows no deployment, since `pull` creates it too.
@@ -34,5 +33,5 @@ export function recordedDefaults(
 
 /** @throws ClientError */
 export function recordDefaults(connection: Connection, stack: string, defaults: ProjectDefaults): Promise<void> {
-  return writeLabel(connection, stack, LABEL, () => defaults);
+  return writeLabel(connection, stack, RECORDED_DEFAULTS_LABEL, () => defaults);
 }

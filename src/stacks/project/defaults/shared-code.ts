@@ -67,7 +67,10 @@ export function dependenciesOf(
   return all;
 }
 
-/** Warns of services that get new code while the pre-start steps of that code are left out. @param whole all services */
+/**
+ * Warns of services that get new code while the pre-start steps of that code are left out.
+ * @param whole all services
+ */
 export function skippedStepsWarnings(
   { services }: StackPlan,
   whole: readonly StackService[],

@@ -10,7 +10,8 @@ import {
   OVERRIDES_LABEL,
   VARIABLES_LABEL,
 } from "../../../../model/stacks/compose-meaning.js";
-import { PATHS_LABEL } from "../../../../model/stacks/project-volumes.js";
+import { RECORDED_DEFAULTS_LABEL } from "../../../../model/stacks/project-defaults.js";
+import { PATHS_LABEL, VARIABLE_NAMES_LABEL } from "../../../../model/stacks/project-volumes.js";
 import { TAKEOVER_LABEL } from "../../../../model/stacks/takeover-record.js";
 import { isStoppedByUser, USER_STOP_LABEL, withoutStop } from "../../../../model/stacks/user-stop.js";
 import { CHOSEN } from "../../../control/hooks.js";
@@ -26,6 +27,8 @@ export const COMPOSE_MEANING: Feature = {
     internalLabel(EXPOSED_LABEL, "container"),
     internalLabel(USER_STOP_LABEL, "service"),
     internalLabel(PATHS_LABEL, "config"),
+    internalLabel(VARIABLE_NAMES_LABEL, "config"),
+    internalLabel(RECORDED_DEFAULTS_LABEL, "config"),
     internalLabel(TAKEOVER_LABEL, "config"),
   ],
   admission: [
