@@ -14,8 +14,13 @@ export function returningValues(name: string, present: ServiceSpec, earlier: Ser
     .filter(({ secretId }) => !now!.secrets.some((one) => one.secretId === secretId))
     .map(({ secretName }) => secretName)
     .filter((secret) => !isArchiveSecret({ kind: "secret", name: secret }));
-  const all = [...listed("secret", new Set(secrets)), ...listed("variable", variables)];
-  return all.length > 0 ? [`service ${name} goes back to its earlier ${all.join(", and ")}`] : [];
+  const added = new Set([...variables].filter((one) => !then!.env.some((entry) => entry.split("=")[0] === one)));
+  const earlierOnes = new Set([...variables].filter((one) => !added.has(one)));
+  const all = [...listed("secret", new Set(secrets)), ...listed("variable", earlierOnes)];
+  return [
+    ...(all.length > 0 ? [`service ${name} goes back to its earlier ${all.join(", and ")}`] : []),
+    ...listed("variable", added).map((text) => `service ${name} loses the new ${text}`),
+  ];
 }
 
 /** Whether a route uses this secret. It takes the newest version, so a removal would bring an old password back. */

@@ -12,7 +12,7 @@ import { isJob } from "../model/service-spec.js";
 import { isStopped } from "../model/stacks/handover-stop.js";
 import { isStoppedByUser } from "../model/stacks/user-stop.js";
 import { notesAbout } from "../model/status/update-report.js";
-import { lastConverged } from "../model/updates/last-converged.js";
+import { hasLeftPrevious, lastConverged } from "../model/updates/last-converged.js";
 import { rerunsSchemaMigration, versionToRestore } from "../model/updates/rollback-target.js";
 import { safeRollback } from "../model/updates/safe-rollback.js";
 import { ClientError } from "../operations/failure.js";
@@ -37,12 +37,18 @@ export function undoTargets(plan: DeploymentPlan, changes: readonly StackChange[
   return targetsOf(plan, changes).filter(({ name, spec }) => !spec || !runsOnce(plan, name));
 }
 
-/** Lists the updates that a deployment finds under way and only waits for, as after an interruption. */
-export function adoptedUpdates(plan: DeploymentPlan): readonly UndoTarget[] {
+/**
+ * Lists the updates that a deployment finds under way and only waits for, as after an interruption.
+ * @param unwatchedIds the services whose updates have ended, but still have to be watched
+ */
+export function adoptedUpdates(plan: DeploymentPlan, unwatchedIds: readonly string[] = []): readonly UndoTarget[] {
   return plan.services.flatMap(({ name, before, spec, runsOnce }) => {
-    if (spec || runsOnce || !before || before.updateStatus?.state !== UpdateState.UPDATING || isJob(before.spec))
-      return [];
-    return { ...UndoTarget.fromPartial({ id: before.id, name }), ...versionBefore(before) };
+    if (spec || runsOnce || !before || isJob(before.spec)) return [];
+    const target = UndoTarget.fromPartial({ id: before.id, name });
+    if (before.updateStatus?.state === UpdateState.UPDATING) return { ...target, ...versionBefore(before) };
+    if (!unwatchedIds.includes(before.id) || !before.previousSpec || hasLeftPrevious(before)) return [];
+    const earlier = { ...before.previousSpec, mode: before.spec!.mode };
+    return { ...target, spec: earlier, specVersion: before.previousSpecVersion };
   });
 }
 

@@ -159,6 +159,7 @@ export class SimulatedSite implements Site {
     const print = (text: string): void => {
       output += text;
     };
+    const interrupts = new Set<() => void>();
     let kill = (): void => {};
     const status = new Promise<number | undefined>((resolve, reject) => {
       kill = () => {
@@ -168,10 +169,13 @@ export class SimulatedSite implements Site {
       const ended =
         client === "docker"
           ? runDocker(this.connect(caller), words, print)
-          : (released ?? program)(this.#listen(caller), words, print);
+          : (released ?? program)(this.#listen(caller), words, print, interrupts);
       ended.then(resolve, reject);
     });
-    return { status, output: () => output, kill };
+    const interrupt = (): void => {
+      for (const handler of interrupts) handler();
+    };
+    return { status, output: () => output, kill, interrupt };
   }
 
   async pruneVolumes(): Promise<void> {

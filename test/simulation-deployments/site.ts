@@ -33,6 +33,8 @@ export interface Command {
   readonly status: Promise<number | undefined>;
   output(): string;
   kill(): void;
+  /** Presses Ctrl-C, where the site can. */
+  interrupt?(): void;
 }
 
 /** Services have their names in the file. */

@@ -7,7 +7,13 @@ import { StatusError, unavailable } from "../../src/rpc/status-error.js";
 
 /** Yields the responses to a call. @throws StatusError */
 export type Wire = (path: string, ...requests: Buffer[]) => AsyncGenerator<Buffer>;
-export type Tsctl = (socket: string, words: readonly string[], print: (text: string) => void) => Promise<number>;
+/** @param interrupts collects what the command wants to be called at Ctrl-C */
+export type Tsctl = (
+  socket: string,
+  words: readonly string[],
+  print: (text: string) => void,
+  interrupts?: Set<() => void>,
+) => Promise<number>;
 
 /** What answers at each socket. */
 export const WIRES = new Map<string, Wire>();
@@ -45,7 +51,7 @@ export async function loadTsctl(build: string): Promise<Tsctl> {
     throw new Error(`${path} has no response`);
   }
   Object.assign((await load("client/rpc/channel")).Channel.prototype, { call, stream, exchange });
-  return (socket, words, print) => {
+  return (socket, words, print, interrupts = new Set()) => {
     const terminal: Partial<Terminal> = {
       write: print,
       writeError: print,
@@ -55,7 +61,10 @@ export async function loadTsctl(build: string): Promise<Tsctl> {
       columns: () => 120,
       rows: () => 40,
       outputColumns: () => undefined,
-      onInterrupt: () => () => {},
+      onInterrupt(handler) {
+        interrupts.add(handler);
+        return () => void interrupts.delete(handler);
+      },
     };
     return runCommandLine(words, terminal);
   };

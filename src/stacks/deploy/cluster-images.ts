@@ -65,7 +65,8 @@ export function chooseOwnImages(stack: Stack, { live, kept, built, resolve }: Ow
     const { found } = chooseByName(text, kept, present);
     if (service.resolve) return found ?? running;
     // The service keeps its image, since the last push may be a build that was rolled back.
-    if (running && found && running.image !== found.image)
+    const wouldBuild = stack.meaning && service.build;
+    if (running && found && running.image !== found.image && !wouldBuild)
       notes.add(`service ${name} keeps its image, which is not the last one pushed: --build builds and deploys it`);
     return running ?? found;
   };

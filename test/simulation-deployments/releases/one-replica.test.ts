@@ -1,4 +1,5 @@
 /** A new project that builds one replica, and is deployed by `tsctl up` without flags. */
+import { join } from "node:path";
 import { BUILT, ONE_REPLICA, routed } from "./files.js";
 import { answering, crashing, GOOD, limited, MINUTE, NEVER, type Program, SECOND, starting } from "./programs.js";
 import { scenario } from "./shop.js";
@@ -105,3 +106,30 @@ for (const [title, keys] of Object.entries(STOPS_FIRST)) {
     t.true(shop.lives("web v1")[0]!.endedMs! <= shop.lives("web v2")[0]!.startedMs);
   });
 }
+
+for (const [title, program, pauseMs, expected] of [
+  ["undoes a version that crashes next", crashing(14 * SECOND), 0, { status: 1, runs: { web: "v1" } }],
+  ["undoes a version that has crashed", crashing(14 * SECOND), 17 * SECOND, { status: 1, runs: { web: "v1" } }],
+  ["keeps a good version", GOOD, 0, { status: 0, runs: { web: "v2" }, stopped: "" }],
+  ["undoes no version that has been in use", crashing(14 * SECOND), 11 * MINUTE, { stopped: "" }],
+] as const) {
+  scenario(`after Ctrl-C in the watch, the next up ${title}`, async (t, shop) => {
+    await shop.given(ONE_REPLICA);
+    shop.build("v2", program);
+    shop.interruptAfter(12 * SECOND);
+    const interrupted = await shop.up(ONE_REPLICA);
+    t.is(interrupted.status, 130);
+    t.regex(interrupted.output, /watching the new tasks/);
+    await shop.site.sleep(pauseMs);
+    t.like(await shop.up(ONE_REPLICA), expected);
+  });
+}
+
+scenario("an undo that stops a service again says that it has no task", async (t, shop) => {
+  await shop.given(ONE_REPLICA);
+  await shop.tsctl("stop", "--file", join(shop.site.directory, shop.site.stack, "compose.yaml"));
+  shop.build("v2", crashing(0));
+  const { status, output } = await shop.up(ONE_REPLICA);
+  t.is(status, 1);
+  t.regex(output, /web has no running task, and is at release/);
+});

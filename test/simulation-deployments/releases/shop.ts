@@ -60,6 +60,7 @@ export class Shop {
   #built = "v1";
   /** The service with the route. */
   #front = "";
+  #interruptMs: number | undefined;
 
   constructor(readonly site: SimulatedSite) {
     this.trace = new Trace(site);
@@ -80,6 +81,11 @@ export class Shop {
   build(version: string, program: Program = GOOD): void {
     this.define(version, program);
     this.#built = version;
+  }
+
+  /** Presses Ctrl-C so long after the start of the next command. The command after that follows at once. */
+  interruptAfter(ms: number): void {
+    this.#interruptMs = ms;
   }
 
   /** Lists the processes of a name such as "web v2", oldest first. */
@@ -123,10 +129,13 @@ export class Shop {
     sendVisitor();
     trace.note(words.join(" "));
     const command = site.run("tsctl", words);
+    const interruptMs = this.#interruptMs;
+    this.#interruptMs = undefined;
+    if (interruptMs !== undefined) await site.sleep(interruptMs).then(() => command.interrupt?.());
     const status = await command.status;
     const [output, endedMs] = [command.output(), site.now()];
     trace.note(`status ${status}\n${output.trimEnd().replace(/^/gm, "    | ")}`);
-    await site.sleep(AFTERMATH_MS);
+    if (interruptMs === undefined) await site.sleep(AFTERMATH_MS);
     clearTimeout(timer!);
     const namesOf = (counts: (life: Life) => unknown) =>
       [...this.#processes.lives.values()]

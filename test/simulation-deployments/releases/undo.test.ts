@@ -158,7 +158,7 @@ for (const [command, flags] of [
     const fileOf = (version: string): File => ({
       ...only({
         image: "app:1",
-        environment: { VERSION: version, API_TOKEN: `token-${version}` },
+        environment: { VERSION: version, API_TOKEN: `token-${version}`, ...(version === "v2" && { DEBUG: "1" }) },
         secrets: ["db_password"],
       }),
       secrets: { db_password: { file: shop.write("password", `password-${version}`) } },
@@ -170,6 +170,7 @@ for (const [command, flags] of [
     const afterFailure = outcome.output.slice(outcome.output.indexOf("500"));
     t.regex(afterFailure, /db_password/);
     t.regex(afterFailure, /API_TOKEN/);
+    t.regex(afterFailure, /loses the new variable DEBUG/);
     t.notRegex(outcome.output, /token-v|password-v/);
   });
 }

@@ -6,7 +6,6 @@ import { isGood } from "../../../../model/stacks/releases.js";
 import { hasFinished } from "../../../../model/stacks/runs-once.js";
 import { isSameTask } from "../../../../model/task-meaning.js";
 import { isRunningWanted } from "../../../../model/task-states.js";
-import { tasksAtOnce } from "../../../../model/volumes/volume-use.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { serviceName } from "../../../calls/names.js";
 import { matchesRelease, releasedAs, runsOnce } from "./release-comparison.js";
@@ -26,8 +25,7 @@ export function runningReleases(read: StoreReader, stack: string): RunningReleas
         ? running.map((task) => numberOf(read, service, task.spec, releases))
         : [numberOf(read, service, service.spec!.task, releases)];
     const spec = service.spec!;
-    const needsNoTask =
-      isJob(spec) || tasksAtOnce(spec) === 0 || runsOnce(spec, all.slice(0, 1), tasks) || tasks.some(hasFinished);
+    const needsNoTask = isJob(spec) || runsOnce(spec, all.slice(0, 1), tasks) || tasks.some(hasFinished);
     return {
       service: serviceName(service),
       numbers: [...new Set(numbers)].sort((a, b) => a - b),

@@ -30,6 +30,7 @@ import { RollbackChecks } from "./rollback-checks.js";
 import { DeploymentSession } from "./session.js";
 import { StackRunner } from "./stack-runner.js";
 import { stackStatuses } from "./stack-status.js";
+import { unwatchedServiceIds } from "./unwatched-services.js";
 
 const FOLLOW_MS = 5000;
 /** The limit on the open deployments of a stack. The runner ends all but two of them as soon as it can. */
@@ -84,7 +85,10 @@ export class LeaderDeployments implements LeaderPart {
     });
     const certificateId = certificate?.id ?? "";
     const superseded = this.#inheritedUndo(given, certificate?.limit && certificateId);
-    const adopted = given.rollsBack ? adoptedUpdates(given) : [];
+    const unwatched = given.isDefaultUndo
+      ? store.view((read) => unwatchedServiceIds(read, stack, store.clock.now()))
+      : [];
+    const adopted = given.rollsBack ? adoptedUpdates(given, unwatched) : [];
     const inherited = [...superseded, ...adopted.filter(({ id }) => !superseded.some((one) => one.id === id))];
     const parts = partsOf(id, { ...given, inherited, certificateId });
     this.#storing.add(id);
