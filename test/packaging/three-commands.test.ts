@@ -94,7 +94,10 @@ test("three commands lead from plain hosts to one's own code behind HTTPS, with 
     t.deepEqual(missingWords(shown, await type(`${text} || true`)), [], text);
   await everyHostAnswers("Hello from the shop");
   await type(codeBlock(chapters(PAGE).get("Run on every host")!, "sh"));
-  t.is(await type("tsctl service ps shop_web --format '{{.Node}}' | sort"), "host1\nhost2\nhost3\n");
+  t.is(
+    await type("tsctl service ps shop_web -f desired-state=running --format '{{.Node}}' | sort"),
+    "host1\nhost2\nhost3\n",
+  );
   const info = (at: number) => hosts[at]!.bed.run("curl -s --unix-socket /run/docker.sock http://engine/info");
   t.notRegex(await info(0), /io\.containerd\.snapshotter/);
   t.regex(await info(2), /io\.containerd\.snapshotter/);
