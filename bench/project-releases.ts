@@ -2,6 +2,7 @@
  * Measures a good `tsctl up` of a project that builds one replica, beside the last version without the defaults of new
  * projects. Each version has a cluster of its own, and they take turns. Usage: project-releases.js [ROUNDS]
  */
+import { execFileSync } from "node:child_process";
 import { BUILD } from "../scripts/fabric/programs.js";
 import { WATCH_MS } from "../src/cli/up/release.js";
 import { releasedBuild } from "../test/cluster/released-build.js";
@@ -13,7 +14,7 @@ import { type Figure, median, printFigures, spread } from "./table.js";
 
 const BEFORE_DEFAULTS = "8e0b8e6f";
 const EARLIER_WATCH_MS = 1000;
-const ROUNDS = Number(process.argv[2] ?? 7);
+const ROUNDS = Number(process.argv[2] ?? 5);
 
 interface Side {
   readonly project: Project;
@@ -49,10 +50,14 @@ function compared(what: string, { seconds }: Side, before: Side): readonly Figur
   ];
 }
 
+const earlierBuild = releasedBuild(BEFORE_DEFAULTS);
+// A code cache fits only the Node.js that has made it, and without one the earlier version would start more slowly.
+execFileSync(process.execPath, [`${earlierBuild}/src/daemon/write-code-caches.js`]);
+
 const remove = async (): Promise<void> => void (await Promise.all(beds.map((bed) => bed.remove())));
 removeOnSignal({ remove });
 try {
-  const [earlier, project] = [await start(releasedBuild(BEFORE_DEFAULTS)), await start(BUILD)];
+  const [earlier, project] = [await start(earlierBuild), await start(BUILD)];
   const before: Side = { project: earlier, flags: [], watchMs: EARLIER_WATCH_MS, seconds: [] };
   const plain: Side = { project, flags: [], watchMs: WATCH_MS, seconds: [] };
   // A long watch could hide other waits that run at the same time.
