@@ -34,7 +34,10 @@ export async function checkPackagedNode(t: ExecutionContext, { nodes }: FirstClu
     t.is(await bed.run(`${program} --print process.versions.node`), `${PACKAGED_NODE_VERSION}\n`, unit);
   }
   const docker = "docker --host unix:///run/tswarm/docker.sock";
-  t.is(await bed.run(`echo hello | ${docker} exec -i $(${docker} ps -ql --filter name=shop_web) cat`), "hello\n");
+  t.is(
+    await bed.run(`echo hello | ${docker} exec -i $(${docker} ps -q --filter name=shop_web | head -n 1) cat`),
+    "hello\n",
+  );
 }
 
 /** Gives the shop a route with a password, and asks every node with the right one, a wrong one, and none. */
