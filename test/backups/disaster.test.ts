@@ -157,6 +157,8 @@ async function recover(t: ExecutionContext, reader: Reader, folders: Folders, lo
   const answers = await bed.untilServed(READER_NAME, { path: "/healthcheck" });
   t.deepEqual([...new Set(answers.map(({ certificate }) => certificate.fingerprint256))], [lost.fingerprint]);
   t.is(await objectsOf(bed), lost.objects);
+  // A task may answer before the managers have learned that it runs.
+  await cluster.until("the application runs", () => running(cluster, "reader_web").length > 0);
   t.is(await bed.tsctl("exec", running(cluster, "reader_web")[0]!.id, "cat", "/source"), SOURCE);
   t.deepEqual((await reader.categories("host6")).toSorted(), lost.dumped.toSorted());
   t.is(await reader.databaseNode(), "host5");
