@@ -5,7 +5,7 @@ import type { Deployment, DeploymentPlan, UndoTarget } from "../api/generated/ts
 import { ResolveImages } from "../api/generated/tswarm/v1/service_images.js";
 import { parseImage } from "../model/images/image-reference.js";
 import { recordedIds } from "../model/images/service-images.js";
-import { versionOf } from "../model/ingress/check-history.js";
+import { specVersionOf } from "../model/ingress/check-history.js";
 import { checkResults, passes } from "../model/ingress/check-results.js";
 import { createdMs, isRunningWanted, stateOf } from "../model/task-states.js";
 import { mayBeLocked, mayBeMigrating, mayRunSchemaMigration } from "../model/updates/awaited-checks.js";
@@ -51,7 +51,7 @@ export function keptImages(
     const planned = plan.services.find(({ name }) => name === target.name);
     const own = view.services.get(target.id);
     if (!target.spec || !own || planned?.runsOnce || target.successors.length > 0) return [];
-    const isOld = (task: Task): boolean => versionOf(task) <= (target.specVersion?.index ?? 0);
+    const isOld = (task: Task): boolean => specVersionOf(task) <= (target.specVersion?.index ?? 0);
     const [old, later] = [own.tasks.filter(isOld), own.tasks.filter((task) => !isOld(task))];
     const [was, is] = [old, later].map(newestImage);
     const isRenamed = imageText(target) !== imageText(own.service);
@@ -102,7 +102,7 @@ function hasStarted(task: Task): boolean {
 }
 
 function newestImage(tasks: readonly Task[]): string | undefined {
-  const newest = tasks.toSorted((a, b) => versionOf(b) - versionOf(a) || createdMs(b) - createdMs(a))[0];
+  const newest = tasks.toSorted((a, b) => specVersionOf(b) - specVersionOf(a) || createdMs(b) - createdMs(a))[0];
   return newest && imageOf(newest);
 }
 

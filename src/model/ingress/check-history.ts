@@ -44,13 +44,14 @@ export function inheritedResult(
   });
   // A rollback lowers the version, and may return to one that never had the page.
   const good = earlier.find(
-    ({ other, result }) => result.goodStatus !== 0 && hasSamePath(result, check) && versionOf(other) <= versionOf(task),
+    ({ other, result }) =>
+      result.goodStatus !== 0 && hasSamePath(result, check) && specVersionOf(other) <= specVersionOf(task),
   );
   const isRequired = baseline ? baseline.works || running.some(({ result }) => passes(result)) : hasWorked;
   return CheckResult.fromPartial({ ...check, isRequired, goodStatus: baseline?.goodStatus || good?.result.goodStatus });
 }
 
-export function versionOf({ specVersion }: Task): number {
+export function specVersionOf({ specVersion }: Task): number {
   return specVersion?.index ?? 0;
 }
 

@@ -1,7 +1,7 @@
 /** Says what the route checks of a service's tasks mean for its update, and for those who wait. This module is pure. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
-import { resultOf, versionOf } from "../ingress/check-history.js";
+import { resultOf, specVersionOf } from "../ingress/check-history.js";
 import { answersWrongly, checkResults, FORBIDDEN, fails, isInRotation, passes } from "../ingress/check-results.js";
 import { portNoteOf } from "../status/task-facts.js";
 
@@ -32,7 +32,7 @@ export function mayBeMigrating(tasks: readonly Task[]): boolean {
  */
 export function mayRunSchemaMigration(tasks: readonly Task[]): boolean {
   const newest = newestVersion(tasks);
-  const older = tasks.filter((task) => versionOf(task) < newest);
+  const older = tasks.filter((task) => specVersionOf(task) < newest);
   return startingChecks(tasks).some(
     (check) => !older.flatMap((task) => resultOf(check, checkResults(task)) ?? []).some(passes),
   );
@@ -48,7 +48,7 @@ export function mayBeLocked(tasks: readonly Task[]): boolean {
 function startingChecks(tasks: readonly Task[]): readonly CheckResult[] {
   const newest = newestVersion(tasks);
   return tasks
-    .filter((task) => versionOf(task) === newest)
+    .filter((task) => specVersionOf(task) === newest)
     .flatMap((task) =>
       checkResults(task).filter((one) => !one.hasPassed && !answersWrongly(one) && !listensElsewhere(task, one)),
     );
@@ -62,7 +62,7 @@ function listensElsewhere(task: Task, { port }: CheckResult): boolean {
 }
 
 function newestVersion(tasks: readonly Task[]): number {
-  return tasks.reduce((most, task) => Math.max(most, versionOf(task)), 0);
+  return tasks.reduce((most, task) => Math.max(most, specVersionOf(task)), 0);
 }
 
 /** Both complete "the previous version's …". */

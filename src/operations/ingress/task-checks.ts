@@ -1,6 +1,7 @@
 /** Has nodes check their tasks now. What the managers have stored of a check may be half a minute old. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { AddressCheckService, type CheckTaskResponse } from "../../api/generated/tswarm/v1/address_check.js";
+import { mapConcurrently } from "../../async/map-concurrently.js";
 import type { Connection } from "../connection.js";
 import { unlessFailed } from "../failure.js";
 
@@ -14,14 +15,9 @@ export async function checkTasks(
   waitMs: number,
 ): Promise<ReadonlyMap<string, CheckTaskResponse>> {
   const answers = new Map<string, CheckTaskResponse>();
-  const waiting = [...tasks];
-  const askNext = async (): Promise<void> => {
-    for (let task = waiting.shift(); task; task = waiting.shift()) {
-      const request = { nodeId: task.nodeId, taskId: task.id };
-      const answer = await unlessFailed(connection.call(AddressCheckService.checkTask, request, waitMs));
-      if (answer) answers.set(task.id, answer);
-    }
-  };
-  await Promise.all(Array.from({ length: CALLS_AT_ONCE }, askNext));
+  await mapConcurrently(tasks, CALLS_AT_ONCE, async ({ id: taskId, nodeId }) => {
+    const answer = await unlessFailed(connection.call(AddressCheckService.checkTask, { nodeId, taskId }, waitMs));
+    if (answer) answers.set(taskId, answer);
+  });
   return answers;
 }

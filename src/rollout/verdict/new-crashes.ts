@@ -16,7 +16,6 @@ export class NewCrashes {
   readonly #plan: DeploymentPlan;
   /** The tasks that had crashed when a service was first seen after its write, by the service's key. */
   readonly #earlier = new Map<string, ReadonlySet<string>>();
-  #restartsDatabase: boolean | undefined;
 
   constructor(plan: DeploymentPlan) {
     this.#plan = plan;
@@ -32,7 +31,6 @@ export class NewCrashes {
     // These settings say that the update may have failures.
     const { failureAction, maxFailureRatio = 0 } = service.spec?.update ?? {};
     if (failureAction === FailureAction.CONTINUE || maxFailureRatio > 0) return undefined;
-    this.#restartsDatabase ??= restartsDatabase(this.#plan.services);
-    return !this.#restartsDatabase && (!planned.spec || startsTasks(planned)) ? crash : undefined;
+    return !restartsDatabase(this.#plan.services) && (!planned.spec || startsTasks(planned)) ? crash : undefined;
   }
 }

@@ -1,10 +1,9 @@
 /**
  * Judges a release by the routes of its whole stack, against what they answered before its first write. It makes no
- * call and reads no clock. docs/reference/route-checks.md has the rules.
+ * call and reads no clock. docs/reference/releases.md has the rules.
  */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Baseline, DeploymentPlan } from "../../api/generated/tswarm/v1/deployments.js";
-import { getOrAdd } from "../../async/get-or-add.js";
 import { baselineOf } from "../../model/ingress/baseline.js";
 import {
   answersWrongly,
@@ -61,8 +60,6 @@ export class RouteVerdict {
   #sinceMs = new Map<string, number>();
   /** The faults that a starting service explained in the last round. */
   #excused = new Set<string>();
-  readonly #startsTasks = new Map<string, boolean>();
-  #restartsDatabase: boolean | undefined;
 
   constructor(plan: DeploymentPlan) {
     this.#plan = plan;
@@ -142,9 +139,7 @@ export class RouteVerdict {
 
   /** A service that was written although the plan has no change for it has got another attempt. */
   #hasNewTasks(name: string): boolean {
-    return getOrAdd(this.#startsTasks, name, () =>
-      this.#plan.services.some((one) => one.name === name && (!one.spec || startsTasks(one))),
-    );
+    return this.#plan.services.some((one) => one.name === name && (!one.spec || startsTasks(one)));
   }
 
   /** Names the services that are on their way. One that answers wrongly has started. */
@@ -161,8 +156,7 @@ export class RouteVerdict {
   #limitMs({ view, result }: RouteFault): number {
     const deadlineMs = progressDeadlineMs(view.service);
     if (!answersWrongly(result)) return deadlineMs;
-    this.#restartsDatabase ??= restartsDatabase(this.#plan.services);
-    return this.#restartsDatabase ? deadlineMs : Math.min(WRONG_ANSWER_MS, deadlineMs);
+    return restartsDatabase(this.#plan.services) ? deadlineMs : Math.min(WRONG_ANSWER_MS, deadlineMs);
   }
 }
 

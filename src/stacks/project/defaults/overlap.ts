@@ -76,9 +76,8 @@ export function overlapLine(
   if (order === Order.START_FIRST && atMostOneSetting(spec) !== true)
     return `${name}: the new version starts beside the old one; "${ORDER_KEY}: stop-first" changes that`;
   if (replicas === 0 || (parallelism > 0 && (replicas ?? Number.POSITIVE_INFINITY) > parallelism)) return undefined;
-  const ofOrder = hasOrder && order !== Order.START_FIRST && { why: "its order is stop-first", key: START_FIRST };
-  const { why, key } = ofOrder ||
-    obstacleOf(service, stack, facts) || { why: "its order is stop-first", key: START_FIRST };
+  const obstacle = hasOrder && order !== Order.START_FIRST ? undefined : obstacleOf(service, stack, facts);
+  const { why, key } = obstacle ?? { why: "its order is stop-first", key: START_FIRST };
   return `${name}: it will be down for a moment, because ${why}; "${key}" changes that`;
 }
 
