@@ -65,6 +65,7 @@ dig bind9-dnsutils'
 packages_of_test="$packages_of_database$packages_of_proxy"'
 curl curl
 conntrack conntrack
+ipset ipset
 ethtool ethtool
 ipvsadm ipvsadm
 wg wireguard-tools

@@ -70,6 +70,18 @@ export function writeIpsetOperation(writer: MessageWriter, operation: IpsetOpera
   writer.end();
 }
 
+/** Appends the question whether a set has an address. */
+export function writeTest(writer: MessageWriter, name: string, address: string): void {
+  writeEntry(beginMessage(writer, ipset.IPSET_CMD_TEST).attrString(ipset.IPSET_ATTR_SETNAME, name), { address });
+  writer.end();
+}
+
+/** Reads the type, such as "hash:net", from the header of a set. @throws NetlinkFormatError */
+export function parseType(payload: Buffer): string {
+  const attributes = parseAttributes(requireLength(payload, NFGENMSG_BYTES), NFGENMSG_BYTES);
+  return readString(required(attributes.get(ipset.IPSET_ATTR_TYPENAME), "type"));
+}
+
 function writeDefinition(writer: MessageWriter, { type, family, hasMarks }: IpsetDefinition): void {
   writer.attrString(ipset.IPSET_ATTR_TYPENAME, type);
   writer.attrU8(ipset.IPSET_ATTR_REVISION, REVISIONS[type]).attrU8(ipset.IPSET_ATTR_FAMILY, family);

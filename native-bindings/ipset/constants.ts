@@ -10,6 +10,11 @@ export const IPSET_CMD_FLUSH = 0x604;
 export const IPSET_CMD_LIST = 0x607;
 export const IPSET_CMD_ADD = 0x609;
 export const IPSET_CMD_DEL = 0x60a;
+export const IPSET_CMD_TEST = 0x60b;
+export const IPSET_CMD_HEADER = 0x60c;
+
+/** The error with which a test says that the entry is not in the set. */
+export const IPSET_ERR_EXIST = 4103;
 
 export const IPSET_ATTR_PROTOCOL = 1;
 export const IPSET_ATTR_SETNAME = 2;

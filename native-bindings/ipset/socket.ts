@@ -1,10 +1,18 @@
 /** Manages the IP sets of one network namespace over netlink, so that the program ipset is not needed. */
 import { NETLINK_NETFILTER } from "../netlink/constants.js";
-import type { NetlinkError } from "../netlink/errors.js";
+import { NetlinkError } from "../netlink/errors.js";
 import { MessageWriter } from "../netlink/message-writer.js";
 import { NetlinkSocket } from "../netlink/socket.js";
-import { beginMessage, type IpsetEntry, type IpsetOperation, parseListPart, writeIpsetOperation } from "./codec.js";
-import { IPSET_CMD_LIST } from "./constants.js";
+import {
+  beginMessage,
+  type IpsetEntry,
+  type IpsetOperation,
+  parseListPart,
+  parseType,
+  writeIpsetOperation,
+  writeTest,
+} from "./codec.js";
+import { IPSET_ATTR_SETNAME, IPSET_CMD_HEADER, IPSET_CMD_LIST, IPSET_ERR_EXIST } from "./constants.js";
 
 export class IpsetSocket implements Disposable {
   private constructor(private readonly netlink: NetlinkSocket) {}
@@ -43,6 +51,29 @@ export class IpsetSocket implements Disposable {
       sets.get(part.name)!.push(...part.entries);
     }
     return sets;
+  }
+
+  /** Returns the type of a set, such as "hash:net". @throws NetlinkError ENOENT if there is no such set */
+  typeOf(name: string): string {
+    const [header] = this.netlink.request(`read the header of IP set ${name}`, (writer) =>
+      beginMessage(writer, IPSET_CMD_HEADER).attrString(IPSET_ATTR_SETNAME, name).end(),
+    );
+    return parseType(header!.payload);
+  }
+
+  /**
+   * Asks the kernel whether a set has an address, which takes no longer for a long set. The answer is always no for a
+   * type whose key has further parts.
+   * @throws NetlinkError
+   */
+  has(name: string, address: string): boolean {
+    try {
+      this.netlink.request(`test ${address} in IP set ${name}`, (writer) => writeTest(writer, name, address));
+      return true;
+    } catch (error) {
+      if (error instanceof NetlinkError && error.errno === IPSET_ERR_EXIST) return false;
+      throw error;
+    }
   }
 
   [Symbol.dispose](): void {

@@ -23,6 +23,8 @@ export interface ProbePacket {
   readonly state: "new" | "established";
   /** Whether the packet's destination address was translated. */
   readonly translated: boolean;
+  /** Whether its original destination is no address of this host. */
+  readonly isForOtherHost?: boolean;
 }
 
 /** Whether something is true; undefined when that cannot be decided. */

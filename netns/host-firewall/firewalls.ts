@@ -13,7 +13,7 @@ import type { SavedTable, SavedTables } from "../packet-filter/iptables-save.js"
 import { DEFAULT_TABLE } from "../packet-filter/nftables-filter.js";
 import { DOCKER_USER, keepsPortsClosed, withDockerUserRules } from "./docker-user-plan.js";
 import type { Firewall, FirewallRule, ProbePacket } from "./evaluate.js";
-import { iptablesFirewall } from "./iptables-evaluate.js";
+import { type IpsetLookUp, iptablesFirewall } from "./iptables-evaluate.js";
 import { evaluateExpressions, type ObservedSet, type RulesetContext } from "./nftables-evaluate.js";
 
 export interface ObservedFirewall extends Firewall {
@@ -80,17 +80,24 @@ export function readRuleset(family: Family, bridge: string, textsOf?: RuleTexts)
 /**
  * Returns the firewalls of all hooks, without our own rules. The function is pure.
  * @param adjust changes each table of iptables that has the chains of a Docker engine
+ * @param isInSet only for packets with real addresses: one that stands for many says nothing about a set
  */
 export function firewallsOf(
   { saved, native }: Ruleset,
   adjust: (table: SavedTable) => SavedTable,
+  isInSet?: IpsetLookUp,
 ): readonly ObservedFirewall[] {
   const isOurs = (chain: string) => chain.startsWith(`${DEFAULT_CHAIN_PREFIX}-FILTER-`);
   const ofIptables = saved.flatMap(({ program, tables }) =>
     [...tables].flatMap(([table, rules]) =>
       HOOKS.filter((hook) => FILTERING_TABLES.includes(table) && rules.policies?.has(hook.toUpperCase())).map(
         (hook) => ({
-          ...iptablesFirewall(rules.chains.has(DOCKER_USER) ? adjust(rules) : rules, hook.toUpperCase(), isOurs),
+          ...iptablesFirewall(
+            rules.chains.has(DOCKER_USER) ? adjust(rules) : rules,
+            hook.toUpperCase(),
+            isOurs,
+            isInSet,
+          ),
           program,
           table,
           hook,

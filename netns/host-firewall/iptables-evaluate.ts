@@ -7,7 +7,7 @@ import type { Decidable, Firewall, FirewallRule, ProbePacket } from "./evaluate.
 
 /** Match modules whose conditions are all known here, or that have none. */
 const KNOWN_MODULES: ReadonlySet<string> = new Set(
-  "tcp udp sctp state conntrack multiport comment iprange addrtype".split(" "),
+  "tcp udp sctp state conntrack multiport comment iprange addrtype set".split(" "),
 );
 /** Match modules for IPv6 extension headers, which an ordinary packet does not have. */
 const HEADER_MODULES: ReadonlySet<string> = new Set(["rt", "frag", "hbh", "dst"]);
@@ -16,15 +16,20 @@ const NON_TERMINATING_TARGETS: ReadonlySet<string> = new Set(
   "LOG NFLOG ULOG MARK CONNMARK CLASSIFY TCPMSS TTL DSCP TOS SET AUDIT TRACE CT CHECKSUM".split(" "),
 );
 
+/** Says whether an IP set has an address. */
+export type IpsetLookUp = (name: string, address: string) => Decidable;
+
 /**
  * Converts a table to a firewall that can be applied to packets.
  * @param baseChain name of a built-in chain
  * @param isLeftOut selects chains whose rules are ignored
+ * @param isInSet without it, a rule that matches an IP set may apply or not
  */
 export function iptablesFirewall(
   table: SavedTable,
   baseChain: string,
   isLeftOut: (chain: string) => boolean = () => false,
+  isInSet: IpsetLookUp = () => undefined,
 ): Firewall {
   const rule = (chain: string, words: readonly string[]): FirewallRule => {
     const at = words.findIndex((word) => word === "-j" || word === "-g");
@@ -32,7 +37,7 @@ export function iptablesFirewall(
     const verdict = at < 0 ? CONTINUE : verdictOf(words[at]!, words[at + 1] ?? "", table);
     return {
       text: `-A ${chain} ${words.join(" ")}`,
-      evaluate: (packet) => ({ applies: matches(conditions, packet), verdict }),
+      evaluate: (packet) => ({ applies: matches(conditions, packet, isInSet), verdict }),
     };
   };
   return {
@@ -54,19 +59,27 @@ function verdictOf(option: string, target: string, { chains }: SavedTable): Verd
   return NON_TERMINATING_TARGETS.has(target) ? CONTINUE : undefined;
 }
 
-function matches(conditions: readonly string[], packet: ProbePacket): Decidable {
+function matches(conditions: readonly string[], packet: ProbePacket, isInSet: IpsetLookUp): Decidable {
   let all: Decidable = true;
   let inverted = false;
   for (const [index, option] of conditions.entries()) {
     if (option === "!") inverted = true;
     if (!option.startsWith("-")) continue;
-    const holds = condition(option, conditions[index + 1] ?? "", conditions[index + 2] ?? "", packet);
+    const [value = "", second = ""] = conditions.slice(index + 1, index + 3);
+    const holds =
+      option === "--match-set" ? matchesSet(value, second, packet, isInSet) : condition(option, value, second, packet);
     const result = holds === undefined ? undefined : holds !== inverted;
     inverted = false;
     if (result === false) return false;
     if (result === undefined) all = undefined;
   }
   return all;
+}
+
+/** @param ends such as "src" or "dst,dst": the end of the packet for each part of the set's key */
+function matchesSet(name: string, ends: string, packet: ProbePacket, isInSet: IpsetLookUp): Decidable {
+  const address = ends.startsWith("src") ? packet.source : packet.destination;
+  return address === undefined ? undefined : isInSet(name, address);
 }
 
 /** @param second the word after the value, for the option that takes two */
@@ -101,7 +114,9 @@ function condition(option: string, value: string, second: string, packet: ProbeP
       // The first packet has only SYN.
       return packet.state === "new" ? second === (/SYN|ALL/.test(value) ? "SYN" : "NONE") : undefined;
     case "--dst-type":
-      return packet.original && value.split(",").includes(packet.translated ? "UNICAST" : "LOCAL");
+      return (
+        packet.original && value.split(",").includes(packet.translated || packet.isForOtherHost ? "UNICAST" : "LOCAL")
+      );
     case "--state":
     case "--ctstate": {
       const states = value.toLowerCase().split(",");

@@ -241,7 +241,7 @@ function routeValue({ result, flags }: ExpressionOf<"fib">, packet: ProbePacket)
   if (!packet.original) return undefined;
   if (result === "oif" && flags & nft.NFTA_FIB_F_SADDR) return hostNumber(1);
   if (result !== "type" || !(flags & nft.NFTA_FIB_F_DADDR)) return undefined;
-  return hostNumber(packet.translated ? RTN_UNICAST : nft.RTN_LOCAL);
+  return hostNumber(packet.translated || packet.isForOtherHost ? RTN_UNICAST : nft.RTN_LOCAL);
 }
 
 /** Returns a part of a known field of the IP header (RFC 791, RFC 8200) or of the header that follows it. */
