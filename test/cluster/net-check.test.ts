@@ -105,6 +105,11 @@ test("net check passes on a healthy cluster, then detects a firewall that blocks
     }
     const others = `"{ ${cluster.host("host1").address}, ${cluster.host("host3").address} }"`;
     const { text } = await check(cluster);
+    t.log(text);
+    t.regex(
+      text,
+      /^FROM .*\nhost1, host3 +host2 +network \w+ +blocked by nft ip user: rule 1 of chain input\n\nThe same cause affects \d+ more/,
+    );
     t.notRegex(text, /ethtool/);
     t.true(
       text.includes(`\nWhat to do:\n  nft insert rule ip user input ip saddr ${others} udp dport 4789 accept\n\n`),

@@ -20,6 +20,7 @@ import { listFacts, observeKernels } from "../cluster-facts.js";
 import { askForViews } from "../members/views.js";
 import { checkPath } from "../path/check-path.js";
 import { proseLines } from "../prose.js";
+import { causesOf } from "./causes.js";
 import { clientFindings, type SendProbes } from "./clients.js";
 import { closedPortWarnings } from "./closed-ports.js";
 import {
@@ -114,7 +115,8 @@ destination is a name as the caller would write it, or an address. No data is
 sent to the application.
 
 With the address of an outside client and a published port, follows that client
-through the routes, the firewall and the list of each node. Nothing is sent.
+through each node's routes, firewall and list, and on through the tunnels to the
+listeners of the tasks. Nothing is sent.
 
 Examples:
   tsctl net check
@@ -140,15 +142,16 @@ function print(
   { lossy, lost, clients }: Readonly<Record<"lossy" | "lost" | "clients", readonly ProbeFinding[]>>,
   missing: readonly MissingEvidence[],
 ): void {
-  const findings = [...lossy, ...lost, ...clients].map(rowOf);
-  const remedies = [...new Set(findings.flatMap(({ remedy }) => (remedy === "" ? [] : [remedy])))];
+  const { rows, notes } = causesOf([...lossy, ...lost, ...clients]);
+  const remedies = [...new Set(rows.flatMap(({ remedy }) => (remedy === "" ? [] : [remedy])))];
   const passed = unsent === 0 ? `all ${sent} probes succeeded` : `${counted(sent, "probe")} succeeded`;
   const outcome = lost.length === 0 ? passed : `${lost.length} of ${sent} probes failed`;
   const open = unsent === 0 ? "" : `; the result of ${unsent} more is unknown`;
   const hidden = clients.length === 0 ? "" : "; some tasks do not see their clients' addresses";
   const loss = lossy.length === 0 ? "" : "; some tunnels lose packets";
   const blocks = [
-    findings.length > 0 ? renderTable(COLUMNS, findings, { columns: terminal.outputColumns() }) : "",
+    rows.length > 0 ? renderTable(COLUMNS, rows, { columns: terminal.outputColumns() }) : "",
+    proseLines(notes),
     renderSections([["What to do", remedies]]),
     proseLines(missing.map(({ nodes, what, reason }) => `Missing: ${what} of ${nameList(nodes)}: ${reason}`)),
     sent === 0 ? "no probe has a result, so nothing is known\n" : `${outcome}${open}${loss}${hidden}\n`,

@@ -30,8 +30,15 @@ export interface FollowUp {
   readonly hostAnswers: boolean;
 }
 
+interface Cause extends Finding {
+  /** The same for all findings that one fault of a host or a path explains. Absent for a fault of the subject itself. */
+  readonly fault?: string;
+  /** The name of the node that has the fault, where that is known. */
+  readonly faultAt?: string;
+}
+
 /** A finding about the way between two nodes. */
-export interface ProbeFinding extends Finding {
+export interface ProbeFinding extends Cause {
   readonly from: string;
   readonly to: string;
 }
@@ -135,8 +142,10 @@ export function probeFindings(
     .map((one) => ({ ...causeOf(one), from: one.from, to: one.to, subject: describeSubject(one.subject) }));
 }
 
-function routeCause({ routeFault, from, to }: CompletedProbe): Finding | undefined {
-  return routeFault && cause("misrouted", routeFaultText(routeFault, from), say`on ${to}: ${routeRemedy(routeFault)}`);
+function routeCause({ routeFault, from, to }: CompletedProbe): Cause | undefined {
+  if (!routeFault) return undefined;
+  const found = cause("misrouted", routeFaultText(routeFault, from), say`on ${to}: ${routeRemedy(routeFault)}`);
+  return { ...found, fault: `route ${to} ${routeFault.kind} ${routeFault.rulePriority}` };
 }
 
 /** Whether a probe has crossed the network in vain, and nothing else is known to stop it. */
@@ -188,7 +197,7 @@ class Diagnosis {
     return this.#withoutEchoes.has(tunnelKey(one));
   }
 
-  causeOf(one: CompletedProbe): Finding {
+  causeOf(one: CompletedProbe): Cause {
     const { result, subject } = one;
     const { errorCode = "" } = result;
     if (NO_SOURCE_PORT.includes(errorCode)) {
@@ -204,14 +213,14 @@ class Diagnosis {
         return this.#port(one, subject);
       case "same-port": {
         const advice = "load balancing needs the nf_tables packet filter: tswarmd --packet-filter auto";
-        return this.#behindLostTcp(one) ?? cause("port-clash", "no answer on one of two connections", advice);
+        return this.#behindTunnel(one) ?? cause("port-clash", "no answer on one of two connections", advice);
       }
       case "name":
         return result.outcome === Outcome.PROBE_SILENT
           ? cause("no-resolver", "the resolver does not answer", this.#drift(one.nodeId)?.advice)
           : cause("wrong-address", say`${result.found || "no address"} instead of ${subject.expected}`);
       case "virtual":
-        return this.#behindLostTcp(one, subject.network) ?? this.#lost(one);
+        return this.#behindTunnel(one, subject.network) ?? this.#lost(one);
       case "half-closed": {
         const found = say`expire after ${humanDuration(result.seconds * 1000)}, so slower responses are lost`;
         const advice = "use the nf_tables load balancer: tsctl update --load-balancer nftables";
@@ -224,14 +233,15 @@ class Diagnosis {
     }
   }
 
-  #tunnel(one: CompletedProbe): Finding {
+  #tunnel(one: CompletedProbe): Cause {
     const { result, followUp, from, to } = one;
     if (result.outcome === Outcome.PROBE_TOO_LONG || followUp?.shortPasses) {
-      return cause("black-hole", say`packets of ${result.bytes} bytes are lost, but small ones pass`, MTU_REMEDY);
+      const found = say`packets of ${result.bytes} bytes are lost, but small ones pass`;
+      return { ...cause("black-hole", found, MTU_REMEDY), fault: "mtu" };
     }
     if (followUp && !followUp.hostAnswers) {
       const advice = say`check the network between the hosts: ping ${to}`;
-      return cause("host-unreachable", say`host ${to} is unreachable from ${from}`, advice);
+      return { ...cause("host-unreachable", say`host ${to} is unreachable from ${from}`, advice), fault: "hosts" };
     }
     const { trafficPaths, packets, advice = "" } = this.#transportOf(one.subject);
     const blocked = trafficPaths.map((name) => this.#firewall(one, name)).find(Boolean);
@@ -241,17 +251,33 @@ class Diagnosis {
       ? say`no packets pass the tunnel, though that of ${describeSubject(open)} works: ${packets} is dropped on the way`
       : "no packets pass the tunnel";
     const allow = say`allow ${packets} between the hosts, in both directions${advice}`;
-    return this.#lost(one, cause("tunnel-closed", found, allow));
+    return this.#lost(one, { ...cause("tunnel-closed", found, allow), fault: `tunnel ${packets}` });
   }
 
-  #onlyTcp({ from, subject, result: { linkName } }: CompletedProbe): Finding {
+  #onlyTcp({ from, subject, result: { linkName } }: CompletedProbe): Cause {
     const isEncrypted = "encryption" in subject;
     const remedy = lostTcpRemedy({ node: from, linkName, dataPathPort: this.#dataPathPort, isEncrypted });
-    return cause("tcp-lost", LOST_TCP, remedy);
+    return { ...cause("tcp-lost", LOST_TCP, remedy), fault: `tcp ${from}` };
+  }
+
+  /** Explains a silent connection by a tunnel of the node that it enters. @param network the only one that it crosses */
+  #behindTunnel(one: CompletedProbe, network?: string): Cause | undefined {
+    const { nodeId, toNodeId = nodeId, result } = one;
+    const tunnel = this.#checked.find(
+      (other) =>
+        other.subject.kind === "tunnel" &&
+        (!network || other.subject.network === network) &&
+        !probeSucceeded(other) &&
+        !isUnsent(other) &&
+        [other.nodeId, other.toNodeId].includes(toNodeId),
+    );
+    if (!tunnel || result.outcome === Outcome.PROBE_REFUSED) return this.#behindLostTcp(one, network);
+    const message = say`no answer: the tunnel between ${tunnel.from} and ${tunnel.to} is blocked`;
+    return { ...this.#tunnel(tunnel), message };
   }
 
   /** Explains a silent connection by a tunnel that loses TCP: one of the node that it enters, or one that leads there. */
-  #behindLostTcp({ nodeId, toNodeId = nodeId, result }: CompletedProbe, network?: string): Finding | undefined {
+  #behindLostTcp({ nodeId, toNodeId = nodeId, result }: CompletedProbe, network?: string): Cause | undefined {
     if (result.outcome !== Outcome.PROBE_SILENT) return undefined;
     const lost = this.#lostTcp.filter(
       ({ subject }) => !network || ("network" in subject && subject.network === network),
@@ -290,7 +316,7 @@ class Diagnosis {
   #port(
     one: CompletedProbe,
     { service, port, target, isInternal, isNative }: Extract<ProbeSubject, { readonly kind: "port" }>,
-  ): Finding {
+  ): Cause {
     if (isInternal) {
       const command = say`tsctl service update --network-add NETWORK ${service}`;
       return cause("internal-only", "no task is reachable: the service is only on internal networks", { command });
@@ -306,18 +332,8 @@ class Diagnosis {
     }
     const blocked = this.#firewall(one, "to tasks");
     if (blocked) return blocked;
-    const tunnel = this.#checked.find(
-      (other) =>
-        other.subject.kind === "tunnel" &&
-        !probeSucceeded(other) &&
-        [other.nodeId, other.toNodeId].includes(one.toNodeId),
-    );
-    if (tunnel) {
-      const message = say`no answer: the tunnel between ${tunnel.from} and ${tunnel.to} is blocked`;
-      return { ...this.#tunnel(tunnel), message };
-    }
-    const lostTcp = this.#behindLostTcp(one);
-    if (lostTcp) return lostTcp;
+    const tunnel = this.#behindTunnel(one);
+    if (tunnel) return tunnel;
     const localProbe = this.#checked.find(
       (other) =>
         other !== one && other.toNodeId === one.toNodeId && other.nodeId === one.toNodeId && isSamePort(other, port),
@@ -329,29 +345,32 @@ class Diagnosis {
     return this.#lost(one);
   }
 
-  #firewall({ nodeId, toNodeId = nodeId }: CompletedProbe, path: TrafficPathName): Finding | undefined {
+  #firewall({ nodeId, toNodeId = nodeId, from, to }: CompletedProbe, path: TrafficPathName): Cause | undefined {
     for (const id of new Set([toNodeId, nodeId])) {
       const items = this.#items.get(id) ?? [];
       const blocked = items.find(({ kind, key }) => kind === "firewall" && key === path);
-      if (blocked) return cause("firewall", blocked.found, wholeRemedy(blocked, items));
+      if (!blocked) continue;
+      const found = cause("firewall", blocked.found, wholeRemedy(blocked, items));
+      return { ...found, fault: `firewall ${id} ${path}`, faultAt: id === toNodeId ? to : from };
     }
     return undefined;
   }
 
   /** Describes a lost packet. Objects that differ from the wanted state are the most likely cause. */
-  #lost({ nodeId, toNodeId = nodeId }: CompletedProbe, symptom = NO_ANSWER): Finding {
+  #lost({ nodeId, toNodeId = nodeId }: CompletedProbe, symptom: Cause = NO_ANSWER): Cause {
     const drift = this.#drift(toNodeId) ?? this.#drift(nodeId);
     return drift ? { ...drift, message: say`${symptom.message}: ${drift.message}` } : symptom;
   }
 
-  #drift(nodeId: string): Finding | undefined {
+  #drift(nodeId: string): Cause | undefined {
     const items = this.#items.get(nodeId) ?? [];
     const [first, ...others] = items;
     if (!first) return undefined;
     const more = others.length > 0 ? say` and ${others.length} more` : "";
     const inspect = '"tsctl net inspect" shows each node\'s kernel state; nodes repair drift within seconds';
     const advice = wholeRemedy(first, items) || inspect;
-    return cause("drift", say`${first.kind} ${first.key} is ${itemState(first)}${more}`, advice);
+    const found = say`${first.kind} ${first.key} is ${itemState(first)}${more}`;
+    return { ...cause("drift", found, advice), fault: `drift ${nodeId}` };
   }
 }
 

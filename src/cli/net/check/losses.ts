@@ -37,7 +37,7 @@ export function measuredLosses(nodes: readonly Node[], reports: NodeReports): re
 export function lossFindings(losses: readonly MeasuredLoss[]) {
   return losses.filter(isLastingLoss).map((loss) => {
     const { rate, count } = lossWords([loss]);
-    const tunnel = about(TUNNELS[loss.kind] ?? "tunnel", { from: loss.from, to: loss.to });
+    const tunnel = about(TUNNELS[loss.kind] ?? "tunnel", { from: loss.from, to: loss.to, fault: "loss" });
     return tunnel.error("loss", say`${rate} packet loss (${count})`, REMEDY);
   });
 }
@@ -50,5 +50,5 @@ export function lossCause(losses: readonly MeasuredLoss[], { nodeId, toNodeId = 
     return ends.length === 2 && loss.kind === KINDS[subject.encryption ?? "plain"];
   });
   if (onWay.length === 0) return undefined;
-  return about("tunnel").error("loss", say`no answer: ${lossWords(onWay).rate} packet loss`, REMEDY);
+  return about("tunnel", { fault: "loss" }).error("loss", say`no answer: ${lossWords(onWay).rate} packet loss`, REMEDY);
 }

@@ -1,0 +1,45 @@
+/** Joins the findings of `tsctl net check` that have the same cause. The module is pure. */
+import { groupBy } from "../../../async/get-or-add.js";
+import { counted, firstFew } from "../../../model/text/format.js";
+import { nameList } from "../../../operations/name-list.js";
+import { type ProbeFinding, type ProbeRow, rowOf } from "./diagnose.js";
+
+export interface Causes {
+  /** One for each cause. */
+  readonly rows: readonly ProbeRow[];
+  /** A sentence for each cause that explains more findings than its row shows. */
+  readonly notes: readonly string[];
+}
+
+const MAX_SUBJECTS = 8;
+
+/** @param findings those of tunnels come before those of what passes them */
+export function causesOf(findings: readonly ProbeFinding[]): Causes {
+  const groups = [...groupBy(findings, (one) => one.fault ?? `${one.subject} ${one.code}`).values()].map(split);
+  const notes = groups.flatMap(({ others }, at) => {
+    if (others.length === 0) return [];
+    const whose = groups.length === 1 ? "The same cause" : `The cause in row ${at + 1}`;
+    const nodes = nameList(distinct(others.map(({ from }) => from)));
+    const subjects = firstFew(distinct(others.map(({ subject }) => subject)), MAX_SUBJECTS);
+    return `${whose} affects ${counted(others.length, "more probe")}, from ${nodes}: ${subjects}.`;
+  });
+  return { rows: groups.map(({ row }) => row), notes };
+}
+
+/** The row shows the first subject, at the node that has the fault, or else at the one that most probes have missed. */
+function split(group: readonly ProbeFinding[]): { readonly row: ProbeRow; readonly others: readonly ProbeFinding[] } {
+  const { subject, faultAt } = group[0]!;
+  const byTarget = groupBy(
+    group.filter((one) => one.subject === subject),
+    ({ to }) => to,
+  );
+  const ways = byTarget.get(faultAt ?? "") ?? [...byTarget.values()].reduce((a, b) => (b.length > a.length ? b : a));
+  const row = rowOf(ways[0]!);
+  const shown = ways.filter((one) => rowOf(one).found === row.found);
+  const from = nameList(distinct(shown.map((one) => one.from)));
+  return { row: { ...row, from }, others: group.filter((one) => !shown.includes(one)) };
+}
+
+function distinct(names: readonly string[]): readonly string[] {
+  return [...new Set(names)];
+}
