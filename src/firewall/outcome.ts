@@ -37,7 +37,7 @@ export interface Outcome {
 }
 
 /** A port from the range that clients of every system choose from. */
-const CLIENT_PORT = 54_321;
+export const CLIENT_PORT = 54_321;
 /** Each address costs an evaluation for every port, and lists of banned addresses have many thousands. */
 const MAX_ADDRESSES = 100;
 const ORDER: readonly Outcome["state"][] = ["closed", "unclear", "open"];
@@ -45,11 +45,10 @@ const knownAddresses = new WeakMap<FirewallRule, readonly IpRange[]>();
 
 /** @param source undefined for any client */
 export function outcomeOf({ firewalls, hostAddress, port, target }: Path, source: string | undefined): Outcome {
-  const passages = firewalls.flatMap((firewall) => {
-    const { hook, isBeforeNat } = firewall;
-    if (hook === (target ? "input" : "forward")) return [];
+  return outcomeIn(firewalls, ({ hook, isBeforeNat }) => {
+    if (hook === (target ? "input" : "forward")) return undefined;
     const translated = isBeforeNat ? undefined : target;
-    const packet: ProbePacket = {
+    return {
       hook,
       family: familyOf(hostAddress) === 4 ? "ip" : "ip6",
       inInterface: hostAddress.link,
@@ -63,7 +62,17 @@ export function outcomeOf({ firewalls, hostAddress, port, target }: Path, source
       state: "new",
       translated: translated !== undefined,
     };
-    return [{ ...tracePacket(firewall, packet), firewall, packet }];
+  });
+}
+
+/** @param packetAt returns the packet as a firewall sees it; undefined if it does not pass there */
+export function outcomeIn(
+  firewalls: readonly ObservedFirewall[],
+  packetAt: (firewall: ObservedFirewall) => ProbePacket | undefined,
+): Outcome {
+  const passages = firewalls.flatMap((firewall) => {
+    const packet = packetAt(firewall);
+    return packet ? [{ ...tracePacket(firewall, packet), firewall, packet }] : [];
   });
   if (passages.some(({ mayPass }) => !mayPass)) return { state: "closed", passages };
   return { state: passages.some(({ stops }) => stops.length > 0) ? "unclear" : "open", passages };
@@ -71,19 +80,26 @@ export function outcomeOf({ firewalls, hostAddress, port, target }: Path, source
 
 /** Names the rule that certainly stops the answers which the host forwards to a client; undefined if there is none. */
 export function ruleAgainstAnswers({ firewalls, hostAddress, port, target }: Path, client: string): string | undefined {
-  for (const firewall of target ? firewalls.filter(({ hook }) => hook === "forward") : []) {
-    const { mayPass, stops } = tracePacket(firewall, {
-      hook: "forward",
-      family: familyOf(hostAddress) === 4 ? "ip" : "ip6",
-      ...{ inInterface: target!.link, source: target!.address, sourcePort: target!.port },
-      ...{ outInterface: hostAddress.link, destination: client, destinationPort: CLIENT_PORT },
-      protocol: port.protocol,
-      state: "established",
-      translated: true,
-    });
-    if (!mayPass) return `${describeBlockingRule(firewall, stops.at(-1)!)}, which stops the answers`;
-  }
-  return undefined;
+  if (!target) return undefined;
+  return ruleAgainst(firewalls, {
+    family: familyOf(hostAddress) === 4 ? "ip" : "ip6",
+    ...{ inInterface: target.link, source: target.address, sourcePort: target.port },
+    ...{ outInterface: hostAddress.link, destination: client, destinationPort: CLIENT_PORT },
+    protocol: port.protocol,
+    translated: true,
+  });
+}
+
+/** Does the same for any answer. @param before what differs while the answer is not translated back yet */
+export function ruleAgainst(
+  firewalls: readonly ObservedFirewall[],
+  answer: Omit<ProbePacket, "hook" | "state">,
+  before: Partial<ProbePacket> = {},
+): string | undefined {
+  const outcome = outcomeIn(firewalls, ({ hook, isBeforeNat }) =>
+    hook === "input" ? undefined : { ...answer, ...(isBeforeNat && before), hook, state: "established" },
+  );
+  return outcome.state === "closed" ? `${closingRule(outcome)}, which stops the answers` : undefined;
 }
 
 export function familyOf({ address }: InterfaceAddress): IpFamily {

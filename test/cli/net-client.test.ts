@@ -1,14 +1,20 @@
 /** Tests the verdicts of `tsctl net check CLIENT PORT` with a table. */
 import test from "ava";
+import { Network } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
   type PortConfig,
   PortConfig_PublishMode as PublishMode,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { ItemState, NodeObservation, type ObservedItem } from "../../src/api/generated/tswarm/v1/link.js";
+import { HealthReport } from "../../src/api/generated/tswarm/v1/node_reports.js";
 import {
   type ClientWay,
   FollowClientRequest_Delivery as Delivery,
   FollowClientResponse,
+  type MeshBackend,
 } from "../../src/api/generated/tswarm/v1/probe.js";
+import { type TaskListener, TaskSample } from "../../src/api/generated/tswarm/v1/task_traffic.js";
+import { visitsOfAnyClient } from "../../src/cli/net/client/any-client.js";
 import { entrancesOf, parseClientQuestion, requestOf } from "../../src/cli/net/client/plan.js";
 import { clientSteps } from "../../src/cli/net/client/steps.js";
 import { renderClientChecks, stepRow } from "../../src/cli/net/path/render.js";
@@ -16,7 +22,7 @@ import type { Missing } from "../../src/diagnosis/missing-evidence.js";
 import { ADDRESSES_LABEL, FEATURES, FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../src/model/labels/node-labels.js";
 import { writeReport } from "../../src/model/status/task-report.js";
 import { snapshotOf } from "../../src/operations/snapshot/cluster-snapshot.js";
-import { node, service, task } from "../diagnosis/sample-cluster.js";
+import { idOf, node, service, task } from "../diagnosis/sample-cluster.js";
 import { twinned } from "../wording/twinned.js";
 
 interface Incident {
@@ -31,7 +37,23 @@ interface Incident {
   readonly isOld?: boolean;
   /** The status of that task. */
   readonly message?: string;
+  /** What h1 says of a second task, on h2. */
+  readonly remote?: Partial<MeshBackend>;
+  /** Whether the ways' faults concern only the direct path. */
+  readonly stopsLocal?: boolean;
+  readonly answer?: Partial<FollowClientResponse>;
+  /** The socket of each task, or why it was not read. */
+  readonly listens?: Partial<TaskListener>;
+  readonly unread?: string;
+  /** By the names of the nodes. */
+  readonly reports?: Readonly<Record<string, Parameters<typeof HealthReport.fromPartial>[0]["network"]>>;
+  /** An object of h1, which is missing unless it has a state. */
+  readonly drift?: Partial<ObservedItem>;
+  /** Asks as `net inspect` does. */
+  readonly isAnyClient?: boolean;
 }
+
+const INGRESS = Network.fromPartial({ id: "mesh", spec: { annotations: { name: "ingress" }, ingress: true } });
 
 const stepsOf = await twinned(clientSteps, "src/cli/net/client/steps.ts");
 
@@ -48,24 +70,45 @@ function check({ from = "203.0.113.7", to = "h1:8080", ways = [{}], on = "h1", l
     [ADDRESSES_LABEL]: "eth0=192.0.2.1,wg0=10.9.0.1",
     [LOAD_BALANCER_LABEL]: "nftables",
   };
-  const snapshot = snapshotOf({
-    nodes: [node("h1", {}, own)],
-    services: [web],
-    tasks: on ? [task(web, { on, message: incident.message })] : [],
-  });
-  const question = parseClientQuestion(from, to);
-  const [entrance] = entrancesOf(snapshot, question);
-  const all = ways.map((way) => ({ link: "eth0", address: "192.0.2.1", ...way }));
-  const answer = incident.missing ?? FollowClientResponse.fromPartial({ links: ["eth0"], ways: all });
+  const placed = [task(web, { on, message: incident.message }), task(web, { on: "h2", slot: 2 })];
+  const tasks = on ? placed.slice(0, incident.remote ? 2 : 1) : [];
+  const reports = Object.entries(incident.reports ?? {}).map(
+    ([name, network]) =>
+      [idOf(name), { report: HealthReport.fromPartial({ network }), askedMs: 0, answeredMs: 0 }] as const,
+  );
+  const nodes = [node("h1", {}, own), node("h2", {}, own)];
+  const snapshot = snapshotOf({ nodes, networks: [INGRESS], services: [web], tasks, reports: new Map(reports) });
+  const asked = parseClientQuestion(from, to);
+  const { question, entrance } = incident.isAnyClient
+    ? visitsOfAnyClient(snapshot, web, web.endpoint!.ports[0]!)[0]!
+    : { question: asked, entrance: entrancesOf(snapshot, asked)[0]! };
+  const stoppedTaskIds = incident.stopsLocal ? [tasks[0]!.id] : [];
+  const all = ways.map((way) => ({ link: "eth0", address: "192.0.2.1", stoppedTaskIds, ...way }));
+  const backends = tasks.map(({ id, nodeId }, at) => ({
+    ...{ taskId: id, nodeId, getsConnections: true },
+    ...(at === 0 ? { directAddress: "172.18.0.3" } : { tunnelState: "reachable", ...incident.remote }),
+  }));
+  const answer =
+    incident.missing ??
+    FollowClientResponse.fromPartial({ links: ["eth0"], ways: all, mesh: { backends }, ...incident.answer });
+  const listeners = [{ protocol: "tcp", address: "::", port: 80, backlog: 5, ...incident.listens }];
+  const sample = TaskSample.fromPartial({ listeners, error: incident.unread });
+  const items = incident.drift ? [{ state: ItemState.ITEM_MISSING, ...incident.drift }] : [];
+  const surroundings = {
+    samples: new Map(tasks.map(({ id }) => [id, sample])),
+    observations: [NodeObservation.fromPartial({ nodeId: idOf("h1"), result: { items } })],
+  };
   // The status of an older node is a sentence, which only the real code can read.
-  const steps = (incident.message ? clientSteps : stepsOf)(snapshot, question, entrance!, answer);
-  return { request: requestOf(question, entrance!), steps };
+  const steps = (incident.message ? clientSteps : stepsOf)(snapshot, question, entrance, answer, surroundings);
+  return { request: requestOf(question, entrance), steps };
 }
 
 const list = (text: string): Incident => ({ labels: { "tswarm.allow-from": text } });
 const HOST_MODE = { port: { publishMode: PublishMode.HOST } };
 const LATE = { missing: { missing: "no answer in time" } };
 const SILENT = { silent: ["80/tcp"], listening: [], loopback: [] };
+const BLOCKED = { tunnelState: "unreachable" };
+const FULL = { used: 100, limit: 100 };
 const SIX = { from: "2001:db8::7" };
 
 /** Each incident with its steps that are not "ok", as "STEP RESULT: FOUND | REMEDY". */
@@ -87,7 +130,35 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "a port on an address that the node lacks": [{ labels: { "tswarm.publish-on": "10.1.1.1:8080" } }, /^port failed: .* which the node does not have/],
   "host mode": [HOST_MODE, /^$/],
   "host mode on another node": [{ ...HOST_MODE, on: "h2" }, /^port failed: .* has no task here/],
-  "a task that does not listen": [{ message: `started${writeReport({ ports: SILENT }).message}` }, /^backend failed: .* 80\/tcp in 1 of 1 task/],
+  "a task that does not listen": [{ message: `started${writeReport({ ports: SILENT }).message}`, unread: "too old" }, /^backend failed: .* 80\/tcp in 1 of 1 task/],
+  "a task that has begun to listen since": [{ message: `started${writeReport({ ports: SILENT }).message}` }, /^$/],
+  "a task on another node": [{ remote: {} }, /^$/],
+  "a ban on the direct path only": [{ remote: {}, stopsLocal: true, ways: [{ blockedBy: "a rule" }] }, /^firewall failed: for the connections to web.1: blocked by a rule/],
+  "a blocked tunnel that is used": [{ remote: BLOCKED }, /^tunnel failed: from h1 to h2: no packets pass the tunnel \| allow UDP port 4789/],
+  "a tunnel that a known rule blocks": [{ remote: BLOCKED, drift: { kind: "firewall", key: "tunnels", found: "blocked by a rule", remedy: "open it" } }, /^tunnel failed: from h1 to h2: blocked by a rule \| open it$/],
+  "a blocked tunnel that is avoided": [{ remote: { ...BLOCKED, getsConnections: false } }, /^tunnel warning: .*, so the tasks there get no connections \| allow UDP[^\n]*$/],
+  "a tunnel that has never answered": [{ remote: { tunnelState: "unknown" } }, /^tunnel unknown: from h1 to h2: no probe/],
+  "a tunnel to one of Docker's nodes": [{ remote: { tunnelState: "" } }, /^tunnel unknown/],
+  "a tunnel that loses the answers": [{ remote: {}, reports: { h2: { tcpLosses: [{ peerId: idOf("h1") }] } } }, /^tunnel failed: from h2 to h1: TCP is lost/],
+  "a tunnel that loses large packets": [{ remote: {}, reports: { h1: { blackHoles: [{ peerId: idOf("h2"), networkId: "mesh", mtu: 1450 }] } } }, /^tunnel failed: .* 1450 bytes are lost/],
+  "a fault in a tunnel that is not on the way": [{ reports: { h1: { tcpLosses: [{ peerId: idOf("h2") }] } } }, /^$/],
+  "a node that knows no backend": [{ answer: { mesh: { backends: [] } } }, /^path failed: the node has no task of web/],
+  "a node that does not name its backends": [{ answer: { mesh: undefined } }, /^path unknown/],
+  "a full conntrack table": [{ reports: { h1: { conntrack: FULL } } }, /^kernel failed: the conntrack table of h1 is full/],
+  "a full table on a host that only bridges": [{ remote: {}, reports: { h2: { conntrack: FULL } } }, /^$/],
+  "drift on the way": [{ drift: { kind: "fdb", key: "02:00", networkId: "mesh" } }, /^kernel unknown: on h1, fdb 02:00 is missing \| tsctl net inspect web$/],
+  "drift on another network": [{ drift: { kind: "fdb", key: "02:00", networkId: "shop" } }, /^$/],
+  "a closed listener": [{ listens: { port: 81 } }, /^listener failed: nothing in web.1 listens on port 80\/tcp/],
+  "a listener on the loopback": [{ listens: { address: "127.0.0.1" } }, /^listener failed: web.1 listens only on 127.0.0.1:80/],
+  "a listener for IPv4, and a native port": [{ ...SIX, labels: { "tswarm.ports.ipv6": "native" }, listens: { address: "0.0.0.0" } }, /^listener failed: .* for IPv4 only/],
+  "a listener for IPv4, and the relay": [{ ...SIX, listens: { address: "0.0.0.0" } }, /^$/],
+  "a full backlog": [{ listens: { queued: 6 } }, /^listener failed: the backlog of web.1 on port 80 is full/],
+  "a closed listener in host mode": [{ ...HOST_MODE, listens: { protocol: "udp" } }, /^listener failed: nothing in web.1/],
+  "a backend whose daemon is stopped": [{ unread: "not connected" }, /^listener unknown: the sockets of web.1 were not read: not connected/],
+  "any client, and a list": [{ isAnyClient: true, ...list("203.0.113.0/24") }, /^$/],
+  "any client, and a list of IPv6 clients": [{ isAnyClient: true, ...list("2001:db8::/64") }, /^$/],
+  "any client, and a list that allows none": [{ isAnyClient: true, ...list("none") }, /^list warning: .* allows no outside client \| $/],
+  "any client, and a bad list": [{ isAnyClient: true, ...list("office") }, /^list failed: the list of web allows nothing/],
   "no task": [{ on: "" }, /^backend failed: .* \| tsctl why web$/],
   "SCTP over IPv6": [{ ...SIX, to: "8080/sctp", port: { protocol: 2 } }, /^port failed: the relay/],
 };
@@ -144,7 +215,6 @@ It is not known whether it works at h2.
 It works at h1.
 The port is not published on h4.
 Nothing was sent, so firewalls in front of the nodes are not tested.
-For the tunnels between the nodes, run "tsctl net check" without arguments.
 
 What to do:
   change that on h1; for a default policy, see tsctl doctor --node h1

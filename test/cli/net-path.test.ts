@@ -4,6 +4,7 @@ import { Network, type Service, Task } from "../../src/api/generated/docker/swar
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import {
   ConnectResult,
+  FirewallVerdict,
   ResolveResponse_Outcome as Lookup,
   ConnectResult_Outcome as Outcome,
   ResolveResponse,
@@ -116,6 +117,7 @@ const REFUSED = { outcome: Outcome.REFUSED };
 const SILENT = { outcome: Outcome.SILENT };
 const ONLY_PORT = { ...SILENT, answersEcho: true, answersOtherPort: true };
 const outside = (result: Result): Incident => ({ to: "api.test:443", gives: [OUTSIDE], results: { all: result } });
+const verdict = FirewallVerdict.fromPartial;
 const unknown = (host: string, gives = Lookup.NOT_FOUND): Incident => ({ to: `${host}:80`, gives });
 const NO_PORT = { outcome: Outcome.NO_ROUTE, errorCode: "EADDRNOTAVAIL" };
 const allowTo = (list: string): Incident => ({ labels: { "tswarm.allow-to": list } });
@@ -209,6 +211,32 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
       report: { forwardingBlockedBy: "policy DROP", hasLostRules: true },
     },
     /the firewall of h1 closes its published ports: blocked by policy DROP \| on h1, run tsctl doctor/,
+  ],
+  "a banned task": [
+    outside({ ...REFUSED, firewall: verdict({ blockedBy: "a ban" }) }),
+    /^firewall failed: on h1, blocked by a ban \| if that is not intended, change that rule on h1$/,
+  ],
+  "a port of the host behind its firewall, while forwarding is blocked too": [
+    {
+      ...outside({
+        ...SILENT,
+        firewall: verdict({ isInput: true, blockedBy: "policy of chain INPUT", remedy: "ufw allow" }),
+      }),
+      report: { forwardingBlockedBy: "policy of chain FORWARD" },
+    },
+    /^firewall failed: on h1, blocked by policy of chain INPUT \| on h1, run ufw allow$/,
+  ],
+  "a bridge's address, at which nothing listens": [
+    outside({ ...REFUSED, firewall: verdict({ isInput: true }) }),
+    /^listener failed: nothing on h1 accepts 198.51.100.7:443/,
+  ],
+  "a silent server, and no rule on the host": [
+    outside({ ...SILENT, firewall: verdict({}) }),
+    /a firewall on the server or on the way blocks it.* no rule of h1 stops it$/,
+  ],
+  "a silent server, and rules that were not read": [
+    outside({ ...SILENT, firewall: verdict({ error: "no nft" }) }),
+    /a firewall on h1 or on the way blocks it/,
   ],
   "an internal network": [{ ...outside({ outcome: Outcome.NO_ROUTE }), more: IS_CLOSED }, /only on internal networks/],
   "an outside host in the overlay's subnet": [

@@ -13,7 +13,7 @@ import { LINK, RULES } from "./vpn/tailnet.js";
 import { running } from "./with-cluster.js";
 
 const CLIENT = "203.0.113.7";
-const WORKS = "0 backend ok: 3 tasks of web";
+const WORKS = "0 listener ok: 3 tasks listen on port 80";
 
 export async function checkEvidence(t: ExecutionContext, cluster: Cluster): Promise<void> {
   cluster.run("client", ["ip", "address", "add", CLIENT, "dev", "lo"]);
@@ -21,6 +21,7 @@ export async function checkEvidence(t: ExecutionContext, cluster: Cluster): Prom
   t.deepEqual(await clientOf(cluster), [WORKS, true]);
   await exitNode(t, cluster);
   await bannedClient(t, cluster);
+  await bannedTask(t, cluster);
   await withLists(t, cluster);
   shell(cluster, "ip route del default");
   t.is(await lastStep(cluster, CLIENT, "host2:8080"), `1 route failed: the node has no route to ${CLIENT}`);
@@ -116,6 +117,30 @@ async function bannedClient(t: ExecutionContext, cluster: Cluster): Promise<void
   const forwarding = "1 route failed: on host2, the host does not forward IPv4 packets that arrive on eth0";
   t.deepEqual(await clientOf(cluster), [forwarding, false]);
   shell(cluster, "sysctl -w net.ipv4.conf.eth0.forwarding=1");
+}
+
+/** The task on host2 calls a server outside, its own host and another node. */
+async function bannedTask(t: ExecutionContext, cluster: Cluster): Promise<void> {
+  const [first, own] = ["host1", "host2"].map((name) => cluster.host(name).address);
+  const last = (to: string) => lastStep(cluster, "web.host2", to);
+  const table = (hook: string, rule: string) =>
+    `table ip ban { chain ${hook} { type filter hook ${hook} priority 0; ${rule}; }; }`;
+  const ban = "ip saddr 172.18.0.0/16 tcp dport { 443, 8080 } reject with tcp reset";
+  const closed = "tcp dport 5432 drop";
+  shell(cluster, `nft '${table("forward", ban)}'`, `nft '${table("input", closed)}'`);
+  cluster.run("host1", ["nft", table("input", closed)]);
+  const calls = {
+    [`${CLIENT}:443`]: `on host2, blocked by nft ip ban: ${ban}`,
+    [`${own}:8080`]: `on host2, blocked by nft ip ban: ${ban}`,
+    [`${own}:5432`]: `on host2, blocked by nft ip ban: ${closed}`,
+    "172.18.0.1:5432": `on host2, blocked by nft ip ban: ${closed}`,
+    [`${first}:5432`]: `on host1, blocked by nft ip ban: ${closed}`,
+  };
+  t.deepEqual(
+    await Promise.all(Object.keys(calls).map(last)),
+    Object.values(calls).map((found) => `1 firewall failed: ${found}`),
+  );
+  for (const host of ["host1", "host2"]) cluster.run(host, ["nft", "delete table ip ban"]);
 }
 
 /** The list of clients admits no node, and the list of destinations only the port at another node. */

@@ -23,7 +23,7 @@ import { clientAddresses, halfClosedSeconds, outlivesLateSegment, udpFlowDestina
 import { resolveIn } from "./dns-probe.js";
 import { closingRules, type GossipPing, isAnswered } from "./gossip-probes.js";
 import { createOutsideHost } from "./outside-host.js";
-import { followClient } from "./routes/follow-client.js";
+import { answerFollowClient, type FollowingNode } from "./routes/follow-client.js";
 
 /** The limit on probes in one request, which bounds it to some three minutes if all of them time out. */
 const MAX_PROBES = 4096;
@@ -43,12 +43,8 @@ const SOURCE_PORTS = 10_000;
 export const OUTSIDE_HOST = "stranger";
 
 /** What tsctl has to know of a node to judge its probes. */
-export interface ProbingNode {
-  /** The host's interface that carries the tunnels. */
-  readonly linkName?: string;
+export interface ProbingNode extends FollowingNode {
   readonly halfClosedSeconds?: number | undefined;
-  /** Returns a sandbox's address on the gateway bridge. */
-  readonly gatewayAddress?: (sandboxId: string) => string | undefined;
 }
 
 /** Implements tswarm.v1.NetworkProbe on the node that sends the probes. */
@@ -67,7 +63,7 @@ export function probeAccess(
       if (ports.length > MAX_PROBES) throw invalidArgument(`too many ports: ${ports.length} (limit: ${MAX_PROBES})`);
       return { changes: await nativePortChanges(observeIpv6Host(GATEWAY_BRIDGE), ports) };
     }),
-    unaryHandler(NetworkProbeService.followClient, async (request) => followClient(request, node.gatewayAddress)),
+    unaryHandler(NetworkProbeService.followClient, (request) => answerFollowClient(request, node)),
   ];
 }
 

@@ -15,6 +15,6 @@ export async function listFacts(connection: Connection): Promise<ClusterFacts> {
   return { nodes, networks, services, tasks };
 }
 
-export function observeKernels(connection: Connection) {
-  return orMissing(connection.call(InspectorService.observe, { requestId: 0, networkId: "", serviceId: "" }));
+export function observeKernels(connection: Connection, serviceId = "") {
+  return orMissing(connection.call(InspectorService.observe, { requestId: 0, networkId: "", serviceId }));
 }

@@ -32,6 +32,8 @@ import { peerFinder } from "./peers.js";
 export interface ListRefusal {
   readonly found: string;
   readonly remedy: string;
+  /** Whether the list allows nothing because it cannot be read. */
+  readonly isMistake?: boolean;
 }
 
 const PROXY_TCP_PORTS = PROXY_PORTS.map((port): TransportPort => ({ protocol: "tcp", port }));
@@ -39,7 +41,12 @@ const DNS: TransportPort = { protocol: "udp", port: 53 };
 
 /** Whether a port is closed to the clients that its service does not list. */
 export function hasClientList(service: Service, port: TransportPort): boolean {
-  return clientsOf(listOf(ALLOW_FROM_LABEL, service), port) !== undefined;
+  return listedClients(service, port) !== undefined;
+}
+
+/** @returns undefined for a port that is open to all */
+export function listedClients(service: Service, port: TransportPort): ReturnType<typeof clientsOf> {
+  return clientsOf(listOf(ALLOW_FROM_LABEL, service), port);
 }
 
 export function clientRefusal(service: Service, port: TransportPort, client: string): ListRefusal | undefined {
@@ -98,7 +105,11 @@ function refusal(label: AllowLabel, service: Service, what: string, entry: strin
   const { entries, problem } = listOf(label, service)!;
   const name = serviceName(service);
   if (problem)
-    return { found: `the list of ${name} allows nothing: ${problem}`, remedy: `correct that label of ${name}` };
+    return {
+      found: `the list of ${name} allows nothing: ${problem}`,
+      remedy: `correct that label of ${name}`,
+      isMistake: true,
+    };
   return {
     found: `the list ${label} of ${name} (${nameList(entries.map(({ text }) => text))}) does not allow ${what}`,
     remedy: `to allow it: ${tsctl(`service update --${label.replace("tswarm.", "")}-add`, entry, name)}`,

@@ -2,8 +2,10 @@
 import type { ExecutionContext } from "ava";
 import { createNamespace, inNamespace, type Namespace, removeNamespace } from "../../../netns/namespace.js";
 import { SourceRouting } from "../../../src/agent/network/kernel/source-routing.js";
+import { callFollower, type TaskCall } from "../../../src/agent/probe/routes/follow-call.js";
 import { followClient } from "../../../src/agent/probe/routes/follow-client.js";
-import { routeFaults } from "../../../src/agent/probe/routes/host-routes.js";
+import { HostRoutes, routeFaults } from "../../../src/agent/probe/routes/host-routes.js";
+import type { FirewallVerdict } from "../../../src/api/generated/tswarm/v1/connection_check.js";
 import {
   FollowClientRequest_Delivery as Delivery,
   FollowClientRequest,
@@ -51,6 +53,11 @@ function makeHost(t: ExecutionContext, script: string): Namespace {
   return host;
 }
 
+const crowdSec = (banned: string) => `ipset create bans hash:net timeout 300; ipset add bans ${banned}
+  iptables-nft -A FORWARD -m set --match-set bans src -j DROP`;
+const CROWDSEC_TABLE = `nft 'table ip crowdsec { counter bans { }; set bans { type ipv4_addr; flags timeout; elements = { 203.0.113.7 timeout 4h }; }
+  chain forward { type filter hook forward priority -10; ip saddr @bans counter name bans drop; }; }'`;
+
 interface Case {
   readonly script?: string;
   readonly request?: Partial<FollowClientRequest>;
@@ -82,11 +89,24 @@ const CASES: Readonly<Record<string, Case>> = {
   "a ban in the forward chain": { script: "iptables-nft -A FORWARD -s 203.0.113.7 -j DROP", ways: ["c0 10.77.1.1: iptables-nft filter: -A FORWARD -s 203.0.113.7/32 -j DROP"] },
   "a ban in the input chain": { script: "iptables-nft -A INPUT -s 203.0.113.7 -j DROP", ways: ["c0 10.77.1.1: "] },
   "that ban, for a task in the host's network": { script: "iptables-nft -A INPUT -s 203.0.113.7 -j DROP", request: { delivery: Delivery.LOCAL }, ways: ["c0 10.77.1.1: iptables-nft filter: -A INPUT -s 203.0.113.7/32 -j DROP"] },
+  "CrowdSec's IP set": { script: crowdSec("203.0.113.0/24"), ways: [`c0 10.77.1.1: iptables-nft filter: -A FORWARD -m set --match-set bans src -j DROP`] },
+  "that set, with other addresses": { script: crowdSec("203.0.113.8"), ways: ["c0 10.77.1.1: "] },
+  "that set, with an exception": { script: `${crowdSec("203.0.113.0/24")}; ipset add bans 203.0.113.7 nomatch`, ways: ["c0 10.77.1.1: "] },
+  "a set of friends, in legacy iptables": { script: "ipset create friends hash:ip; iptables-legacy -A FORWARD -i c0 -m set ! --match-set friends src -j DROP", ways: ["c0 10.77.1.1: iptables-legacy filter: -A FORWARD -i c0 -m set ! --match-set friends src -j DROP"] },
+  "a set of IPv6 addresses": { script: `ipset create bans hash:net family inet6; ipset add bans ${SIX.client}; ip6tables-nft -A FORWARD -m set --match-set bans src -j DROP`, request: SIX, ways: ["c0 fd77:1::1: ip6tables-nft filter: -A FORWARD -m set --match-set bans src -j DROP"] },
+  "a set of addresses with ports": { script: "ipset create bans hash:ip,port; ipset add bans 203.0.113.7,8080; iptables-nft -A FORWARD -m set --match-set bans src,dst -j DROP", ways: ["c0 10.77.1.1: unclear"] },
+  "CrowdSec's table of nf_tables": { script: CROWDSEC_TABLE, ways: ['c0 10.77.1.1: nft ip crowdsec: ip saddr @bans counter name "bans" drop'] },
+  "that table, for another client": { script: CROWDSEC_TABLE, request: { client: "203.0.113.8" }, ways: ["c0 10.77.1.1: "] },
+  "a ban of the answers before routing": { script: "iptables-nft -t raw -A PREROUTING -s 172.18.0.2 -j DROP", ways: ["c0 10.77.1.1: iptables-nft raw: -A PREROUTING -s 172.18.0.2/32 -j DROP, which stops the answers"] },
   "native IPv6 and the input chain": { script: "ip6tables-nft -P INPUT DROP", request: SIX, ways: ["c0 fd77:1::1: "] },
   "relayed IPv6 and the input chain": { script: "ip6tables-nft -P INPUT DROP", request: { ...SIX, delivery: Delivery.RELAYED }, ways: ["c0 fd77:1::1: ip6tables-nft filter: policy of chain INPUT"] },
   "relayed IPv6 and an exit node for IPv4": { script: EXIT_NODE, request: { ...SIX, delivery: Delivery.RELAYED }, ways: [`c0 fd77:1::1: routing rule 5270 (table 52) ${TO_TASKS}`], isReported: true },
   "native IPv6 and an exit node": { script: EXIT_NODE6, request: SIX, ways: [`c0 fd77:1::1: routing rule 5270 (table 52) ${TO_TASKS.replace("172.18.0.0/16", "fd3c:9a51:7be2::ac12:0/112")}`], isReported: true },
 };
+
+function verdictText({ blockedBy, unclearRules }: Pick<FirewallVerdict, "blockedBy" | "unclearRules">): string {
+  return blockedBy || (unclearRules.length > 0 ? "unclear" : "");
+}
 
 for (const [title, { script = "", request, ways, isReported = false }] of Object.entries(CASES)) {
   kernelTest(`a client's way with ${title}`, { needs: ["ipv6", "nftables", "iptables-nft"] }, (t) => {
@@ -96,7 +116,7 @@ for (const [title, { script = "", request, ways, isReported = false }] of Object
     const found = follow();
     t.deepEqual(
       found.map(
-        (one) => `${one.link} ${one.address}: ${one.routeFault ? routeFaultText(one.routeFault) : one.blockedBy}`,
+        (one) => `${one.link} ${one.address}: ${one.routeFault ? routeFaultText(one.routeFault) : verdictText(one)}`,
       ),
       ways,
     );
@@ -140,3 +160,45 @@ kernelTest(
     );
   },
 );
+
+kernelTest("a host names a client in each network that it has a route to", { needs: ["ipv6"] }, (t) => {
+  const host = makeHost(t, "ip route add 100.64.0.9 dev vpn0 table 52; ip address add 10.77.2.254/24 dev s0");
+  const found = inNamespace(host, () => {
+    using routes = new HostRoutes("ip");
+    return routes.neighbours("s0");
+  });
+  t.deepEqual([found[0], found.slice(1).sort()], ["10.77.2.253", ["10.77.1.254", "100.64.0.9"]]);
+});
+
+/** The chains by which ufw is recognized, its test of the destination, and its default policies. */
+const UFW = `iptables-nft -N ufw-user-forward; iptables-nft -N ufw-not-local; iptables-nft -A INPUT -j ufw-not-local
+  iptables-nft -A ufw-not-local -m addrtype --dst-type LOCAL -j RETURN; iptables-nft -A ufw-not-local -j DROP
+  iptables-nft -P INPUT DROP`;
+const TO_HOST = { address: "10.77.1.1" };
+
+/** Each script with a call of the task 172.18.0.3, and what the host says of it, as "CHAIN: RULE | REMEDY". */
+// biome-ignore format: a table
+const CALLS: Readonly<Record<string, readonly [string, Partial<TaskCall>, string | undefined]>> = {
+  "an ordinary host": ["", {}, "forward:  | "],
+  "a ban of the task": ["iptables-nft -A FORWARD -s 172.18.0.3 -j REJECT", {}, "forward: iptables-nft filter: -A FORWARD -s 172.18.0.3/32 -j REJECT --reject-with icmp-port-unreachable | "],
+  "a ban of another task": ["iptables-nft -A FORWARD -s 172.18.0.4 -j DROP", {}, "forward:  | "],
+  "a ban of the server by CrowdSec": [crowdSec("203.0.113.7"), {}, "forward: iptables-nft filter: -A FORWARD -m set --match-set bans src -j DROP, which stops the answers | "],
+  "a rule for the host's own addresses": ["iptables-nft -t raw -A PREROUTING -m addrtype --dst-type LOCAL -j DROP", {}, "forward:  | "],
+  "a limit on the rate": ["iptables-nft -A FORWARD -m limit --limit 1/s -j DROP", {}, "forward: unclear | "],
+  "ufw, and a server outside": [UFW, {}, "forward:  | "],
+  "ufw, and a port of the host": [UFW, TO_HOST, "input: iptables-nft filter: policy of chain INPUT | ufw allow from 172.18.0.0/16 to any port 5432 proto tcp"],
+  "ufw, and a published port": [UFW, { ...TO_HOST, isPublished: true }, "forward:  | "],
+  "a ban of the task from the host": ["iptables-nft -A INPUT -s 172.18.0.3 -j DROP", TO_HOST, "input: iptables-nft filter: -A INPUT -s 172.18.0.3/32 -j DROP | "],
+  "a source on an overlay network": [UFW, { source: "10.0.1.5" }, undefined],
+};
+
+for (const [title, [script, call, expected]] of Object.entries(CALLS)) {
+  kernelTest(`a task's call with ${title}`, { needs: ["ipv6", "nftables", "iptables-nft"] }, (t) => {
+    const asked = { source: "172.18.0.3", address: "203.0.113.7", port: 5432, ...call };
+    const found = inNamespace(makeHost(t, script), () => callFollower()(asked));
+    t.is(
+      found && `${found.isInput ? "input" : "forward"}: ${found.error}${verdictText(found)} | ${found.remedy}`,
+      expected,
+    );
+  });
+}

@@ -19,6 +19,7 @@ import { invalidArgument, notFound } from "../../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../../calls/call-handler.js";
 import type { NameServer } from "../../dns/name-server.js";
 import { parseNameServers } from "../../dns/resolv-conf.js";
+import { callFollower } from "../../probe/routes/follow-call.js";
 import type { TaskController } from "../../runtime/contract.js";
 import { namespaceOf } from "../forward-call.js";
 import { lookUp, type ResolverFiles } from "./look-up.js";
@@ -55,7 +56,8 @@ export function connectionCheck(options: ConnectionCheckOptions): readonly CallH
         throw invalidArgument(`the request must specify a port, and at most ${MAX_TARGETS} IP addresses`);
       }
       return inTask(options, taskId, async (namespace) => {
-        const tries = targets.map((target) => tryTarget(namespace, target, port));
+        const follow = callFollower();
+        const tries = targets.map((target) => tryTarget(namespace, target, port, follow));
         // The descriptor stays open until the last of them has ended.
         await Promise.allSettled(tries);
         return { results: await Promise.all(tries), isConntrackFull: isConntrackFull(namespace) };

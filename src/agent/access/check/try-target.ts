@@ -1,4 +1,5 @@
 /** Makes one TCP connection from a namespace, and finds out what else passes the same way. No data is sent. */
+import { AF } from "../../../../ipvs/family.js";
 import { RouteSocket } from "../../../../native-bindings/index.js";
 import { NetlinkError } from "../../../../native-bindings/netlink/errors.js";
 import { echo } from "../../../../netns/echo.js";
@@ -7,8 +8,11 @@ import { ETHERNET_MTU } from "../../../../overlay/mtu.js";
 import {
   type ConnectResult,
   type ConnectTarget,
+  type FirewallVerdict,
   ConnectResult_Outcome as Outcome,
 } from "../../../api/generated/tswarm/v1/connection_check.js";
+import { scopeOf } from "../../../model/network/address.js";
+import type { TaskCall } from "../../probe/routes/follow-call.js";
 
 /** It allows for a second SYN, and for the three seconds after which the kernel finds that no neighbour has an address. */
 const CONNECT_TIMEOUT_MS = 3300;
@@ -27,7 +31,13 @@ const FAILURES: Readonly<Record<string, Outcome>> = {
   EPERM: Outcome.FORBIDDEN,
 };
 
-export async function tryTarget(namespace: number, target: ConnectTarget, port: number): Promise<ConnectResult> {
+/** @param follow says what the host's firewall does with a connection */
+export async function tryTarget(
+  namespace: number,
+  target: ConnectTarget,
+  port: number,
+  follow: (call: TaskCall) => FirewallVerdict | undefined = () => undefined,
+): Promise<ConnectResult> {
   const { address, echoAddress, triesOtherPort } = target;
   const route = routeTo(namespace, address);
   if ("errorCode" in route) return { ...NOTHING, outcome: Outcome.NO_ROUTE, ...route };
@@ -45,7 +55,9 @@ export async function tryTarget(namespace: number, target: ConnectTarget, port: 
     outcome === Outcome.CONNECTED &&
     (await echo(namespace, echoAddress, route.mtu, FOLLOW_UP_TIMEOUT_MS).then((one) => one === "silent", no));
   const lostBytes = isLost ? route.mtu : 0;
-  return { outcome, errorCode, elapsedMs, isOnLink: route.isOnLink, answersEcho, answersOtherPort, lostBytes };
+  const { source, isOnLink } = route;
+  const firewall = source && outcome !== Outcome.CONNECTED ? follow({ ...target, source, port }) : undefined;
+  return { outcome, errorCode, elapsedMs, isOnLink, answersEcho, answersOtherPort, lostBytes, firewall };
 }
 
 const NOTHING = { elapsedMs: 0, isOnLink: false, answersEcho: false, answersOtherPort: false, lostBytes: 0 };
@@ -59,7 +71,14 @@ function hasAnswered({ outcome }: Ending): boolean {
   return outcome === Outcome.CONNECTED || outcome === Outcome.REFUSED;
 }
 
-function routeTo(namespace: number, destination: string): { mtu: number; isOnLink: boolean } | { errorCode: string } {
+interface Way {
+  readonly mtu: number;
+  readonly isOnLink: boolean;
+  /** The address of the link. On the gateway bridge, the sandbox translates the socket's source to it. */
+  readonly source: string | undefined;
+}
+
+function routeTo(namespace: number, destination: string): Way | { errorCode: string } {
   return inNamespace(namespace, () => {
     using socket = RouteSocket.open();
     try {
@@ -67,7 +86,9 @@ function routeTo(namespace: number, destination: string): { mtu: number; isOnLin
       // connect(2) would give EADDRNOTAVAIL here too. Ruling that out leaves it one meaning: no free source port.
       if (preferredSource === undefined && destination.includes(":")) return { errorCode: "ENETUNREACH" };
       const link = linkIndex === undefined ? undefined : socket.link({ index: linkIndex });
-      return { mtu: link?.mtu ?? ETHERNET_MTU, isOnLink: gateway === undefined };
+      const own = link ? socket.addresses({ family: AF[destination.includes(":") ? "ip6" : "ip"], linkIndex }) : [];
+      const source = own.find(({ address }) => scopeOf(address) === "global")?.address;
+      return { mtu: link?.mtu ?? ETHERNET_MTU, isOnLink: gateway === undefined, source };
     } catch (error) {
       if (error instanceof NetlinkError) return { errorCode: error.code };
       throw error;

@@ -16,6 +16,8 @@ import type {
   Forwarding,
   FromDataPlane,
   LoadBalancerSetting,
+  MeshPort,
+  PortBackend,
   RecentRefusal,
   ResyncOutcome,
   ToDataPlane,
@@ -46,6 +48,7 @@ export class DataPlaneClient {
   readonly #changes = new Map<number, Waiter<readonly DataPlaneProblem[]>>();
   readonly #observations = new Map<number, Waiter<ObserveResult>>();
   readonly #readings = new Map<number, Waiter<readonly RecentRefusal[]>>();
+  readonly #backends = new Map<number, Waiter<readonly PortBackend[]>>();
   /** Those that wait for a choice of a load balancer to take effect, the oldest first. */
   readonly #switches: ((facts: DataPlaneFacts | undefined) => void)[] = [];
   readonly #counts: ((traffic: CountedTraffic) => void)[] = [];
@@ -145,6 +148,11 @@ export class DataPlaneClient {
     return this.#ask(this.#readings, sequence, { kind: "refusals", sequence, serviceId });
   }
 
+  backendsOf(port: MeshPort): Promise<readonly PortBackend[]> {
+    const sequence = ++this.#sequence;
+    return this.#ask(this.#backends, sequence, { kind: "backends", sequence, port });
+  }
+
   /** Removes every kernel object of this node. Later changes have no effect: only {@link stop} may be called after this. */
   async teardown(): Promise<void> {
     const sequence = ++this.#sequence;
@@ -210,6 +218,10 @@ export class DataPlaneClient {
         this.#readings.get(message.sequence)?.resolve(message.refusals);
         this.#readings.delete(message.sequence);
         return;
+      case "balanced":
+        this.#backends.get(message.sequence)?.resolve(message.backends);
+        this.#backends.delete(message.sequence);
+        return;
       case "done":
         for (let sequence = this.#done + 1; sequence <= message.sequence; sequence++) {
           this.#changes.get(sequence)?.resolve(message.problems);
@@ -224,7 +236,7 @@ export class DataPlaneClient {
     for (const resolve of this.#counts.splice(0)) resolve(NOTHING_COUNTED);
     if (this.#closed) return;
     this.#closed = error;
-    for (const waiters of [this.#changes, this.#observations, this.#readings]) {
+    for (const waiters of [this.#changes, this.#backends, this.#observations, this.#readings]) {
       for (const waiter of waiters.values()) waiter.reject(error);
       waiters.clear();
     }

@@ -1,9 +1,11 @@
 /** The messages between the agent's main thread and its data-plane Worker. All of them can be cloned. */
 
+import type { Family } from "../../../../ipvs/family.js";
 import type { Algorithm, BackendTraffic } from "../../../../ipvs/load-balancer.js";
 import type { ConntrackTimeouts } from "../../../../overlay/conntrack-timeouts.js";
 import type { ObserveRequest, ObserveResult, RowUpdate } from "../../../api/generated/tswarm/v1/link.js";
 import type { ClosedPort } from "../../../api/generated/tswarm/v1/network_report.js";
+import type { MeshBackend } from "../../../api/generated/tswarm/v1/probe.js";
 import type { Encryption } from "../../../model/encryption/network-encryption.js";
 import type { AllowLabel } from "../../../model/network/allow-lists.js";
 import type { NetworkKey } from "../encryption/network-key-ring.js";
@@ -85,6 +87,8 @@ export type ToDataPlane =
   | { readonly kind: "observe"; readonly sequence: number; readonly request: ObserveRequest }
   /** Answered by `refused`. */
   | { readonly kind: "refusals"; readonly sequence: number; readonly serviceId: string }
+  /** Answered by `balanced`. */
+  | { readonly kind: "backends"; readonly sequence: number; readonly port: MeshPort }
   /** Answered by `counted`. */
   | { readonly kind: "count" }
   | { readonly kind: "load-balancer"; readonly choice: LoadBalancerSetting }
@@ -150,10 +154,23 @@ export type FromDataPlane =
   /** The kernel receives with this key of encrypted networks from now on, so other nodes may use it. */
   | { readonly kind: "network-key"; readonly lamportTime: number }
   | { readonly kind: "observed"; readonly sequence: number; readonly result: ObserveResult }
+  | { readonly kind: "balanced"; readonly sequence: number; readonly backends: readonly PortBackend[] }
   | { readonly kind: "counted"; readonly traffic: CountedTraffic }
   | { readonly kind: "resynced"; readonly outcome: ResyncOutcome }
   | { readonly kind: "forwarding"; readonly forwarding: Forwarding }
   | { readonly kind: "log" | "debug"; readonly line: string };
+
+/** A published port of the routing mesh, and the family in which the host forwards its connections. */
+export interface MeshPort {
+  readonly protocol: string;
+  readonly port: number;
+  readonly family: Family;
+}
+
+export interface PortBackend extends Omit<MeshBackend, "tunnelState"> {
+  /** That of the tunnel to its node. */
+  readonly encryption: Encryption | undefined;
+}
 
 /** What the load balancers of all sandboxes have passed on since they were last asked. */
 export interface CountedTraffic {

@@ -15,6 +15,7 @@ import { recentRefusals } from "../allow-lists/refusals.js";
 import { NetworkKeyStore } from "../encryption/network-key-store.js";
 import { GatewayAddresses, gatewayAddressesFile } from "../gateway-addresses.js";
 import { observeNode } from "../inspect/observation.js";
+import { portBackends } from "../inspect/port-backends.js";
 import { containerPort } from "../kernel/container-port.js";
 import { chooseBridgeSubnet, openKernel } from "../kernel/kernel.js";
 import { missingAlgorithms } from "../wanted/algorithms.js";
@@ -200,6 +201,14 @@ function start(): void {
           kind: "refused",
           sequence: message.sequence,
           refusals: recentRefusals(plane.wanted, kernel, message.serviceId),
+        });
+        return;
+      case "backends":
+        flush();
+        post({
+          kind: "balanced",
+          sequence: message.sequence,
+          backends: portBackends(plane.wanted, options.nodeId, message.port),
         });
         return;
       case "count":

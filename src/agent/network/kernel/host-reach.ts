@@ -6,10 +6,9 @@ import { isIpv6 } from "../../../../overlay/ipv6.js";
 import { PAIRED_RANGE } from "../../../../overlay/paired-ipv6.js";
 import { attempt } from "../../../async/attempt.js";
 import { includes, parseRange } from "../../../model/network/address.js";
+import { OUTSIDE } from "../../../model/network/outside.js";
 import type { Destinations, HostReach } from "../wanted/ipv6-egress.js";
 
-/** Addresses that stand for the internet, those of a.root-servers.net. Only their routes are looked up; nothing is sent. */
-export const OUTSIDE = { ip: "198.41.0.4", ip6: "2001:503:ba3e::2:30" } as const;
 /** The ranges to which a route says nothing about the world around the host. */
 const NOT_OUTSIDE = ["127.0.0.0/8", "::1/128", "fe80::/10", "ff00::/8", PAIRED_RANGE].map((text) => parseRange(text)!);
 /** The kernel's answers for no route, for routes of the types unreachable, prohibit, blackhole and throw, and for a family that it lacks. */

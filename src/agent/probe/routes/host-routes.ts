@@ -7,8 +7,9 @@ import { isForwarding } from "../../../../netns/host-firewall/forwarding-setting
 import { sysctlFile } from "../../../../netns/sysctl.js";
 import { GATEWAY_BRIDGE } from "../../../../overlay/names.js";
 import { RouteFault_Kind as Kind, RouteFault } from "../../../api/generated/tswarm/v1/network_report.js";
-import { formatIp, formatRange, type IpRange, rangeAround, scopeOf } from "../../../model/network/address.js";
-import { OUTSIDE } from "../../network/kernel/host-reach.js";
+import { formatIp, formatRange, type IpRange, rangeAround, rangeOf, scopeOf } from "../../../model/network/address.js";
+import { isSpecificRoute } from "../../../model/network/gateway-subnet.js";
+import { OUTSIDE } from "../../../model/network/outside.js";
 import { addressesOf, rulesOf } from "../../network/kernel/source-routing.js";
 import { type HostAddress, planUplinks, type Uplink } from "../../network/rules/host-uplinks.js";
 import { arrivalLinks, decidingRule, type Packet } from "./policy.js";
@@ -16,6 +17,8 @@ import { arrivalLinks, decidingRule, type Packet } from "./policy.js";
 /** The tables local, main and default, which every host looks up. */
 const USUAL_TABLES: readonly (number | undefined)[] = [255, rt.RT_TABLE_MAIN, 253];
 const STRICT = 1;
+/** A router may have the routes of the whole internet. */
+const MAX_NEIGHBOURS = 64;
 
 /** The routes of one address family. All methods throw NetlinkError. */
 export class HostRoutes implements Disposable {
@@ -58,6 +61,34 @@ export class HostRoutes implements Disposable {
   linksOf(client: string): readonly string[] {
     const tables = this.#uplinks().flatMap(({ copies }) => copies.flatMap(({ table }) => table ?? []));
     return arrivalLinks(this.#allRoutes(), client, tables).flatMap((index) => this.#socket.link({ index })?.name ?? []);
+  }
+
+  /** Returns the address of another machine in each network that has a route of its own. @param firstLink its networks come first */
+  neighbours(firstLink = ""): readonly string[] {
+    const indexOf = (name: string) => (name === "" ? undefined : this.#socket.link({ name })?.index);
+    const [first, bridge] = [indexOf(firstLink), indexOf(GATEWAY_BRIDGE)];
+    const isOther = (address: string) =>
+      scopeOf(address) === "global" && !this.addresses.some((own) => own.address === address);
+    return this.#allRoutes()
+      .filter(
+        ({ type = "unicast", destination, linkIndex }) =>
+          type === "unicast" && linkIndex !== bridge && isSpecificRoute(destination),
+      )
+      .sort((a, b) => Number(b.linkIndex === first) - Number(a.linkIndex === first))
+      .slice(0, MAX_NEIGHBOURS)
+      .flatMap(({ destination }) => {
+        const { family, first: lowest, last } = rangeOf(destination)!;
+        // The last address is that of broadcasts.
+        const candidates = [last - 1n, last - 2n, last].filter((value) => value >= lowest);
+        return candidates.map((value) => formatIp(family, value)).find(isOther) ?? [];
+      });
+  }
+
+  /** Names the link by which the host sends a packet to an address: "lo" for its own, and undefined without a route. */
+  linkTo(destination: string): string | undefined {
+    const { type, linkIndex } = this.#lookUp({ destination }).route ?? {};
+    if (type === "local") return "lo";
+    return linkIndex === undefined ? undefined : this.#socket.link({ index: linkIndex })?.name;
   }
 
   /** Follows a packet for a sandbox: of the host's own programs, unless it names a client. */

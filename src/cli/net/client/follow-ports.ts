@@ -1,17 +1,23 @@
 /** Follows the clients of published ports through the nodes, for `net check CLIENT PORT` and for `net inspect`. */
 import type { Node, Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { PortConfig } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { NetworkProbeService } from "../../../api/generated/tswarm/v1/probe.js";
-import { orMissing } from "../../../diagnosis/missing-evidence.js";
+import type { NodeObservation } from "../../../api/generated/tswarm/v1/link.js";
+import { type FollowClientResponse, NetworkProbeService } from "../../../api/generated/tswarm/v1/probe.js";
+import { groupBy } from "../../../async/get-or-add.js";
+import { type Missing, orMissing } from "../../../diagnosis/missing-evidence.js";
 import type { Finding } from "../../../model/findings/finding.js";
 import { isDockerNode } from "../../../model/labels/node-labels.js";
-import { transportPort } from "../../../model/network/list-ports.js";
 import { type PortRange, portRanges } from "../../../model/ports/port-ranges.js";
 import type { Connection } from "../../../operations/connection.js";
 import { askEachNode } from "../../../operations/nodes/ask-each-node.js";
 import type { ClusterSnapshot } from "../../../operations/snapshot/cluster-snapshot.js";
-import { type ClientQuestion, entrancesOf, requestOf } from "./plan.js";
-import { clientSteps, withoutPort } from "./steps.js";
+import { askForReports } from "../../../operations/snapshot/node-reports.js";
+import { observeKernels } from "../cluster-facts.js";
+import { runningTasks } from "../path/plan.js";
+import { sampleTasks } from "../path/sample-tasks.js";
+import { visitsOfAnyClient } from "./any-client.js";
+import { type ClientQuestion, entrancesOf, requestOf, type Visit, withoutPort } from "./plan.js";
+import { clientSteps } from "./steps.js";
 
 /** The way of a client that calls one node. It works if `isReached(steps)`, and fails if the last step `isFailed`. */
 export interface NodeWay {
@@ -33,26 +39,24 @@ export interface PortWays extends Ways {
 
 /** Reading a firewall with a long list of bans takes seconds. */
 const CALL_TIMEOUT_MS = 10_000;
-const STRANGER = "198.41.0.4";
 
 /**
- * Follows an outside client that no list or ban names to each published port of a service.
+ * Follows an outside client to each published port of a service: one that the service's list allows, and no ban names.
  * @param snapshot needs the nodes, networks, services and tasks
  * @param timeoutMs for each node
+ * @param observations the kernels' state for the service, which names the rule that blocks a tunnel, and shows drift
  */
-export function followPorts(
+export async function followPorts(
   connection: Connection,
   snapshot: ClusterSnapshot,
   service: Service,
-  timeoutMs?: number,
+  timeoutMs: number = CALL_TIMEOUT_MS,
+  observations: Promise<readonly NodeObservation[]> | readonly NodeObservation[] = [],
 ): Promise<readonly PortWays[]> {
-  const ports = portRanges(service.endpoint?.ports ?? []).filter(({ publishedPort }) => publishedPort > 0);
-  return Promise.all(
-    ports.map(async (port) => {
-      const question = { client: STRANGER, port: transportPort(port), host: "" };
-      return { port, ...(await followClient(connection, snapshot, question, timeoutMs)) };
-    }),
-  );
+  const ports = portRanges(service.endpoint?.ports ?? []);
+  const visits = ports.map((port) => visitsOfAnyClient(snapshot, service, port));
+  const followed = await follow(connection, snapshot, visits, timeoutMs, observations);
+  return ports.flatMap((port, at) => (visits[at]!.length > 0 ? { port, ...followed[at]! } : []));
 }
 
 /** @throws CommandError if the question names no port or node of the cluster */
@@ -62,21 +66,74 @@ export async function followClient(
   question: ClientQuestion,
   timeoutMs: number = CALL_TIMEOUT_MS,
 ): Promise<Ways> {
-  const all = entrancesOf(snapshot, question);
-  const open = all.filter((one) => !withoutPort(one));
-  const byNode = new Map(open.map((one) => [one.node, one]));
-  const replies = await askEachNode([...byNode.keys()], async (node) => {
-    if (isDockerNode(node.description)) return { missing: "Docker does not report on its host" };
-    const request = requestOf(question, byNode.get(node)!);
-    return orMissing(connection.call(NetworkProbeService.followClient, request, timeoutMs));
-  });
-  const answers = new Map(
-    replies.map((one) => [one.location.nodeId, "answer" in one ? one.answer : { missing: one.problem }]),
+  const visits = entrancesOf(snapshot, question).map((entrance) => ({ question, entrance }));
+  const kernels = observeKernels(connection, visits[0]!.entrance.service.id).then((one) =>
+    "nodes" in one ? one.nodes : [],
   );
-  const shown = open.length > 0 ? open : all;
-  const ways = shown.map((entrance) => ({
-    node: entrance.node,
-    steps: clientSteps(snapshot, question, entrance, answers.get(entrance.node.id) ?? { missing: "" }),
-  }));
-  return { ways, unpublished: all.filter((one) => !shown.includes(one)).map(({ node }) => node) };
+  return (await follow(connection, snapshot, [visits], timeoutMs, kernels))[0]!;
+}
+
+/** @param ports the visits of each */
+async function follow(
+  connection: Connection,
+  facts: ClusterSnapshot,
+  ports: readonly (readonly Visit[])[],
+  timeoutMs: number,
+  kernels: Promise<readonly NodeObservation[]> | readonly NodeObservation[],
+): Promise<readonly Ways[]> {
+  const open = new Set(ports.flat().filter(({ entrance }) => !withoutPort(entrance)));
+  const entrances = [...open].map(({ entrance }) => entrance);
+  const ofMesh = new Set(entrances.flatMap(({ service, task }) => (task ? [] : service)));
+  const tasks = [
+    ...new Set([
+      ...[...ofMesh].flatMap((one) => runningTasks(facts, one)),
+      ...entrances.flatMap(({ task }) => task ?? []),
+    ]),
+  ];
+  const nodes = new Set([
+    ...entrances.map(({ node }) => node),
+    ...tasks.flatMap(({ nodeId }) => facts.nodes.get(nodeId) ?? []),
+  ]);
+  const [answers, samples, reports, observations] = await Promise.all([
+    askNodes(connection, [...open], timeoutMs),
+    sampleTasks(connection, facts, tasks, { timeoutMs }),
+    askForReports(connection, nodes),
+    kernels,
+  ]);
+  const snapshot = { ...facts, reports };
+  return ports.map((all) => {
+    const isShown = all.some((one) => open.has(one)) ? (one: Visit) => open.has(one) : () => true;
+    const ways = all.filter(isShown).map((visit) => {
+      const { question, entrance } = visit;
+      const answer = answers.get(visit) ?? { missing: "" };
+      return {
+        node: entrance.node,
+        steps: clientSteps(snapshot, question, entrance, answer, { samples, observations }),
+      };
+    });
+    return { ways, unpublished: all.filter((one) => !isShown(one)).map(({ entrance }) => entrance.node) };
+  });
+}
+
+/** Each question makes a node read its firewall, so it gets one at a time. One that is late gets no further ones. */
+async function askNodes(connection: Connection, visits: readonly Visit[], timeoutMs: number) {
+  const answers = new Map<Visit, FollowClientResponse | Missing>();
+  const byNode = groupBy(visits, ({ entrance }) => entrance.node.id);
+  const nodes = [...byNode.values()].map(([visit]) => visit!.entrance.node);
+  const replies = await askEachNode(nodes, async (node) => {
+    let silence = isDockerNode(node.description) ? { missing: "Docker does not report on its host" } : undefined;
+    for (const visit of byNode.get(node.id)!) {
+      const request = requestOf(visit.question, visit.entrance);
+      const askedMs = performance.now();
+      const answer =
+        silence ?? (await orMissing(connection.call(NetworkProbeService.followClient, request, timeoutMs)));
+      if ("missing" in answer && performance.now() - askedMs > timeoutMs / 2) silence = answer;
+      answers.set(visit, answer);
+    }
+  });
+  for (const reply of replies) {
+    if ("problem" in reply)
+      for (const visit of byNode.get(reply.location.nodeId)!) answers.set(visit, { missing: reply.problem });
+  }
+  return answers;
 }

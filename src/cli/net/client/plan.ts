@@ -17,7 +17,9 @@ import { networkOfNode } from "../../../model/network/node-local-networks.js";
 import { hasNativeIpv6 } from "../../../model/ports/native-ipv6.js";
 import { PROTOCOLS, portRange } from "../../../model/ports/ports.js";
 import { portKey, restrictionOf } from "../../../model/ports/publish-label.js";
+import { openAddresses } from "../../../model/ports/publish-nodes.js";
 import { ownerTaskId } from "../../../model/sidecars.js";
+import { nameList } from "../../../operations/name-list.js";
 import { byName, nodeName, serviceName } from "../../../operations/objects.js";
 import type { ClusterSnapshot } from "../../../operations/snapshot/cluster-snapshot.js";
 import { CommandError, UsageError } from "../../failure.js";
@@ -29,6 +31,8 @@ export interface ClientQuestion {
   readonly port: TransportPort;
   /** The name or address of the only node to look at; empty for all. */
   readonly host: string;
+  /** Whether the client only stands for those that the port is meant for. */
+  readonly isAnyClient?: boolean;
 }
 
 /** The port at one node. */
@@ -40,6 +44,12 @@ export interface Entrance {
   readonly task: Task | undefined;
   /** The node's address that the question names; or empty. */
   readonly address: string;
+}
+
+/** A client at one node. */
+export interface Visit {
+  readonly question: ClientQuestion;
+  readonly entrance: Entrance;
 }
 
 /** Whether the arguments are about an outside client, also a mistyped one: only that is followed by a bare port. */
@@ -97,13 +107,28 @@ export function entrancesOf(snapshot: ClusterSnapshot, { host, port: asked }: Cl
     .sort((a, b) => byName(nodeName(a), nodeName(b)))
     .map((node) => {
       const own = all.find(({ task }) => task?.nodeId === node.id) ?? { ...all.at(-1)!, task: undefined };
-      // Behind NAT, the packet arrives with the host's own address.
-      const bound = address === outerAddress(node) && node.description?.engine?.labels[BOUND_ADDRESS_LABEL];
-      return { ...own, node, address: bound || address };
+      return { ...own, node, address: arrivalAddress(node, address) };
     });
 }
 
-export function requestOf({ client, port }: ClientQuestion, entrance: Entrance): FollowClientRequest {
+/** Says why a node does not have the port, which may be intended. */
+export function withoutPort({ node, service, config, task }: Entrance): string | undefined {
+  const name = serviceName(service);
+  if (config.publishMode === PublishMode.HOST && !task)
+    return `${name} publishes it in host mode, and has no task here`;
+  const { addressesOf, problem } = restrictionOf(service.spec);
+  if (problem) return `all ports of ${name} are closed: ${problem}`;
+  const only = addressesOf(config);
+  const isClosed = only && openAddresses(node, only)?.length === 0;
+  return isClosed ? `${name} publishes it only on ${nameList(only)}, which the node does not have` : undefined;
+}
+
+/** Behind NAT, a packet for the node's public address arrives with the host's own. */
+export function arrivalAddress(node: Node, called: string): string {
+  return (called === outerAddress(node) && node.description?.engine?.labels[BOUND_ADDRESS_LABEL]) || called;
+}
+
+export function requestOf({ client, port, isAnyClient }: ClientQuestion, entrance: Entrance): FollowClientRequest {
   const { node, service, config, task, address } = entrance;
   const addresses = [...(restrictionOf(service.spec).addressesOf(config) ?? [])];
   const targetPort = task ? config.targetPort : port.port;
@@ -116,5 +141,6 @@ export function requestOf({ client, port }: ClientQuestion, entrance: Entrance):
     delivery: task && networkOfNode(task) === "host" ? Delivery.LOCAL : ofSandbox,
     taskId: task ? (ownerTaskId(task) ?? task.id) : "",
     address,
+    isAnyClient,
   };
 }

@@ -1,6 +1,6 @@
 /** Judges the way of an outside client through one node, up to the first step that fails. The module is pure. */
 import { isIP } from "node:net";
-import { PortConfig_PublishMode as PublishMode } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { NodeStatus_State as NodeState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import {
   type ClientWay,
   FollowClientRequest_Delivery as Delivery,
@@ -15,7 +15,7 @@ import { lacksFeature } from "../../../model/labels/node-labels.js";
 import { ALLOW_FROM_LABEL } from "../../../model/network/allow-lists.js";
 import { transportPort } from "../../../model/network/list-ports.js";
 import { PUBLISH_LABEL, restrictionOf } from "../../../model/ports/publish-label.js";
-import { openAddresses, reportedAddresses } from "../../../model/ports/publish-nodes.js";
+import { reportedAddresses } from "../../../model/ports/publish-nodes.js";
 import { runsWithTraffic } from "../../../model/readiness/readiness.js";
 import { isInternalOnly } from "../../../model/service-spec.js";
 import { counted } from "../../../model/text/format.js";
@@ -24,31 +24,23 @@ import { nodeName, serviceName } from "../../../operations/objects.js";
 import type { ClusterSnapshot } from "../../../operations/snapshot/cluster-snapshot.js";
 import { ADDRESS, BACKEND, FIREWALL, isFailed, isReached, LIST, PORT, ROUTE, routeStep, run } from "../path/hops.js";
 import { runningTasks } from "../path/plan.js";
-import { type ClientQuestion, type Entrance, requestOf } from "./plan.js";
-
-/** Says why a node does not have the port, which may be intended. */
-export function withoutPort({ node, service, config, task }: Entrance): string | undefined {
-  const name = serviceName(service);
-  if (config.publishMode === PublishMode.HOST && !task)
-    return `${name} publishes it in host mode, and has no task here`;
-  const { addressesOf, problem } = restrictionOf(service.spec);
-  if (problem) return `all ports of ${name} are closed: ${problem}`;
-  const only = addressesOf(config);
-  const isClosed = only && openAddresses(node, only)?.length === 0;
-  return isClosed ? `${name} publishes it only on ${nameList(only)}, which the node does not have` : undefined;
-}
+import { onwardSteps, type Surroundings, taskNames } from "./onward-steps.js";
+import { type ClientQuestion, type Entrance, requestOf, withoutPort } from "./plan.js";
 
 export function clientSteps(
   snapshot: ClusterSnapshot,
   question: ClientQuestion,
   entrance: Entrance,
   answer: FollowClientResponse | Missing,
+  surroundings: Surroundings,
 ): readonly Finding[] {
+  const onward = "missing" in answer ? [] : onwardSteps({ ...surroundings, snapshot, question, entrance, answer });
   const steps = [
     portStep(question, entrance),
     ...hostSteps(snapshot, question, entrance, answer),
     ...listSteps(question, entrance),
-    backendStep(snapshot, entrance),
+    backendStep(snapshot, entrance, onward.length > 0 ? surroundings.samples : new Map()),
+    ...onward,
   ];
   const end = steps.findIndex(isFailed);
   return end < 0 ? steps : steps.slice(0, end + 1);
@@ -75,25 +67,31 @@ function portStep(question: ClientQuestion, entrance: Entrance): Finding {
 /** A client calls one address, so the one that gets furthest counts. */
 function hostSteps(
   snapshot: ClusterSnapshot,
-  { client }: ClientQuestion,
+  question: ClientQuestion,
   { node, service, config, address }: Entrance,
   answer: FollowClientResponse | Missing,
 ): readonly Finding[] {
-  if (isOwnAddress(node, client)) return [ROUTE.ok("own-address", say`${client} is the node itself`)];
-  if ("missing" in answer) return [ROUTE.unknown("unread", say`routes and firewall were not read: ${answer.missing}`)];
-  const { links, ways } = answer;
   const host = nodeName(node);
+  if ("missing" in answer) {
+    const advice = node.status?.state === NodeState.READY ? "" : run("why", nodeArgument(snapshot, node));
+    return [ROUTE.unknown("unread", say`routes and firewall were not read: ${answer.missing}`, advice)];
+  }
+  const { links, ways, client = question.client } = answer;
+  if (isOwnAddress(node, client)) return [ROUTE.ok("own-address", say`${client} is the node itself`)];
+  const only = restrictionOf(service.spec).addressesOf(config);
+  if (question.isAnyClient && only && ways.length === 0)
+    return [ADDRESS.warning("no-client", say`no other machine has a route to ${nameList(only)}`)];
   if (links.length === 0) {
     const advice = say`give ${host} an IPv${isIP(client)} route to it`;
     return [ROUTE.error("no-route", say`the node has no route to ${client}`, advice)];
   }
   const doctor = run("doctor --node", nodeArgument(snapshot, node));
-  const all = ways.map((way) => waySteps(client, host, way, doctor));
+  const shown = question.isAnyClient ? undefined : client;
+  const all = ways.map((way) => waySteps(snapshot, shown, host, way, doctor));
   const best = all.find(isReached);
   const chosen = best ?? all.find((steps) => !steps.some(isFailed)) ?? all[0];
   if (chosen) return chosen;
   const by = say`${client} arrives by ${nameList(links)}`;
-  const only = restrictionOf(service.spec).addressesOf(config);
   if (!only)
     return [ADDRESS.error("no-address", say`${by}, which has no IPv${isIP(client)} address for clients`, doctor)];
   const found = say`${by}${address && say` for ${address}`}, and ${PUBLISH_LABEL} opens the port only on ${nameList(only)}`;
@@ -101,9 +99,21 @@ function hostSteps(
   return [ADDRESS.error("not-opened", found, advice)];
 }
 
-function waySteps(client: string, host: string, way: ClientWay, doctor: Advice): readonly Finding[] {
-  const { link, address, routeFault, blockedBy, unclearRules } = way;
-  const advice = say`change that on ${host}; for a default policy, see ${doctor}`;
+function waySteps(
+  snapshot: ClusterSnapshot,
+  client: string | undefined,
+  host: string,
+  way: ClientWay,
+  doctor: Advice,
+): readonly Finding[] {
+  const { link, address, routeFault, blockedBy, unclearRules, stoppedTaskIds, remedy } = way;
+  const partly = (step: Finding): Finding =>
+    stoppedTaskIds.length > 0 && isFailed(step)
+      ? { ...step, message: say`for the connections to ${taskNames(snapshot, stoppedTaskIds)}: ${step.message}` }
+      : step;
+  const advice = remedy
+    ? say`on ${host}, run ${remedy}`
+    : say`change that on ${host}; for a default policy, see ${doctor}`;
   const firewall = blockedBy
     ? FIREWALL.error("blocked", say`blocked by ${blockedBy}`, advice)
     : unclearRules.length > 0
@@ -113,17 +123,26 @@ function waySteps(client: string, host: string, way: ClientWay, doctor: Advice):
     ADDRESS.ok("reached", say`${address}, by ${link}`),
     routeFault ? routeStep(routeFault, host, client) : ROUTE.ok("routed", "to the task, and back"),
     firewall,
-  ];
+  ].map(partly);
 }
 
-function listSteps({ client, port }: ClientQuestion, { node, service }: Entrance): readonly Finding[] {
+function listSteps({ client, port, isAnyClient }: ClientQuestion, { node, service }: Entrance): readonly Finding[] {
   if (!hasClientList(service, port) || isOwnAddress(node, client)) return [];
   const refusal = clientRefusal(service, port, client);
+  if (isAnyClient && !refusal) return [LIST.ok("restricted", say`only for the clients in ${ALLOW_FROM_LABEL}`)];
+  // A port may be published only for the programs of the nodes.
+  if (isAnyClient && !refusal?.isMistake)
+    return [LIST.warning("closed", say`${ALLOW_FROM_LABEL} allows no outside client`)];
   if (refusal) return [LIST.error("not-allowed", refusal.found, refusal.remedy)];
   return [LIST.ok("allowed", say`${ALLOW_FROM_LABEL} allows ${client}`)];
 }
 
-function backendStep(snapshot: ClusterSnapshot, { service, config, task }: Entrance): Finding {
+/** @param samples the sockets that a later step judges, which are newer than what the tasks have reported */
+function backendStep(
+  snapshot: ClusterSnapshot,
+  { service, config, task }: Entrance,
+  samples: Surroundings["samples"],
+): Finding {
   const name = serviceName(service);
   if (task && isInternalOnly(service.spec, [...snapshot.networks.values()])) {
     const advice = run("service update --network-add NETWORK", name);
@@ -132,7 +151,8 @@ function backendStep(snapshot: ClusterSnapshot, { service, config, task }: Entra
   const tasks = task ? [task] : runningTasks(snapshot, service).filter(runsWithTraffic);
   if (tasks.length === 0) return BACKEND.error("no-task", say`no task of ${name} gets traffic`, run("why", name));
   const target = `${config.targetPort}/${transportPort(config).protocol}`;
-  const { length } = tasks.filter((one) => currentPortNote(snapshot, one)?.silent.includes(target));
+  const unread = tasks.filter(({ id }) => samples.get(id)?.error !== "");
+  const { length } = unread.filter((one) => currentPortNote(snapshot, one)?.silent.includes(target));
   if (length === 0) return BACKEND.ok("serving", say`${counted(tasks.length, "task")} of ${name}`);
   const found = say`no program can be reached on port ${target} in ${length} of ${counted(tasks.length, "task")} of ${name}`;
   return BACKEND.error("not-listening", found, run("why", name));

@@ -5,6 +5,7 @@ import {
   type ResolveResponse,
 } from "../../../api/generated/tswarm/v1/connection_check.js";
 import type { NodeObservation } from "../../../api/generated/tswarm/v1/link.js";
+import type { ClientWay } from "../../../api/generated/tswarm/v1/probe.js";
 import type { TaskSample } from "../../../api/generated/tswarm/v1/task_traffic.js";
 import type { Question, Target } from "./plan.js";
 
@@ -23,6 +24,8 @@ export interface Evidence extends Question {
   readonly overflowing: ReadonlySet<string>;
   /** The ids of the silent backends whose own SYN does not reach the caller. */
   readonly lostBack: ReadonlySet<string>;
+  /** What other nodes say of the failed connections to their addresses, by these. */
+  readonly atNodes?: ReadonlyMap<string, ClientWay>;
   /** The nodes' kernel state, which is read only where packets are lost. */
   readonly observations: readonly NodeObservation[];
   readonly dataPathPort: number;

@@ -20,6 +20,8 @@ export const ADDRESS = about("address");
 export const ROUTE = about("route");
 export const FIREWALL = about("firewall");
 export const LIST = about("list");
+export const PATH = about("path");
+export const KERNEL = about("kernel");
 
 /** One of the above. An error there names a cause. A note is a symptom, which a later step explains. */
 export type Hop = ReturnType<typeof about<string>>;

@@ -11,6 +11,9 @@ import { type Evidence, isConnected } from "./evidence.js";
 import { LISTENER } from "./hops.js";
 import { isLoopback } from "./plan.js";
 
+const TOO_SLOW =
+  "the program accepts connections too slowly: add workers or replicas, or raise its backlog and net.core.somaxconn";
+
 /** @returns undefined where the task's sockets are not known */
 export function listenerStep(evidence: Evidence, task: Task, address: string): Finding | undefined {
   const { snapshot, to, samples, results, overflowing } = evidence;
@@ -28,23 +31,31 @@ export function listenerStep(evidence: Evidence, task: Task, address: string): F
     return LISTENER.error(code, say`${name} listens on port ${to.port} for UDP only`, advice);
   }
   const overflows = listeners.some(({ drops }) => drops > 0) ? (sample.totals?.overflows ?? 0) : 0;
-  const full = listeners.find(({ queued, backlog }) => queued > backlog);
-  const advice =
-    "the program accepts connections too slowly: add workers or replicas, or raise its backlog and net.core.somaxconn";
+  const full = fullBacklog(name, listeners);
+  if (full) return full;
   const backlog = say`the backlog of ${name} on port ${to.port}`;
-  if (full)
-    return LISTENER.error("full", say`${backlog} is full: ${full.queued} connections wait to be accepted`, advice);
   // The kernel counts overflows for the whole task, so the socket's own drops must show that it is this one.
   if (overflowing.has(task.id) && overflows > 0) {
     const found = say`${backlog} overflows, so connections are dropped (${overflows} times so far)`;
-    return LISTENER.error("overflows", found, advice);
+    return LISTENER.error("overflows", found, TOO_SLOW);
   }
   const past = say`${backlog} has overflowed ${overflows} times since its start`;
-  if (overflows > 0) return LISTENER.warning("has-overflowed", past, advice);
+  if (overflows > 0) return LISTENER.warning("has-overflowed", past, TOO_SLOW);
   return LISTENER.ok("listening", say`${name} listens on ${endText(listeners[0]!.address, to.port)}`);
 }
 
-function wrongAddress(name: string, { code, listeners }: ReturnType<typeof judgeListeners>, address: string): Finding {
+export function fullBacklog(name: string, listeners: readonly TaskListener[]): Finding | undefined {
+  const full = listeners.find(({ queued, backlog }) => queued > backlog);
+  if (!full) return undefined;
+  const found = say`the backlog of ${name} on port ${full.port} is full: ${full.queued} connections wait to be accepted`;
+  return LISTENER.error("full", found, TOO_SLOW);
+}
+
+export function wrongAddress(
+  name: string,
+  { code, listeners }: ReturnType<typeof judgeListeners>,
+  address: string,
+): Finding {
   const { port } = listeners[0]!;
   const where = nameList(listeners.map((one) => endText(one.address, port)));
   const advice = say`make the program listen on ${endText(isIPv4(address) ? "0.0.0.0" : "::", port)}`;

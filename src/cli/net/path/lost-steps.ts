@@ -1,9 +1,9 @@
 /** Finds what the nodes know about packets that get no answer. The module is pure. */
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
-import type { NetworkReport } from "../../../api/generated/tswarm/v1/network_report.js";
+import type { FullTable, NetworkReport } from "../../../api/generated/tswarm/v1/network_report.js";
 import { Probe, ProbeResult } from "../../../api/generated/tswarm/v1/probe.js";
 import { hostOf, shownTaskName } from "../../../diagnosis/wording.js";
-import { type Finding, say } from "../../../model/findings/finding.js";
+import { type Finding, type Phrase, say } from "../../../model/findings/finding.js";
 import { readWorkload } from "../../../model/workload.js";
 import { nameList } from "../../../operations/name-list.js";
 import { networkName } from "../../../operations/objects.js";
@@ -14,7 +14,7 @@ import type { Evidence } from "./evidence.js";
 import { type Hop, run } from "./hops.js";
 import { callerName, callerNetworks } from "./plan.js";
 
-export function reportOf({ snapshot }: Evidence, nodeId: string): NetworkReport | undefined {
+export function reportOf({ snapshot }: Pick<Evidence, "snapshot">, nodeId: string): NetworkReport | undefined {
   const reply = snapshot.reports.get(nodeId);
   return reply && "report" in reply ? reply.report.network : undefined;
 }
@@ -25,18 +25,25 @@ export function fullTable(evidence: Evidence, hop: Hop, backend?: Task): Finding
   for (const task of [caller, backend]) {
     if (!task) continue;
     const table = reportOf(evidence, task.nodeId)?.conntrack;
-    const isReported = table && !table.isPast && table.used >= 0.99 * table.limit;
+    const isReported = isFull(table);
     const isOfTask = (task === caller && isConntrackFull) || (isReported && table.taskId === task.id);
     // A connection within a node does not pass the host's table.
     const isOfHost = isReported && table.taskId === "" && caller?.nodeId !== backend?.nodeId;
     if (!isOfTask && !isOfHost) continue;
     const host = hostOf(snapshot, task.nodeId);
-    const whose = isOfTask ? say`${shownTaskName(snapshot, task)} on ${host}` : host;
-    const raise = say`sysctl -w net.netfilter.nf_conntrack_max=${table ? 2 * table.limit : "LIMIT"}`;
-    const found = say`the conntrack table of ${whose} is full, so the kernel drops new connections`;
-    return hop.error("conntrack-full", found, say`on ${host}, raise its limit: ${raise}`);
+    return fullTableStep(hop, host, table, isOfTask ? say`${shownTaskName(snapshot, task)} on ${host}` : host);
   }
   return undefined;
+}
+
+export function isFull(table: FullTable | undefined): table is FullTable {
+  return table !== undefined && !table.isPast && table.used >= 0.99 * table.limit;
+}
+
+export function fullTableStep(hop: Hop, host: string, table: FullTable | undefined, whose: Phrase): Finding {
+  const raise = say`sysctl -w net.netfilter.nf_conntrack_max=${table ? 2 * table.limit : "LIMIT"}`;
+  const found = say`the conntrack table of ${whose} is full, so the kernel drops new connections`;
+  return hop.error("conntrack-full", found, say`on ${host}, raise its limit: ${raise}`);
 }
 
 /** @param lack what internal networks do not have */
@@ -57,9 +64,12 @@ export function administersNetwork({ spec }: Task): boolean {
 const TUNNEL_PATHS = ["tunnels", "IPsec", "WireGuard"];
 
 /** Explains a silence as `tsctl net check` does for its own probes: by a firewall's rule, by lost packets or by drift. */
-export function silenceCause(evidence: Evidence, subject: ProbeSubject, toNodeId: string) {
-  const { snapshot, task, observations, dataPathPort } = evidence;
-  const { nodeId } = task!;
+export function silenceCause(
+  { snapshot, observations, dataPathPort }: Pick<Evidence, "snapshot" | "observations" | "dataPathPort">,
+  subject: ProbeSubject,
+  nodeId: string,
+  toNodeId: string,
+) {
   const paths = subject.kind === "tunnel" ? TUNNEL_PATHS : [];
   const onWay = observations.map(({ result, ...node }) => ({
     ...node,

@@ -5,20 +5,20 @@ import {
   ConnectionCheckService,
   ConnectResult_Outcome as Outcome,
 } from "../../../api/generated/tswarm/v1/connection_check.js";
-import { TaskSample, TaskTrafficService } from "../../../api/generated/tswarm/v1/task_traffic.js";
+import type { TaskSample } from "../../../api/generated/tswarm/v1/task_traffic.js";
 import { groupBy } from "../../../async/get-or-add.js";
 import { outerAddress } from "../../../model/labels/node-labels.js";
 import { canonicalIp } from "../../../model/network/address.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../../model/network/data-path.js";
 import { engineHosts } from "../../../model/network/extra-hosts.js";
 import { readWorkload } from "../../../model/workload.js";
-import { type Connection, hasStatus } from "../../../operations/connection.js";
-import { ClientError, unlessFailed } from "../../../operations/failure.js";
+import type { Connection } from "../../../operations/connection.js";
+import { unlessFailed } from "../../../operations/failure.js";
 import { listClusters } from "../../../operations/objects.js";
-import { Status } from "../../../operations/rpc-status.js";
 import { askForReports } from "../../../operations/snapshot/node-reports.js";
 import { observeKernels } from "../cluster-facts.js";
-import { type Evidence, isLost } from "./evidence.js";
+import { followToNodes } from "./called-nodes.js";
+import { type Evidence, isConnected, isLost } from "./evidence.js";
 import {
   addressesOn,
   type Backend,
@@ -33,6 +33,7 @@ import {
   triedBackends,
   visibleHolders,
 } from "./plan.js";
+import { sampleTasks } from "./sample-tasks.js";
 
 const CALL_TIMEOUT_MS = 20_000;
 /** How long a task whose backlog has overflowed before is watched for more of that. */
@@ -56,7 +57,7 @@ export async function observe(connection: Connection, question: Question): Promi
   const own = task && addresses.some(isLoopback) ? [task] : [];
   const listening = [...new Set([...backends.map((one) => one.task), ...idle, ...own])];
   // The sockets are read first, because the check's own connections wait in their backlogs too.
-  const samples = await sample(connection, listening, 0);
+  const samples = await sampleTasks(connection, snapshot, listening);
   const targets = connectTargets(question, target);
   const called = [...snapshot.nodes.values()].filter((node) => target.others.includes(outerAddress(node)));
   const hosts = [...(task ? [task] : []), ...listening].flatMap(({ nodeId }) => snapshot.nodes.get(nodeId) ?? []);
@@ -73,9 +74,14 @@ export async function observe(connection: Connection, question: Question): Promi
   const suspects = listening.filter((one) => overflows(samples, one) > 0 || silent.some((other) => other.task === one));
   const isAnyLost = [...results.values()].some((one) => isLost(one) && one.outcome !== Outcome.NO_ROUTE);
   const answering = silent.filter(({ address }) => results.get(address)!.answersOtherPort);
-  const [later, lostBack, kernels, clusters] = await Promise.all([
-    sample(connection, suspects, WATCH_MS),
+  const [later, lostBack, atNodes, kernels, clusters] = await Promise.all([
+    sampleTasks(connection, snapshot, suspects, { listenMs: WATCH_MS }),
     losingBack(connection, task, answering),
+    followToNodes(
+      connection,
+      question,
+      target.others.filter((address) => results.has(address) && !isConnected(results.get(address))),
+    ),
     isAnyLost ? observeKernels(connection) : undefined,
     isAnyLost ? listClusters(connection) : [],
   ]);
@@ -93,6 +99,7 @@ export async function observe(connection: Connection, question: Question): Promi
     samples,
     overflowing: new Set(overflowing.map(({ id }) => id)),
     lostBack,
+    atNodes,
     observations: kernels && "nodes" in kernels ? kernels.nodes : [],
     unobserved: kernels && "missing" in kernels ? kernels.missing : undefined,
     dataPathPort: clusters[0]?.VXLANUDPPort || DEFAULT_DATA_PATH_PORT,
@@ -107,23 +114,6 @@ function knownAddresses(question: Question): readonly string[] {
   const listed = extra.flatMap((line) => (line.startsWith(`${host}:`) ? line.slice(host.length + 1) : []));
   const { addr = "" } = [...question.snapshot.nodes.values()][0]?.status ?? {};
   return listed.length > 0 ? listed.map((one) => (isIP(one) === 0 ? addr : one)) : expectedAddresses(question);
-}
-
-/** Reads the sockets of tasks. Where a node cannot be asked, that is the error of its tasks' samples. */
-async function sample(connection: Connection, tasks: readonly Task[], listenMs: number) {
-  const replies = [...groupBy(tasks, ({ nodeId }) => nodeId)].map(async ([nodeId, some]) => {
-    const request = { nodeId, taskIds: some.map(({ id }) => id), listenMs };
-    try {
-      return (await connection.call(TaskTrafficService.sample, request, CALL_TIMEOUT_MS)).tasks;
-    } catch (error) {
-      if (!(error instanceof ClientError)) throw error;
-      const why = hasStatus(error, Status.UNIMPLEMENTED)
-        ? "its node or the manager runs an older tswarm"
-        : error.message;
-      return request.taskIds.map((taskId) => TaskSample.create({ taskId, error: why }));
-    }
-  });
-  return new Map((await Promise.all(replies)).flat().map((one) => [one.taskId, one]));
 }
 
 /** A node that spoils TCP checksums loses its SYN-ACKs, but not its resets. Its SYNs are lost too, which tells it from a rule in a task. */

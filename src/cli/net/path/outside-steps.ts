@@ -18,11 +18,21 @@ import { restrictionOf } from "../../../model/ports/publish-label.js";
 import { networkName, nodeName, serviceName } from "../../../operations/objects.js";
 import { callerStep, NO_SOURCE_PORT } from "./caller-step.js";
 import { type Evidence, isConnected } from "./evidence.js";
-import { CONNECTION, isFailed, LIST, LISTENER, NAME, NETWORK, routeStep, tried } from "./hops.js";
+import { firewallDoubt, firewallStep } from "./firewall-step.js";
+import { CONNECTION, FIREWALL, isFailed, LIST, LISTENER, NAME, NETWORK, routeStep, tried } from "./hops.js";
 import { listenerStep } from "./listener-step.js";
 import { administersNetwork, fullTable, internalOnly, reportOf } from "./lost-steps.js";
 import { nearest, notShared } from "./name-steps.js";
-import { callerName, callerNetworks, holdersOf, isLoopback, targetOf, visibleHolders } from "./plan.js";
+import {
+  calledNode,
+  callerName,
+  callerNetworks,
+  holdersOf,
+  isLoopback,
+  publisherAt,
+  targetOf,
+  visibleHolders,
+} from "./plan.js";
 
 /** Clients try one address after the other, so one that works is enough. */
 export function outsideSteps(evidence: Evidence): readonly Finding[] {
@@ -43,7 +53,8 @@ export function outsideSteps(evidence: Evidence): readonly Finding[] {
     (misdirected(evidence, address) ??
       listStep(evidence, address) ??
       (results.has(address) && wayOut(evidence, address, results.get(address)!)));
-  return cause ? [...steps, cause] : steps;
+  const doubt = firewallDoubt(evidence, address);
+  return [...steps, ...(doubt ? [FIREWALL.unknown("unclear", doubt)] : []), ...(cause ? [cause] : [])];
 }
 
 /** The list of destinations is about all that leaves by the gateway bridge. */
@@ -123,7 +134,7 @@ function loopback(evidence: Evidence, address: string): Finding | undefined {
 }
 
 function wayOut(evidence: Evidence, address: string, result: ConnectResult): Finding {
-  const { outcome, errorCode = "ENETUNREACH", isOnLink, answersEcho } = result;
+  const { outcome, errorCode = "ENETUNREACH", isOnLink, answersEcho, firewall } = result;
   const { snapshot, to, observations } = evidence;
   const task = evidence.task!;
   const caller = callerName(evidence);
@@ -145,8 +156,7 @@ function wayOut(evidence: Evidence, address: string, result: ConnectResult): Fin
     : (fullTable(evidence, CONNECTION) ??
       internalOnly(evidence, NETWORK, "no way out") ??
       astray(evidence, task.nodeId, address));
-  const atNode = known ?? nodeStep(evidence, address, isRefused);
-  if (atNode) return atNode;
+  if (known) return known;
   const items = observations.find(({ nodeId }) => nodeId === task.nodeId)?.result?.items ?? [];
   const { forwardingBlockedBy, hasLostRules } = reportOf(evidence, task.nodeId) ?? {};
   // After a flush, only the clients of published ports are stopped.
@@ -154,7 +164,12 @@ function wayOut(evidence: Evidence, address: string, result: ConnectResult): Fin
   const reported = hasLostRules ? undefined : forwardingBlockedBy;
   const blocked = rule?.found ?? (reported && say`blocked by ${readable(snapshot, reported)}`);
   // A rule that rejects looks like a refusal by the server.
-  if (blocked && !answersEcho && !isOnLink) {
+  const dropsAll = blocked && !answersEcho && !isOnLink && !firewall?.isInput;
+  // A firewall that drops everything has a better remedy than one for this connection.
+  const byRule = dropsAll ? undefined : firewallStep(evidence, address);
+  const atNode = byRule ?? nodeStep(evidence, address, isRefused);
+  if (atNode) return atNode;
+  if (dropsAll) {
     const found = say`the firewall of ${host} drops the forwarded packets of tasks: ${blocked}`;
     const advice = say`on ${host}, run ${(rule && wholeRemedy(rule, items)) || "tsctl doctor"}`;
     return CONNECTION.error("forwarding-blocked", found, advice);
@@ -168,8 +183,11 @@ function wayOut(evidence: Evidence, address: string, result: ConnectResult): Fin
     const advice = say`for an outside host, run "tsctl net gateway SUBNET" on ${host} with another subnet`;
     return NETWORK.error("in-gateway-subnet", found, advice);
   }
-  const places = say`${administersNetwork(task) ? "in the task, " : ""}on ${host} or on the way`;
-  const remedy = say`allow TCP from ${host} to ${where}, also in its chain FORWARD; if ${host} itself can connect, the rule is there`;
+  const isCleared = firewall !== undefined && firewallDoubt(evidence, address) === undefined;
+  const places = say`${administersNetwork(task) ? "in the task, " : ""}${isCleared ? "on the server" : say`on ${host}`} or on the way`;
+  const remedy = isCleared
+    ? say`allow TCP from ${host} to ${where} there; no rule of ${host} stops it`
+    : say`allow TCP from ${host} to ${where}, also in its chain FORWARD; if ${host} itself can connect, the rule is there`;
   if (answersEcho) {
     const found = say`${address} answers ping, but not port ${to.port}: a firewall ${places} blocks it, or the server's backlog is full`;
     return CONNECTION.error("port-blocked", found, remedy);
@@ -190,14 +208,14 @@ function astray(evidence: Evidence, nodeId: string, like: string): Finding | und
 /** Explains the address of a node, which `host-gateway` stands for too. */
 function nodeStep(evidence: Evidence, address: string, isRefused: boolean): Finding | undefined {
   const { snapshot, to } = evidence;
-  // Hosts may have the same address on a bridge of their own.
-  const nodes = [snapshot.nodes.get(evidence.task!.nodeId) ?? [], ...snapshot.nodes.values()].flat();
-  const node = nodes.find((one) => [one.status?.addr, ...callingAddresses(one, !isIPv4(address))].includes(address));
+  // The host has further addresses on its bridges.
+  const isOwn = evidence.results.get(address)?.firewall?.isInput;
+  const node = isOwn ? snapshot.nodes.get(evidence.task!.nodeId) : calledNode(evidence, address);
   if (!node) return undefined;
   const host = nodeName(node);
-  for (const service of snapshot.services.values()) {
-    const port = service.endpoint?.ports.find(({ publishedPort }) => publishedPort === to.port);
-    if (!port) continue;
+  const published = publisherAt(snapshot, node.id, to.port);
+  if (published) {
+    const { service, port } = published;
     // A task is a client with the address of its node.
     const [client] = callingAddresses(snapshot.nodes.get(evidence.task!.nodeId)!, !isIPv4(address));
     const refusal = client && clientRefusal(service, { protocol: "tcp", port: to.port }, client);

@@ -1,9 +1,15 @@
 /** Works out who calls, what a name and its addresses stand for, and which connections to make. The module is pure. */
+
 import { isIP, isIPv4 } from "node:net";
-import type { Network, Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
-import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import type { Network, Node, Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
+import {
+  PortConfig_Protocol as Protocol,
+  PortConfig_PublishMode as PublishMode,
+  TaskState,
+} from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { ConnectTarget } from "../../../api/generated/tswarm/v1/connection_check.js";
 import { groupBy } from "../../../async/get-or-add.js";
+import { callingAddresses } from "../../../diagnosis/connections/lists.js";
 import { isDown } from "../../../diagnosis/facts.js";
 import { shownTaskName } from "../../../diagnosis/wording.js";
 import { canonicalIp, scopeOf } from "../../../model/network/address.js";
@@ -184,7 +190,8 @@ export function triedBackends({ backends }: Target): readonly Backend[] {
   );
 }
 
-export function connectTargets({ task: caller }: Question, target: Target): readonly ConnectTarget[] {
+export function connectTargets({ snapshot, task: caller, to }: Question, target: Target): readonly ConnectTarget[] {
+  const isPublished = publisherAt(snapshot, caller?.nodeId ?? "", to.port) !== undefined;
   const plain = { echoAddress: "", triesOtherPort: false };
   return [
     ...target.virtualIps.map(({ address }) => ({ ...plain, address })),
@@ -192,6 +199,29 @@ export function connectTargets({ task: caller }: Question, target: Target): read
       const echoAddress = task.nodeId === caller?.nodeId ? "" : (addressesOn(task, network).find(isIPv4) ?? "");
       return { address, echoAddress, triesOtherPort: true };
     }),
-    ...target.others.map((address) => ({ ...plain, address, echoAddress: isIPv4(address) ? address : "" })),
+    ...target.others.map((address) => ({
+      ...plain,
+      address,
+      echoAddress: isIPv4(address) ? address : "",
+      isPublished,
+    })),
   ];
+}
+
+/** Finds the node that has an address. Hosts may have the same one on a bridge of their own, so the caller's comes first. */
+export function calledNode({ snapshot, task }: Question, address: string): Node | undefined {
+  const nodes = [snapshot.nodes.get(task?.nodeId ?? "") ?? [], ...snapshot.nodes.values()].flat();
+  return nodes.find((one) => [one.status?.addr, ...callingAddresses(one, !isIPv4(address))].includes(address));
+}
+
+/** Finds the service that publishes a TCP port on a node. */
+export function publisherAt(snapshot: ClusterSnapshot, nodeId: string, published: number) {
+  for (const service of snapshot.services.values()) {
+    const port = service.endpoint?.ports.find(
+      (one) => one.publishedPort === published && one.protocol === Protocol.TCP,
+    );
+    const hasTask = () => runningTasks(snapshot, service).some((task) => task.nodeId === nodeId);
+    if (port && (port.publishMode !== PublishMode.HOST || hasTask())) return { service, port };
+  }
+  return undefined;
 }

@@ -55,7 +55,6 @@ export function renderClientChecks(
   return render(checks, columns, title, at, [
     ...notes,
     "Nothing was sent, so firewalls in front of the nodes are not tested.",
-    'For the tunnels between the nodes, run "tsctl net check" without arguments.',
   ]);
 }
 

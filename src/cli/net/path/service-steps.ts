@@ -132,11 +132,11 @@ function tunnelStep(evidence: Evidence, nodeId: string, backends: readonly Backe
     return TUNNEL.error("tcp-lost", say`from ${node} to ${peer}: ${LOST_TCP}${doubt}`, remedy);
   }
   const subject = { kind: "tunnel", network: networkName(network), ...(encryption && { encryption }) } as const;
-  const { code, message, advice } = silenceCause(evidence, subject, nodeId);
+  const { code, message, advice } = silenceCause(evidence, subject, caller.nodeId, nodeId);
   return TUNNEL.error(code, say`${way}: ${message}${doubt}`, advice);
 }
 
-function blackHole({ snapshot }: Evidence, way: Phrase, bytes: number): Finding {
+export function blackHole({ snapshot }: Pick<Evidence, "snapshot">, way: Phrase, bytes: number): Finding {
   const found = say`${way}: packets of ${bytes} bytes are lost, but small ones pass, so connections open and then hang`;
   const command = mtuCommand(snapshot);
   const general = say`lower the MTU of the hosts' links, or create the network with --opt ${MTU_OPTION}=BYTES`;
@@ -179,14 +179,14 @@ function backendListener(evidence: Evidence, { task, address, network }: Backend
     return LISTENER.error("dropped", say`${name} answers on other ports, but not on ${to.port}: ${why}`, rules);
   }
   const subject = { kind: "virtual", network: networkName(network), name } as const;
-  const { code, message, advice } = silenceCause(evidence, subject, task.nodeId);
+  const { code, message, advice } = silenceCause(evidence, subject, evidence.task!.nodeId, task.nodeId);
   return LISTENER.error(code, say`${name} is silent on other ports too: ${message}`, advice || rules);
 }
 
 function balancerStep(evidence: Evidence, { address, network }: Place): Finding {
   const name = serviceName(evidence.target.services[0]!);
   const { nodeId } = evidence.task!;
-  const { advice } = silenceCause(evidence, { kind: "virtual", network: networkName(network), name }, nodeId);
+  const { advice } = silenceCause(evidence, { kind: "virtual", network: networkName(network), name }, nodeId, nodeId);
   const found = say`the tasks of ${name} answer, but the load balancer on ${hostOf(evidence.snapshot, nodeId)} does not lead ${address} to them`;
   return fullTable(evidence, VIRTUAL_IP) ?? VIRTUAL_IP.error("not-balanced", found, advice || run("net inspect", name));
 }

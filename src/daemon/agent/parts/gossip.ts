@@ -1,12 +1,15 @@
 /** The part that gossips with the other nodes, and answers probes of the network. */
+
+import type { MeshPort } from "../../../agent/network/data-plane/data-plane-protocol.js";
 import { savedGatewayAddress } from "../../../agent/network/gateway-addresses.js";
 import { membersAccess } from "../../../agent/probe/members.js";
 import { probeAccess } from "../../../agent/probe/probes.js";
+import { withTunnels } from "../../../agent/probe/routes/mesh-backends.js";
 import { AgentGossip, gossipObstacle } from "../agent-gossip.js";
 import { isInDockerSwarm } from "../docker-swarm.js";
 import type { Part, PartContext } from "../part.js";
 
-export function gossip({ options, isLeaving, parts }: PartContext): Part<AgentGossip> {
+export function gossip({ options, isLeaving, dataPlane, parts }: PartContext): Part<AgentGossip> {
   const { nodeId, identity, settings, underlay, log } = options;
   const offers = new AgentGossip({
     nodeId,
@@ -25,6 +28,7 @@ export function gossip({ options, isLeaving, parts }: PartContext): Part<AgentGo
     linkName: underlay.linkName,
     halfClosedSeconds: settings.timeouts?.tcpFinS,
     gatewayAddress: (sandboxId: string) => savedGatewayAddress(settings.stateDir, sandboxId),
+    backendsOf: async (port: MeshPort) => withTunnels(await dataPlane.backendsOf(port), offers.view().paths),
   };
   return {
     offers,
