@@ -354,6 +354,11 @@ export class Cluster {
     return tsctlMeanwhile(this.#request(args, host));
   }
 
+  /** As {@link outcomeMeanwhile}, with the output that a screen of 80 columns gets. */
+  onScreen(args: readonly string[], host: string = this.managers[0]!): Promise<Outcome> {
+    return tsctlMeanwhile({ ...this.#request(args, host), columns: 80, isOutputScreen: true });
+  }
+
   /** As {@link control}, without blocking this thread. @param signal ends the command */
   async controlMeanwhile(args: readonly string[], host = this.managers[0]!, signal?: AbortSignal): Promise<string> {
     const command = [CONTROL, "-s", this.socketOf(host), ...args];

@@ -16,10 +16,12 @@ export interface Request {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** The width that tables have to fit, as on a screen. */
   readonly columns?: number;
+  /** Whether the command takes its standard output for a screen. */
+  readonly isOutputScreen?: boolean;
 }
 
 /** Runs a command line in this thread, without a terminal and with an empty standard input. */
-export async function runTsctl({ args, env, columns }: Request): Promise<Outcome> {
+export async function runTsctl({ args, env, columns, isOutputScreen = false }: Request): Promise<Outcome> {
   const output: Uint8Array[] = [];
   const error: Uint8Array[] = [];
   const status = await runCommandLine(args, {
@@ -28,7 +30,7 @@ export async function runTsctl({ args, env, columns }: Request): Promise<Outcome
     pass: async (bytes, to) => void (to === "output" ? output : error).push(Buffer.from(bytes)),
     isScreen: false,
     hasColour: false,
-    isOutputScreen: false,
+    isOutputScreen,
     columns: () => 80,
     outputColumns: () => columns,
     rows: () => 24,

@@ -78,13 +78,13 @@ test("net inspect asks for the network or the service, and its status tells of d
   peer.observations = [observation(ItemState.ITEM_PRESENT)];
   t.regex(
     await output(t, "net", "inspect", "shop", "--exit-code"),
-    /^Network shop \(VNI 4097, 10\.0\.1\.0\/24\)\n[\s\S]*\nno drift\n$/,
+    /^Network shop .*\n[\s\S]*\nNetwork shop \(VNI 4097, 10\.0\.1\.0\/24\)\n[\s\S]*\nno drift\n$/,
   );
   t.like(peer.requests("observe")[0], { networkId: SHOP.id, serviceId: "" });
   peer.observations = [observation(ItemState.ITEM_DIFFERENT)];
   t.regex(
     await output(t, "net", "inspect", "web"),
-    /^Service web \(VIP 10\.0\.1\.2\)\n[\s\S]*\n1 object drifted on 1 node\n$/,
+    /^web .*\n[\s\S]*\nService web \(VIP 10\.0\.1\.2\)\n[\s\S]*\n1 object drifted on 1 node\n$/,
   );
   t.like(peer.requests("observe")[1], { networkId: "", serviceId: id("sweb") });
   t.is((await tsctl(peer, "net", "inspect", "web", "--exit-code")).status, 3);

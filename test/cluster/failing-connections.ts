@@ -58,7 +58,11 @@ export async function failingConnections(t: ExecutionContext, cluster: Cluster):
     );
     await untilShown(
       ["net", "inspect", "db"],
-      [/^Service db .* LISTENS ON .* \[::\]:5432 1\/1/, /web 5433\/tcp 0 0 \d+ refused/, /no drift $/],
+      [
+        /^db is reachable on all 3 nodes\. .* Service db .* LISTENS ON .* \[::\]:5432 1\/1/,
+        /web 5433\/tcp 0 0 \d+ refused/,
+        /no drift $/,
+      ],
     );
     t.notRegex(cluster.control(["why"]), /dbb|refused|backlog/, "they are no problems of the cluster");
     await watch(t, cluster, outside);

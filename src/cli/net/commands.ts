@@ -35,7 +35,7 @@ export const NET_GROUP: GroupEntry = {
     },
     {
       usage: "inspect <network|service>",
-      summary: "Show a service's traffic, and the kernel state of a service or network with any drift",
+      summary: "Show whether a service or network is reachable, with its paths, backends and drift",
       load: async () => (await import("./inspect.js")).NET_INSPECT_COMMAND,
     },
   ],

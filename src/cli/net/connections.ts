@@ -1,5 +1,6 @@
-/** Shows a service's own traffic, with which `tsctl net inspect SERVICE` begins. */
+/** Shows a service's own traffic, with which the tables of `tsctl net inspect SERVICE` begin. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { MissedName } from "../../api/generated/tswarm/v1/network_report.js";
 import type { TaskListener } from "../../api/generated/tswarm/v1/task_traffic.js";
 import { humanDuration } from "../../api/time.js";
 import {
@@ -75,9 +76,6 @@ export function renderTraffic({ snapshot, service, survey }: ServiceTraffic, opt
       shown.length < rows.length ? `  and ${rows.length - shown.length} more (use --all to show them)\n` : "";
     return renderTable(columns, shown, { indent: 2, columns: options.columns }) + more;
   };
-  const resolving = [...snapshot.services.values()].flatMap((other) =>
-    other.endpoint?.virtualIps.length ? namesFor(service, other) : [],
-  );
   const callers: Column<Call>[] = [
     { title: "CALLED BY", value: ({ from }) => from.name },
     { title: "PORT", value: ({ port, protocol }) => `${port}/${protocol}` },
@@ -107,8 +105,7 @@ export function renderTraffic({ snapshot, service, survey }: ServiceTraffic, opt
         { title: "QUERIES", value: ({ count }) => String(count), align: "right" },
         { title: "LAST", value: ({ lastAgeMs }) => `${humanDuration(Math.max(1000, lastAgeMs))} ago` },
       ],
-      // The name of a service without tasks counts as missed too, although it resolves.
-      missedBy(snapshot, service).filter(({ name }) => !resolving.includes(name)),
+      unknownNamesOf(snapshot, service),
       "",
     ),
     proseLines(remarks(snapshot, tasks, survey)),
@@ -116,6 +113,14 @@ export function renderTraffic({ snapshot, service, survey }: ServiceTraffic, opt
   ]
     .filter((block) => block !== "")
     .join("\n");
+}
+
+/** The name of a service without tasks counts as missed too, although it resolves. */
+export function unknownNamesOf(snapshot: ClusterSnapshot, service: Service): readonly MissedName[] {
+  const resolving = [...snapshot.services.values()].flatMap((other) =>
+    other.endpoint?.virtualIps.length ? namesFor(service, other) : [],
+  );
+  return missedBy(snapshot, service).filter(({ name }) => !resolving.includes(name));
 }
 
 const COUNTS: readonly Column<Call>[] = [

@@ -8,15 +8,21 @@ import { mayBeId, pickOne } from "../../operations/resolve.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
-import type { Action } from "../invocation.js";
+import type { Action, Invocation } from "../invocation.js";
 import { networkSubnets, networkVnis } from "../network/columns.js";
 import { printJson } from "../render/list.js";
+import { WIDTH } from "../render/paragraphs.js";
 import { readTraffic, renderTraffic, trafficJson } from "./connections.js";
+import { type Evidence, gatherEvidence } from "./overview/evidence.js";
+import { overviewOf } from "./overview/overview.js";
+import { renderOverview } from "./overview/render.js";
 import { readablePlace } from "./readable.js";
 import { renderObservations } from "./render.js";
 import { watchConnections } from "./watch.js";
 
 const MAX_UINT32 = 2 ** 32 - 1;
+/** The tables of the overview need this many cells. */
+const MIN_COLUMNS = 60;
 
 /** The network or service that `net inspect` shows. */
 interface Target {
@@ -33,10 +39,10 @@ interface Target {
 export const inspectNet: Action = async (invocation) => {
   const flags = new FlagReader(invocation.flags);
   const argument = nonEmpty(invocation.args[0] ?? "", "NETWORK|SERVICE");
-  const unused = ["--all", "--exit-code"].find((flag) => flags.isSet(flag) && flags.isSet("--watch"));
+  const unused = ["--all", "--tables", "--exit-code"].find((flag) => flags.isSet(flag) && flags.isSet("--watch"));
   if (unused) throw new UsageError(`--watch cannot be used with ${unused}`);
   const connection = await invocation.connect();
-  const { name, networkId, serviceId, title, isNodeLocal } = await findTarget(connection, argument);
+  const { id, name, networkId, serviceId, title, isNodeLocal } = await findTarget(connection, argument);
   if (isNodeLocal) {
     throw new CommandError(`network ${name} is local to each node: the cluster does not manage its kernel state`);
   }
@@ -47,55 +53,65 @@ export const inspectNet: Action = async (invocation) => {
   // The manager has to report the nodes that did not respond before the call itself times out.
   const { waitTimeoutMs } = invocation.settings;
   const limit = waitTimeoutMs === undefined ? {} : { timeoutMs: Math.min(Math.ceil(waitTimeoutMs * 0.9), MAX_UINT32) };
-  const [{ nodes }, traffic] = await Promise.all([
-    connection.call(InspectorService.observe, { requestId: 0, networkId, serviceId, ...limit }),
-    serviceId === "" ? undefined : readTraffic(connection, serviceId, limit.timeoutMs),
-  ]);
-  const sorted = [...nodes].sort((a, b) => byName(a.hostname, b.hostname) || byName(a.nodeId, b.nodeId));
+  const observed = connection
+    .call(InspectorService.observe, { requestId: 0, networkId, serviceId, ...limit })
+    .then(({ nodes }) => nodes.toSorted((a, b) => byName(a.hostname, b.hostname) || byName(a.nodeId, b.nodeId)));
   if (invocation.settings.format === "json") {
+    const [nodes, traffic] = await Promise.all([
+      observed,
+      serviceId === "" ? undefined : readTraffic(connection, serviceId, limit.timeoutMs),
+    ]);
     printJson(
       invocation,
-      sorted.map((node) => ({ ...observationJson(node), ...(traffic && trafficJson(traffic, node.nodeId)) })),
+      nodes.map((node) => ({ ...observationJson(node), ...(traffic && trafficJson(traffic, node.nodeId)) })),
     );
   } else {
-    const { terminal, settings } = invocation;
-    const all = flags.isSet("--all");
-    const columns = invocation.flags.trunc === false ? undefined : terminal.outputColumns();
-    const options = {
-      all,
-      traffic:
-        traffic && renderTraffic(traffic, { all, columns, resolveNames: settings.resolveNames, nowMs: terminal.now() }),
-      full: invocation.flags.trunc === false,
-      hasColour: invocation.terminal.hasColour,
-      place: invocation.settings.resolveNames
-        ? readablePlace(await namesIn(connection, sorted))
-        : (text: string) => text,
-    };
-    invocation.terminal.write(renderObservations(title, sorted, options));
+    const subject = { kind: serviceId === "" ? "network" : "service", id, name } as const;
+    const [observations, rest] = await Promise.all([observed, gatherEvidence(connection, subject, limit.timeoutMs)]);
+    invocation.terminal.write(page(invocation, title, { ...rest, observations, nowMs: invocation.terminal.now() }));
   }
-  const { drifted, silentNodes } = tally(sorted);
+  const { drifted, silentNodes } = tally(await observed);
   return flags.isSet("--exit-code") && (drifted > 0 || silentNodes > 0) ? ExitCode.drift : undefined;
 };
+
+/** Scripts read the tables, so only a screen goes without them. */
+function page(invocation: Invocation, title: string, evidence: Evidence): string {
+  const { terminal, settings } = invocation;
+  const { subject, snapshot, services, survey, observations, nowMs } = evidence;
+  const flags = new FlagReader(invocation.flags);
+  const options = { all: flags.isSet("--all"), full: invocation.flags.trunc === false, hasColour: terminal.hasColour };
+  const width = Math.max(MIN_COLUMNS, terminal.outputColumns() || WIDTH);
+  const overview = renderOverview(overviewOf(evidence), { ...options, columns: width });
+  if (terminal.isOutputScreen && !options.all && !flags.isSet("--tables")) return overview;
+  const { resolveNames } = settings;
+  const columns = options.full ? undefined : terminal.outputColumns();
+  const traffic =
+    subject.kind === "service"
+      ? renderTraffic({ snapshot, service: services[0]!, survey }, { all: options.all, columns, resolveNames, nowMs })
+      : undefined;
+  const place = resolveNames ? readablePlace(namesIn(evidence)) : (text: string) => text;
+  return `${overview}\n${renderObservations(title, observations, { ...options, traffic, place })}`;
+}
 
 /** Defines `tsctl net inspect` and its flags. */
 export const NET_INSPECT_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("-a, --all", "Show all objects, not only those that drifted")
+      .option("--tables", "Show the tables of traffic and kernel state on a terminal too")
+      .option("-a, --all", "Show the tables with all rows and objects")
       .option("-w, --watch", "Follow a service's new connections and failed look-ups")
       .option("--no-trunc", "Do not truncate output")
       .option("--exit-code", "Exit with status 3 if there is drift or a node does not respond");
   },
   helpText:
-    "\nFor a service, it begins with its traffic: where it listens, who calls it, what it calls, and what fails. Each node has 5s to respond, or most of --timeout if that is set.\n\nExamples:\n  tsctl net inspect shop\n  tsctl net inspect web --all\n  tsctl net inspect web --watch\n  tsctl net inspect shop --exit-code --format json",
+    "\nThe overview says whether it can be reached, and shows its paths, backends, allow lists, failed connections and drift. In a pipe, the tables always follow. Each node has 5s to respond, or most of --timeout if that is set.\n\nExamples:\n  tsctl net inspect shop\n  tsctl net inspect web\n  tsctl net inspect web --tables\n  tsctl net inspect web --watch\n  tsctl net inspect shop --exit-code --format json",
   run: inspectNet,
 };
 
-async function namesIn(connection: Connection, nodes: readonly NodeObservation[]) {
-  const networks = await listNetworks(connection);
+function namesIn({ snapshot, observations }: Evidence) {
   return {
-    networks: new Map(networks.map((network) => [network.id, networkName(network)])),
-    nodes: new Map(nodes.map(({ nodeId, hostname }) => [nodeId, hostname || nodeId])),
+    networks: new Map([...snapshot.networks].map(([id, network]) => [id, networkName(network)])),
+    nodes: new Map(observations.map(({ nodeId, hostname }) => [nodeId, hostname || nodeId])),
   };
 }
 

@@ -118,7 +118,7 @@ function squeeze(widths: number[], needed: readonly number[], titles: readonly s
   return gap;
 }
 
-function pad(text: string, width: number, column: { readonly align?: "left" | "right" }): string {
+export function pad(text: string, width: number, column: { readonly align?: "left" | "right" }): string {
   const fill = " ".repeat(width - displayWidth(text));
   return column.align === "right" ? fill + text : text + fill;
 }
@@ -153,7 +153,7 @@ export function cutMiddle(text: string, cells: number): string {
 }
 
 /** Keeps mostly the end of a name, since the objects of a stack all begin with the stack's: `my-c…er-emails`. */
-function cutName(text: string, cells: number): string {
+export function cutName(text: string, cells: number): string {
   if (displayWidth(text) <= cells) return text;
   const start = cutTo(text, Math.ceil(cells / 3));
   const end = [...text];

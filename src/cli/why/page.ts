@@ -16,11 +16,10 @@ import { gapsOf } from "../../diagnosis/unanswered-sources.js";
 import { wordsOf } from "../../model/findings/finding.js";
 import { counted } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
-import { displayWidth, visible } from "../render/table.js";
+import { commandLines, indented, pieces, WIDTH, wrapped } from "../render/paragraphs.js";
+import { visible } from "../render/table.js";
 import { capital } from "../render/words.js";
-import { wrap } from "../render/wrap.js";
 
-const WIDTH = 80;
 /** The page of a healthy object shows only this many events. */
 const HEALTHY_EVENTS = 3;
 
@@ -54,7 +53,7 @@ export function clusterPage(snapshot: ClusterSnapshot, problems: readonly Worded
     problems.length === 0 ? wrapped(calm) : [],
     ...problems.map((problem) => [...problemLines(problem, undefined, nowMs), ...commandLines(problem.command)]),
     seenLines(snapshot),
-    ...clusterRefusalLines(snapshot).map(wrapped),
+    ...clusterRefusalLines(snapshot).map((line) => wrapped(line)),
     unansweredLines(unanswered),
   ]);
 }
@@ -118,50 +117,9 @@ function outputLines(lines: readonly string[]): readonly string[] {
   return plain.flatMap((line) => pieces(line, WIDTH - 4).map((piece, at) => `  ${at === 0 ? "|" : " "} ${piece}`));
 }
 
-/** Breaks a command with backslashes, so that it can still be pasted. A quoted word stays whole. */
-function commandLines(command: string): readonly string[] {
-  const [first = "", ...words] = visible(command).match(/(?:'[^']*'|\\.|\S)+/g) ?? [];
-  const lines = [`  ${first}`];
-  for (const [at, word] of words.entries()) {
-    const longer = `${lines.at(-1)} ${word}`;
-    const room = at === words.length - 1 ? WIDTH : WIDTH - 2;
-    if (displayWidth(longer) <= room) lines[lines.length - 1] = longer;
-    else lines.splice(-1, 1, `${lines.at(-1)} \\`, `    ${word}`);
-  }
-  return lines;
-}
-
 function columns(rows: readonly (readonly [label: string, text: string])[]): readonly string[] {
   const width = Math.max(0, ...rows.map(([label]) => label.length));
   return rows.flatMap(([label, text]) => indented(text, `  ${label.padEnd(width)}  `));
-}
-
-function wrapped(text: string): readonly string[] {
-  return wrap(visible(text), WIDTH).flatMap((line) => pieces(line, WIDTH));
-}
-
-/** Wraps a text after a prefix, below which the further lines are blank. */
-function indented(text: string, prefix: string): readonly string[] {
-  const cells = WIDTH - prefix.length;
-  return wrap(visible(text), cells, "")
-    .flatMap((line) => pieces(line, cells))
-    .map((line, at) => (at === 0 ? prefix : " ".repeat(prefix.length)) + line);
-}
-
-/** Breaks a text anywhere into pieces of at most a number of cells. */
-function pieces(text: string, cells: number): readonly string[] {
-  const result = [""];
-  let used = 0;
-  for (const character of text) {
-    const width = displayWidth(character);
-    if (used + width > cells) {
-      result.push("");
-      used = 0;
-    }
-    result[result.length - 1] += character;
-    used += width;
-  }
-  return result;
 }
 
 function section(title: string, lines: readonly string[]): readonly string[] {

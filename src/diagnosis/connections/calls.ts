@@ -63,7 +63,7 @@ function gravity({ refused, unanswered, unreachable, stalled }: TaskFlow): numbe
   return refused + unanswered + unreachable + stalled / (stalled + 1);
 }
 
-export function working({ open, closed }: Call): number {
+export function working({ open, closed }: Pick<Call, "open" | "closed">): number {
   return open + closed;
 }
 

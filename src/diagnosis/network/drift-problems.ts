@@ -131,14 +131,18 @@ export function withDrift(
 }
 
 /** Nodes leave out the load balancers of other services, but not the objects of their networks and tasks. */
-function scopeTest({ tasksByService }: ClusterSnapshot, { serviceId }: DriftScope): (item: ObservedItem) => boolean {
+export function scopeTest(
+  { tasksByService }: ClusterSnapshot,
+  { serviceId }: DriftScope,
+): (item: ObservedItem) => boolean {
   if (serviceId === undefined) return () => true;
   const tasks = tasksByService.get(serviceId) ?? [];
   const networkIds = new Set(tasks.flatMap(({ networks }) => networks.map(({ network }) => network?.id)));
-  const taskIds = new Set(tasks.map(({ id }) => id));
+  const isOnIngress = tasks.some(({ networks }) => networks.some(({ network }) => network?.spec?.ingress));
+  const places = new Set(["host", ...(isOnIngress ? ["ingress"] : []), ...tasks.map(({ id }) => id)]);
   return ({ serviceId: of, networkId, place }) => {
     if (of !== "") return of === serviceId;
-    return networkId !== "" ? networkIds.has(networkId) : place === "host" || taskIds.has(place.split(".").at(-1)!);
+    return networkId !== "" ? networkIds.has(networkId) : places.has(place.split(".").at(-1)!);
   };
 }
 

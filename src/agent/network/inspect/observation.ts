@@ -24,7 +24,7 @@ import { type MissingAlgorithm, missingAlgorithms } from "../wanted/algorithms.j
 import { INGRESS_SANDBOX } from "../wanted/node-wanted.js";
 import { rowKeyOf } from "../wanted/virtual-services.js";
 import { ITEM_STATES, observedItem } from "./observed-item.js";
-import { packetPaths } from "./packet-paths.js";
+import { DETOURS, packetPaths } from "./packet-paths.js";
 
 export function observeNode(
   plane: DataPlane,
@@ -181,6 +181,8 @@ function balancerItem(place: string, drift: DestinationDrift, plane: DataPlane):
         ({ address, address6 }) => address === drift.part || address6 === drift.part,
       )
     : undefined;
+  const path = plane.wanted.direct.get(drift.serviceId);
+  const detour = path?.detours.get(drift.part);
   return observedItem({
     kind: isDestination ? "destination" : "load-balancer",
     place,
@@ -194,6 +196,8 @@ function balancerItem(place: string, drift: DestinationDrift, plane: DataPlane):
     endpointId: endpoint?.id ?? "",
     weight: drift.weight ?? 0,
     connections: drift.connections ?? 0,
+    ...(path?.direct.has(drift.part) && { isDirect: true }),
+    ...(detour && { detour: DETOURS[detour] }),
   });
 }
 

@@ -11,7 +11,7 @@ import type { Detour } from "../direct/direct-plan.js";
 import { serviceKey } from "../rows/row-table.js";
 import { key6Of } from "../wanted/virtual-services.js";
 
-const DETOURS: Readonly<Record<Detour, string>> = {
+export const DETOURS: Readonly<Record<Detour, string>> = {
   "no-nftables": "the node does not use nf_tables",
   ipvs: "the load balancer is IPVS",
   "source-nat": "the cluster has Docker's nodes, or too many nodes",
