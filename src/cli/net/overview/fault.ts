@@ -14,21 +14,24 @@ export interface Fault extends Finding {
 }
 
 const LEVELS: readonly Level[] = ["error", "unknown", "note", "warning", "ok"];
+/** The steps that fail for want of a task that serves. */
+const OF_TASKS: readonly string[] = ["backend", "path", "listener"];
+/** The steps that also fail on the nodes that send connections to the faulty one. */
+const BETWEEN_NODES: readonly string[] = ["tunnel", "kernel"];
 
 export function faultOf(finding: Finding, more: Partial<Omit<Fault, keyof Finding>>): Fault {
   return { ...finding, nodeIds: [], service: "", cause: "", ...more };
 }
 
-export function worstFirst(faults: readonly Fault[]): readonly Fault[] {
-  return faults.toSorted((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level));
+export function worstFirst<One extends Finding>(findings: readonly One[]): readonly One[] {
+  return findings.toSorted((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level));
 }
 
-/** Whether a fault that is told anyway accounts for a finding on one node. */
-export function explains(fault: Fault, { subject, level }: Finding, nodeId: string, service: string): boolean {
-  if (LEVELS.indexOf(fault.level) > LEVELS.indexOf(level)) return false;
-  const isHere = fault.nodeIds.includes(nodeId);
-  if (fault.subject === "node") return isHere;
-  if (fault.subject === "backend") return fault.service === service && ["backend", "listener"].includes(subject);
-  // The nodes at both ends of a tunnel notice it.
-  return fault.subject === subject && (isHere || subject === "tunnel");
+/** Whether a fault that is told anyway accounts for another on one node. */
+export function explains(told: Fault, other: Fault, nodeId: string): boolean {
+  if (LEVELS.indexOf(told.level) > LEVELS.indexOf(other.level)) return false;
+  const isHere = told.nodeIds.includes(nodeId);
+  if (told.subject === "node") return isHere || (other.subject === "listener" && other.code === "unread");
+  if (told.subject === "backend") return told.service === other.service && OF_TASKS.includes(other.subject);
+  return told.subject === other.subject && (isHere || BETWEEN_NODES.includes(other.subject));
 }

@@ -16,6 +16,7 @@ import type { NodeWay, PortWays } from "../client/follow-ports.js";
 import { isFailed } from "../path/hops.js";
 import { type Destination, destinationsOf, nodesOnNetwork } from "./balancers.js";
 import { type Evidence, virtualIpsOf } from "./evidence.js";
+import { placeOf } from "./port-faults.js";
 
 /** What a client calls. */
 export type Entry = { readonly service: string } & (
@@ -36,7 +37,7 @@ export interface BalancedPath {
 export type Path =
   | BalancedPath
   | { readonly kind: "host-mode" | "no-backend" | "unknown" | "unused" }
-  /** `step` is the subject of the finding, such as "firewall". */
+  /** `step` is where it fails, such as "firewall". */
   | { readonly kind: "failed"; readonly step: string };
 
 export interface EntryPaths {
@@ -61,18 +62,16 @@ export function worksWell({ kind }: Path): boolean {
 
 function portPaths(evidence: Evidence, service: Service, { port, ways }: PortWays): EntryPaths {
   const ingress = [...evidence.snapshot.networks.values()].find(({ spec }) => spec?.ingress);
-  const pathOf = ({ node, steps }: NodeWay): Path => {
-    const failed = steps.find(isFailed);
-    if (failed) return { kind: "failed", step: failed.subject };
+  const pathOf = (nodeId: string, ofNode: readonly NodeWay[]): Path => {
+    const failed = ofNode.flatMap(({ steps }) => steps).find(isFailed);
+    if (failed) return { kind: "failed", step: placeOf(failed) };
     if (port.publishMode === PublishMode.HOST) return { kind: "host-mode" };
-    return ingress
-      ? balanced(evidence, service, ingress, node.id, port.protocol === Protocol.TCP)
-      : { kind: "unknown" };
+    return ingress ? balanced(evidence, service, ingress, nodeId, port.protocol === Protocol.TCP) : { kind: "unknown" };
   };
   const addresses = restrictionOf(service.spec).addressesOf(port);
   return {
     entry: { kind: "port", service: serviceName(service), port, addresses },
-    paths: joined(ways.map((way) => [way.node.id, pathOf(way)])),
+    paths: joined([...groupBy(ways, ({ node }) => node.id)].map(([id, some]) => [id, pathOf(id, some)])),
   };
 }
 

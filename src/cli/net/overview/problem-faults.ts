@@ -25,8 +25,8 @@ const STEPS: Partial<Record<ProblemKind, string>> = {
   "node-route": "route",
   "node-firewall": "firewall",
   "port-closed": "firewall",
-  "node-conntrack": "table",
-  "node-neighbours": "table",
+  "node-conntrack": "kernel",
+  "node-neighbours": "kernel",
 };
 
 /** The problems of a service that concern its callers, besides those of its tasks and routes. */
@@ -81,7 +81,7 @@ function levelOnNode(evidence: Evidence, problem: Problem, nodeIds: ReadonlySet<
       const hasBothEnds = isOnTheWay ? nodeIds.size > 1 : affected.filter(({ id }) => nodeIds.has(id)).length > 1;
       return hasBothEnds ? "error" : undefined;
     }
-    case "table":
+    case "kernel":
       return isOnTheWay ? (isPast ? "warning" : severity) : undefined;
     default: {
       // Routes and forwarding rules concern only what enters or leaves the cluster.

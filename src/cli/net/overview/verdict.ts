@@ -7,16 +7,16 @@ import { isDrifted, nodeError } from "../../../diagnosis/network/drift-counts.js
 import { scopeTest } from "../../../diagnosis/network/drift-problems.js";
 import { agentCommand } from "../../../diagnosis/nodes/node-problems.js";
 import { readable } from "../../../diagnosis/wording.js";
-import { about, type Finding, say } from "../../../model/findings/finding.js";
-import { portKey } from "../../../model/ports/publish-label.js";
+import { about, say } from "../../../model/findings/finding.js";
 import { counted } from "../../../model/text/format.js";
 import { nameList } from "../../../operations/name-list.js";
 import { serviceName } from "../../../operations/objects.js";
-import { BACKEND, isFailed, NETWORK, PORT, run, TUNNEL } from "../path/hops.js";
+import { BACKEND, NETWORK, PORT, run, TUNNEL } from "../path/hops.js";
 import type { Backend } from "./backends.js";
 import type { Evidence } from "./evidence.js";
 import { explains, type Fault, faultOf, worstFirst } from "./fault.js";
 import type { EntryPaths } from "./paths.js";
+import { portFaults } from "./port-faults.js";
 import { problemFaults } from "./problem-faults.js";
 import { serviceFault } from "./service-faults.js";
 
@@ -36,7 +36,7 @@ export function faultsOf(evidence: Evidence, parts: Parts): readonly Fault[] {
   /** Each source adds only what those before it do not account for. */
   const add = (more: readonly Fault[]): void => {
     const news = more.flatMap((fault) => {
-      const isNew = (nodeId: string): boolean => !faults.some((one) => explains(one, fault, nodeId, fault.service));
+      const isNew = (nodeId: string): boolean => !faults.some((one) => explains(one, fault, nodeId));
       const nodeIds = fault.nodeIds.filter(isNew);
       return nodeIds.length > 0 || (fault.nodeIds.length === 0 && isNew("")) ? { ...fault, nodeIds } : [];
     });
@@ -44,11 +44,13 @@ export function faultsOf(evidence: Evidence, parts: Parts): readonly Fault[] {
   };
   add(silentNodes(evidence, parts));
   add(evidence.services.flatMap((service) => serviceFault(evidence, service) ?? []));
-  add(failedSteps(evidence));
+  add(driftFaults(evidence));
+  add(evidence.services.flatMap((service) => portFaults(service, evidence.ports.get(service.id) ?? [])));
   add(unreachableBackends(parts));
   add(emptyBalancers(parts));
-  add(driftFaults(evidence));
-  add(unchecked(evidence, parts));
+  add(unfollowedPorts(evidence));
+  if (parts.nodeIds.size === 0 && evidence.subject.kind === "network")
+    faults.push(faultOf(NETWORK.note("unused", "no task runs on it"), {}));
   return worstFirst(faults);
 }
 
@@ -69,36 +71,6 @@ function silentNodes({ snapshot, observations, survey }: Evidence, { nodeIds }: 
   return [...groupBy(silent, ({ reason }) => reason)].map(([reason, alike]) =>
     faultOf(alike[0]!.finding, { nodeIds: alike.map(({ id }) => id), cause: readable(snapshot, reason) }),
   );
-}
-
-/** The ports and nodes that fail at the same step share one fault, which has the words of the first. */
-function failedSteps({ services, ports }: Evidence): readonly Fault[] {
-  return services.flatMap((service) => {
-    const stops = (ports.get(service.id) ?? []).flatMap(({ port, ways }) =>
-      ways.flatMap(({ node, steps }) => {
-        const step = steps.find(isFailed) ?? steps.find(({ level }) => level === "unknown");
-        return step ? { port: portKey(port), nodeId: node.id, step } : [];
-      }),
-    );
-    const byPort = [...groupBy(stops, ({ port, step }) => `${port} ${stepKey(step)}`).values()].map((alike) => ({
-      ...alike[0]!,
-      nodeIds: alike.map(({ nodeId }) => nodeId),
-    }));
-    return [...groupBy(byPort, ({ step, nodeIds }) => `${stepKey(step)} ${nodeIds}`).values()].map((alike) => {
-      const { step, nodeIds } = alike[0]!;
-      const names = nameList(alike.map(({ port }) => port));
-      const [which, fail] = alike.length > 1 ? [`ports ${names}`, "fail"] : [`port ${names}`, "fails"];
-      const failure =
-        step.subject === "port" ? say`the node does not open ${which}` : say`${which} ${fail} at the ${step.subject}`;
-      const message = isFailed(step) ? failure : say`the ${step.subject} was not judged for ${which}`;
-      const advice = step.advice || run("net check");
-      return faultOf({ ...step, message, advice }, { nodeIds, service: serviceName(service), cause: step.message });
-    });
-  });
-}
-
-function stepKey({ subject, code }: Finding): string {
-  return `${subject} ${code}`;
 }
 
 /** A node takes a task out of rotation before the leader names the tunnel. */
@@ -140,11 +112,9 @@ function driftFaults({ snapshot, subject, observations }: Evidence): readonly Fa
   return [faultOf(finding, { nodeIds: [...new Set(drifted)], cause: "nodes repair most drift within seconds" })];
 }
 
-function unchecked({ services, ports }: Evidence, { nodeIds }: Parts): readonly Fault[] {
+function unfollowedPorts({ services, ports }: Evidence): readonly Fault[] {
   const left = services.filter(({ id }) => !ports.has(id)).map(serviceName);
-  if (left.length > 0) {
-    const found = say`the ports of ${nameList(left)} were not checked`;
-    return [faultOf(PORT.unknown("too-many", found, run("net inspect", left[0]!)), {})];
-  }
-  return nodeIds.size === 0 ? [faultOf(NETWORK.note("unused", "no node runs a task of it"), {})] : [];
+  if (left.length === 0) return [];
+  const found = say`the ports of ${nameList(left)} were not checked`;
+  return [faultOf(PORT.unknown("too-many", found, run("net inspect", left[0]!)), {})];
 }

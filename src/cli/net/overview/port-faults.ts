@@ -1,0 +1,51 @@
+/** Sums up the steps of outside clients through all nodes, for all ports of a service. The module is pure. */
+import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
+import { groupBy } from "../../../async/get-or-add.js";
+import { type Finding, type Phrase, say } from "../../../model/findings/finding.js";
+import { portKey } from "../../../model/ports/publish-label.js";
+import { nameList } from "../../../operations/name-list.js";
+import { serviceName } from "../../../operations/objects.js";
+import type { PortWays } from "../client/follow-ports.js";
+import { run } from "../path/hops.js";
+import { type Fault, faultOf, worstFirst } from "./fault.js";
+
+/** The ports and nodes that fail at the same step share one fault, which has the words of the first. */
+export function portFaults(service: Service, ports: readonly PortWays[]): readonly Fault[] {
+  const stops = ports.flatMap(({ port, ways }) =>
+    ways.flatMap(({ node, steps }) => {
+      const [step] = worstFirst(steps.filter(({ level }) => level !== "ok" && level !== "note"));
+      return step ? { port: portKey(port), nodeId: node.id, step } : [];
+    }),
+  );
+  const byPort = [...groupBy(stops, ({ port, step }) => `${port} ${stepKey(step)}`).values()].map((alike) => ({
+    ...alike[0]!,
+    nodeIds: [...new Set(alike.map(({ nodeId }) => nodeId))],
+  }));
+  return [...groupBy(byPort, ({ step, nodeIds }) => `${stepKey(step)} ${nodeIds}`).values()].map((alike) => {
+    const { step, nodeIds } = alike[0]!;
+    const message = summaryOf(
+      step,
+      alike.map(({ port }) => port),
+    );
+    const advice = step.advice || (step.level === "warning" ? "" : run("net check"));
+    return faultOf({ ...step, message, advice }, { nodeIds, service: serviceName(service), cause: step.message });
+  });
+}
+
+/** Names the place of a step: "firewall", "tunnel". */
+export function placeOf({ subject }: Pick<Finding, "subject">): string {
+  return subject === "path" ? "load balancer" : subject;
+}
+
+function stepKey({ subject, code, level }: Finding): string {
+  return `${subject} ${code} ${level}`;
+}
+
+function summaryOf(step: Finding, ports: readonly string[]): Phrase {
+  const isOne = ports.length === 1;
+  const which = `${isOne ? "port" : "ports"} ${nameList(ports)}`;
+  if (step.level === "warning") return say`${which} may not work for every client`;
+  if (step.level === "unknown") return say`the ${placeOf(step)} of ${which} could not be checked`;
+  if (step.subject === "port") return say`${which} ${isOne ? "is" : "are"} closed`;
+  return say`${which} ${isOne ? "fails" : "fail"} at the ${placeOf(step)}`;
+}
