@@ -3,7 +3,7 @@ import type { Network } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { labelFaults, labelsOfService } from "./labels/label-faults.js";
 import { ALLOW_FROM_LABEL } from "./network/allow-lists.js";
-import { wideningWarnings } from "./network/list-widening.js";
+import { listWarnings } from "./network/listed-ports.js";
 import { openingWarnings } from "./ports/publish-opening.js";
 import { unguardedCheckWarning } from "./readiness/postgres-checks.js";
 import { settingsWithoutEffect } from "./without-effect.js";
@@ -26,7 +26,7 @@ export function specWarnings(
   const ignored = settingsWithoutEffect(spec, networks).filter((text) => !known.includes(text));
   const [wasSaid, ofCheck] = [before, spec].map((one) => unguardedCheckWarning(containerOf(one?.task)));
   const ofHealth = ofCheck === undefined || ofCheck === wasSaid ? [] : [ofCheck];
-  const opened = [...openingWarnings(before, spec), ...wideningWarnings(before, spec)];
+  const opened = [...openingWarnings(before, spec), ...listWarnings(before, spec)];
   const ofList = listsClientsInVain(spec) && !listsClientsInVain(before) ? [NO_PORTS] : [];
   return [...new Set(ofLabels), ...opened, ...ignored, ...ofHealth, ...ofList];
 }

@@ -3,13 +3,14 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { draftService } from "../../src/cli/service/spec/create.js";
 import { readServiceUpdate } from "../../src/cli/service/spec/update.js";
 import { CHANGES } from "../../src/manager/features/monitoring/history/lanes.js";
 import { checkChange } from "../../src/operations/volumes/check-service.js";
 import { OLDER_AGENT } from "../load-balancer-labels.js";
-import { database, FROM, LONG, report, TO } from "../manager/allow-lists/bed.js";
+import { database, FROM, LONG, report, TO, WITHOUT_NFTABLES } from "../manager/allow-lists/bed.js";
 import { app, startShop } from "../manager/deployments/shop.js";
 import type { TestCluster } from "../manager/test-cluster.js";
 
@@ -91,6 +92,52 @@ test("a changed list warns of a node that is down", async (t) => {
   await cluster.manager.store.update((tx) => void tx.create("node", Node.fromPartial(lost)));
   const { stderr } = await run("service update --detach db --allow-from-rm 10.0.1.1");
   t.regex(stderr, /the new tswarm.allow-from does not hold on node far until tswarmd is back there/);
+});
+
+test("a port that gets a list warns of the nodes that close it", async (t) => {
+  const { cluster, run, deploy } = await startShop(t);
+  const nodes = { old: OLDER_AGENT, legacy: WITHOUT_NFTABLES };
+  await cluster.manager.store.update((tx) => {
+    for (const [id, labels] of Object.entries(nodes)) {
+      const description = { hostname: id, engine: { labels } };
+      tx.create("node", Node.fromPartial({ id, description, spec: { availability: NodeSpec_Availability.DRAIN } }));
+    }
+  });
+  const closed = async (line: string) =>
+    [...(await run(line)).stderr.matchAll(/allow-from closes (.*) for all clients.* needs (\w+)/g)]
+      .map(([, where, needed]) => `${where}: ${needed}`)
+      .sort();
+  const onBoth = (port: string) => [`port ${port} on legacy: nf_tables`, `port ${port} on old: tswarm`];
+  const update = "service update --detach db";
+  t.deepEqual(await closed(`${CREATE} -p 5432:5432`), []);
+  t.deepEqual(await closed(`${update} --allow-from-add 10.0.0.1`), onBoth("5432/tcp"));
+  t.deepEqual(await closed(`${update} --allow-from-add 10.0.0.2`), []);
+  t.deepEqual(await closed(`${update} --publish-add 53:53/udp`), onBoth("53/udp"));
+  t.deepEqual(await closed(`${update} --publish-add mode=host,published=81,target=81`), []);
+  t.deepEqual(await closed(`${CREATE}2 -p target=80 --allow-from 10.0.0.1`), onBoth("::80/tcp"));
+  const stack = deploy({ web: app("web:1", { ports: ["8080:80"] }, { [FROM]: "10.0.0.1" }) });
+  t.deepEqual(await closed(stack), onBoth("8080/tcp"));
+});
+
+test("a port that is added beside a list of other ports warns", async (t) => {
+  const { cluster, run, deploy } = await startShop(t);
+  const opened = async (line: string) => (await run(line)).stderr.match(/port \S+(?= opens to all clients)/g) ?? [];
+  t.deepEqual(await opened(`${CREATE} -p 5432:5432 -p 80:80 --allow-from 10.0.0.1:5432`), []);
+  t.deepEqual(await opened("service update --detach db --publish-add 127.0.0.1:81:81"), []);
+  t.deepEqual(await opened("service update --detach db --publish-add 5432:5432/udp"), []);
+  t.deepEqual(await opened("service update --detach db --publish-add 9187:9187"), ["port 9187/tcp"]);
+  const services = (name: string, ...ports: readonly string[]) => ({
+    [name]: app("db:1", { ports }, { [FROM]: `10.0.0.1:${ports[0]!.split(":")[0]}` }),
+  });
+  t.deepEqual(await opened(deploy(services("pg", "6432:5432"))), []);
+  t.deepEqual(await opened(deploy(services("pg", "6432:5432", "9188:9187"))), ["port 9188/tcp"]);
+  const file = join(cluster.dir, "compose.yaml");
+  const up = (...ports: readonly string[]) => {
+    writeFileSync(file, JSON.stringify({ name: "site", services: services("pg", ...ports) }));
+    return opened(`-f ${file} up --resolve-image never --verify 0s`);
+  };
+  t.deepEqual(await up("7432:5432"), []);
+  t.deepEqual(await up("7432:5432", "9189:9187"), ["port 9189/tcp"]);
 });
 
 test("a list of clients warns of what it does not cover", async (t) => {

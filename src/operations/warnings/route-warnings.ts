@@ -6,6 +6,7 @@ import { Writer } from "../../api/generated/tswarm/v1/service_images.js";
 import { HTTP_HOST_LABEL, hasSameHttpLabels } from "../../model/ingress/http-routes.js";
 import { openedRoute } from "../../model/ingress/route-opening.js";
 import { changedList } from "../../model/network/allow-list-labels.js";
+import { newlyListedPorts } from "../../model/network/listed-ports.js";
 import { newNativePorts } from "../../model/ports/native-ports.js";
 import { mayLoseProtection } from "../../model/updates/protections.js";
 import { newlyPublished, newlyWritten } from "../../model/volumes/standalone-containers.js";
@@ -15,7 +16,7 @@ import { Status } from "../rpc-status.js";
 import type { ServiceChange } from "../volumes/check-service.js";
 
 /**
- * Returns the warnings about a change; none when it is going to be refused. The leader is asked only about routes, protections, new ports and new volumes.
+ * Returns the warnings about a change; none when it is going to be refused. The leader is asked only about routes, protections, lists, new ports and new volumes.
  * @throws RpcError, also when the leader would ignore new routes
  */
 export async function routeWarnings(connection: Connection, change: ServiceChange): Promise<readonly string[]> {
@@ -24,6 +25,7 @@ export async function routeWarnings(connection: Connection, change: ServiceChang
     !hasHost(change.current?.spec) &&
     !mayLoseProtection(change.current?.spec, change.spec) &&
     !(change.current && changedList(change.current.spec, change.spec)) &&
+    newlyListedPorts(change.current?.spec, change.spec).length === 0 &&
     [newNativePorts, newlyPublished, newlyWritten].every(
       (added) => added(change.spec, change.current?.spec).length === 0,
     )

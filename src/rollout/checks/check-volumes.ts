@@ -1,7 +1,7 @@
 /** Checks what a deployment means for volumes and restricted ports, before its first change. */
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { ForeseenWait } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { wideningWarnings } from "../../model/network/list-widening.js";
+import { listWarnings } from "../../model/network/listed-ports.js";
 import { openingWarnings } from "../../model/ports/publish-opening.js";
 import { foreseenWaits } from "../../model/status/older-peers.js";
 import { isPassing } from "../../model/status/refusal.js";
@@ -46,9 +46,7 @@ export async function checkVolumes(
     const named = (text: string) => `service ${service.name}: ${text}`;
     try {
       const change = { current: service.live, spec: specToCheck(service, plan, live), stopped };
-      const opened = [openingWarnings, wideningWarnings].flatMap((find) =>
-        find(service.live?.spec, service.wanted.spec),
-      );
+      const opened = [openingWarnings, listWarnings].flatMap((find) => find(service.live?.spec, service.wanted.spec));
       const answer = await checkChange(connection, change, options);
       const waits = foreseenWaits(answer);
       const warnings = [...answer.warnings, ...opened].flatMap((text): PlanWarning | [] => {

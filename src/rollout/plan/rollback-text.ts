@@ -6,7 +6,7 @@ import { ServiceRollback_Action as Action } from "../../api/generated/tswarm/v1/
 import { stepsOf } from "../../model/hooks/pre-start.js";
 import { serviceRouting } from "../../model/ingress/http-routes.js";
 import { STACK_IMAGE_LABEL } from "../../model/labels/stack-labels.js";
-import { wideningWarnings } from "../../model/network/list-widening.js";
+import { listWarnings } from "../../model/network/listed-ports.js";
 import { portRanges, publishedText } from "../../model/ports/port-ranges.js";
 import { portKey } from "../../model/ports/publish-label.js";
 import { openingWarnings } from "../../model/ports/publish-opening.js";
@@ -110,7 +110,7 @@ export function rollbackWarnings(steps: readonly RollbackStep[]): readonly strin
     ]
       .map((text) => `service ${name} ${text}`)
       .concat(
-        [openingWarnings, wideningWarnings]
+        [openingWarnings, listWarnings]
           .flatMap((find) => find(live?.spec, spec!))
           .map((text) => `service ${name}: ${text}`),
       );

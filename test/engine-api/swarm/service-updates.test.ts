@@ -209,6 +209,12 @@ test("a client drops a list of addresses only with tswarm.may-drop", async (t) =
     (body as { Warnings: readonly string[] }).Warnings.map((text) => text.split(":")[0]),
     ["label tswarm.allow-from is widened", "label tswarm.allow-to is removed"],
   );
+  await update({ "tswarm.allow-from": "10.0.0.1:5432" });
+  const wider = database({ "tswarm.allow-from": "10.0.0.1:5432" });
+  wider.EndpointSpec.Ports.push({ PublishedPort: 9187, TargetPort: 9187 });
+  const query = { version: String((await read("db")).Version.Index) };
+  const added = await user.ask("POST /services/db/update", { query, body: wider });
+  t.regex((added.body as { Warnings: readonly string[] }).Warnings.join(), /^port 9187\/tcp opens to all clients/);
 });
 
 test("settings without effect are accepted as in Docker, with warnings", async (t) => {

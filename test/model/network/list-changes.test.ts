@@ -7,6 +7,7 @@ import { RouteRules } from "../../../src/api/generated/tswarm/v1/route_rules.js"
 import { bypassOf } from "../../../src/model/ingress/route-bypass.js";
 import { taskClients } from "../../../src/model/network/allow-list-labels.js";
 import { wideningWarnings } from "../../../src/model/network/list-widening.js";
+import { listWarnings } from "../../../src/model/network/listed-ports.js";
 import { meshPortFields } from "../../../src/model/ports/publish-rows.js";
 import { safeRollback } from "../../../src/model/updates/safe-rollback.js";
 
@@ -48,6 +49,23 @@ for (const [before, after, warning] of [
 ] as const) {
   test(`a change from "${before}" to "${after}" ${warning ? "widens" : "widens nothing"}`, (t) => {
     t.deepEqual(wideningWarnings(spec(before), spec(after)), warning ? [`label tswarm.allow-${warning}`] : []);
+  });
+}
+
+for (const [before, after, warning] of [
+  ["from=none:5432", "from=none:5432 5432:5432 80:80", /^port 80\/tcp opens to all clients, .* ADDRESS:80\/tcp$/],
+  ["from=none:1 1:1", "from=none:1 1:1 2:2 3:3 9:9", /^ports 2-3\/tcp, 9\/tcp open to all .* ADDRESS:2-3\/tcp$/],
+  ["from=none:1 1:1", "from=none:1 1:1 0:80", /^port ::80\/tcp opens to all .* an entry without a port$/],
+  ["1:1", "from=none:1 1:1 2:2", /^port 2\/tcp opens to all clients/],
+  ["from=none:1 1:1", "from=none:1 2:1", /^label tswarm.allow-from is widened: port 2\/tcp opens to all clients$/],
+  ["from=none 1:1", "from=none:1 1:1 2:2", /^label tswarm.allow-from is widened: port 2\/tcp opens to all clients$/],
+  ["from=none:1 1:1", "from=none:1-2 1:1 2:2", /^$/],
+  ["from=10.0.0.1 1:1", "from=10.0.0.1 1:1 2:2", /^$/],
+  ["from=none:1 1:1 2:2", "from=none:1 1:1 2:3", /^$/],
+  ["to=none 1:1", "to=none 1:1 2:2", /^$/],
+] as const) {
+  test(`the ports that are added from "${before}" to "${after}" get the warning ${warning}`, (t) => {
+    t.regex(listWarnings(spec(before), spec(after)).join("\n"), warning);
   });
 }
 

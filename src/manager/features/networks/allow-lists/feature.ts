@@ -13,7 +13,7 @@ import {
   PROXY_PORTS_LABEL,
 } from "../../../../model/network/allow-lists.js";
 import { isAbout, transportPort } from "../../../../model/network/list-ports.js";
-import { wideningWarnings } from "../../../../model/network/list-widening.js";
+import { listWarnings } from "../../../../model/network/listed-ports.js";
 import { serviceName } from "../../../calls/names.js";
 import { CHOSEN } from "../../../control/hooks.js";
 import { serviceOpenings } from "../../../events/service-events.js";
@@ -61,7 +61,7 @@ export const ALLOW_LISTS: Feature = {
   },
   admission: [{ paths: CHOSEN, check: checkLists }],
   reviewDryRun: reviewLists,
-  openings: (changes) => serviceOpenings(changes, wideningWarnings),
+  openings: (changes) => serviceOpenings(changes, listWarnings),
   plugin: neededFilter,
   amendment: PRESENT_LISTS,
   leader: ({ store }) => ({ reconcilers: [new ListKeeper(store)] }),

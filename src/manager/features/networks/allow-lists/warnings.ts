@@ -1,20 +1,28 @@
-/** Finds what a list of clients leaves open, as far as only the leader knows. The module is pure. */
+/** Finds what a list of clients leaves open or closes, as far as only the leader knows. The module is pure. */
 import { NodeStatus_State as NodeState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
+import { groupBy } from "../../../../async/get-or-add.js";
 import { hasSameHttpLabels, serviceRouting } from "../../../../model/ingress/http-routes.js";
+import { hasFeature } from "../../../../model/labels/node-labels.js";
 import { changedList } from "../../../../model/network/allow-list-labels.js";
 import { ALLOW_FROM_LABEL } from "../../../../model/network/allow-lists.js";
 import { widening } from "../../../../model/network/list-widening.js";
+import { newlyListedPorts, portsText } from "../../../../model/network/listed-ports.js";
+import { hostnamesText } from "../../../../model/network/load-balancing.js";
 import { portKey } from "../../../../model/ports/publish-label.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { hostnameOf } from "../../../calls/names.js";
 import type { DryRun, ServiceWrite } from "../../../control/hooks.js";
 import { routeTable } from "../../ingress/route-table.js";
+import { lacksLists } from "./assignments.js";
 
 export function reviewLists({ writes, before, read }: DryRun): readonly string[] {
   return writes.flatMap((write) =>
-    [...takenPorts(write, before), ...openRoute(write, read), ...absentNodes(write, read)].map(
-      (text) => `service ${write.spec.annotations?.name}: ${text}`,
-    ),
+    [
+      ...takenPorts(write, before),
+      ...openRoute(write, read),
+      ...absentNodes(write, read),
+      ...closingNodes(write, read),
+    ].map((text) => `service ${write.spec.annotations?.name}: ${text}`),
   );
 }
 
@@ -25,6 +33,21 @@ function absentNodes({ spec, stored }: ServiceWrite, read: StoreReader): readonl
   if (!first) return [];
   const nodes = `node ${hostnameOf(first)}${more.length > 0 ? ` and ${more.length} more` : ""}`;
   return [`the new ${label} does not hold on ${nodes} until tswarmd is back there`];
+}
+
+/** A node that cannot enforce a list does not open the list's ports, not even to the clients in it. */
+function closingNodes({ spec, stored }: ServiceWrite, read: StoreReader): readonly string[] {
+  const ports = newlyListedPorts(stored?.spec, spec);
+  const lacking = ports.length > 0 ? read.all("node").filter(lacksLists) : [];
+  const byRemedy = groupBy(lacking, ({ description }) =>
+    hasFeature(description, "allow-list-labels")
+      ? "the list needs nf_tables there"
+      : 'the list needs tswarm 0.6.0 or later there: run "tsctl upgrade"',
+  );
+  return [...byRemedy].map(
+    ([remedy, nodes]) =>
+      `label ${ALLOW_FROM_LABEL} closes ${portsText(ports)} on ${hostnamesText(nodes)} for all clients, also the allowed ones, as ${remedy}`,
+  );
 }
 
 /** A service takes the ports of another one when it is renamed. */
