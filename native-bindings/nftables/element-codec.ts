@@ -8,7 +8,7 @@
  * The list's length field has 16 bits, so a long list is sent in several messages.
  */
 import { NetlinkFormatError } from "../netlink/errors.js";
-import { type Attributes, forEachAttribute, parseAttributes, readU32be } from "../netlink/message-reader.js";
+import { type Attributes, forEachAttribute, parseAttributes, readU32be, readU64be } from "../netlink/message-reader.js";
 import type { MessageWriter } from "../netlink/message-writer.js";
 import { ELEMENT_LIST_MAX_BYTES } from "./constants.js";
 import type { Verdict } from "./expression.js";
@@ -22,6 +22,7 @@ export const NFTA_SET_ELEM_LIST_ELEMENTS = 3;
 const NFTA_SET_ELEM_KEY = 1;
 const NFTA_SET_ELEM_DATA = 2;
 const NFTA_SET_ELEM_FLAGS = 3;
+const NFTA_SET_ELEM_EXPIRATION = 5;
 const NFTA_SET_ELEM_USERDATA = 6;
 const NFTA_SET_ELEM_EXPR = 7;
 const NFTA_SET_ELEM_KEY_END = 10;
@@ -91,6 +92,8 @@ function parseElement(attributes: Attributes): SetElement {
   if (data) Object.assign(element, parseData(data));
   const flags = attributes.get(NFTA_SET_ELEM_FLAGS);
   if (flags) element.flags = readU32be(flags);
+  const expiration = attributes.get(NFTA_SET_ELEM_EXPIRATION);
+  if (expiration) element.expiresInMs = Number(readU64be(expiration));
   const userdata = attributes.get(NFTA_SET_ELEM_USERDATA);
   if (userdata) element.userdata = Buffer.from(userdata);
   const stateful = attributes.get(NFTA_SET_ELEM_EXPR);

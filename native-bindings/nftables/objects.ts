@@ -88,6 +88,8 @@ export interface SetElement {
   readonly verdict?: Verdict;
   /** What the kernel has counted for the element. It is not written. */
   readonly counter?: { readonly packets: bigint; readonly bytes: bigint };
+  /** The time that an element with a timeout has left. It is not written. */
+  readonly expiresInMs?: number;
   /** Flags of the element, NFT_SET_ELEM_* bits. */
   readonly flags?: number;
   readonly userdata?: Uint8Array;

@@ -14,9 +14,10 @@ export const ADDRESS_KEYS = {
   ip6: { keyType: nft.KEY_TYPE_IPV6_ADDRESS, keyLength: 16 },
 } as const;
 
-/** A record is read several times a second while somebody watches, and by nobody otherwise. */
-const RECORD_EXPIRY = { timeoutMs: 10_000, intervalMs: 5000 } as const;
-const MAX_RECORDS = 1024;
+/** Records are read every few seconds. This leaves time for a reader that is busy, or is being restarted. */
+export const RECORD_TIMEOUT_MS = 30_000;
+const RECORD_EXPIRY = { timeoutMs: RECORD_TIMEOUT_MS, intervalMs: 5000 } as const;
+export const MAX_RECORDS = 1024;
 
 /**
  * The name follows from the addresses, and the kernel lets nobody change the set while a rule uses it. So rules are
@@ -52,7 +53,8 @@ export class AddressSet {
 export function recordSet(ruleKey: string, family: SetFamily): NamedSet {
   const { keyType, keyLength } = ADDRESS_KEYS[family];
   return {
-    name: `recent-${digest(ruleKey)}`,
+    // Sets are compared by their names, and the age of a record follows from the timeout.
+    name: `recent-${digest(`${ruleKey} ${RECORD_TIMEOUT_MS}`)}`,
     keyType: concatenatedType(keyType, nft.KEY_TYPE_INET_PROTOCOL, nft.KEY_TYPE_INET_SERVICE),
     keyLength: keyLength + 8,
     flags: nft.NFT_SET_TIMEOUT | nft.NFT_SET_EVAL,

@@ -15,6 +15,7 @@ const PROBE = [process.execPath, `${SOURCE}/six-probe.mjs`];
 const NEEDS = ["nftables", "ipv6", "vxlan", "load-balancer", "native-speed"] as const;
 const [OFFICE, STRANGER, PRIVATE] = ["203.0.113.7", "198.51.100.9", "172.31.9.9"];
 const HOSTS = ["host1", "host2"] as const;
+const METRICS = "127.0.0.1:9323";
 const REFUSED = "error ECONNREFUSED";
 
 function setUpHosts(cluster: Cluster): void {
@@ -90,6 +91,22 @@ async function checkReports(t: ExecutionContext, cluster: Cluster): Promise<void
   t.regex(stdout, /tswarm\.allow-to has refused [1-9]/);
 }
 
+/** No call is made while `why` runs. */
+function checkHistory(t: ExecutionContext, cluster: Cluster): void {
+  const problems = (): string => {
+    const { problems } = JSON.parse(cluster.outcome(["why", "web", "--format", "json"]).stdout);
+    return (problems as readonly { readonly summary: string }[]).map(({ summary }) => summary).join("\n");
+  };
+  for (let call = 0; call < 3; call++) t.is(ask(cluster, "web", "get", PRIVATE, 4, 25), REFUSED);
+  t.regex(problems(), new RegExp(`its calls to ${PRIVATE}:25 keep being refused`));
+  t.notRegex(problems(), new RegExp(STRANGER));
+  t.notRegex(cluster.outcome(["why"]).stdout, /refused/, "what is no problem of the cluster is in no notification");
+  const metrics = cluster.run("host1", ["curl", "--silent", "--max-time", "10", `${METRICS}/metrics`]);
+  for (const list of ["allow-from", "allow-to"]) {
+    t.regex(metrics, new RegExp(`^tswarm_allow_list_refusals_total\\{service="web",list="${list}"\\} [1-9]`, "m"));
+  }
+}
+
 async function check(t: ExecutionContext, cluster: Cluster): Promise<void> {
   const create = (name: string, ...more: readonly string[]) => {
     const place = ["--network", "shop", "--constraint", "node.hostname==host1", "--env", `TASK_NAME=${name}`];
@@ -115,6 +132,7 @@ async function check(t: ExecutionContext, cluster: Cluster): Promise<void> {
   t.regex(String(ask(cluster, "db", "get", "web", 4)), /^web /, "the service's own networks are not affected");
   t.regex(String(ask(cluster, "db", "A", "api.example.net")), /^error /, "the list covers the task's name server");
   await checkReports(t, cluster);
+  checkHistory(t, cluster);
 
   await cluster.stopDaemon("host2", "SIGKILL");
   const unconfirmed = cluster.outcome(["service", "update", "--allow-from-add", "192.0.2.1", "web"]);
@@ -144,7 +162,12 @@ kernelTest.serial("a service's lists hold on every node, and change while its ta
   withCluster(
     t,
     "al",
-    { hosts: HOSTS, clients: ["router"], ownMounts: true, daemonArguments: STEADY_LEADER },
+    {
+      hosts: HOSTS,
+      clients: ["router"],
+      ownMounts: true,
+      daemonArguments: [...STEADY_LEADER, "--metrics-addr", METRICS],
+    },
     (cluster) => {
       setUpHosts(cluster);
       return check(t, cluster);

@@ -2,6 +2,7 @@
 import test from "ava";
 import { Network, type Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { RefusalHistory, type RefusedConnections } from "../../src/api/generated/tswarm/v1/link.js";
 import { HealthReport } from "../../src/api/generated/tswarm/v1/node_reports.js";
 import { TaskSample } from "../../src/api/generated/tswarm/v1/task_traffic.js";
 import { renderTraffic, type ServiceTraffic, trafficJson } from "../../src/cli/net/connections.js";
@@ -26,6 +27,8 @@ interface Incident {
   readonly isInternal?: boolean;
   /** Of both services. */
   readonly labels?: Record<string, string>;
+  /** What the node remembers of web. */
+  readonly refused?: readonly Partial<RefusedConnections>[];
 }
 
 const H1 = node("h1");
@@ -35,6 +38,8 @@ const SHOP = Network.fromPartial({
   driverState: { name: "overlay" },
   ipam: { configs: [{ subnet: "10.0.1.0/24" }] },
 });
+/** The node's clock differs from that of tsctl. */
+const NODE_NOW_MS = NOW_MS - 86_400_000;
 const [WEB_VIP, DB_VIP, DB_VIP6] = ["10.0.1.2", "10.0.1.3", "fd00::3"];
 
 function member(name: string, addresses: readonly string[], env: readonly string[] = [], network = SHOP.id): Service {
@@ -64,10 +69,12 @@ function trafficOf(incident: Incident): ServiceTraffic {
     reports: new Map([[H1.id, { report, askedMs: NOW_MS, answeredMs: NOW_MS }]]),
   });
   const sampled = parts.flatMap(({ task, sample }) => (sample ? [[task.serviceId, [{ task, sample }]] as const] : []));
+  const entries = incident.refused?.map((one) => ({ serviceId: services.web.id, ...one }));
+  const refusals = [RefusalHistory.fromPartial({ entries, nowMs: NODE_NOW_MS })];
   return {
     snapshot,
     service: services[incident.of ?? "web"],
-    survey: { byService: new Map(sampled.slice(0, incident.isUnread ? 1 : 2)), unread: [], unasked: 0 },
+    survey: { byService: new Map(sampled.slice(0, incident.isUnread ? 1 : 2)), unread: [], unasked: 0, refusals },
   };
 }
 
@@ -83,7 +90,46 @@ const REFUSING = { totals: { sentResets: 30 } };
 const PROXIED = { web: calling("203.0.113.9", 3128, { closed: 50 }), db: DB };
 const PROXY_ENV = ["http_proxy=http://203.0.113.9:3128", "API=http://db:5432/v1"];
 
+/** @param seconds the ages of the first and of the last refusal */
+function refusedCall(count: number, seconds: readonly [number, number], more: Partial<RefusedConnections> = {}) {
+  const [firstMs, lastMs] = seconds.map((age) => NODE_NOW_MS - 1000 * age);
+  return { label: "tswarm.allow-to", peer: "192.168.7.5", protocol: "tcp", port: 25, count, firstMs, lastMs, ...more };
+}
+const LISTED = { web: {}, labels: { "tswarm.allow-to": "public" } };
+const EVERY_20_S = refusedCall(6, [112, 12]);
+
 const INCIDENTS: readonly (readonly [title: string, Incident, expected: RegExp | undefined])[] = [
+  [
+    "a call that a list refuses every 20 s",
+    { ...LISTED, refused: [EVERY_20_S] },
+    /^connection-refused: its calls to 192.168.7.5:25 keep being refused: .* 6 connections .* 12 seconds ago.* --allow-to-add 192.168.7.5:25 web: tsctl net inspect web$/,
+  ],
+  [
+    "a refused call that the node also sees while it listens",
+    { ...LISTED, web: calling("192.168.7.5", 25, { refused: 1 }), refused: [EVERY_20_S] },
+    /keep being refused/,
+  ],
+  ["the refused call of a task that has failed", { ...LISTED, web: undefined, refused: [EVERY_20_S] }, /keep being/],
+  ["a refused call every 15 minutes", { ...LISTED, refused: [refusedCall(3, [2640, 840])] }, /14 minutes ago/],
+  [
+    "a refused name with changing addresses",
+    { ...LISTED, refused: [1, 2, 3].map((at) => refusedCall(1, [at, at], { peer: `fd07::${at}` })) },
+    /calls to \[fd07::1\]:25 and 2 more keep being refused/,
+  ],
+  [
+    "a refused ping",
+    { ...LISTED, refused: [refusedCall(9, [9, 1], { protocol: "", port: 0 })] },
+    /9 packets .* --allow-to-add 192.168.7.5 web/,
+  ],
+  ["a call that was refused twice", { ...LISTED, refused: [refusedCall(2, [30, 10])] }, undefined],
+  ["a refused call that has ended", { ...LISTED, refused: [refusedCall(60, [1800, 600])] }, undefined],
+  [
+    "a refused call that the list allows by now",
+    { web: {}, labels: { "tswarm.allow-to": "192.168.7.5:25" }, refused: [EVERY_20_S] },
+    undefined,
+  ],
+  ["a refused stranger", { ...LISTED, refused: [{ ...EVERY_20_S, label: "tswarm.allow-from" }] }, undefined],
+  ["the refused call of another service", { ...LISTED, refused: [{ ...EVERY_20_S, serviceId: "other" }] }, undefined],
   [
     "the wrong port",
     { web: calling(DB_VIP, 5433, { refused: 2 }), db: DB },

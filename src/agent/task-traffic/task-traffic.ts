@@ -1,6 +1,7 @@
 /** Implements tswarm.v1.TaskTraffic. Each call has a thread of its own, since the main thread answers DNS queries. */
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
+import type { RefusalHistory } from "../../api/generated/tswarm/v1/link.js";
 import {
   type FollowRequest,
   type FollowResponse,
@@ -9,7 +10,7 @@ import {
   TaskSample,
   TaskTrafficService,
 } from "../../api/generated/tswarm/v1/task_traffic.js";
-import { abortable, pause } from "../../async/timeout.js";
+import { abortable, pause, within } from "../../async/timeout.js";
 import { bundlePath } from "../../host/installation.js";
 import { invalidArgument, resourceExhausted } from "../../rpc/status-error.js";
 import { type CallHandler, type CallStream, streamHandler, unaryHandler } from "../calls/call-handler.js";
@@ -28,10 +29,14 @@ export interface TaskTrafficOptions {
   /** @returns a function that ends the subscription */
   readonly watchLookUps: (listener: (lookUp: LookUp) => void) => () => void;
   readonly recentRefusals?: (serviceId: string) => Promise<readonly RecentRefusal[]>;
+  readonly refusedDestinations?: (serviceIds: readonly string[]) => Promise<RefusalHistory>;
 }
 
 const MAX_TASKS = 256;
+const MAX_SERVICES = 256;
 const MAX_LISTEN_MS = 5000;
+/** A data plane that is busy for longer must not cost the caller the samples too. */
+const HISTORY_WAIT_MS = 1000;
 /** Further samples wait. The manager limits their number. */
 const MAX_SAMPLES = 4;
 const MAX_FOLLOWS = 4;
@@ -51,9 +56,14 @@ export class TaskTraffic {
   }
 
   /** @throws StatusError */
-  async sample({ taskIds, listenMs }: SampleRequest, over: AbortSignal): Promise<SampleResponse> {
+  async sample({ taskIds, listenMs, refusals }: SampleRequest, over: AbortSignal): Promise<SampleResponse> {
     if (listenMs > MAX_LISTEN_MS) throw invalidArgument(`a node listens for at most ${MAX_LISTEN_MS} ms`);
+    if (refusals && refusals.serviceIds.length > MAX_SERVICES) {
+      throw invalidArgument(`a call may name at most ${MAX_SERVICES} services`);
+    }
     const found = await this.#find(taskIds);
+    const asked = refusals && this.#options.refusedDestinations?.(refusals.serviceIds).catch(() => undefined);
+    const history = asked && within(listenMs + HISTORY_WAIT_MS, asked);
     const byPath = new Map(found.flatMap((one) => (one instanceof Error ? [] : [[one.path, one]])));
     const job: SampleJob = { sandboxes: [...byPath.values()], listenMs };
     const samples = await this.#samples.run(async (): Promise<readonly TaskSample[]> => {
@@ -65,7 +75,8 @@ export class TaskTraffic {
       one instanceof Error
         ? TaskSample.fromPartial({ error: one.message })
         : samples[job.sandboxes.findIndex(({ path }) => path === one.path)]!;
-    return { tasks: found.map((one, at) => ({ ...sampleOf(one), taskId: taskIds[at]! })) };
+    const tasks = found.map((one, at) => ({ ...sampleOf(one), taskId: taskIds[at]! }));
+    return { tasks, refusals: await history };
   }
 
   /** @throws StatusError */

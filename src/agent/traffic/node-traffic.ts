@@ -9,7 +9,7 @@ import { TRAFFIC_STEP_MS } from "../../model/network/traffic.js";
 import type { ClusterView } from "../cluster-view.js";
 import type { RelayDirectory } from "../link/relay-directory.js";
 import type { DataPlaneClient } from "../network/data-plane/data-plane-client.js";
-import type { DriftKind, ResyncOutcome } from "../network/data-plane/data-plane-protocol.js";
+import type { DriftKind, RefusalTotal, ResyncOutcome } from "../network/data-plane/data-plane-protocol.js";
 import type { LocalTask } from "../network/local-task.js";
 import { INGRESS_SANDBOX } from "../network/wanted/node-wanted.js";
 import type { PathView } from "../probe/members.js";
@@ -21,6 +21,7 @@ export interface NodeCounters {
   /** False when the data plane has not answered in time, or cannot count. */
   readonly isCurrent: boolean;
   readonly services: readonly ServiceCounters[];
+  readonly refusals?: readonly RefusalTotal[];
   readonly driftRepairs: Readonly<Record<DriftKind, number>>;
   /** The number of nodes to which this one has a tunnel, and of those to which it does not use one. */
   readonly peers: number;
@@ -46,6 +47,7 @@ export class NodeTraffic {
   readonly #options: NodeTrafficOptions;
   readonly #ledger = new TrafficLedger(performance.now());
   readonly #drift = new DriftRecord();
+  #refusals: readonly RefusalTotal[] = [];
   #reading: Promise<void> | undefined;
   #timer: NodeJS.Timeout | undefined;
   #isStopped = false;
@@ -83,6 +85,7 @@ export class NodeTraffic {
     return {
       isCurrent: wasRead === true && !this.#failure.hasLasted,
       services: this.#ledger.counters(this.#options.view()),
+      refusals: this.#refusals,
       driftRepairs: { ...this.#drift.repairs },
       peers: nodes(paths),
       unreachablePeers: nodes(paths.filter(({ state }) => state === "unreachable" || state === "recovering")),
@@ -92,8 +95,9 @@ export class NodeTraffic {
 
   #read(): Promise<void> {
     const { dataPlane, view, log } = this.#options;
-    this.#reading ??= dataPlane.count().then(({ backends, problem }) => {
+    this.#reading ??= dataPlane.count().then(({ backends, problem, refusals }) => {
       this.#reading = undefined;
+      this.#refusals = refusals ?? this.#refusals;
       this.#ledger.add(backends, view());
       const hasLasted = problem !== "" && this.#failure.problem !== "";
       if (hasLasted && !this.#failure.hasLasted) log(`cannot count traffic: ${problem}`, "warning");

@@ -14,12 +14,17 @@ export function addDns(page: Exposition, stats: NameServerStats): void {
   page.addTotals("tswarm_dns_forward_duration_seconds", stats.waitedMs / 1000, forwarded - stats.outstanding);
 }
 
-export function addDataPlane(page: Exposition, { services, driftRepairs, unreachablePeers }: NodeCounters): void {
+export function addDataPlane(page: Exposition, counters: NodeCounters): void {
+  const { services, refusals = [], driftRepairs, unreachablePeers } = counters;
   for (const { serviceName, via, connections, requestBytes, responseBytes } of services) {
     const labels = { service: serviceName, via };
     page.add("tswarm_service_connections_total", connections, labels);
     page.add("tswarm_service_received_bytes_total", requestBytes, labels);
     page.add("tswarm_service_sent_bytes_total", responseBytes, labels);
+  }
+  for (const { serviceName, label, connections } of refusals) {
+    const list = label.replace("tswarm.", "");
+    page.add("tswarm_allow_list_refusals_total", connections, { service: serviceName, list });
   }
   for (const [kind, count] of Object.entries(driftRepairs)) page.add("tswarm_drift_repairs_total", count, { kind });
   page.add("tswarm_unreachable_peers", unreachablePeers);

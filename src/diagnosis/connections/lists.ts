@@ -59,17 +59,20 @@ export function callingAddresses(node: Node, isIpv6: boolean): readonly string[]
   return all.filter((address) => address.includes(":") === isIpv6 && scopeOf(address) === "global");
 }
 
-/** @param address one outside of the caller's networks */
+/**
+ * @param address one outside of the caller's networks
+ * @param port undefined for a protocol without ports
+ */
 export function destinationRefusal(
   snapshot: ClusterSnapshot,
   caller: Service | undefined,
   address: string,
-  port: TransportPort,
+  port: TransportPort | undefined,
 ): ListRefusal | undefined {
   const owner = ownerOf(snapshot, caller);
   const list = listOf(ALLOW_TO_LABEL, owner);
   if (!list || allowsDestination(grantsOf(list, edgeOf(snapshot)), address, port)) return undefined;
-  const entry = endText(address, port.port, port.protocol);
+  const entry = port ? endText(address, port.port, port.protocol) : address;
   return refusal(ALLOW_TO_LABEL, owner!, entry, entry);
 }
 

@@ -24,6 +24,7 @@ import { checkCommand } from "./check-command.js";
 import { listed, onlyOnLoopback, takesFamily, whyRefused } from "./listeners.js";
 import { callingAddresses, clientRefusal, destinationRefusal, type ListRefusal } from "./lists.js";
 import { type PeerFinder, peerFinder } from "./peers.js";
+import { refusedCalls } from "./refused-calls.js";
 import { isProxied, namedPorts, proxyAdvice } from "./settings.js";
 import { type SampledTask, type Survey, startedTasks } from "./survey.js";
 import { type Fault, unknownNames } from "./unknown-names.js";
@@ -93,13 +94,18 @@ function faultsOf({ snapshot, service, nowMs }: ServiceCase, survey: Survey, pee
   const isSeen = (caller: Service, callee: Service): boolean =>
     calls.some(({ from, to }) => from.service === caller && to.service === callee);
   const pairs = neighbours.flatMap((other) => [[service, other] as const, [other, service] as const]);
+  const refused = refusedCalls(snapshot, service, survey.refusals ?? []);
+  // The history says more about a call than the seconds for which the nodes have listened.
+  const others = calls.filter((call) => call.isIncoming || !refused.some(({ covers }) => covers(call)));
   return [
     overflow(evidence, service),
     withoutWayOut(evidence),
     throughProxy(evidence),
-    ...calls.map((call) => failedCall(evidence, call)),
+    ...others.map((call) => failedCall(evidence, call)),
     ...pairs.map(([caller, callee]) => (isSeen(caller, callee) ? undefined : pastFailure(evidence, caller, callee))),
     ...unknownNames({ snapshot, service, nowMs }, neighbours),
+    // These come last, since a list may be meant to refuse them.
+    ...refused.map(({ covers: _, ...fault }) => fault),
   ].filter((fault) => fault !== undefined);
 }
 

@@ -1,8 +1,16 @@
 /** Asks the nodes what their kernels know of the connections of some services, and of those that they can reach. */
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { type TaskSample, TaskTrafficService } from "../../api/generated/tswarm/v1/task_traffic.js";
+import type { RefusalHistory } from "../../api/generated/tswarm/v1/link.js";
+import {
+  type SampleRequest,
+  type SampleResponse,
+  type TaskSample,
+  TaskTrafficService,
+} from "../../api/generated/tswarm/v1/task_traffic.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import { hasFeature } from "../../model/labels/node-labels.js";
+import { ALLOW_TO_LABEL } from "../../model/network/allow-lists.js";
 import { stateOf } from "../../model/task-states.js";
 import { type Connection, unlessStatus } from "../../operations/connection.js";
 import { Status } from "../../operations/rpc-status.js";
@@ -16,6 +24,8 @@ export const LISTEN_MS = 2000;
 const MAX_OWN_TASKS = 64;
 const MAX_NEIGHBOURS = 16;
 const MAX_TASKS_OF_NEIGHBOUR = 4;
+/** The limit on the services whose refused destinations are asked for. */
+const MAX_HISTORIES = 256;
 const OLDER = { problem: "an earlier release does not report connections" };
 
 export interface SampledTask {
@@ -39,7 +49,14 @@ export interface Survey {
   readonly unreadNeighbours?: readonly UnreadTask[];
   /** The number of their tasks beyond the limit. */
   readonly unasked: number;
+  /** The destinations that the services' lists have refused in the last hour, as each node remembers them. */
+  readonly refusals?: readonly RefusalHistory[];
+  /** The nodes that have answered without that. */
+  readonly withoutRefusals?: readonly string[];
 }
+
+type Question = Pick<SampleRequest, "listenMs" | "refusals">;
+type Replies = ReadonlyMap<string, SampleResponse | { readonly problem: string }>;
 
 /** Returns the tasks whose programs run, healthy or not. */
 export function startedTasks({ tasksByService }: ClusterSnapshot, { id }: Service): readonly Task[] {
@@ -68,37 +85,66 @@ export async function surveyConnections(
     .sort((a, b) => a.at - b.at)
     .slice(0, MAX_OWN_TASKS)
     .map(({ task }) => task);
-  const answers = await Promise.all([
-    sampleTasks(connection, snapshot, own, LISTEN_MS, timeoutMs),
-    sampleTasks(connection, snapshot, neighbours, 0, timeoutMs),
+  const listed = services.filter(({ spec }) => spec?.annotations?.labels[ALLOW_TO_LABEL] !== undefined);
+  const serviceIds = listed.slice(0, MAX_HISTORIES).map(({ id }) => id);
+  const refusals = serviceIds.length > 0 ? { serviceIds } : undefined;
+  // A program whose call is refused may end at once, so the nodes of earlier tasks are asked too.
+  const ever = [...own, ...serviceIds.flatMap((id) => snapshot.tasksByService.get(id) ?? [])];
+  const ownNodes = [...nodeIdsOf(ever)].slice(0, MAX_OWN_TASKS);
+  const ask = (nodeIds: Iterable<string>, tasks: readonly Task[], question: Question): Promise<Replies> =>
+    askNodes(connection, snapshot, nodeIds, tasks, question, timeoutMs);
+  const [ofOwn, ofNeighbours] = await Promise.all([
+    ask(ownNodes, own, { listenMs: LISTEN_MS, refusals }),
+    ask(nodeIdsOf(neighbours), neighbours, { listenMs: 0 }),
   ]);
+  const answers = [samplesIn(ofOwn, own), samplesIn(ofNeighbours, neighbours)];
   const byService = new Map<string, SampledTask[]>();
   for (const one of answers.flat()) if ("sample" in one) getOrAdd(byService, one.task.serviceId, () => []).push(one);
   const [unread = [], unreadNeighbours] = answers.map((some) => some.filter((one) => "reason" in one));
-  return { byService, unread, unreadNeighbours, unasked: started.length - own.length };
+  const survey = { byService, unread, unreadNeighbours, unasked: started.length - own.length };
+  return refusals ? { ...survey, ...refusalsIn(ofOwn, snapshot) } : survey;
 }
 
-async function sampleTasks(
+function nodeIdsOf(tasks: readonly Task[]): ReadonlySet<string> {
+  return new Set(tasks.map(({ nodeId }) => nodeId));
+}
+
+function askNodes(
   connection: Connection,
   { nodes }: ClusterSnapshot,
+  nodeIds: Iterable<string>,
   tasks: readonly Task[],
-  listenMs: number,
+  question: Question,
   timeoutMs: number,
-): Promise<readonly (SampledTask | UnreadTask)[]> {
-  const replies = await askReportingNodes(
+): Promise<Replies> {
+  return askReportingNodes(
     connection,
-    [...nodes.values()].filter(({ id }) => tasks.some(({ nodeId }) => nodeId === id)),
+    [...nodeIds].flatMap((id) => nodes.get(id) ?? []),
     async (nodeId, limitMs) => {
       const taskIds = tasks.flatMap((task) => (task.nodeId === nodeId ? task.id : []));
-      const call = connection.call(TaskTrafficService.sample, { nodeId, taskIds, listenMs }, limitMs);
+      const call = connection.call(TaskTrafficService.sample, { nodeId, taskIds, ...question }, limitMs);
       return (await unlessStatus(Status.UNIMPLEMENTED, call)) ?? OLDER;
     },
-    listenMs + timeoutMs,
+    question.listenMs + timeoutMs,
   );
+}
+
+function samplesIn(replies: Replies, tasks: readonly Task[]): readonly (SampledTask | UnreadTask)[] {
   return tasks.map((task) => {
     const reply = replies.get(task.nodeId) ?? { problem: "its node is down" };
     if ("problem" in reply) return { task, reason: reply.problem, isNodeSilent: true };
     const sample = reply.tasks.find(({ taskId }) => taskId === task.id);
     return sample && !sample.error ? { task, sample } : { task, reason: sample?.error ?? "", isNodeSilent: false };
   });
+}
+
+/** A node without allow lists has refused nothing, so its history is not missing. */
+function refusalsIn(replies: Replies, { nodes }: ClusterSnapshot): Pick<Survey, "refusals" | "withoutRefusals"> {
+  const answered = [...replies].flatMap(([nodeId, reply]) => ("problem" in reply ? [] : { nodeId, ...reply }));
+  return {
+    refusals: answered.flatMap(({ refusals }) => refusals ?? []),
+    withoutRefusals: answered.flatMap(({ nodeId, refusals }) =>
+      !refusals && hasFeature(nodes.get(nodeId)?.description, "allow-lists") ? nodeId : [],
+    ),
+  };
 }

@@ -26,7 +26,7 @@ import { isDown } from "../facts.js";
 import { type DriftSurvey, surveyDrift, withDrift } from "../network/drift-problems.js";
 import { withSilences } from "../notifying/silenced.js";
 import { gapsOf } from "../unanswered-sources.js";
-import { readable, shownTaskName } from "../wording.js";
+import { hostOf, readable, shownTaskName } from "../wording.js";
 import { describe } from "./describe.js";
 import type { WordedDescription } from "./description.js";
 import {
@@ -185,6 +185,8 @@ function unreadTasks(snapshot: ClusterSnapshot, survey: Survey | undefined): rea
   const reasons = [...groupBy(missing, ({ reason }) => reason)].map(
     ([reason, some]) => `connections of ${nameList(some.map(({ task }) => shownTaskName(snapshot, task)))}: ${reason}`,
   );
+  const older = (survey?.withoutRefusals ?? []).map((nodeId) => hostOf(snapshot, nodeId));
+  if (older.length > 0) reasons.push(`connections that were refused earlier: no history from ${nameList(older)}`);
   return reasons.map((reason) => ({ source: "agent", reason }));
 }
 

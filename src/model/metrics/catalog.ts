@@ -93,6 +93,11 @@ const HOST = {
   tswarm_service_connections_total: counter("Connections that this node has balanced to a service", ...TRAFFIC),
   tswarm_service_received_bytes_total: counter("Bytes from clients to a service, balanced by this node", ...TRAFFIC),
   tswarm_service_sent_bytes_total: counter("Bytes from a service to its clients, balanced by this node", ...TRAFFIC),
+  tswarm_allow_list_refusals_total: counter(
+    "Connections that an allow list has refused on this node",
+    "service",
+    "list",
+  ),
   tswarm_unreachable_peers: gauge("Number of nodes that this node cannot reach through a tunnel"),
   tswarm_drift_repairs_total: counter("Repairs of network state that something else changed", "kind"),
   tswarm_dns_queries_total: counter("DNS queries of this node's tasks, by what was done with them", "result"),

@@ -30,6 +30,13 @@ test("the connections of other services' tasks are refused", (t) => {
     LIMITED_CALLS.get(path)!.checked!(requestSerialize({ nodeId: "n1", taskIds, listenMs: 0 }), scope);
   t.notThrows(ask(["t1"]));
   for (const id of ["t2", "unknown"]) t.throws(ask(["t1", id]), { message: /this certificate may only/ });
+  const askRefusals = (serviceIds: readonly string[]) => () =>
+    LIMITED_CALLS.get(path)!.checked!(
+      requestSerialize({ nodeId: "n1", taskIds: [], listenMs: 0, refusals: { serviceIds } }),
+      scope,
+    );
+  t.notThrows(askRefusals([web.id]));
+  for (const ids of [[], [""], [web.id, bank.id]]) t.throws(askRefusals(ids), { message: /this certificate may only/ });
 });
 
 test("only its own tasks are checked", (t) => {

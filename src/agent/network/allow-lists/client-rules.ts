@@ -30,6 +30,7 @@ export interface ClientRulesInput {
 /** A service in the routing mesh, or a task with ports in host mode. */
 export interface Publisher {
   readonly serviceId: string;
+  readonly serviceName?: string;
   /** The task, with its address on the gateway bridge. */
   readonly task?: { readonly id: string; readonly address: string };
   readonly allowFrom: string;
@@ -62,7 +63,8 @@ function openConnectionRules(family: RuleFamily): ListRule[] {
   ];
 }
 
-function publisherRules({ serviceId, task, allowFrom, ports }: Publisher, input: ClientRulesInput): ListRule[] {
+function publisherRules(publisher: Publisher, input: ClientRulesInput): ListRule[] {
+  const { serviceId, serviceName, task, allowFrom, ports } = publisher;
   const clientsOfPort = portClients(allowFrom);
   const byClients = groupBy(ports, ({ protocol, publishedPort: port }) => clientsOfPort({ protocol, port }));
   const target = task?.address ?? input.bridgeSubnet;
@@ -73,7 +75,7 @@ function publisherRules({ serviceId, task, allowFrom, ports }: Publisher, input:
       const { protocol, addresses } = group[0]!;
       const mapped = task ? group.filter(({ publishedPort, targetPort }) => publishedPort !== targetPort) : [];
       return portRuns(group.map(({ publishedPort }) => publishedPort)).flatMap((run) => {
-        const owner: ListOwner = { label: ALLOW_FROM_LABEL, serviceId, taskId: task?.id };
+        const owner: ListOwner = { label: ALLOW_FROM_LABEL, serviceId, serviceName, taskId: task?.id };
         const inRun = mapped.filter(({ publishedPort }) => publishedPort >= run[0] && publishedPort <= run[1]);
         const publishedPorts = Object.fromEntries(inRun.map((port) => [port.targetPort, port.publishedPort]));
         const name = `from/${task?.address ?? "mesh"}/${protocol}/${run[0]}`;

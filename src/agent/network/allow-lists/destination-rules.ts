@@ -12,6 +12,7 @@ const PROTOCOLS = ["tcp", "udp", "sctp"] as const;
 /** A task with a list of destinations. */
 export interface Caller {
   readonly serviceId: string;
+  readonly serviceName?: string;
   readonly taskId: string;
   /** Its address on the gateway bridge, which its port on that bridge does not let it forge. */
   readonly address: string;
@@ -81,6 +82,6 @@ function accept(place: Place, name: string, match: PacketMatch): ListRule {
   return { ...place, key: listKey(place.family, name), match, action: { kind: "accept" } };
 }
 
-function ownerOf({ serviceId, taskId }: Caller): ListOwner {
-  return { label: ALLOW_TO_LABEL, serviceId, taskId };
+function ownerOf({ serviceId, serviceName, taskId }: Caller): ListOwner {
+  return { label: ALLOW_TO_LABEL, serviceId, serviceName, taskId };
 }

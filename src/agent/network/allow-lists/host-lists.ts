@@ -43,14 +43,19 @@ export class HostLists {
 export function callerOf({ task, address, hasIpv6 }: ListedTask): Caller | undefined {
   const grants = taskGrants(task);
   const families = hasIpv6 ? (["ip", "ip6"] as const) : (["ip"] as const);
-  return grants && { serviceId: task.serviceId, taskId: task.id, address, families, grants };
+  return (
+    grants && { serviceId: task.serviceId, serviceName: task.serviceName, taskId: task.id, address, families, grants }
+  );
 }
 
 function meshPublisher(row: ServiceRow): Publisher {
   const ports = guardedPorts(row).map((port) => ({ ...port, protocol: transportProtocol(port.protocol) }));
-  return { serviceId: row.serviceId, allowFrom: row.guarded!.allowFrom, ports };
+  return { serviceId: row.serviceId, serviceName: row.name, allowFrom: row.guarded!.allowFrom, ports };
 }
 
-function hostPublisher({ task: { id, serviceId, allowFrom, hostPorts }, address }: ListedTask): Publisher[] {
-  return allowFrom === undefined ? [] : [{ serviceId, task: { id, address }, allowFrom, ports: hostPorts }];
+function hostPublisher({ task, address }: ListedTask): Publisher[] {
+  const { id, serviceId, serviceName, allowFrom, hostPorts } = task;
+  return allowFrom === undefined
+    ? []
+    : [{ serviceId, serviceName, task: { id, address }, allowFrom, ports: hostPorts }];
 }

@@ -12,6 +12,7 @@ const PREFIX = "allow/";
 export interface ListOwner {
   readonly label: AllowLabel;
   readonly serviceId: string;
+  readonly serviceName?: string;
   /** Absent for the routing mesh. */
   readonly taskId?: string;
   /** The published ports by the ports that the rule sees, where the host translates them. */
@@ -23,6 +24,8 @@ export interface ListRule extends PacketRule {
   /** Returns whether the rule would refuse an open connection if that began now. */
   readonly refuses?: (flow: Pick<ConntrackEntry, "original" | "reply">) => boolean;
 }
+
+export type RecordingRule = ListRule & { readonly owner: ListOwner };
 
 /** A reset on an open connection passes, so that its other end learns that the list has ended it. */
 export const OPEN_RESET: PacketMatch = { isAssured: true, protocol: "tcp", isReset: true };
@@ -49,8 +52,8 @@ export function refusal(
   ];
 }
 
-export function recordingRules(rules: PacketRules): readonly (ListRule & { readonly owner: ListOwner })[] {
-  return rules.filter((rule): rule is ListRule & { readonly owner: ListOwner } => "owner" in rule);
+export function recordingRules(rules: PacketRules): readonly RecordingRule[] {
+  return rules.filter((rule): rule is RecordingRule => "owner" in rule);
 }
 
 const knownSets = { ip: new WeakMap<object, AddressSet[]>(), ip6: new WeakMap<object, AddressSet[]>() };

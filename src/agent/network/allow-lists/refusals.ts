@@ -1,7 +1,7 @@
 /** Reads from the kernel what the allow lists have refused. */
 import { NetlinkError } from "../../../../native-bindings/netlink/errors.js";
 import { NftSocket } from "../../../../native-bindings/nftables/socket.js";
-import { readCounts, readRecords } from "../../../../netns/packet-filter/nftables-counts.js";
+import { type PacketRecord, readCounts, readRecords } from "../../../../netns/packet-filter/nftables-counts.js";
 import type { PacketRules, RuleFamily } from "../../../../netns/packet-filter/rules.js";
 import type { ListRefusal } from "../../../api/generated/tswarm/v1/link.js";
 import { attempt } from "../../../async/attempt.js";
@@ -9,10 +9,8 @@ import { getOrAdd, groupBy } from "../../../async/get-or-add.js";
 import type { RecentRefusal } from "../data-plane/data-plane-protocol.js";
 import type { KernelPort, TargetNamespace } from "../kernel/kernel-port.js";
 import type { WantedState } from "../wanted/wanted-state.js";
-import { recordingRules } from "./list-rules.js";
+import { type RecordingRule, recordingRules } from "./list-rules.js";
 import { portOf } from "./open-connections.js";
-
-type RecordingRule = ReturnType<typeof recordingRules>[number];
 
 /** @param serviceId empty for all */
 export function countRefusals(wanted: WantedState, kernel: KernelPort, serviceId: string): readonly ListRefusal[] {
@@ -31,15 +29,22 @@ export function countRefusals(wanted: WantedState, kernel: KernelPort, serviceId
 
 export function recentRefusals(wanted: WantedState, kernel: KernelPort, serviceId: string): readonly RecentRefusal[] {
   return readRules(wanted, kernel, serviceId, (socket, rules) =>
-    rules.flatMap(({ key, family = "ip", owner: { label, taskId = "", publishedPorts } }) =>
-      (attempt(() => readRecords(socket, family, key), NetlinkError) ?? []).map((record) => {
-        const { address, packets } = record;
-        const { protocol = "", port = 0 } = portOf(record.protocol, publishedPorts?.[record.port] ?? record.port) ?? {};
-        const id = `${taskId} ${key} ${address} ${record.protocol} ${record.port}`;
-        return { id, label, taskId, address, protocol, port, count: packets };
-      }),
-    ),
+    rules.flatMap((rule) => attempt(() => recordsOf(socket, rule), NetlinkError) ?? []),
   );
+}
+
+/** @throws NetlinkError, with ENOENT while the rule is missing */
+export function recordsOf(
+  socket: NftSocket,
+  { key, family = "ip", owner }: RecordingRule,
+): readonly (RecentRefusal & Pick<PacketRecord, "ageMs">)[] {
+  const { label, taskId = "", publishedPorts } = owner;
+  return readRecords(socket, family, key).map((record) => {
+    const { address, packets, ageMs } = record;
+    const { protocol = "", port = 0 } = portOf(record.protocol, publishedPorts?.[record.port] ?? record.port) ?? {};
+    const id = `${taskId} ${key} ${address} ${record.protocol} ${record.port}`;
+    return { id, label, taskId, address, protocol, port, count: packets, ageMs };
+  });
 }
 
 /** A sandbox that is missing has refused nothing; the observation of its rules reports it. */

@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
-import type { ObserveRequest, ObserveResult } from "../../../api/generated/tswarm/v1/link.js";
+import type { ObserveRequest, ObserveResult, RefusalHistory } from "../../../api/generated/tswarm/v1/link.js";
 import { bundlePath } from "../../../host/installation.js";
 import type { Log } from "../../../log/log.js";
 import { stackOf } from "../../../log/stack-trace.js";
@@ -46,6 +46,7 @@ export class DataPlaneClient {
   readonly #changes = new Map<number, Waiter<readonly DataPlaneProblem[]>>();
   readonly #observations = new Map<number, Waiter<ObserveResult>>();
   readonly #readings = new Map<number, Waiter<readonly RecentRefusal[]>>();
+  readonly #histories = new Map<number, Waiter<RefusalHistory>>();
   /** Those that wait for a choice of a load balancer to take effect, the oldest first. */
   readonly #switches: ((facts: DataPlaneFacts | undefined) => void)[] = [];
   readonly #counts: ((traffic: CountedTraffic) => void)[] = [];
@@ -145,6 +146,12 @@ export class DataPlaneClient {
     return this.#ask(this.#readings, sequence, { kind: "refusals", sequence, serviceId });
   }
 
+  /** Returns the destinations that the allow lists of some services have refused in the last hour. */
+  refusedDestinations(serviceIds: readonly string[]): Promise<RefusalHistory> {
+    const sequence = ++this.#sequence;
+    return this.#ask(this.#histories, sequence, { kind: "refused-destinations", sequence, serviceIds });
+  }
+
   /** Removes every kernel object of this node. Later changes have no effect: only {@link stop} may be called after this. */
   async teardown(): Promise<void> {
     const sequence = ++this.#sequence;
@@ -210,6 +217,10 @@ export class DataPlaneClient {
         this.#readings.get(message.sequence)?.resolve(message.refusals);
         this.#readings.delete(message.sequence);
         return;
+      case "remembered":
+        this.#histories.get(message.sequence)?.resolve(message.history);
+        this.#histories.delete(message.sequence);
+        return;
       case "done":
         for (let sequence = this.#done + 1; sequence <= message.sequence; sequence++) {
           this.#changes.get(sequence)?.resolve(message.problems);
@@ -224,7 +235,7 @@ export class DataPlaneClient {
     for (const resolve of this.#counts.splice(0)) resolve(NOTHING_COUNTED);
     if (this.#closed) return;
     this.#closed = error;
-    for (const waiters of [this.#changes, this.#observations, this.#readings]) {
+    for (const waiters of [this.#changes, this.#observations, this.#readings, this.#histories]) {
       for (const waiter of waiters.values()) waiter.reject(error);
       waiters.clear();
     }

@@ -2,7 +2,12 @@
 
 import type { Algorithm, BackendTraffic } from "../../../../ipvs/load-balancer.js";
 import type { ConntrackTimeouts } from "../../../../overlay/conntrack-timeouts.js";
-import type { ObserveRequest, ObserveResult, RowUpdate } from "../../../api/generated/tswarm/v1/link.js";
+import type {
+  ObserveRequest,
+  ObserveResult,
+  RefusalHistory,
+  RowUpdate,
+} from "../../../api/generated/tswarm/v1/link.js";
 import type { ClosedPort } from "../../../api/generated/tswarm/v1/network_report.js";
 import type { Encryption } from "../../../model/encryption/network-encryption.js";
 import type { AllowLabel } from "../../../model/network/allow-lists.js";
@@ -85,6 +90,8 @@ export type ToDataPlane =
   | { readonly kind: "observe"; readonly sequence: number; readonly request: ObserveRequest }
   /** Answered by `refused`. */
   | { readonly kind: "refusals"; readonly sequence: number; readonly serviceId: string }
+  /** Answered by `remembered`. */
+  | { readonly kind: "refused-destinations"; readonly sequence: number; readonly serviceIds: readonly string[] }
   /** Answered by `counted`. */
   | { readonly kind: "count" }
   | { readonly kind: "load-balancer"; readonly choice: LoadBalancerSetting }
@@ -137,7 +144,15 @@ export interface RecentRefusal {
   readonly count: number;
 }
 
+/** What one list of a service has refused on this node since the agent started. */
+export interface RefusalTotal {
+  readonly serviceName: string;
+  readonly label: AllowLabel;
+  readonly connections: number;
+}
+
 export type FromDataPlane =
+  | { readonly kind: "remembered"; readonly sequence: number; readonly history: RefusalHistory }
   | { readonly kind: "refused"; readonly sequence: number; readonly refusals: readonly RecentRefusal[] }
   | { readonly kind: "ready"; readonly facts: DataPlaneFacts }
   /** The oldest `load-balancer` that was not answered yet has taken effect. */
@@ -160,6 +175,8 @@ export interface CountedTraffic {
   readonly backends: readonly BackendTraffic[];
   /** Why the counters of a sandbox could not be read; empty when all could. */
   readonly problem: string;
+  /** Unlike the traffic, these are totals. */
+  readonly refusals?: readonly RefusalTotal[];
 }
 
 /** The rule of the host's firewall that drops the forwarded packets of tasks, or why the firewall cannot be read. */

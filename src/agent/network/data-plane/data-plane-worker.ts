@@ -11,6 +11,7 @@ import { chooseLoadBalancer } from "../../../../ipvs/choose.js";
 import { closePending } from "../../../../ipvs/deferred-close.js";
 import type { Endpoint } from "../../cluster-view.js";
 import { enterHostMountNamespace, isUnitProcess } from "../../daemon-unit.js";
+import { HistoryFile } from "../allow-lists/history-file.js";
 import { recentRefusals } from "../allow-lists/refusals.js";
 import { NetworkKeyStore } from "../encryption/network-key-store.js";
 import { GatewayAddresses, gatewayAddressesFile } from "../gateway-addresses.js";
@@ -81,6 +82,7 @@ function start(): void {
     post({ kind: "log", line }),
   );
   const plane = new DataPlane(options, kernel, addresses, keys);
+  const historyFile = new HistoryFile(options.stateDir, plane.listRefusals.history);
   let newest = 0;
   let done = 0;
   let passTimer: NodeJS.Timeout | undefined;
@@ -158,11 +160,16 @@ function start(): void {
   };
 
   const count = async () => {
-    for (const slice of slices(plane.sandboxIds(), (id) => plane.collectTraffic(id))) {
+    const collect = (sandboxId: string) => {
+      plane.collectTraffic(sandboxId);
+      plane.listRefusals.collectSandbox(sandboxId);
+    };
+    for (const slice of slices(plane.sandboxIds(), collect)) {
       slice();
       await nextTurn();
     }
-    post({ kind: "counted", traffic: plane.traffic.take() });
+    post({ kind: "counted", traffic: { ...plane.traffic.take(), refusals: plane.listRefusals.endRound() } });
+    historyFile.saveIfDue();
   };
 
   // What the kernel refuses here, the next resync tries again and reports.
@@ -202,6 +209,13 @@ function start(): void {
           refusals: recentRefusals(plane.wanted, kernel, message.serviceId),
         });
         return;
+      case "refused-destinations":
+        post({
+          kind: "remembered",
+          sequence: message.sequence,
+          history: plane.listRefusals.destinationsOf(message.serviceIds),
+        });
+        return;
       case "count":
         void count();
         return;
@@ -215,11 +229,13 @@ function start(): void {
         if (plane.isDirty) scheduleRetry();
         return;
       case "teardown":
+        historyFile.remove();
         done = message.sequence;
         newest = message.sequence;
         post({ kind: "done", sequence: done, problems: plane.teardown() });
         return;
       case "stop":
+        historyFile.save();
         endReloadWatch();
         kernel.close?.();
         closePending();

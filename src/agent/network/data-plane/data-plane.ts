@@ -11,6 +11,7 @@ import type { NodeWanted, Sandbox } from "../../../../overlay/wanted.js";
 import { hasLists } from "../../../model/network/task-allow-lists.js";
 import type { ServiceRow } from "../../cluster-view.js";
 import { ListChanges } from "../allow-lists/list-changes.js";
+import { RefusalCollector } from "../allow-lists/refusal-collector.js";
 import { ENCRYPTION, EncryptedNetworks } from "../encryption/encrypted-networks.js";
 import type { NetworkKeyStore } from "../encryption/network-key-store.js";
 import type { GatewayAddresses } from "../gateway-addresses.js";
@@ -39,6 +40,7 @@ import { SandboxBalancers } from "./sandbox-balancers.js";
 export class DataPlane {
   readonly wanted: WantedState;
   readonly traffic: SandboxTraffic;
+  readonly listRefusals: RefusalCollector;
   readonly #rows: RowFilter;
   readonly #kernel: KernelPort;
   readonly #encrypted: EncryptedNetworks;
@@ -68,6 +70,7 @@ export class DataPlane {
     this.wanted = new WantedState(options, kernel, addresses, keys);
     this.#sandboxes = new SandboxBalancers(kernel, this.wanted, options.nodeId);
     this.#host = new AppliedHostRules(kernel);
+    this.listRefusals = new RefusalCollector(kernel, this.wanted, () => this.#host.rules);
   }
 
   /** Accepts a change; {@link flush} applies it to the kernel. */
@@ -316,6 +319,7 @@ export class DataPlane {
     if (!task) return;
     this.collectTraffic(taskId);
     this.traffic.forget(taskId);
+    this.listRefusals.releaseSandbox(taskId);
     this.wanted.tasks.delete(taskId);
     this.#sandboxes.delete(taskId);
     this.#containerChanges.delete(taskId);

@@ -60,6 +60,7 @@ export function observeNode(
   const services = request.networkId === "" ? rows.services : rows.servicesOf(request.networkId);
   items.push(...missingAlgorithms(services.values(), kernel.facts).map(algorithmItem));
   const lists = request.networkId === "" ? countRefusals(plane.wanted, kernel, request.serviceId) : [];
+  const history = request.networkId === "" ? plane.listRefusals.observe(request.serviceId) : undefined;
   return {
     requestId: request.requestId,
     error: "",
@@ -67,7 +68,7 @@ export function observeNode(
     packetFilter: kernel.facts.packetFilter,
     items: items.filter((item) => concerns(item, request, plane)),
     paths: packetPaths(plane, request, options),
-    ...(lists.length > 0 && { refusals: { lists } }),
+    ...(lists.length + (history?.entries.length ?? 0) > 0 && { refusals: { lists, history } }),
   };
 }
 

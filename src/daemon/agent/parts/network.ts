@@ -98,6 +98,7 @@ export function taskTraffic({ parts, dataPlane }: PartContext): Part {
     sandboxOf: (taskId) => findSandbox(taskId, parts.worker, parts.network.tasks),
     watchLookUps: (listener) => parts.names.watchLookUps(listener),
     recentRefusals: (serviceId) => dataPlane.recentRefusals(serviceId),
+    refusedDestinations: (serviceIds) => dataPlane.refusedDestinations(serviceIds),
   });
   return { handlers: service.handlers, onTaskStatus: () => service.tasksChanged() };
 }

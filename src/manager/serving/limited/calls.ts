@@ -134,9 +134,10 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
     for (const id of ids) scope.checkShown(id);
   }),
   checked(FailureLogsService.get, ({ serviceId }, scope) => scope.checkShown(serviceId)),
-  checked(TaskTrafficService.sample, ({ taskIds }, scope) => {
-    if (taskIds.length === 0) throw scope.refusal();
-    for (const id of taskIds) scope.checkShown(scope.read.get("task", id)?.serviceId);
+  checked(TaskTrafficService.sample, ({ taskIds, refusals }, scope) => {
+    const serviceIds = [...taskIds.map((id) => scope.read.get("task", id)?.serviceId), ...(refusals?.serviceIds ?? [])];
+    if (serviceIds.length === 0) throw scope.refusal();
+    for (const id of serviceIds) scope.checkShown(id);
   }),
   checked(AddressCheckService.tryRoute, ({ serviceId, url }, scope) => {
     scope.checkShown(serviceId);

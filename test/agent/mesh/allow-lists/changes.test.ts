@@ -204,6 +204,69 @@ kernelTest.serial("refusals are counted and named, and the rules go with the lis
   }),
 );
 
+kernelTest.serial("a node remembers refusals through a flush, a restart, a flood and the end of a task", NEEDS, (t) =>
+  withSite(t, "lh", {}, async (site) => {
+    const { first, world } = site;
+    const history = async () => (await first.observe()).refusals!.history!;
+    const remembered = async () =>
+      (await history()).entries
+        .map(({ serviceId, peer, port, protocol, count }) => `${serviceId} ${peer} ${port}/${protocol} ${count}`)
+        .sort();
+    const total = async (name: string) =>
+      (await first.count()).refusals?.find(({ serviceName, label }) => `${serviceName} ${label}` === name)?.connections;
+    const own = { namespace: first.sandbox("caller"), protocol: "tcp", to: STRANGER[4], port: 443 } as const;
+    const client = {
+      namespace: world,
+      from: STRANGER[4],
+      protocol: "tcp",
+      to: first.host.address,
+      port: 8080,
+    } as const;
+    const calls = [own, { ...own, protocol: "udp", to: STRANGER[6] }, client] as const;
+    const each = (count: number) => [
+      `caller ${STRANGER[4]} 443/tcp ${count}`,
+      `caller ${STRANGER[6]} 443/udp ${count}`,
+      `mesh ${STRANGER[4]} 8080/tcp ${count}`,
+    ];
+    await site.set({});
+    t.deepEqual([(await first.observe()).refusals, (await first.count()).refusals], [undefined, []]);
+    await site.set(FRIENDS);
+    t.is(await total("caller tswarm.allow-to"), 0);
+    t.deepEqual(await outcomes(site, allCalls(site, FRIEND)), ["answered"]);
+    const startedMs = Date.now();
+    await outcomes(site, [...calls, ...calls]);
+    const endedMs = Date.now();
+    t.deepEqual(await remembered(), each(2));
+    t.deepEqual(await remembered(), each(2), "a reading adds nothing");
+    // The kernel's clock has ticks, and a reading takes time.
+    t.true((await history()).entries.every(({ lastMs }) => lastMs > startedMs - 100 && lastMs < endedMs + 5000));
+
+    nft(first.host.namespace, "flush ruleset");
+    await untilRestored(site);
+    await outcomes(site, calls);
+    t.deepEqual(await remembered(), each(3));
+    t.is(await total("caller tswarm.allow-to"), 6);
+
+    await site.restart(FRIENDS);
+    t.deepEqual(await remembered(), each(3));
+    t.is(await total("caller tswarm.allow-to"), 0);
+    await outcomes(site, calls);
+    t.deepEqual(await remembered(), each(4));
+
+    ip(world, 4, "route add local 198.20.0.0/16 dev lo");
+    for (let at = 0; at < 1100; at++) {
+      await site.ask({ ...client, from: `198.20.${at >> 7}.${1 + (at & 127)}` });
+    }
+    t.is(await total("mesh tswarm.allow-from"), 1101);
+    t.like(await history(), { hasOmittedClients: true, hasOmittedDestinations: false });
+
+    await site.ask(own);
+    await first.change({ kind: "task-gone", taskId: "caller" });
+    const destinations = (await remembered()).filter((line) => line.startsWith("caller "));
+    t.deepEqual(destinations, [each(5)[0], each(4)[1]]);
+  }),
+);
+
 kernelTest.serial(
   "a node without nf_tables keeps closed all that the lists are about",
   { needs: ["iptables-legacy", "vxlan", "nftables"] },
