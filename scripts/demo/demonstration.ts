@@ -5,7 +5,7 @@ import { createWeb, formIpvsCluster, showIpvs } from "./ipvs.js";
 import { killReplica } from "./kill.js";
 import { loseLeader } from "./leader-loss.js";
 import { cutPower } from "./power-cut.js";
-import { askByName, askEveryHost, createServices } from "./services.js";
+import { askByName, askEveryHost, createServices, inspectWeb } from "./services.js";
 import type { Shop } from "./shop.js";
 import { deployStack } from "./stack.js";
 import { tamper } from "./tampering.js";
@@ -20,6 +20,7 @@ export const STEPS: readonly Step[] = [
   createServices,
   askEveryHost,
   askByName,
+  inspectWeb,
   findWrongPort,
   deployStack,
   killReplica,

@@ -1,6 +1,6 @@
 /** The steps of the demo that show the IPVS driver: fwmark services and MARK rules, as Docker Swarm has them. */
 import { initAndJoin } from "./formation.js";
-import { type Shop, tsctl } from "./shop.js";
+import { type Shop, showOverview, tsctl } from "./shop.js";
 
 const MANGLE_TABLE = "tswarm-mangle";
 
@@ -24,13 +24,11 @@ export async function showIpvs(shop: Shop): Promise<void> {
   const show = (...words: readonly string[]) => {
     const command = [...inside, ...words];
     const output = cluster.run(name, command);
-    // The end of a long rule is its target, so no line is cut.
-    stage.command(name, command, "");
-    stage.say(output.trimEnd());
+    stage.command(name, command, output);
     return output;
   };
   // In User-Mode Linux, the nodes need longer than the default to read their kernels.
-  await tsctl(shop, ["net", "inspect", "web", "--timeout", "3m"]);
+  await showOverview(shop, "web", "--timeout", "3m");
   const services = show("ipvsadm", "-ln");
   // Where the kernel has nf_tables, the marks are in a map there. Otherwise they are in iptables' rules, or in sets that those refer to.
   const hasMap = cluster.run(name, [...inside, "sh", "-c", "nft list tables || true"]).includes(MANGLE_TABLE);

@@ -121,7 +121,8 @@ It runs on. In another terminal:
   npx tsctl service scale ${service}=5
   npx tsctl why ${service}
   npx tsctl events --since 10m
-  npx tsctl net inspect ${network}
+  npx tsctl net inspect ${service}
+  npx tsctl net inspect ${network} --tables
   ip netns exec ${cluster.host("client").namespace} curl ${cluster.hosts[1]!.address}:8080
 
 Ctrl-C here removes everything.`);

@@ -1,7 +1,7 @@
 /** The steps of the demo in which services are created and called: from outside by a published port on every host, from inside by name. */
 import { join } from "node:path";
 import { areFair, clientOf, type RequestResult, readAnswers, type Shares, sharesOf, shareTable } from "./answers.js";
-import { runningTasks, type Shop, tsctl } from "./shop.js";
+import { runningTasks, type Shop, showOverview, tsctl } from "./shop.js";
 import { PROGRAMS, SERVER } from "./workload.js";
 
 const REQUESTS = 30;
@@ -80,6 +80,12 @@ export async function askByName(shop: Shop): Promise<void> {
   const [web, stock, back] = rows.map(([, shares]) => shares);
   stage.check("requests to http://web/ spread over the three", areFair(web!) && areFair(back!));
   stage.check(`a ${workload.noun} reaches a process`, stock!.get("stock.1") === REQUESTS);
+}
+
+export async function inspectWeb(shop: Shop): Promise<void> {
+  shop.stage.title("One screen shows how web is reached");
+  const { stdout } = await showOverview(shop, "web");
+  shop.stage.check("tsctl finds web reachable on every node", stdout.startsWith("web is reachable on all 3 nodes.\n"));
 }
 
 function askAsContainer(url: string): readonly string[] {

@@ -1,5 +1,6 @@
 /** The state that all steps of the demo share: the cluster, the workload of its web service, and a function that runs tsctl. */
 import type { Cluster } from "../fabric/cluster.js";
+import type { Outcome } from "../fabric/tsctl.js";
 import type { Stage } from "./stage.js";
 import type { Workload } from "./workload.js";
 
@@ -31,6 +32,14 @@ export async function tsctl(shop: Shop, words: readonly string[], host?: string)
   const output = await shop.cluster.controlMeanwhile(words, host, shop.signal);
   shop.stage.command(host ?? "", ["tsctl", ...words], output);
   return output;
+}
+
+/** Runs `tsctl net inspect` as on a terminal, where it prints only the overview, and shows that. */
+export async function showOverview({ cluster, stage }: Shop, ...args: readonly string[]): Promise<Outcome> {
+  const words = ["net", "inspect", ...args];
+  const outcome = await cluster.onScreen(words);
+  stage.command("", ["tsctl", ...words], outcome.stdout + outcome.stderr);
+  return outcome;
 }
 
 /** Returns the tasks of the web service that are running and meant to run. */

@@ -1,6 +1,6 @@
 /** The step of the demo in which kernel state is changed by hand, and repaired. */
-import { showsDrift, showsNoDrift } from "../fabric/drift.js";
-import { runningTasks, type Shop, tsctl } from "./shop.js";
+import { showsNoDrift } from "../fabric/drift.js";
+import { runningTasks, type Shop, showOverview } from "./shop.js";
 import { namespacesOfNetwork, sandboxOfTask } from "./task-process.js";
 
 /** The state may be repaired before tsctl has asked for it. */
@@ -20,8 +20,8 @@ export async function tamper(shop: Shop): Promise<void> {
     ["ip", "netns", "exec", sandbox, "nft", "flush", "ruleset"],
     ["ip", "-n", overlay, "link", "set", "vxlan0", "down"],
   ];
-  let text = "";
-  for (let attempt = 1; attempt <= ATTEMPTS && !showsDrift(text); attempt++) {
+  let isSeen = false;
+  for (let attempt = 1; attempt <= ATTEMPTS && !isSeen; attempt++) {
     if (attempt > 1) {
       // A node that has not answered in time may still lack its link.
       await cluster.until("everything is healed", () => isWhole(shop));
@@ -31,9 +31,9 @@ export async function tamper(shop: Shop): Promise<void> {
       cluster.run(cart!.node, command);
       stage.command(cart!.node, command, "");
     }
-    text = await tsctl(shop, ["net", "inspect", "shop"]);
+    isSeen = /^NODES +PLACE +DRIFT$/m.test((await showOverview(shop, "shop")).stdout);
   }
-  stage.check("tsctl sees what is wrong", showsDrift(text));
+  stage.check("tsctl sees what is wrong", isSeen);
   const begun = Date.now();
   await cluster.until("everything is healed", () => isWhole(shop));
   stage.check(`healed after ${((Date.now() - begun) / 1000).toFixed(1)} s`, true);
