@@ -53,10 +53,11 @@ export const inspectNet: Action = async (invocation) => {
   // The manager has to report the nodes that did not respond before the call itself times out.
   const { waitTimeoutMs } = invocation.settings;
   const limit = waitTimeoutMs === undefined ? {} : { timeoutMs: Math.min(Math.ceil(waitTimeoutMs * 0.9), MAX_UINT32) };
+  const isJson = invocation.settings.format === "json";
   const observed = connection
-    .call(InspectorService.observe, { requestId: 0, networkId, serviceId, ...limit })
+    .call(InspectorService.observe, { requestId: 0, networkId, serviceId, withRefusals: !isJson, ...limit })
     .then(({ nodes }) => nodes.toSorted((a, b) => byName(a.hostname, b.hostname) || byName(a.nodeId, b.nodeId)));
-  if (invocation.settings.format === "json") {
+  if (isJson) {
     const [nodes, traffic] = await Promise.all([
       observed,
       serviceId === "" ? undefined : readTraffic(connection, serviceId, limit.timeoutMs),
@@ -76,21 +77,25 @@ export const inspectNet: Action = async (invocation) => {
 
 /** Scripts read the tables, so only a screen goes without them. */
 function page(invocation: Invocation, title: string, evidence: Evidence): string {
-  const { terminal, settings } = invocation;
+  const { terminal } = invocation;
+  const { resolveNames } = invocation.settings;
   const { subject, snapshot, services, survey, observations, nowMs } = evidence;
   const flags = new FlagReader(invocation.flags);
   const options = { all: flags.isSet("--all"), full: invocation.flags.trunc === false, hasColour: terminal.hasColour };
   const width = Math.max(MIN_COLUMNS, terminal.outputColumns() || WIDTH);
-  const overview = renderOverview(overviewOf(evidence), { ...options, columns: width });
+  const overview = renderOverview(overviewOf(evidence, resolveNames), { ...options, columns: width });
   if (terminal.isOutputScreen && !options.all && !flags.isSet("--tables")) return overview;
-  const { resolveNames } = settings;
   const columns = options.full ? undefined : terminal.outputColumns();
   const traffic =
     subject.kind === "service"
       ? renderTraffic({ snapshot, service: services[0]!, survey }, { all: options.all, columns, resolveNames, nowMs })
       : undefined;
   const place = resolveNames ? readablePlace(namesIn(evidence)) : (text: string) => text;
-  return `${overview}\n${renderObservations(title, observations, { ...options, traffic, place })}`;
+  // The tables do not name the service of a list, so a network has no refusals there.
+  const nodes = observations.map((one) =>
+    traffic === undefined && one.result ? { ...one, result: { ...one.result, refusals: undefined } } : one,
+  );
+  return `${overview}\n${renderObservations(title, nodes, { ...options, traffic, place })}`;
 }
 
 /** Defines `tsctl net inspect` and its flags. */
@@ -104,7 +109,7 @@ export const NET_INSPECT_COMMAND: CommandDefinition = {
       .option("--exit-code", "Exit with status 3 if there is drift or a node does not respond");
   },
   helpText:
-    "\nThe overview says whether it can be reached, and shows its paths, backends, allow lists, failed connections and drift. In a pipe, the tables always follow. Each node has 5s to respond, or most of --timeout if that is set.\n\nExamples:\n  tsctl net inspect shop\n  tsctl net inspect web\n  tsctl net inspect web --tables\n  tsctl net inspect web --watch\n  tsctl net inspect shop --exit-code --format json",
+    "\nThe overview begins with a verdict, and then shows paths, backends, allow lists, failed connections and drift. In a pipe, the tables always follow. Each node has 5s to respond, or most of --timeout if that is set.\n\nExamples:\n  tsctl net inspect shop\n  tsctl net inspect web\n  tsctl net inspect web --tables\n  tsctl net inspect web --watch\n  tsctl net inspect shop --exit-code --format json",
   run: inspectNet,
 };
 

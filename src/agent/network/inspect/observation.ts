@@ -59,8 +59,9 @@ export function observeNode(
   const { rows } = plane.wanted;
   const services = request.networkId === "" ? rows.services : rows.servicesOf(request.networkId);
   items.push(...missingAlgorithms(services.values(), kernel.facts).map(algorithmItem));
-  const lists = request.networkId === "" ? countRefusals(plane.wanted, kernel, request.serviceId) : [];
-  const history = request.networkId === "" ? plane.listRefusals.observe(request.serviceId) : undefined;
+  const hasRefusals = request.networkId === "" || request.withRefusals;
+  const lists = hasRefusals ? countRefusals(plane.wanted, kernel, request.serviceId) : [];
+  const history = hasRefusals ? plane.listRefusals.observe(request.serviceId) : undefined;
   return {
     requestId: request.requestId,
     error: "",

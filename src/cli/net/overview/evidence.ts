@@ -31,7 +31,7 @@ export interface Evidence {
 }
 
 /** Each node reads its firewall for each port, so the ingress network of a large cluster is checked only in part. */
-const MAX_FOLLOWED_SERVICES = 32;
+const MAX_FOLLOWED_SERVICES = 16;
 const TIMEOUT_MS = 5000;
 
 /**

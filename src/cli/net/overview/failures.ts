@@ -2,7 +2,7 @@
 import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
 import { callsOf, endText, FAILURES } from "../../../diagnosis/connections/calls.js";
-import { type PeerFinder, peerFinder } from "../../../diagnosis/connections/peers.js";
+import type { PeerFinder } from "../../../diagnosis/connections/peers.js";
 import { ALLOW_FROM_LABEL, ALLOW_TO_LABEL, type AllowLabel, allowListOf } from "../../../model/network/allow-lists.js";
 import { serviceName } from "../../../operations/objects.js";
 import { unknownNamesOf } from "../connections.js";
@@ -55,8 +55,7 @@ export function listsOf({ services, observations }: Evidence): readonly List[] {
 }
 
 /** @returns the latest first */
-export function failuresOf(evidence: Evidence): readonly Failure[] {
-  const peerOf = peerFinder(evidence.snapshot);
+export function failuresOf(evidence: Evidence, peerOf: PeerFinder): readonly Failure[] {
   const refused = refusalsOf(evidence, peerOf);
   // A task sees a list's refusal as that of a closed port.
   const isRefusal = ({ from, to, outcome }: Failure): boolean =>
@@ -81,14 +80,16 @@ function refusalsOf({ services, observations, nowMs }: Evidence, peerOf: PeerFin
   const names = new Map(services.map((service) => [service.id, serviceName(service)]));
   const sums = new Map<string, Failure>();
   for (const { nodeId, result } of observations) {
-    for (const { serviceId, label, peer, protocol, port, count, lastMs } of result?.refusals?.history?.entries ?? []) {
+    // The node's clock may differ from this one.
+    const { entries = [], nowMs: nodeNowMs = nowMs } = result?.refusals?.history ?? {};
+    for (const { serviceId, label, peer, protocol, port, count, lastMs } of entries) {
       const own = names.get(serviceId);
       if (own === undefined) continue;
       const other = peerOf(peer, nodeId).name;
       const outcome = label === ALLOW_FROM_LABEL ? ALLOW_FROM_LABEL : ALLOW_TO_LABEL;
       const [from, called] = outcome === ALLOW_FROM_LABEL ? [other, own] : [own, other];
       const ends = { from, to: port > 0 ? endText(called, port, protocol) : called, outcome } as const;
-      const ageMs = Math.max(0, nowMs - lastMs);
+      const ageMs = Math.max(0, nodeNowMs - lastMs);
       const sum = getOrAdd(sums, keyOf(ends), () => ({ ...ends, count: 0, ageMs }));
       sums.set(keyOf(ends), { ...ends, count: sum.count + count, ageMs: Math.min(ageMs, sum.ageMs!) });
     }

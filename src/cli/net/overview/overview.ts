@@ -1,4 +1,5 @@
 /** Makes the overview of a service or a network, as data. The module is pure. */
+import { peerFinder } from "../../../diagnosis/connections/peers.js";
 import { routesOf } from "../../../diagnosis/ingress/routes.js";
 import { hostOf } from "../../../diagnosis/wording.js";
 import { serviceNetworks } from "../../../model/service-spec.js";
@@ -26,7 +27,8 @@ export interface Overview {
   readonly drift: readonly Drift[];
 }
 
-export function overviewOf(evidence: Evidence): Overview {
+/** @param resolveNames whether nodes and peers have names, instead of ids and addresses */
+export function overviewOf(evidence: Evidence, resolveNames = true): Overview {
   const { subject, snapshot, services } = evidence;
   const paths = pathsOf(evidence);
   const backends = services.flatMap((service) => backendsOf(evidence, service));
@@ -37,13 +39,13 @@ export function overviewOf(evidence: Evidence): Overview {
   ]);
   return {
     subject,
-    hostnames: new Map([...snapshot.nodes.keys()].map((id) => [id, hostOf(snapshot, id)])),
+    hostnames: new Map([...snapshot.nodes.keys()].map((id) => [id, resolveNames ? hostOf(snapshot, id) : id])),
     nodeIds: [...nodeIds],
     faults: faultsOf(evidence, { nodeIds, paths, backends }),
     paths,
     backends,
     lists: listsOf(evidence),
-    failures: failuresOf(evidence),
+    failures: failuresOf(evidence, resolveNames ? peerFinder(snapshot) : (name) => ({ kind: "outside", name })),
     drift: driftOf(evidence),
   };
 }

@@ -238,14 +238,18 @@ function namesOf({ hostnames }: Page, nodeIds: readonly string[]): readonly stri
   return nodeIds.map((id) => hostnames.get(id) ?? id).sort(byName);
 }
 
+function isEvery({ hostnames }: Page, nodeIds: readonly string[]): boolean {
+  return nodeIds.length > 1 && nodeIds.length === hostnames.size;
+}
+
 function nodesText(page: Page, nodeIds: readonly string[]): string {
-  if (nodeIds.length > 1 && nodeIds.length === page.hostnames.size) return `all ${nodeIds.length} nodes`;
+  if (isEvery(page, nodeIds)) return nodeIds.length === 2 ? "both nodes" : `all ${nodeIds.length} nodes`;
   return page.full ? namesOf(page, nodeIds).join(", ") : nameList(namesOf(page, nodeIds));
 }
 
 /** Names as many nodes as fit. */
 function nodesCell(page: Page, nodeIds: readonly string[]): string {
-  if (nodeIds.length > 1 && nodeIds.length === page.hostnames.size) return `all ${nodeIds.length}`;
+  if (isEvery(page, nodeIds)) return `all ${nodeIds.length}`;
   const names = namesOf(page, nodeIds);
   if (page.full || names.length <= 1) return names.join(", ") || "-";
   const lists = [3, 2, 1].map((most) => firstFew(names, most));
