@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
-import type { ObserveRequest, ObserveResult } from "../../../api/generated/tswarm/v1/link.js";
+import type { ObserveRequest, ObserveResult, RefusalHistory } from "../../../api/generated/tswarm/v1/link.js";
 import { bundlePath } from "../../../host/installation.js";
 import type { Log } from "../../../log/log.js";
 import { stackOf } from "../../../log/stack-trace.js";
@@ -48,6 +48,7 @@ export class DataPlaneClient {
   readonly #changes = new Map<number, Waiter<readonly DataPlaneProblem[]>>();
   readonly #observations = new Map<number, Waiter<ObserveResult>>();
   readonly #readings = new Map<number, Waiter<readonly RecentRefusal[]>>();
+  readonly #histories = new Map<number, Waiter<RefusalHistory>>();
   readonly #backends = new Map<number, Waiter<readonly PortBackend[]>>();
   /** Those that wait for a choice of a load balancer to take effect, the oldest first. */
   readonly #switches: ((facts: DataPlaneFacts | undefined) => void)[] = [];
@@ -148,6 +149,12 @@ export class DataPlaneClient {
     return this.#ask(this.#readings, sequence, { kind: "refusals", sequence, serviceId });
   }
 
+  /** Returns the destinations that the allow lists of some services have refused in the last hour. */
+  refusedDestinations(serviceIds: readonly string[]): Promise<RefusalHistory> {
+    const sequence = ++this.#sequence;
+    return this.#ask(this.#histories, sequence, { kind: "refused-destinations", sequence, serviceIds });
+  }
+
   backendsOf(port: MeshPort): Promise<readonly PortBackend[]> {
     const sequence = ++this.#sequence;
     return this.#ask(this.#backends, sequence, { kind: "backends", sequence, port });
@@ -218,6 +225,10 @@ export class DataPlaneClient {
         this.#readings.get(message.sequence)?.resolve(message.refusals);
         this.#readings.delete(message.sequence);
         return;
+      case "remembered":
+        this.#histories.get(message.sequence)?.resolve(message.history);
+        this.#histories.delete(message.sequence);
+        return;
       case "balanced":
         this.#backends.get(message.sequence)?.resolve(message.backends);
         this.#backends.delete(message.sequence);
@@ -236,7 +247,7 @@ export class DataPlaneClient {
     for (const resolve of this.#counts.splice(0)) resolve(NOTHING_COUNTED);
     if (this.#closed) return;
     this.#closed = error;
-    for (const waiters of [this.#changes, this.#backends, this.#observations, this.#readings]) {
+    for (const waiters of [this.#changes, this.#observations, this.#readings, this.#histories, this.#backends]) {
       for (const waiter of waiters.values()) waiter.reject(error);
       waiters.clear();
     }

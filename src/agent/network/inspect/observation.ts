@@ -24,7 +24,7 @@ import { type MissingAlgorithm, missingAlgorithms } from "../wanted/algorithms.j
 import { INGRESS_SANDBOX } from "../wanted/node-wanted.js";
 import { rowKeyOf } from "../wanted/virtual-services.js";
 import { ITEM_STATES, observedItem } from "./observed-item.js";
-import { packetPaths } from "./packet-paths.js";
+import { DETOURS, packetPaths } from "./packet-paths.js";
 
 export function observeNode(
   plane: DataPlane,
@@ -59,7 +59,9 @@ export function observeNode(
   const { rows } = plane.wanted;
   const services = request.networkId === "" ? rows.services : rows.servicesOf(request.networkId);
   items.push(...missingAlgorithms(services.values(), kernel.facts).map(algorithmItem));
-  const lists = request.networkId === "" ? countRefusals(plane.wanted, kernel, request.serviceId) : [];
+  const hasRefusals = request.networkId === "" || request.withRefusals;
+  const lists = hasRefusals ? countRefusals(plane.wanted, kernel, request.serviceId) : [];
+  const history = hasRefusals ? plane.listRefusals.observe(request.serviceId) : undefined;
   return {
     requestId: request.requestId,
     error: "",
@@ -67,7 +69,7 @@ export function observeNode(
     packetFilter: kernel.facts.packetFilter,
     items: items.filter((item) => concerns(item, request, plane)),
     paths: packetPaths(plane, request, options),
-    ...(lists.length > 0 && { refusals: { lists } }),
+    ...(lists.length + (history?.entries.length ?? 0) > 0 && { refusals: { lists, history } }),
   };
 }
 
@@ -181,6 +183,8 @@ function balancerItem(place: string, drift: DestinationDrift, plane: DataPlane):
         ({ address, address6 }) => address === drift.part || address6 === drift.part,
       )
     : undefined;
+  const path = plane.wanted.direct.get(drift.serviceId);
+  const detour = path?.detours.get(drift.part);
   return observedItem({
     kind: isDestination ? "destination" : "load-balancer",
     place,
@@ -194,6 +198,8 @@ function balancerItem(place: string, drift: DestinationDrift, plane: DataPlane):
     endpointId: endpoint?.id ?? "",
     weight: drift.weight ?? 0,
     connections: drift.connections ?? 0,
+    ...(path?.direct.has(drift.part) && { isDirect: true }),
+    ...(detour && { detour: DETOURS[detour] }),
   });
 }
 
