@@ -66,6 +66,8 @@ export class AgentNetwork implements TaskNetwork {
   readonly #tasks: Map<string, StoredTask>;
   readonly #rotation: OwnRotation;
   #unsubscribe: () => void = () => {};
+  /** Settles when the kernel has the virtual addresses of all services that the resolver knows. */
+  #servicesApplied: Promise<void> = Promise.resolve();
 
   constructor(options: AgentNetworkOptions) {
     const { directory, log } = options;
@@ -104,13 +106,14 @@ export class AgentNetwork implements TaskNetwork {
     this.#unsubscribe = directory.onChange((update) => {
       const { revision } = update;
       this.#records.checkpoint.rowsChanged(update);
-      this.#records.change({ kind: "rows", update }, (problems) => {
+      const applied = this.#records.change({ kind: "rows", update }, (problems) => {
         // The data plane retries a row that the kernel refused; a drain must not wait for it for ever.
         this.#records.report(problems);
         const acknowledge = () => revision > 0 && directory.applied(revision);
         if (proxyCaughtUp) void proxyCaughtUp().then(acknowledge);
         else acknowledge();
       });
+      if (update.services.length > 0) this.#servicesApplied = applied;
       this.#records.reportPorts(update);
       this.#rotation.rowsChanged(update.endpoints);
       // The other listeners must get this update before the next.
@@ -180,6 +183,9 @@ export class AgentNetwork implements TaskNetwork {
     );
     if (known?.state !== EndpointState.ENDPOINT_ACTIVE) {
       await this.#records.publish(local.id, EndpointState.ENDPOINT_CONNECTED, CONNECT_DEADLINE_MS);
+      // The rows of a network that the node has just joined arrive after the sandbox is built. A SYN that is sent
+      // before they are applied waits for the virtual address's ARP reply, and is never repeated.
+      await this.#servicesApplied;
     } else if (known.task.hostname !== local.hostname || known.task.http?.port !== local.http?.port) {
       // An earlier version has published the template of the hostname, or no port for the proxies.
       await this.#records.publish(local.id, known.state, 0);

@@ -123,12 +123,12 @@ export class TaskRecords {
     void this.checkpoint.record();
   }
 
-  /** Sends a change to the data plane that nobody waits for. */
+  /** Sends a change to the data plane. Nobody has to wait for the result, which never rejects. */
   change(
     change: DataPlaneChange,
     then: (problems: readonly DataPlaneProblem[]) => void = (problems) => this.report(problems),
-  ): void {
-    this.#options.dataPlane
+  ): Promise<void> {
+    return this.#options.dataPlane
       .change(change)
       .then(then, (error: unknown) =>
         this.#options.log(`data plane: ${error instanceof Error ? error.message : error}`, "warning"),
