@@ -61,6 +61,7 @@ function* compileRule(rule: PacketRule): Generator<IptablesRule> {
     match.isReset ||
     match.sourcePorts ||
     match.lacksSyn ||
+    match.hasSyn ||
     match.isAssured
   ) {
     throw new PacketRuleError(key, "it needs nf_tables");

@@ -110,6 +110,7 @@ function conditions(match: PacketMatch, family: "ip" | "ip6", ports: readonly Ex
     ...(match.protocol ? matchProtocol(match.protocol) : []),
     ...matchIcmp6(match.icmp6),
     ...(match.lacksSyn ? matchSyn(false) : []),
+    ...(match.hasSyn ? matchSyn(true) : []),
     ...(match.isReset ? matchFlag("reset", true) : []),
     ...matchConnection(family, match),
     ...(match.sourcePort === undefined ? [] : [loadPort(0), compare("eq", portBytes(match.sourcePort))]),

@@ -38,6 +38,8 @@ export interface PacketMatch {
   readonly sourcePorts?: readonly number[];
   /** Matches only TCP segments without the flag SYN; `protocol` is required. Only with nf_tables. */
   readonly lacksSyn?: true;
+  /** The opposite of `lacksSyn`. */
+  readonly hasSyn?: true;
   /** The name of an interface; in this field and the next three, a `*` at the end stands for any rest. */
   readonly inInterface?: string;
   readonly notInInterface?: string;

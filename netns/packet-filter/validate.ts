@@ -158,6 +158,7 @@ function* matchFaults(match: PacketMatch, hook: PacketHook, family: Family): Gen
     if (match.sourcePorts.length === 0 || invalidPort(match.sourcePorts) !== undefined) yield "invalid sourcePorts";
   }
   if (match.lacksSyn && match.protocol !== "tcp") yield "lacksSyn needs the protocol tcp";
+  if (match.hasSyn && match.protocol !== "tcp") yield "hasSyn needs the protocol tcp";
   if (match.isReset && match.protocol !== "tcp") yield "isReset needs the protocol tcp";
   const { ports, leadsTo } = match.connection ?? {};
   if (ports && (!match.protocol || invalidPort(ports) !== undefined))

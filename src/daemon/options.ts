@@ -68,6 +68,7 @@ export interface RunFlags {
   readonly packetFilter: PacketFilterSetting;
   readonly timeouts?: ConntrackTimeouts;
   readonly noGossip?: boolean;
+  readonly noDirectPath?: boolean;
   readonly containers: ContainerSettings;
   /** The address on which metrics are served; undefined when none are. */
   readonly metrics: { readonly host: string; readonly port: number } | undefined;
@@ -215,6 +216,7 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
       "Time that conntrack and IPVS keep an idle UDP flow (default: 120 in conntrack, 300 in IPVS)",
       timeoutSeconds,
     )
+    .option("--no-direct-path", "Send all connections to published ports through the ingress sandbox")
     .option("--engine-socket <path>", 'Docker Engine socket, or "off" to run no containers', DEFAULT_ENGINE_SOCKET)
     .option(
       "--allow <privilege,...>",
@@ -417,6 +419,7 @@ function readRunFlags(flags: Flags): RunFlags {
       ...(flags.credentialHelper ? { credentialHelpers: flags.credentialHelper as readonly CredentialHelper[] } : {}),
     },
     noGossip: flags.gossip === false,
+    noDirectPath: flags.directPath === false,
     metrics: flags.metricsAddr as RunFlags["metrics"],
     engineApi: {
       isOn: flags.dockerApi !== false,

@@ -28,6 +28,7 @@ export async function startDataPlane(options: AgentOptions): ReturnType<typeof D
       clusterLoadBalancer: settings.clusterLoadBalancer,
       packetFilter: settings.packetFilter,
       timeouts: settings.timeouts,
+      noDirectPath: settings.noDirectPath,
       lookIntervalMs: RESYNC_INTERVAL_MS,
     },
     log,

@@ -21,6 +21,7 @@ export interface AgentSettings {
   /** The cluster's choice, as the node has last heard it. */
   readonly clusterLoadBalancer?: LoadBalancerSetting | undefined;
   readonly packetFilter: PacketFilterSetting;
+  readonly noDirectPath?: boolean | undefined;
   readonly timeouts?: ConntrackTimeouts | undefined;
   readonly containers: ContainerSettings;
 }

@@ -36,6 +36,7 @@ export function agentSettings({ state, flags, sockets }: NodeContext, membership
     loadBalancer,
     clusterLoadBalancer: membership.settings.clusterLoadBalancer,
     packetFilter,
+    noDirectPath: flags.noDirectPath,
     timeouts: flags.timeouts,
     containers: { ...containers, apiSockets: engineApi.isOn ? taskSockets(sockets) : undefined },
   };

@@ -208,6 +208,68 @@ kernelTest.serial(
     }),
 );
 
+kernelTest.serial("open connections survive when the host forgets them", { needs: NEEDS }, (t) =>
+  withSite(t, "ds", async (site) => {
+    const { mesh, first, service } = site;
+    const onHost = (...command: string[]) => mesh.run(first.host.namespace, command);
+    /** Returns the names of the tasks that still answer on their connections. */
+    const survivors = async (opened: readonly [Client, string][], forget: () => unknown) => {
+      await forget();
+      let names = "";
+      for (const [client, answer] of opened) {
+        const again = await client.ask();
+        if (again === answer) names += answer[0];
+        else t.is(again, "error ECONNRESET");
+      }
+      return [...names].sort().join("");
+    };
+    const flush = () => onHost("conntrack", "-F");
+    t.is(await survivors(await site.open(12), flush), "cccc", "those through the ingress sandbox");
+    t.is(await site.shares(6), "aabbcc");
+    const local = { namespace: first.host.namespace, to: "127.0.0.1" };
+    t.is(await survivors(await site.open(6, local), flush), "cc", "those of the host's own programs");
+
+    await service.setRows({ tasks: { b: null, c: null } });
+    t.is(await survivors(await site.open(3), flush), "aaa", "those to the only task");
+    await service.setRows({ service: { algorithm: "source-hash" } });
+    const hashed: [Client, string][] = [];
+    for (let last = 100; last < 112; last++) {
+      const from = mesh.client.address.replace(/\d+$/, String(last));
+      mesh.run(mesh.client.namespace, ["ip", "address", "add", `${from}/32`, "dev", "eth0"]);
+      hashed.push(...(await site.open(1, { from })));
+    }
+    t.regex(await survivors(hashed, flush), /^(?=.{12}$)a+b+c+$/, "all with source hash");
+
+    await service.setRows({});
+    const timeout = "net.netfilter.nf_conntrack_tcp_timeout_established";
+    onHost("sysctl", `${timeout}=1`);
+    await until("the path is the old one", async () => /not direct: .*timeout_established/.test(await site.paths()));
+    flush();
+    const expire = () => until("the entries expire", () => onHost("conntrack", "-L", "-p", "tcp") === "");
+    t.is(await survivors(await site.open(6), expire), "aabbcc", "all on a host with a short timeout");
+    onHost("sysctl", `${timeout}=432000`);
+    await until("the path is direct", async () => (await site.paths()).includes("→ direct →"));
+  }),
+);
+
+kernelTest.serial("an operator switches the direct path off", { needs: NEEDS }, (t) =>
+  withMeshHosts(
+    t,
+    "dt",
+    2,
+    async (mesh) => {
+      const site = new Site(t, mesh);
+      await site.service.start(t);
+      t.regex(await site.paths(), /not direct: tswarmd runs with --no-direct-path/);
+      const opened = await site.open(6);
+      mesh.run(site.first.host.namespace, ["conntrack", "-F"]);
+      for (const [client, answer] of opened) t.is(await client.ask(), answer);
+      t.is(await site.throughSandbox(6), "aabbcc");
+    },
+    [{ noDirectPath: true }],
+  ),
+);
+
 kernelTest.serial("the host's firewall sees direct connections, and lost rules return", { needs: NEEDS }, (t) =>
   withSite(t, "dr", async (site) => {
     const { mesh, first, service } = site;

@@ -32,6 +32,8 @@ export interface DataPlaneOptions {
   readonly clusterLoadBalancer?: LoadBalancerSetting | undefined;
   readonly packetFilter: PacketFilterSetting;
   readonly timeouts?: ConntrackTimeouts | undefined;
+  /** Whether all connections to published ports pass the ingress sandbox. */
+  readonly noDirectPath?: boolean | undefined;
   /** The interval between two resyncs of the whole kernel state, in milliseconds. */
   readonly lookIntervalMs: number;
   /** Whether the Worker sends debug lines. */

@@ -8,6 +8,8 @@ import type { LocalTask } from "../local-task.js";
 
 /** Why connections to a task on this node pass the ingress sandbox. */
 export type Detour =
+  | "switched-off"
+  | "short-timeout"
   | "no-nftables"
   | "ipvs"
   | "source-nat"

@@ -12,6 +12,8 @@ import { serviceKey } from "../rows/row-table.js";
 import { key6Of } from "../wanted/virtual-services.js";
 
 const DETOURS: Readonly<Record<Detour, string>> = {
+  "switched-off": "tswarmd runs with --no-direct-path",
+  "short-timeout": "the host's nf_conntrack_tcp_timeout_established is short",
   "no-nftables": "the node does not use nf_tables",
   ipvs: "the load balancer is IPVS",
   "source-nat": "the cluster has Docker's nodes, or too many nodes",

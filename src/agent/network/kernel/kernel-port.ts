@@ -143,6 +143,8 @@ export interface KernelPort {
   canIsolatePorts(): boolean;
   /** Returns the sockets of the host's programs on the loopback, except for those on 127.0.0.1. */
   loopbackPrograms?(protocol: "tcp" | "udp"): readonly { readonly address: string; readonly port: number }[];
+  /** Returns whether the host's conntrack forgets an idle TCP connection before that of a sandbox does. */
+  forgetsIdleConnectionsEarly?(): boolean;
   readonly hostReach?: Pick<HostReachReader, "read">;
   readonly sourceRouting?: Pick<SourceRouting, "uplinks" | "follow" | "clear">;
   /** Returns none for a sandbox that cannot be read, as before it exists. */

@@ -33,6 +33,7 @@ import { NodeBalancer } from "./node-balancer.js";
 import { OpenNamespaces } from "./open-namespaces.js";
 import { overlayPort } from "./overlay-port.js";
 import { SourceRouting } from "./source-routing.js";
+import { hasShortTcpTimeout } from "./timeout-flags.js";
 
 const IPPROTO_UDP = 17;
 
@@ -64,6 +65,7 @@ export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"
       return current;
     },
     canIsolatePorts: () => !bridgedFramesAreFiltered(),
+    forgetsIdleConnectionsEarly: () => hasShortTcpTimeout(timeouts),
     hostReach,
     sourceRouting,
     lanSources: (id) => attempt(() => namespaces.get(sandboxNamespace(nodeId, id)).inside(readLanSources), Error) ?? [],

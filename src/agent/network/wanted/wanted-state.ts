@@ -62,6 +62,7 @@ export interface KernelTraits {
     Partial<Pick<DataPlaneFacts, "balancesIpv6" | "loadBalancer" | "algorithms">>;
   readonly hostRuleset?: { names(addresses: readonly string[]): boolean };
   canIsolatePorts(): boolean;
+  forgetsIdleConnectionsEarly?(): boolean;
   readonly hostReach?: { read(evenWithIpv4: boolean): HostReach | undefined };
   loopbackPrograms?: HostRulesInput["loopbackPrograms"];
   readonly sourceRouting?: Pick<HostRulesInput, "uplinks">;
@@ -313,9 +314,11 @@ export class WantedState {
 
   #nodeDetour(): Detour | undefined {
     const { facts, hostRuleset } = this.#traits;
+    if (this.#options.noDirectPath) return "switched-off";
     if (facts.loadBalancer === "ipvs") return "ipvs";
     if (!hostRuleset || facts.loadBalancer !== "nftables") return "no-nftables";
     if (!this.#keepsClientAddress()) return "source-nat";
+    if (this.#traits.forgetsIdleConnectionsEarly?.()) return "short-timeout";
     const address = this.#ingressAddress!;
     return hostRuleset.names(this.#ipv6.mesh ? [address, pairedIpv6(address)] : [address]) ? "host-rules" : undefined;
   }
