@@ -20,6 +20,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/operations",
     "cluster/packaged-node",
     "cluster/renamed-database",
+    "cluster/stopped-gateway",
     "cluster/vpn-clients",
     "cluster/work-counts",
     "daemon/recorded-import",

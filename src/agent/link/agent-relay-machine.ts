@@ -122,8 +122,9 @@ export class AgentRelayMachine {
         const update = this.#withoutOwn(message.message.value);
         this.rows.apply(update, (endpoint) => this.#own.has(endpoint.id));
         this.#isComplete ||= update.complete;
-        // Nobody waits for a removal or for the row of a service.
-        if (update.complete || update.endpoints.length > 0) this.#awaitedRevision = update.revision;
+        // Nobody waits for a removal, or for the row of a service whose ports are open to all.
+        const hasLimits = update.services.some(({ restricted, guarded }) => restricted || guarded);
+        if (update.complete || update.endpoints.length > 0 || hasLimits) this.#awaitedRevision = update.revision;
         if (update.complete && !this.#hasNamedDockerNodes) this.#dockerNodes = [];
         return { ...NOTHING, updates: [update] };
       }

@@ -3,8 +3,9 @@ import { macFromAddress } from "../../../overlay/mac-address.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { Endpoint, EndpointKind, EndpointState } from "../../api/generated/tswarm/v1/link.js";
-import { TUNNEL_ADDRESS_LABEL } from "../../model/labels/node-labels.js";
+import { lacksFeature, TUNNEL_ADDRESS_LABEL } from "../../model/labels/node-labels.js";
 import { taskName } from "../../model/labels/task-label.js";
+import { isDown } from "../../model/nodes/node-state.js";
 import { balancedAs } from "../../model/readiness/readiness.js";
 import { getsTraffic, rotatedRow } from "../../model/readiness/rotation.js";
 import { isRunningWanted } from "../../model/task-states.js";
@@ -55,8 +56,17 @@ export function neededRows(read: StoreReader, rows: readonly Endpoint[]): readon
   return withGateway(rows, ({ serviceId }) => !read.find("task", "service", serviceId).some(serves));
 }
 
+export function isGateway({ kind }: Endpoint): boolean {
+  return kind === EndpointKind.ENDPOINT_INGRESS_GATEWAY;
+}
+
+/** Returns whether all tasks can refuse a gateway that has missed a limit. Otherwise a node that is down loses its own. */
+export function canRefuseGateways(read: StoreReader): boolean {
+  return read.all("node").every((node) => isDown(node) || !lacksFeature(node.description, "refused-gateways"));
+}
+
 /** Selects rows of tasks. The row of the ingress sandbox stays with them, because probes and the replies to the node's own clients go there. */
 function withGateway(rows: readonly Endpoint[], isKept: (row: Endpoint) => boolean): readonly Endpoint[] {
-  const kept = rows.filter((row) => row.kind === EndpointKind.ENDPOINT_INGRESS_GATEWAY || isKept(row));
+  const kept = rows.filter((row) => isGateway(row) || isKept(row));
   return kept.some(({ kind }) => kind === EndpointKind.ENDPOINT_TASK) ? kept : [];
 }

@@ -1,8 +1,8 @@
-/** Keeps the last serving tasks of nodes that are down in the relay, for as long as their hosts answer. */
+/** Keeps the gateways and the last serving tasks of nodes that are down in the relay, while their hosts answer. */
 import type { Endpoint } from "../../api/generated/tswarm/v1/link.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Store } from "../../store/store.js";
-import { neededRows, unreplacedRows } from "./absent-rows.js";
+import { canRefuseGateways, isGateway, neededRows, unreplacedRows } from "./absent-rows.js";
 import type { ManagerRelayMachine } from "./relay-machine.js";
 
 export class DownNodes {
@@ -12,6 +12,7 @@ export class DownNodes {
   /** The rows of each node that may be needed, now or later. */
   readonly #rows = new Map<string, readonly Endpoint[]>();
   #serviceIds: ReadonlySet<string> = new Set();
+  #gatewayNodeIds: readonly string[] = [];
   #isStale = false;
   /** Set while there are such rows, which is rare, so that other tasks cost nothing. */
   #endWatch: (() => void) | undefined;
@@ -21,6 +22,11 @@ export class DownNodes {
     this.#store = store;
     this.#relay = relay;
     this.#onChange = onChange;
+  }
+
+  /** The nodes whose gateways are in the relay, as of the last {@link resync}. */
+  get gatewayNodeIds(): readonly string[] {
+    return this.#gatewayNodeIds;
   }
 
   /** Takes the rows that a node had when it went down. */
@@ -39,14 +45,22 @@ export class DownNodes {
   resync(): void {
     if (!this.#isStale) return;
     this.#isStale = false;
+    const gatewayNodeIds: string[] = [];
     this.#store.view((read) => {
+      const keepsGateways = this.#rows.size > 0 && canRefuseGateways(read);
       for (const [nodeId, before] of this.#rows) {
-        const rows = unreplacedRows(read, before);
-        this.#relay.standIn(nodeId, neededRows(read, rows));
+        const gateways = before.filter(isGateway);
+        const unreplaced = unreplacedRows(read, before);
+        const needed = neededRows(read, unreplaced);
+        const relayed = needed.length === 0 && keepsGateways ? gateways : needed;
+        this.#relay.standIn(nodeId, relayed);
+        if (relayed.some(isGateway)) gatewayNodeIds.push(nodeId);
+        const rows = unreplaced.length > 0 ? unreplaced : gateways;
         if (rows.length > 0) this.#rows.set(nodeId, rows);
         else this.#rows.delete(nodeId);
       }
     });
+    this.#gatewayNodeIds = gatewayNodeIds;
     this.#serviceIds = new Set([...this.#rows.values()].flat().map(({ serviceId }) => serviceId));
     if (this.#rows.size === 0) this.stop();
     else this.#endWatch ??= this.#store.watch([{ kind: "task" }, { kind: "node" }], (events) => this.#noticed(events));

@@ -34,12 +34,13 @@ import { DownNodes } from "./down-nodes.js";
 import { LinkAuthorizer } from "./link-authorizer.js";
 import { changesScope, nodeScope } from "./node-scope.js";
 import type { PathWatch } from "./path-watch.js";
+import { RefusedGateways, type RouteAccess } from "./refused-gateways.js";
 import { ManagerRelayMachine } from "./relay-machine.js";
 import { serviceRows } from "./service-rows.js";
 import { CLAIMS, storeClaim } from "./stored-claims.js";
 
 /** What feeds the nodes' proxies over their links. */
-export interface ProxyLinks {
+export interface ProxyLinks extends RouteAccess {
   linked(nodeId: string, stream: ResponseStream<ManagerMessage>): void;
   /** Called when the link's stream takes more. */
   drained(nodeId: string): void;
@@ -104,6 +105,8 @@ export class LinkService {
   readonly #flush = new Coalescer(FLUSH_DELAY_MS, () => this.#send());
   /** Listeners that are called when a node's agent has said hello, by node id. */
   readonly #helloListeners = new Map<string, Set<() => void>>();
+  /** Undefined before the start. */
+  #refused: RefusedGateways | undefined;
   #ingressId: string | undefined;
   #requestId = 0;
   /** The reason why the service has stopped. */
@@ -128,6 +131,7 @@ export class LinkService {
     );
     this.#endWatch = end;
     this.#options.routeChecks?.follow((serviceId) => this.#refreshService(serviceId));
+    this.#options.proxies?.followAccess(() => this.#flush.trigger());
     this.#cancelTakeoverTimeout = clock.after(TAKEOVER_TIMEOUT_MS, () => {
       for (const nodeId of [...this.#machine.expected]) this.#machine.standIn(nodeId, this.#storedRows(nodeId));
       this.#flush.trigger();
@@ -141,6 +145,7 @@ export class LinkService {
     this.#cancelTakeoverTimeout();
     this.#flush.stop();
     this.#downNodes.stop();
+    this.#refused?.stop();
     for (const nodeId of [...this.#links.keys()]) this.#close(nodeId, reason);
     for (const notify of [...this.#helloListeners.values()].flatMap((listeners) => [...listeners])) notify();
   }
@@ -247,6 +252,8 @@ export class LinkService {
   }
 
   #begin(read: StoreReader): void {
+    const { store, proxies: routes, log } = this.#options;
+    this.#refused = new RefusedGateways(read, { store, routes, log, onChange: (id) => this.#refreshService(id) });
     this.#ingressId = read.all("network").find((network) => network.spec?.ingress)?.id;
     for (const service of read.all("service")) this.#serviceChanged(service);
     for (const node of read.all("node")) this.#dockerNodes.put(node.id, node);
@@ -282,12 +289,15 @@ export class LinkService {
 
   #handleEvent(event: StoreEvent): void {
     if (event.kind === "service") {
-      if (event.action === "remove") this.#machine.serviceChanged(event.object.id, []);
-      else this.#serviceChanged(event.object);
+      if (event.action === "remove") {
+        this.#machine.serviceChanged(event.object.id, []);
+        this.#refused?.serviceRemoved(event.object.id);
+      } else this.#serviceChanged(event.object);
     } else if (event.kind === "resource") {
       this.#refreshService(CLAIMS.of(event.object).serviceId);
     } else if (event.kind === "node") {
       this.#dockerNodes.put(event.object.id, event.action === "remove" ? undefined : event.object);
+      this.#refused?.nodeChanged(event);
       const { object: node, previous } = event;
       // A node that returns to Docker keeps its id and its addresses, and gossips rows of its own for them.
       if (event.action === "remove" || (isDockerNode(node.description) && !isDockerNode(previous?.description))) {
@@ -325,7 +335,10 @@ export class LinkService {
   #serviceChanged(service: Service): void {
     const { id, spec } = service;
     const claim = hasSinglePrimary(spec?.task) && this.#options.store.view((read) => CLAIMS.get(read, id)?.claim);
-    const rows = serviceRows(service, this.#ingressId, this.#options.routeChecks?.requestsOf(id));
+    const plain = serviceRows(service, this.#ingressId, this.#options.routeChecks?.requestsOf(id));
+    const ofMesh = plain.find(({ networkId }) => networkId === this.#ingressId);
+    this.#refused?.serviceChanged(id, ofMesh, this.#machine.revision + 1);
+    const rows = plain.map((row) => (row === ofMesh && this.#refused?.amend(row)) || row);
     this.#machine.serviceChanged(id, claim ? rows.map((row) => ({ ...row, claim })) : rows);
   }
 
@@ -395,6 +408,7 @@ export class LinkService {
         return;
       case "applied":
         this.#machine.applied(nodeId, message.value.revision);
+        this.#refused?.applied(nodeId, message.value.revision);
         return;
       case "observed":
       case "traffic":
@@ -423,6 +437,7 @@ export class LinkService {
 
   #send(): void {
     this.#downNodes.resync();
+    this.#refused?.resync(this.#links.keys(), this.#downNodes.gatewayNodeIds);
     for (const nodeId of this.#staleScopes) {
       this.#gate.scopeChanged(
         nodeId,

@@ -97,6 +97,6 @@ export function changesScope(task: Task, previous: Task | undefined): boolean {
 }
 
 /** Returns whether the task has not ended yet, as far as the cluster knows. */
-function mayRun({ status }: Task): boolean {
+export function mayRun({ status }: Task): boolean {
   return (status?.state ?? TaskState.NEW) <= TaskState.RUNNING;
 }

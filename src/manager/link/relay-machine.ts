@@ -61,6 +61,11 @@ export class ManagerRelayMachine {
     return this.#expected;
   }
 
+  /** The revision of the last change. */
+  get revision(): number {
+    return this.#revision;
+  }
+
   isLinked(nodeId: string): boolean {
     return this.#links.has(nodeId);
   }

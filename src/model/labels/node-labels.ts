@@ -114,6 +114,7 @@ export const FEATURES = [
   "allow-list-labels",
   "project-defaults",
   "hostless-checks",
+  "refused-gateways",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

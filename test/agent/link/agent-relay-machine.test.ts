@@ -61,6 +61,8 @@ test("a revision is acknowledged only while another node may wait for that", (t)
   receive({ revision: 3, endpoints: [endpoint({ id: "t4/n1", nodeId: "other" })] });
   receive({ revision: 4, removedEndpointIds: ["t2/n1"] });
   t.deepEqual([2, 3, 4].map(isAcknowledged), [true, true, false]);
+  receive({ revision: 5, services: [serviceRow({ guarded: { ports: [], allowFrom: "none" } })] });
+  t.true(isAcknowledged(5), "the leader notes which nodes have a list");
 });
 
 test("a revision of an earlier manager is not acknowledged to this one", (t) => {

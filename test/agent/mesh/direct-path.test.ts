@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import type { ExecutionContext } from "ava";
 import { until, untilSeen } from "../../../scripts/fabric/poll.js";
-import { EndpointState, ItemState } from "../../../src/api/generated/tswarm/v1/link.js";
+import { EndpointState, ItemState, RefusedGateway } from "../../../src/api/generated/tswarm/v1/link.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
 import { type MeshHost, type MeshHosts, withMeshHosts } from "./mesh-hosts.js";
 import {
@@ -250,6 +250,35 @@ kernelTest.serial("open connections survive when the host forgets them", { needs
     onHost("sysctl", `${timeout}=432000`);
     await until("the path is direct", async () => (await site.paths()).includes("→ direct →"));
   }),
+);
+
+kernelTest.serial(
+  "tasks refuse a gateway's narrowed ports, and newer tasks all of its packets",
+  { needs: NEEDS },
+  (t) =>
+    withSite(t, "du", async (site) => {
+      const { mesh, first, service } = site;
+      const onlyRemote = { a: null, b: null };
+      const refuse = (more: Partial<RefusedGateway>) => {
+        const gateways = [RefusedGateway.fromPartial({ nodeId: first.nodeId, ...more })];
+        return service.setRows({ tasks: onlyRemote, service: { refused: { gateways } } });
+      };
+      const isSilent = async (protocol: "tcp" | "udp") => {
+        const client = await connect(t, mesh.client.namespace, first.host.address, { protocol });
+        return (await client.ask(SILENCE_MS)) === "error ABORT_ERR";
+      };
+      await service.setRows({ tasks: onlyRemote });
+      const [[open]] = (await site.open(1)) as [[Client, string]];
+      await refuse({ ports: [`${PORT}/tcp`] });
+      t.regex(await open.ask(SILENCE_MS), /^error/);
+      t.true(await isSilent("tcp"));
+      t.is(await site.shares(1, { protocol: "udp" }), "c");
+      t.is(await site.shares(1, { to: mesh.hosts[1]!.host.address }), "c");
+      await refuse({ taskIds: ["c"] });
+      t.deepEqual([await isSilent("tcp"), await isSilent("udp")], [true, true]);
+      await service.setRows({ tasks: onlyRemote });
+      t.is(await site.shares(1), "c");
+    }),
 );
 
 kernelTest.serial("an operator switches the direct path off", { needs: NEEDS }, (t) =>

@@ -7,6 +7,7 @@ import { Endpoint, EndpointState, RotationRole, RowUpdate } from "../../../src/a
 import { storedRows } from "../../../src/manager/link/absent-rows.js";
 import { DownNodes } from "../../../src/manager/link/down-nodes.js";
 import { ManagerRelayMachine } from "../../../src/manager/link/relay-machine.js";
+import { LOAD_BALANCER_LABEL } from "../../../src/model/labels/node-labels.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
 import type { Transaction } from "../../../src/store/transaction.js";
@@ -15,6 +16,7 @@ import { ManualClock } from "../manual-clock.js";
 const { RUNNING, READY, PENDING, PREPARING, SHUTDOWN, ORPHANED } = TaskState;
 const network = Network.fromPartial({ id: "net" });
 const KEPT = ["away/net", "db/net"];
+const GATEWAY = ["away/net"];
 
 function task(id: string, nodeId: string, slot: number, state = RUNNING, desiredState = RUNNING): Task {
   const networks = [{ network, addresses: ["10.0.0.5/24"] }];
@@ -56,16 +58,16 @@ const CASES: readonly (readonly [string, (tx: Transaction) => void, readonly str
   ["another replica starts", add(task("two", "up", 2, PREPARING)), KEPT],
   ["another replica is on a node that is down too", add(task("two", "down", 2)), KEPT],
   ["another replica is a standby", add(noted(task("two", "up", 2), "standby")), KEPT],
-  ["another replica is a primary", add(noted(task("two", "up", 2), "primary")), []],
-  ["another replica serves", add(task("two", "up", 2)), []],
-  ["its slot has another task", add(task("next", "up", 1, PREPARING)), []],
-  ["it is to stop", replace(task("db", "away", 1, RUNNING, SHUTDOWN)), []],
-  ["it was given up with its volume or its node", replace(task("db", "away", 1, ORPHANED)), []],
-  ["it was deleted", (tx) => tx.remove("task", "db"), []],
+  ["another replica is a primary", add(noted(task("two", "up", 2), "primary")), GATEWAY],
+  ["another replica serves", add(task("two", "up", 2)), GATEWAY],
+  ["its slot has another task", add(task("next", "up", 1, PREPARING)), GATEWAY],
+  ["it is to stop", replace(task("db", "away", 1, RUNNING, SHUTDOWN)), GATEWAY],
+  ["it was given up with its volume or its node", replace(task("db", "away", 1, ORPHANED)), GATEWAY],
+  ["it was deleted", (tx) => tx.remove("task", "db"), GATEWAY],
 ];
 
 for (const [name, change, expected] of CASES) {
-  test(`a task on a node that is down ${expected.length > 0 ? "stays" : "goes"} when ${name}`, async (t) => {
+  test(`a task on a node that is down ${expected === KEPT ? "stays" : "goes"} when ${name}`, async (t) => {
     const { after } = await downNode();
     t.deepEqual(await after(change), expected);
   });
@@ -73,10 +75,19 @@ for (const [name, change, expected] of CASES) {
 
 test("a task returns when the other replica stops serving, but never once its slot had another task", async (t) => {
   const { after } = await downNode();
-  t.deepEqual(await after(add(task("two", "up", 2))), []);
+  t.deepEqual(await after(add(task("two", "up", 2))), GATEWAY);
   t.deepEqual(await after(replace(task("two", "up", 2, TaskState.FAILED))), KEPT);
-  t.deepEqual(await after(add(task("next", "up", 1, PREPARING))), []);
-  t.deepEqual(await after(replace(task("next", "up", 1, TaskState.FAILED))), []);
+  t.deepEqual(await after(add(task("next", "up", 1, PREPARING))), GATEWAY);
+  t.deepEqual(await after(replace(task("next", "up", 1, TaskState.FAILED))), GATEWAY);
+});
+
+test("a node that is down loses its gateway while the tasks of another node could not refuse it", async (t) => {
+  const { after } = await downNode();
+  const description = { engine: { labels: { [LOAD_BALANCER_LABEL]: "nftables" } } };
+  const older = Node.fromPartial({ id: "older", description, status: { state: NodeState.READY } });
+  t.deepEqual(await after((tx) => tx.create("node", older)), KEPT, "its last task needs the gateway");
+  t.deepEqual(await after((tx) => tx.remove("task", "db")), []);
+  t.deepEqual(await after((tx) => tx.remove("node", "older")), GATEWAY);
 });
 
 test("a row from the store serves an agent that has none, and leaves the node's own row as it is", async (t) => {

@@ -279,6 +279,10 @@ export class DataPlane {
     // The rules of the ingress sandbox name the restricted ports.
     const isRestricted = (row: ServiceRow | undefined) => row?.restricted || row?.guarded;
     if (this.wanted.ingress && changed.some(isRestricted)) this.#dirty.sandboxIds.add(INGRESS_SANDBOX);
+    const refusing = new Set(changed.flatMap((row) => (row?.refused ? row.serviceId : [])));
+    for (const { id, serviceId } of refusing.size > 0 ? this.wanted.tasks.values() : []) {
+      if (refusing.has(serviceId)) this.#dirty.sandboxIds.add(id);
+    }
     const change = this.wanted.rows.apply(update);
     this.#sandboxes.shared.forget(change.serviceKeys);
     for (const key of change.serviceKeys) this.#dirty.serviceKeys.add(key);

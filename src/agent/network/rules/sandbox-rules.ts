@@ -1,6 +1,7 @@
 /** Computes the packet-filter rules of a task's sandbox, as a pure function. */
 
 import type { PacketMatch, PacketRule, PacketRules, RuleFamily } from "../../../../netns/packet-filter/rules.js";
+import type { RefusedGateway } from "../../../api/generated/tswarm/v1/link.js";
 import { groupBy } from "../../../async/get-or-add.js";
 import type { Endpoint } from "../../cluster-view.js";
 import { DNS_PORT } from "../../dns/constants.js";
@@ -17,6 +18,7 @@ import {
   RETURN_NODES_MAX,
 } from "./mesh-return.js";
 import { pairedRules } from "./paired-rules.js";
+import { refusedGatewayRules } from "./refused-gateways.js";
 
 const RESOLVER = "127.0.0.11/32";
 
@@ -55,6 +57,8 @@ export interface SandboxRulesInput {
   readonly marksSockets?: boolean;
   /** Returns whether a port has a list of clients. */
   readonly hasClientList?: (port: PublishedPort) => boolean;
+  /** What the task's service refuses from nodes that are down. */
+  readonly refused?: { readonly taskId: string; readonly gateways: readonly RefusedGateway[] };
 }
 
 type TargetPort = Pick<PublishedPort, "protocol" | "targetPort">;
@@ -125,6 +129,11 @@ function portRules(input: SandboxRulesInput): PacketRule[] {
   if (ingress) rules.push(...portTranslation(ingress.interfaceName, ingress.address, input.ingressPorts));
   rules.push(...returnPathRules(input));
   if (!ingress) return rules;
+  if (input.refused) {
+    const { ingressPorts, refused, gateways } = input;
+    const task = { id: refused.taskId, inInterface: ingress.interfaceName, ingressPorts, httpPorts: httpPorts(input) };
+    rules.push(...refusedGatewayRules(task, refused.gateways, gateways));
+  }
   if (gateway && directFrom) {
     rules.push(
       ...directRules({ gateway, address: ingress.address, nodeAddress: directFrom, ports: input.ingressPorts }),
@@ -187,10 +196,12 @@ function portTranslation(interfaceName: string, address: string, ports: readonly
 
 /** Returns the ports that admit the nodes' ingress sandboxes, and no task on the ingress network. */
 function guardedPorts(input: SandboxRulesInput): readonly TargetPort[] {
-  const { httpPort, otherHttpPorts = [], ingressPorts } = input;
-  const restricted = ingressPorts.filter((port) => isRestricted(port, input));
-  const routed = httpPort === undefined ? [] : [httpPort, ...otherHttpPorts];
-  return [...restricted, ...routed.map((targetPort) => ({ protocol: "tcp" as const, targetPort }))];
+  const restricted = input.ingressPorts.filter((port) => isRestricted(port, input));
+  return [...restricted, ...httpPorts(input).map((targetPort) => ({ protocol: "tcp" as const, targetPort }))];
+}
+
+function httpPorts({ httpPort, otherHttpPorts = [] }: SandboxRulesInput): readonly number[] {
+  return httpPort === undefined ? [] : [httpPort, ...otherHttpPorts];
 }
 
 function isRestricted(port: PublishedPort, { hasClientList }: SandboxRulesInput): boolean {

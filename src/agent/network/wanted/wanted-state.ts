@@ -29,7 +29,7 @@ import { type TunnelNeeds, tunnelNeeds } from "../encryption/tunnel-wanted.js";
 import type { GatewayAddresses } from "../gateway-addresses.js";
 import type { LocalTask } from "../local-task.js";
 import type { NetworkFacts } from "../network-facts.js";
-import { RowTable } from "../rows/row-table.js";
+import { RowTable, serviceKey } from "../rows/row-table.js";
 import type { HostRulesInput } from "../rules/host-rules.js";
 import { ingressRules } from "../rules/ingress-rules.js";
 import { ingressGateways, keepsClientAddress } from "../rules/mesh-return.js";
@@ -408,7 +408,9 @@ export class WantedState {
     const hasIpv6 = hasGatewayIpv6(task, state);
     const clientsOfPort = portClients(task.allowFrom);
     const isClosed = task.isConfined || (task.allowTo && !this.#holdsLists);
+    const row = ingress && this.rows.services.get(serviceKey({ ...task, networkId: ingress.facts.id }));
     const rules = sandboxRules({
+      ...(row?.refused && { refused: { taskId: task.id, gateways: row.refused.gateways } }),
       ...(ingress && {
         ingress: {
           interfaceName: names.overlays[0]!,

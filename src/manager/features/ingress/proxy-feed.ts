@@ -5,6 +5,7 @@ import type { ProxyRecords } from "../../../api/generated/tswarm/v1/access_log.j
 import type { ProxyReport, ProxyStatus } from "../../../api/generated/tswarm/v1/ingress.js";
 import type { ManagerMessage } from "../../../api/generated/tswarm/v1/link.js";
 import { groupBy } from "../../../async/get-or-add.js";
+import { LastResult } from "../../../async/last-result.js";
 import type { Log } from "../../../log/log.js";
 import { checkResults } from "../../../model/ingress/check-results.js";
 import { forReleasedProxy } from "../../../model/ingress/released-proxy.js";
@@ -14,6 +15,7 @@ import type { ResponseStream } from "../../../rpc/server-call.js";
 import type { StoreEvent } from "../../../store/change.js";
 import type { Store } from "../../../store/store.js";
 import { Coalescer } from "../../link/coalescer.js";
+import { accessDigests } from "./access-digests.js";
 import { accessLogConfig } from "./access-log.js";
 import type { Certificates, Proxies } from "./contract.js";
 import { FeedMachine, type Requests } from "./feed-machine.js";
@@ -52,6 +54,8 @@ export class ProxyFeed implements Proxies {
   #certificates: CertificateFeed | undefined;
   /** Undefined while it must be read again. */
   #table: Omit<RouteTable, "sources"> | undefined;
+  readonly #digests = new LastResult<ReadonlyMap<string, string>>();
+  #onAccess: () => void = () => {};
   #isStale = true;
   #endWatch: () => void = () => {};
 
@@ -161,6 +165,20 @@ export class ProxyFeed implements Proxies {
     return this.#table;
   }
 
+  accessDigests(): ReadonlyMap<string, string> {
+    const { routes } = this.table();
+    return this.#digests.get([routes], () => accessDigests(routes, this.#store.view(ingressSettings)));
+  }
+
+  followAccess(onChange: () => void): void {
+    this.#onAccess = onChange;
+  }
+
+  isCurrent(nodeId: string): boolean {
+    this.#refresh();
+    return this.#machine.progress(nodeId, this.#running.has(nodeId))?.isCurrent ?? false;
+  }
+
   requests(serviceId: string): Requests {
     return this.#machine.requests(serviceId, this.#store.clock.now());
   }
@@ -208,6 +226,7 @@ export class ProxyFeed implements Proxies {
   #routesChanged(): void {
     this.#table = undefined;
     this.#onRoutes();
+    this.#onAccess();
   }
 
   /** Tells each node which of its tasks a proxy suspects. A link that is blocked misses that, and its checks come later. */
