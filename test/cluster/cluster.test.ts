@@ -264,6 +264,23 @@ test.serial(
   },
 );
 
+test.serial("the first task of a network on its node can call a virtual IP at once", async (t) => {
+  await withCluster(t, async (cluster) => {
+    const on = (host: string): string[] => ["--constraint", `node.hostname==${host}`];
+    const networks = ["joined1", "joined2", "joined3"];
+    for (const network of networks) cluster.control(["network", "create", network]);
+    createWeb(cluster, ...on("host1"), ...networks.flatMap((network) => ["--network", network]));
+    for (const network of networks) {
+      const job = ["--name", `caller-${network}`, "--mode", "replicated-job", "--restart-condition", "none"];
+      const call = ["curl", "--silent", "--show-error", "http://web/"];
+      const { status, stderr } = cluster.outcome([
+        ...["service", "create", ...job, "--network", network, ...on("host2"), "--", ...call],
+      ]);
+      t.is(status, 0, stderr);
+    }
+  });
+});
+
 test.serial("why and net inspect name the causes of connections that fail", async (t) => {
   await withCluster(t, (cluster) => failingConnections(t, cluster));
 });
