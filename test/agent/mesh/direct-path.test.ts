@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import type { ExecutionContext } from "ava";
 import { until, untilSeen } from "../../../scripts/fabric/poll.js";
-import { EndpointState, ItemState } from "../../../src/api/generated/tswarm/v1/link.js";
+import { EndpointState, ItemState, RefusedGateway } from "../../../src/api/generated/tswarm/v1/link.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
 import { type MeshHost, type MeshHosts, withMeshHosts } from "./mesh-hosts.js";
 import {
@@ -206,6 +206,97 @@ kernelTest.serial(
       t.is(await site.throughSandbox(6), "bbcc");
       t.regex(await site.paths(), /not direct: the task administers its network/);
     }),
+);
+
+kernelTest.serial("open connections survive when the host forgets them", { needs: NEEDS }, (t) =>
+  withSite(t, "ds", async (site) => {
+    const { mesh, first, service } = site;
+    const onHost = (...command: string[]) => mesh.run(first.host.namespace, command);
+    /** Returns the names of the tasks that still answer on their connections. */
+    const survivors = async (opened: readonly [Client, string][], forget: () => unknown) => {
+      await forget();
+      let names = "";
+      for (const [client, answer] of opened) {
+        const again = await client.ask();
+        if (again === answer) names += answer[0];
+        else t.is(again, "error ECONNRESET");
+      }
+      return [...names].sort().join("");
+    };
+    const flush = () => onHost("conntrack", "-F");
+    t.is(await survivors(await site.open(12), flush), "cccc", "those through the ingress sandbox");
+    t.is(await site.shares(6), "aabbcc");
+    const local = { namespace: first.host.namespace, to: "127.0.0.1" };
+    t.is(await survivors(await site.open(6, local), flush), "cc", "those of the host's own programs");
+
+    await service.setRows({ tasks: { b: null, c: null } });
+    t.is(await survivors(await site.open(3), flush), "aaa", "those to the only task");
+    await service.setRows({ service: { algorithm: "source-hash" } });
+    const hashed: [Client, string][] = [];
+    for (let last = 100; last < 112; last++) {
+      const from = mesh.client.address.replace(/\d+$/, String(last));
+      mesh.run(mesh.client.namespace, ["ip", "address", "add", `${from}/32`, "dev", "eth0"]);
+      hashed.push(...(await site.open(1, { from })));
+    }
+    t.regex(await survivors(hashed, flush), /^(?=.{12}$)a+b+c+$/, "all with source hash");
+
+    await service.setRows({});
+    const timeout = "net.netfilter.nf_conntrack_tcp_timeout_established";
+    onHost("sysctl", `${timeout}=1`);
+    await until("the path is the old one", async () => /not direct: .*timeout_established/.test(await site.paths()));
+    flush();
+    const expire = () => until("the entries expire", () => onHost("conntrack", "-L", "-p", "tcp") === "");
+    t.is(await survivors(await site.open(6), expire), "aabbcc", "all on a host with a short timeout");
+    onHost("sysctl", `${timeout}=432000`);
+    await until("the path is direct", async () => (await site.paths()).includes("→ direct →"));
+  }),
+);
+
+kernelTest.serial(
+  "tasks refuse a gateway's narrowed ports, and newer tasks all of its packets",
+  { needs: NEEDS },
+  (t) =>
+    withSite(t, "du", async (site) => {
+      const { mesh, first, service } = site;
+      const onlyRemote = { a: null, b: null };
+      const refuse = (more: Partial<RefusedGateway>) => {
+        const gateways = [RefusedGateway.fromPartial({ nodeId: first.nodeId, ...more })];
+        return service.setRows({ tasks: onlyRemote, service: { refused: { gateways } } });
+      };
+      const isSilent = async (protocol: "tcp" | "udp") => {
+        const client = await connect(t, mesh.client.namespace, first.host.address, { protocol });
+        return (await client.ask(SILENCE_MS)) === "error ABORT_ERR";
+      };
+      await service.setRows({ tasks: onlyRemote });
+      const [[open]] = (await site.open(1)) as [[Client, string]];
+      await refuse({ ports: [`${PORT}/tcp`] });
+      t.regex(await open.ask(SILENCE_MS), /^error/);
+      t.true(await isSilent("tcp"));
+      t.is(await site.shares(1, { protocol: "udp" }), "c");
+      t.is(await site.shares(1, { to: mesh.hosts[1]!.host.address }), "c");
+      await refuse({ taskIds: ["c"] });
+      t.deepEqual([await isSilent("tcp"), await isSilent("udp")], [true, true]);
+      await service.setRows({ tasks: onlyRemote });
+      t.is(await site.shares(1), "c");
+    }),
+);
+
+kernelTest.serial("an operator switches the direct path off", { needs: NEEDS }, (t) =>
+  withMeshHosts(
+    t,
+    "dt",
+    2,
+    async (mesh) => {
+      const site = new Site(t, mesh);
+      await site.service.start(t);
+      t.regex(await site.paths(), /not direct: tswarmd runs with --no-direct-path/);
+      const opened = await site.open(6);
+      mesh.run(site.first.host.namespace, ["conntrack", "-F"]);
+      for (const [client, answer] of opened) t.is(await client.ask(), answer);
+      t.is(await site.throughSandbox(6), "aabbcc");
+    },
+    [{ noDirectPath: true }],
+  ),
 );
 
 kernelTest.serial("the host's firewall sees direct connections, and lost rules return", { needs: NEEDS }, (t) =>
