@@ -67,7 +67,7 @@ function check({ from = "203.0.113.7", to = "h1:8080", ways = [{}], on = "h1", l
   const features = FEATURES.filter((one) => !isOld || one !== "allow-lists").join();
   const own = {
     [FEATURES_LABEL]: features,
-    [ADDRESSES_LABEL]: "eth0=192.0.2.1,wg0=10.9.0.1",
+    [ADDRESSES_LABEL]: "lo=127.0.0.1,eth0=192.0.2.1,wg0=10.9.0.1",
     [LOAD_BALANCER_LABEL]: "nftables",
   };
   const placed = [task(web, { on, message: incident.message }), task(web, { on: "h2", slot: 2 })];
@@ -158,6 +158,8 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "any client, and a list": [{ isAnyClient: true, ...list("203.0.113.0/24") }, /^$/],
   "any client, and a list of IPv6 clients": [{ isAnyClient: true, ...list("2001:db8::/64") }, /^$/],
   "any client, and a list that allows none": [{ isAnyClient: true, ...list("none") }, /^list warning: .* allows no outside client \| $/],
+  "any client, and a port on the loopback": [{ isAnyClient: true, labels: { "tswarm.publish-on": "127.0.0.1:8080" }, ways: [] }, /^$/],
+  "any client, and a VPN without routes": [{ isAnyClient: true, labels: { "tswarm.publish-on": "wg0:8080" }, ways: [] }, /^address warning: no other machine can call wg0/],
   "any client, and a bad list": [{ isAnyClient: true, ...list("office") }, /^list failed: the list of web allows nothing/],
   "no task": [{ on: "" }, /^backend failed: .* \| tsctl why web$/],
   "SCTP over IPv6": [{ ...SIX, to: "8080/sctp", port: { protocol: 2 } }, /^port failed: the relay/],

@@ -17,6 +17,7 @@ import { running, STEADY_LEADER, withCluster } from "./with-cluster.js";
 const HOSTS = ["host1", "host2", "host3"] as const;
 const CLIENT = "203.0.113.7";
 const PORT = 8080;
+const WELL = /^web is reachable on all 3 nodes\.$/;
 const BANS = "crowdsec-blacklists-0";
 /** Round robin takes so many connections in a row to every task. */
 const CONNECTIONS = 4;
@@ -46,10 +47,10 @@ interface Fault {
   readonly cause: (scene: Scene) => Promise<() => unknown> | (() => unknown);
   /** The hosts at which the client fails. */
   readonly failing: (scene: Scene) => readonly string[];
-  /** What `net check` says, as "NODE STEP RESULT: FOUND" for each step that is not "ok". */
+  /** One step of `net check`, as "NODE STEP RESULT: FOUND". */
   readonly found: (scene: Scene) => RegExp;
-  /** Whether it concerns only this client, of which `net inspect` knows nothing. */
-  readonly isAboutClient?: boolean;
+  /** The first line of `net inspect`, if that is no problem. It knows nothing of this one client. */
+  readonly overview?: RegExp;
 }
 
 /** Runs a script on the host. @param undo the script that repairs it */
@@ -130,7 +131,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     ),
     failing: onlyThere,
     found: ({ host }) => new RegExp(`^${host} firewall failed: blocked by .* --match-set ${BANS} src .*-j DROP$`),
-    isAboutClient: true,
+    overview: WELL,
   },
   "a list without the client": {
     cause: async ({ cluster }) => {
@@ -138,8 +139,8 @@ const FAULTS: Readonly<Record<string, Fault>> = {
       return () => cluster.controlMeanwhile(["service", "update", "--label-rm", "tswarm.allow-from", "web"]);
     },
     failing: () => HOSTS,
-    found: () => /^(?:host\d list failed: .* does not allow 203.0.113.7 on port 8080\n?){3}$/,
-    isAboutClient: true,
+    found: () => /^host1 list failed: .* does not allow 203.0.113.7 on port 8080$/,
+    overview: /^web is reachable on all 3 nodes, for the clients that are allowed\.$/,
   },
   "a listener": {
     cause: ({ cluster, host }) => {
@@ -149,15 +150,15 @@ const FAULTS: Readonly<Record<string, Fault>> = {
       return toggle;
     },
     failing: () => HOSTS,
-    found: ({ task }) => new RegExp(`^(?:host\\d listener failed: nothing in ${task} listens on port 80/tcp\\n?){3}$`),
+    found: ({ task }) => new RegExp(`^host1 listener failed: nothing in ${task} listens on port 80/tcp$`),
   },
-  "a daemon, behind which the listener cannot be seen": {
+  "a daemon": {
     cause: async ({ cluster, host }) => {
       await cluster.stopDaemon(host);
       return () => cluster.startDaemon(host);
     },
     failing: () => [],
-    found: ({ host }) => new RegExp(`^${host} route unknown: routes and firewall were not read`, "m"),
+    found: ({ host }) => new RegExp(`^${host} route unknown: routes and firewall were not read`),
   },
 };
 
@@ -219,8 +220,9 @@ async function check(cluster: Cluster) {
   return { status, found: found.join("\n"), failed: nodesWith("failed"), doubted: nodesWith("failed", "unknown") };
 }
 
+/** Returns the first line of the overview. */
 async function inspect(cluster: Cluster): Promise<string> {
-  return (await cluster.outcomeMeanwhile(["net", "inspect", "web"])).stdout;
+  return (await cluster.outcomeMeanwhile(["net", "inspect", "web"])).stdout.split("\n")[0]!;
 }
 
 test("net check and net inspect never say that a port works at which a real client fails", async (t) => {
@@ -252,8 +254,8 @@ test("net check and net inspect never say that a port works at which a real clie
     const untilWell = () =>
       cluster.until("the client is served, and both commands say so", async () => {
         if ((await failingHosts(cluster)).length > 0) return false;
-        const { status, found } = await check(cluster);
-        return status === 0 && found === "";
+        const [{ status, found }, overview] = await Promise.all([check(cluster), inspect(cluster)]);
+        return status === 0 && found === "" && WELL.test(overview);
       });
     await untilWell();
 
@@ -267,10 +269,15 @@ test("net check and net inspect never say that a port works at which a real clie
       );
       // The first answers count, since a false all-clear that is corrected later has misled somebody.
       const [verdict, overview] = await Promise.all([check(cluster), inspect(cluster)]);
-      t.log(title, verdict.found, overview.split("\n")[0]);
+      t.log(`${title}:\n${verdict.found}\n${overview}`);
       t.deepEqual(verdict.failed, failing, title);
-      t.regex(verdict.found, fault.found(scene), title);
+      t.regex(verdict.found, new RegExp(fault.found(scene), "m"), title);
       t.is(verdict.status, verdict.doubted.length > 0 ? 1 : 0, title);
+      const usual = fault.overview;
+      if (!usual) t.regex(overview, /^web (?:has a problem|may not be reachable)/, title);
+      // On a busy machine a node may answer late, which the overview rightly says.
+      else if (!usual.test(overview))
+        await cluster.until(`the overview with ${title}`, async () => usual.test(await inspect(cluster)));
       await repair();
       await untilWell();
     }

@@ -42,20 +42,19 @@ const CALL_TIMEOUT_MS = 10_000;
 
 /**
  * Follows an outside client to each published port of a service: one that the service's list allows, and no ban names.
- * @param snapshot needs the nodes, networks, services and tasks
+ * Drift is left to the caller.
+ * @param snapshot needs the nodes, networks, services and tasks; the nodes are asked for their reports if it has none
  * @param timeoutMs for each node
- * @param observations the kernels' state for the service, which names the rule that blocks a tunnel, and shows drift
  */
 export async function followPorts(
   connection: Connection,
   snapshot: ClusterSnapshot,
   service: Service,
   timeoutMs: number = CALL_TIMEOUT_MS,
-  observations: Promise<readonly NodeObservation[]> | readonly NodeObservation[] = [],
 ): Promise<readonly PortWays[]> {
   const ports = portRanges(service.endpoint?.ports ?? []);
   const visits = ports.map((port) => visitsOfAnyClient(snapshot, service, port));
-  const followed = await follow(connection, snapshot, visits, timeoutMs, observations);
+  const followed = await follow(connection, snapshot, visits, timeoutMs);
   return ports.flatMap((port, at) => (visits[at]!.length > 0 ? { port, ...followed[at]! } : []));
 }
 
@@ -79,7 +78,7 @@ async function follow(
   facts: ClusterSnapshot,
   ports: readonly (readonly Visit[])[],
   timeoutMs: number,
-  kernels: Promise<readonly NodeObservation[]> | readonly NodeObservation[],
+  kernels: Promise<readonly NodeObservation[]> = Promise.resolve([]),
 ): Promise<readonly Ways[]> {
   const open = new Set(ports.flat().filter(({ entrance }) => !withoutPort(entrance)));
   const entrances = [...open].map(({ entrance }) => entrance);
@@ -97,7 +96,7 @@ async function follow(
   const [answers, samples, reports, observations] = await Promise.all([
     askNodes(connection, [...open], timeoutMs),
     sampleTasks(connection, facts, tasks, { timeoutMs }),
-    askForReports(connection, nodes),
+    facts.reports.size > 0 ? facts.reports : askForReports(connection, nodes),
     kernels,
   ]);
   const snapshot = { ...facts, reports };

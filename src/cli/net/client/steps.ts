@@ -12,6 +12,7 @@ import { currentPortNote } from "../../../diagnosis/services/current-port-note.j
 import { nodeArgument } from "../../../diagnosis/wording.js";
 import { type Advice, type Finding, say } from "../../../model/findings/finding.js";
 import { lacksFeature } from "../../../model/labels/node-labels.js";
+import { scopeOf } from "../../../model/network/address.js";
 import { ALLOW_FROM_LABEL } from "../../../model/network/allow-lists.js";
 import { transportPort } from "../../../model/network/list-ports.js";
 import { PUBLISH_LABEL, restrictionOf } from "../../../model/ports/publish-label.js";
@@ -79,8 +80,10 @@ function hostSteps(
   const { links, ways, client = question.client } = answer;
   if (isOwnAddress(node, client)) return [ROUTE.ok("own-address", say`${client} is the node itself`)];
   const only = restrictionOf(service.spec).addressesOf(config);
-  if (question.isAnyClient && only && ways.length === 0)
-    return [ADDRESS.warning("no-client", say`no other machine has a route to ${nameList(only)}`)];
+  if (question.isAnyClient && only && ways.length === 0) {
+    const isMeant = only.every((one) => isIP(one) !== 0 && scopeOf(one) !== "global");
+    return [ADDRESS[isMeant ? "ok" : "warning"]("no-client", say`no other machine can call ${nameList(only)}`)];
+  }
   if (links.length === 0) {
     const advice = say`give ${host} an IPv${isIP(client)} route to it`;
     return [ROUTE.error("no-route", say`the node has no route to ${client}`, advice)];
