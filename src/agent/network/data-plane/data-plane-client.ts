@@ -16,6 +16,8 @@ import type {
   Forwarding,
   FromDataPlane,
   LoadBalancerSetting,
+  MeshPort,
+  PortBackend,
   RecentRefusal,
   ResyncOutcome,
   ToDataPlane,
@@ -47,6 +49,7 @@ export class DataPlaneClient {
   readonly #observations = new Map<number, Waiter<ObserveResult>>();
   readonly #readings = new Map<number, Waiter<readonly RecentRefusal[]>>();
   readonly #histories = new Map<number, Waiter<RefusalHistory>>();
+  readonly #backends = new Map<number, Waiter<readonly PortBackend[]>>();
   /** Those that wait for a choice of a load balancer to take effect, the oldest first. */
   readonly #switches: ((facts: DataPlaneFacts | undefined) => void)[] = [];
   readonly #counts: ((traffic: CountedTraffic) => void)[] = [];
@@ -152,6 +155,11 @@ export class DataPlaneClient {
     return this.#ask(this.#histories, sequence, { kind: "refused-destinations", sequence, serviceIds });
   }
 
+  backendsOf(port: MeshPort): Promise<readonly PortBackend[]> {
+    const sequence = ++this.#sequence;
+    return this.#ask(this.#backends, sequence, { kind: "backends", sequence, port });
+  }
+
   /** Removes every kernel object of this node. Later changes have no effect: only {@link stop} may be called after this. */
   async teardown(): Promise<void> {
     const sequence = ++this.#sequence;
@@ -221,6 +229,10 @@ export class DataPlaneClient {
         this.#histories.get(message.sequence)?.resolve(message.history);
         this.#histories.delete(message.sequence);
         return;
+      case "balanced":
+        this.#backends.get(message.sequence)?.resolve(message.backends);
+        this.#backends.delete(message.sequence);
+        return;
       case "done":
         for (let sequence = this.#done + 1; sequence <= message.sequence; sequence++) {
           this.#changes.get(sequence)?.resolve(message.problems);
@@ -235,7 +247,7 @@ export class DataPlaneClient {
     for (const resolve of this.#counts.splice(0)) resolve(NOTHING_COUNTED);
     if (this.#closed) return;
     this.#closed = error;
-    for (const waiters of [this.#changes, this.#observations, this.#readings, this.#histories]) {
+    for (const waiters of [this.#changes, this.#backends, this.#observations, this.#readings, this.#histories]) {
       for (const waiter of waiters.values()) waiter.reject(error);
       waiters.clear();
     }
