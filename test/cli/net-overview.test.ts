@@ -5,7 +5,7 @@ import { ItemState } from "../../src/api/generated/tswarm/v1/link.js";
 import { RouteFault_Kind } from "../../src/api/generated/tswarm/v1/network_report.js";
 import { isReachable, overviewOf } from "../../src/cli/net/overview/overview.js";
 import { type OverviewOptions, renderOverview } from "../../src/cli/net/overview/render.js";
-import { FIREWALL, LISTENER, PORT, ROUTE, TUNNEL } from "../../src/cli/net/path/hops.js";
+import { ADDRESS, FIREWALL, LIST, LISTENER, PORT, ROUTE, TUNNEL } from "../../src/cli/net/path/hops.js";
 import { displayWidth } from "../../src/cli/render/table.js";
 import { DOWN, idOf, NOW_MS } from "../diagnosis/sample-cluster.js";
 import { evidenceOf, type Scene, WEB_ID } from "./overview-evidence.js";
@@ -110,6 +110,9 @@ const LOST_LINK = {
   state: ItemState.ITEM_MISSING,
 };
 const ON_LOOPBACK = { listeners: [{ protocol: "tcp", address: "127.0.0.1", port: 80 }] };
+const CLOSED_PORT = {
+  network: { closedPorts: [{ port: 8080, targetPort: 80, protocol: "tcp", blockedBy: "a rule" }] },
+};
 const STARTING = { state: TaskState.STARTING, created: 1 };
 
 /** Each has one cause, which the verdict has to name once. */
@@ -163,6 +166,21 @@ const BROKEN: readonly (readonly [title: string, scene: Scene, verdict: string, 
     "upgrade host3",
   ],
   [
+    "a list that allows nobody",
+    { step: Object.fromEntries([1, 2, 3].map((at) => [at, LIST.warning("closed", "it allows no outside client")])) },
+    "web keeps clients out on all 3 nodes: port 8080/tcp is closed.",
+  ],
+  [
+    "a tunnel that a node avoids",
+    { step: { 1: TUNNEL.warning("avoided", "from host1 to host3: no answer") } },
+    "web has a problem on host1: port 8080/tcp fails at the tunnel.",
+  ],
+  [
+    "a port that a node's report and its rules both call closed",
+    { report: { 2: CLOSED_PORT }, step: { 2: FIREWALL.error("blocked", "blocked by a rule") } },
+    "web has a problem on host2: its firewall closes port 8080/tcp.",
+  ],
+  [
     "a task that does not listen on a published port",
     { step: Object.fromEntries([1, 2, 3].map((at) => [at, LISTENER.error("other-port", "nothing in web.2 listens")])) },
     "web has a problem on all 3 nodes: port 8080/tcp fails at the listener.",
@@ -195,6 +213,11 @@ const BROKEN: readonly (readonly [title: string, scene: Scene, verdict: string, 
     "a load balancer without backends",
     { destination: (from) => (from === 2 ? null : {}) },
     "web has a problem on host2: the load balancer has no backend.",
+  ],
+  [
+    "a route that no proxy serves",
+    { labels: { "tswarm.http.host": "shop.example.com", "tswarm.http.port": "80" } },
+    "web has a problem: nothing serves shop.example.com.",
   ],
   [
     "a node that does not answer",
@@ -238,6 +261,8 @@ for (const [title, scene, verdict, next] of BROKEN) {
 
 const HARMLESS: Readonly<Record<string, Scene>> = {
   "a blocked tunnel to a node that no caller or task is on": { nodes: 4, ports: [], node: { 4: BLOCKED } },
+  "the report of a rule that has gone since": { report: { 2: CLOSED_PORT } },
+  "a port for the hosts' own programs": { step: { 1: ADDRESS.warning("no-client", "no route to 127.0.0.1") } },
   "drift in another network": { items: { 2: [{ ...LOST_LINK, networkId: idOf("other") }] } },
   "a task that starts beside others": { task: { 3: STARTING }, destination: (_, to) => (to === 3 ? null : {}) },
   "a worker on a network": {

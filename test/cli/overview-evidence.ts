@@ -1,5 +1,6 @@
 /** Builds what a healthy cluster tells `tsctl net inspect` about the service web, for tests that then break it. */
 import { Network, type Node, type Service, type Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { IngressStatus } from "../../src/api/generated/tswarm/v1/ingress.js";
 import { NodeObservation, ObservedItem } from "../../src/api/generated/tswarm/v1/link.js";
 import { HealthReport } from "../../src/api/generated/tswarm/v1/node_reports.js";
 import { TaskSample } from "../../src/api/generated/tswarm/v1/task_traffic.js";
@@ -91,7 +92,14 @@ export function evidenceOf(scene: Scene = {}): Evidence {
     subject: scene.ofNetwork
       ? { kind: "network", id: SHOP.id, name: "shop" }
       : { kind: "service", id: WEB_ID, name: scene.name ?? "web" },
-    snapshot: snapshotOf({ nodes, networks: [INGRESS, SHOP], services: [web], tasks, reports: new Map(reports) }),
+    snapshot: snapshotOf({
+      nodes,
+      networks: [INGRESS, SHOP],
+      services: [web],
+      tasks,
+      reports: new Map(reports),
+      ingress: IngressStatus.fromPartial({}),
+    }),
     services: [web],
     observations: nodes.map((one, at) => observationOf(scene, one, at + 1, tasks)),
     survey: { byService: new Map([[WEB_ID, sampled]]), unread: [], unasked: 0 },

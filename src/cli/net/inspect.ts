@@ -68,8 +68,8 @@ export const inspectNet: Action = async (invocation) => {
     );
   } else {
     const subject = { kind: serviceId === "" ? "network" : "service", id, name } as const;
-    const [observations, rest] = await Promise.all([observed, gatherEvidence(connection, subject, limit.timeoutMs)]);
-    invocation.terminal.write(page(invocation, title, { ...rest, observations, nowMs: invocation.terminal.now() }));
+    const [, evidence] = await Promise.all([observed, gatherEvidence(connection, subject, observed, limit.timeoutMs)]);
+    invocation.terminal.write(page(invocation, title, { ...evidence, nowMs: invocation.terminal.now() }));
   }
   const { drifted, silentNodes } = tally(await observed);
   return flags.isSet("--exit-code") && (drifted > 0 || silentNodes > 0) ? ExitCode.drift : undefined;

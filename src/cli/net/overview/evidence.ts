@@ -2,13 +2,14 @@
 import type { Network, Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeObservation } from "../../../api/generated/tswarm/v1/link.js";
 import { type Survey, surveyConnections } from "../../../diagnosis/connections/survey.js";
-import { takeSnapshot } from "../../../diagnosis/take-snapshot.js";
+import { askSources } from "../../../diagnosis/sources/sources.js";
 import { serviceNetworks } from "../../../model/service-spec.js";
 import type { Connection } from "../../../operations/connection.js";
 import { NotFoundError } from "../../../operations/failure.js";
 import { byName, serviceName } from "../../../operations/objects.js";
-import type { ClusterSnapshot } from "../../../operations/snapshot/cluster-snapshot.js";
+import { type ClusterSnapshot, snapshotOf } from "../../../operations/snapshot/cluster-snapshot.js";
 import { followPorts, type PortWays } from "../client/follow-ports.js";
+import { listFacts } from "../cluster-facts.js";
 
 /** The service or the network that the overview is about. */
 export interface Subject {
@@ -35,30 +36,40 @@ const MAX_FOLLOWED_SERVICES = 16;
 const TIMEOUT_MS = 5000;
 
 /**
- * @param timeoutMs for each node and question
+ * Asks all questions at once, so that a node that hangs delays the answer only once.
+ * @param timeoutMs for each node
  * @throws NotFoundError when the service has just been removed
  */
 export async function gatherEvidence(
   connection: Connection,
   subject: Subject,
+  observed: Promise<readonly NodeObservation[]>,
   timeoutMs: number | undefined,
-): Promise<Omit<Evidence, "observations" | "nowMs">> {
-  const snapshot = await takeSnapshot(connection, timeoutMs);
-  const services = servicesOf(snapshot, subject);
-  const ports = new Map<string, readonly PortWays[]>();
-  const followAll = async (): Promise<void> => {
-    const published = isEnteredFromOutside(snapshot, subject) ? services.filter(hasPorts) : [];
-    for (const service of services) if (!published.includes(service)) ports.set(service.id, []);
-    const followed = published.slice(0, MAX_FOLLOWED_SERVICES).map(async (service) => {
-      ports.set(service.id, await followPorts(connection, snapshot, service, timeoutMs));
-    });
-    await Promise.all(followed);
-  };
-  const [survey] = await Promise.all([
-    surveyConnections(connection, snapshot, services, timeoutMs ?? TIMEOUT_MS),
-    followAll(),
+): Promise<Omit<Evidence, "nowMs">> {
+  const facts = await listFacts(connection);
+  const objects = snapshotOf(facts);
+  const services = servicesOf(objects, subject);
+  const published = isEnteredFromOutside(objects, subject) ? services.filter(hasPorts) : [];
+  const unfollowed = published.slice(MAX_FOLLOWED_SERVICES);
+  const follow = async (service: Service): Promise<[string, readonly PortWays[]]> => [
+    service.id,
+    published.includes(service) ? await followPorts(connection, objects, service, timeoutMs, observed) : [],
+  ];
+  const lists = { nodes: Promise.resolve(facts.nodes), services: Promise.resolve(facts.services) };
+  const [observations, answers, survey, ports] = await Promise.all([
+    observed,
+    askSources({ connection, timeoutMs, ...lists }),
+    surveyConnections(connection, objects, services, timeoutMs ?? TIMEOUT_MS),
+    Promise.all(services.filter((one) => !unfollowed.includes(one)).map(follow)),
   ]);
-  return { subject, snapshot, services, survey, ports };
+  return {
+    subject,
+    snapshot: snapshotOf({ ...facts, ...answers }),
+    services,
+    observations,
+    survey,
+    ports: new Map(ports),
+  };
 }
 
 /** Whether published ports and routes belong to the subject. Of the networks, only the ingress network carries them. */

@@ -7,8 +7,10 @@ import { rulesOf } from "../../../diagnosis/kinds.js";
 import { driftProblems, withDrift } from "../../../diagnosis/network/drift-problems.js";
 import { commandLine } from "../../../diagnosis/next-step.js";
 import { causeWithOutput, type Problem, type ProblemKind, problemsOf } from "../../../diagnosis/problem.js";
+import { tsctl } from "../../../diagnosis/wording.js";
 import type { Level } from "../../../model/findings/finding.js";
 import { serviceName } from "../../../operations/objects.js";
+import { isReached } from "../path/hops.js";
 import { type Evidence, isEnteredFromOutside } from "./evidence.js";
 import type { Fault } from "./fault.js";
 
@@ -22,6 +24,7 @@ const STEPS: Partial<Record<ProblemKind, string>> = {
   "tunnel-tcp": "tunnel",
   mtu: "tunnel",
   "packet-loss": "tunnel",
+  "node-proxy": "proxy",
   "node-route": "route",
   "node-firewall": "firewall",
   "port-closed": "firewall",
@@ -51,7 +54,10 @@ export function problemFaults(evidence: Evidence, nodeIds: ReadonlySet<string>):
   );
   return [
     ...[...alike.values()].map((some) => ({ ...some[0]!.fault, nodeIds: some.flatMap(({ fault }) => fault.nodeIds) })),
-    ...connectionProblems(snapshot, services, survey, nowMs).map((one) => problemFault(evidence, one, "warning")),
+    ...connectionProblems(snapshot, services, survey, nowMs)
+      // These only lead to the overview's own table of refusals.
+      .filter(({ command, subject }) => command !== tsctl("net inspect", subject.name))
+      .map((one) => problemFault(evidence, one, "warning")),
   ];
 }
 
@@ -81,24 +87,40 @@ function levelOnNode(evidence: Evidence, problem: Problem, nodeIds: ReadonlySet<
       const hasBothEnds = isOnTheWay ? nodeIds.size > 1 : affected.filter(({ id }) => nodeIds.has(id)).length > 1;
       return hasBothEnds ? "error" : undefined;
     }
+    case "proxy":
+      return enteredServiceIds(evidence).some((id) => routesOf(evidence.snapshot).byService.has(id))
+        ? "error"
+        : undefined;
     case "kernel":
       return isOnTheWay ? (isPast ? "warning" : severity) : undefined;
     default: {
       // Routes and forwarding rules concern only what enters or leaves the cluster.
       const entered = enteredServiceIds(evidence);
       const isHit = kind === "node-firewall" ? entered.length > 0 : affected.some(({ id }) => entered.includes(id));
-      return isHit && isOnTheWay ? "error" : undefined;
+      const isOutdated = STEPS[kind] === "firewall" && passesNow(evidence, subject.id);
+      return isHit && isOnTheWay && !isOutdated ? "error" : undefined;
     }
   }
+}
+
+/** A node's report on its firewall may be older than the last change, while the steps have just read the rules. */
+function passesNow({ snapshot, services, ports }: Evidence, nodeId: string): boolean {
+  const { byService } = routesOf(snapshot);
+  return services.every(({ id }) => {
+    const ways = ports.get(id)?.flatMap((port) => port.ways.filter(({ node }) => node.id === nodeId));
+    return !byService.has(id) && ways?.every(({ steps }) => isReached(steps));
+  });
 }
 
 function levelInService(evidence: Evidence, problem: Problem): Level | undefined {
   const { snapshot, subject, services } = evidence;
   if (problem.kind === "rule-failed") return "unknown";
   if (![subject, ...services].some(({ id }) => problemsOf([problem], id).length > 0)) return undefined;
-  if (problem.kind === "tasks-silent") return isEnteredFromOutside(snapshot, subject) ? "error" : "warning";
+  const isEntered = isEnteredFromOutside(snapshot, subject);
+  if (problem.kind === "tasks-silent") return isEntered ? "error" : "warning";
+  if (problem.kind === "ingress-off") return isEntered ? "error" : undefined;
   const { area, isOutage } = rulesOf(problem);
-  if (area === "ingress") return isEnteredFromOutside(snapshot, subject) ? problem.severity : undefined;
+  if (area === "ingress") return isEntered ? problem.severity : undefined;
   return isOutage || isOfTasks(problem) || OF_CALLERS.includes(problem.kind) ? problem.severity : undefined;
 }
 

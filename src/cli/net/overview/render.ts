@@ -53,7 +53,8 @@ function verdictLines(page: Page): Lines {
   if (!isReachable(page)) {
     const [first, ...others] = shown as [Fault, ...Fault[]];
     const state = { error: "has a problem", unknown: "may not be reachable" }[first.level as string];
-    const title = faultTitle(page, first, `${name} ${state ?? "takes no connections"}`);
+    const note = first.subject === "list" ? "keeps clients out" : "takes no connections";
+    const title = faultTitle(page, first, `${name} ${state ?? note}`);
     const colour = first.level === "error" ? COLOURS.error : COLOURS.other;
     return [...painted(page, colour, title), ...faultDetails(page, first), ...furtherFaults(page, others), ...more];
   }
@@ -111,7 +112,7 @@ function entryText({ subject }: Page, entry: Entry): string {
   const service = subject.kind === "network" ? `${entry.service} ` : "";
   if (entry.kind === "virtual-ip") return service ? service + entry.address : `${entry.address} (${entry.network})`;
   const { port, addresses } = entry;
-  const ports = `${publishedText(port)}->${targetText(port)}/${formatEnum(Protocol, port.protocol)}`;
+  const ports = `${publishedText(port) || "any"}->${targetText(port)}/${formatEnum(Protocol, port.protocol)}`;
   return `${service}${addressesPrefix(addresses) || "*:"}${ports}`;
 }
 

@@ -6,6 +6,7 @@ import { groupBy } from "../../../async/get-or-add.js";
 import { isDrifted, nodeError } from "../../../diagnosis/network/drift-counts.js";
 import { scopeTest } from "../../../diagnosis/network/drift-problems.js";
 import { agentCommand } from "../../../diagnosis/nodes/node-problems.js";
+import { INGRESS } from "../../../diagnosis/sources/ingress.js";
 import { readable } from "../../../diagnosis/wording.js";
 import { about, say } from "../../../model/findings/finding.js";
 import { counted } from "../../../model/text/format.js";
@@ -13,7 +14,7 @@ import { nameList } from "../../../operations/name-list.js";
 import { serviceName } from "../../../operations/objects.js";
 import { BACKEND, NETWORK, PORT, run, TUNNEL } from "../path/hops.js";
 import type { Backend } from "./backends.js";
-import type { Evidence } from "./evidence.js";
+import { type Evidence, isEnteredFromOutside } from "./evidence.js";
 import { explains, type Fault, faultOf, worstFirst } from "./fault.js";
 import type { EntryPaths } from "./paths.js";
 import { portFaults } from "./port-faults.js";
@@ -49,6 +50,7 @@ export function faultsOf(evidence: Evidence, parts: Parts): readonly Fault[] {
   add(unreachableBackends(parts));
   add(emptyBalancers(parts));
   add(unfollowedPorts(evidence));
+  add(unreadRoutes(evidence));
   if (parts.nodeIds.size === 0 && evidence.subject.kind === "network")
     faults.push(faultOf(NETWORK.note("unused", "no task runs on it"), {}));
   return worstFirst(faults);
@@ -117,4 +119,12 @@ function unfollowedPorts({ services, ports }: Evidence): readonly Fault[] {
   if (left.length === 0) return [];
   const found = say`the ports of ${nameList(left)} were not checked`;
   return [faultOf(PORT.unknown("too-many", found, run("net inspect", left[0]!)), {})];
+}
+
+function unreadRoutes({ snapshot, subject }: Evidence): readonly Fault[] {
+  const target = subject.kind === "service" ? { kind: subject.kind, id: subject.id } : undefined;
+  const gap = isEnteredFromOutside(snapshot, subject) && INGRESS.gap?.(snapshot, target);
+  if (!gap) return [];
+  const finding = about("proxy").unknown("unread", "its routes were not checked", run("ingress ls"));
+  return [faultOf(finding, { cause: gap.reason })];
 }
