@@ -89,6 +89,12 @@ async function checkReports(t: ExecutionContext, cluster: Cluster): Promise<void
   const stdout = cluster.control(["net", "inspect", "web"]);
   t.is(stdout.match(/tswarm\.allow-from has refused [1-9]\d* connections?\n/g)?.length, 2, stdout);
   t.regex(stdout, /tswarm\.allow-to has refused [1-9]/);
+  for (const name of ["web", "shop"]) {
+    const overview = (await cluster.onScreen(["net", "inspect", name])).stdout;
+    t.regex(overview, new RegExp(`^tswarm\\.allow-from( of web)?: ${OFFICE} \\(\\d+ refused\\)$`, "m"));
+    t.regex(overview, new RegExp(`^${STRANGER} +web:8080 +\\d+ +\\d+[sm] ago +not in allow-from$`, "m"));
+    t.regex(overview, new RegExp(`^web +${PRIVATE}:80 +\\d+ +\\d+[sm] ago +not in allow-to$`, "m"));
+  }
 }
 
 /** No call is made while `why` runs. */

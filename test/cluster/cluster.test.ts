@@ -12,6 +12,7 @@ import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { showsDrift, showsNoDrift } from "../../scripts/fabric/drift.js";
 import { passed } from "../../scripts/fabric/poll.js";
 import { failingConnections } from "./failing-connections.js";
+import { overviewFitsScreen } from "./overview.js";
 import { sharedCluster } from "./shared-cluster.js";
 import { running, tasks } from "./with-cluster.js";
 
@@ -263,6 +264,10 @@ test.serial(
     });
   },
 );
+
+test.serial("the overview of net inspect fits one screen, and the tables follow in a pipe", async (t) => {
+  await withCluster(t, (cluster) => overviewFitsScreen(t, cluster));
+});
 
 test.serial("why and net inspect name the causes of connections that fail", async (t) => {
   await withCluster(t, (cluster) => failingConnections(t, cluster));

@@ -37,6 +37,12 @@ export const NETWORKING: Walkthrough = {
   steps: [
     { at: "8080:8080", before: OPEN_SHOP, ...ADD_AND_DEPLOY },
     {
+      at: "net inspect",
+      // This cluster has no HTTPS proxy for the shop's route.
+      before: "tsctl service update --label-rm tswarm.http.host --label-rm tswarm.http.port shop_web",
+      repeat: true,
+    },
+    {
       at: "127.0.0.1:5432",
       ...ADD_AND_DEPLOY,
       check: { host1: "pg_isready --host 127.0.0.1 && ! pg_isready --host 192.168.99.11" },
