@@ -247,7 +247,7 @@ export class DataPlaneClient {
     for (const resolve of this.#counts.splice(0)) resolve(NOTHING_COUNTED);
     if (this.#closed) return;
     this.#closed = error;
-    for (const waiters of [this.#changes, this.#backends, this.#observations, this.#readings, this.#histories]) {
+    for (const waiters of [this.#changes, this.#observations, this.#readings, this.#histories, this.#backends]) {
       for (const waiter of waiters.values()) waiter.reject(error);
       waiters.clear();
     }

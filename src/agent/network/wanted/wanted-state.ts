@@ -29,7 +29,7 @@ import { type TunnelNeeds, tunnelNeeds } from "../encryption/tunnel-wanted.js";
 import type { GatewayAddresses } from "../gateway-addresses.js";
 import type { LocalTask } from "../local-task.js";
 import type { NetworkFacts } from "../network-facts.js";
-import { RowTable } from "../rows/row-table.js";
+import { RowTable, serviceKey } from "../rows/row-table.js";
 import type { HostRulesInput } from "../rules/host-rules.js";
 import { ingressRules } from "../rules/ingress-rules.js";
 import { ingressGateways, keepsClientAddress } from "../rules/mesh-return.js";
@@ -62,6 +62,7 @@ export interface KernelTraits {
     Partial<Pick<DataPlaneFacts, "balancesIpv6" | "loadBalancer" | "algorithms">>;
   readonly hostRuleset?: { names(addresses: readonly string[]): boolean };
   canIsolatePorts(): boolean;
+  forgetsIdleConnectionsEarly?(): boolean;
   readonly hostReach?: { read(evenWithIpv4: boolean): HostReach | undefined };
   loopbackPrograms?: HostRulesInput["loopbackPrograms"];
   readonly sourceRouting?: Pick<HostRulesInput, "uplinks">;
@@ -313,9 +314,11 @@ export class WantedState {
 
   #nodeDetour(): Detour | undefined {
     const { facts, hostRuleset } = this.#traits;
+    if (this.#options.noDirectPath) return "switched-off";
     if (facts.loadBalancer === "ipvs") return "ipvs";
     if (!hostRuleset || facts.loadBalancer !== "nftables") return "no-nftables";
     if (!this.#keepsClientAddress()) return "source-nat";
+    if (this.#traits.forgetsIdleConnectionsEarly?.()) return "short-timeout";
     const address = this.#ingressAddress!;
     return hostRuleset.names(this.#ipv6.mesh ? [address, pairedIpv6(address)] : [address]) ? "host-rules" : undefined;
   }
@@ -405,7 +408,9 @@ export class WantedState {
     const hasIpv6 = hasGatewayIpv6(task, state);
     const clientsOfPort = portClients(task.allowFrom);
     const isClosed = task.isConfined || (task.allowTo && !this.#holdsLists);
+    const row = ingress && this.rows.services.get(serviceKey({ ...task, networkId: ingress.facts.id }));
     const rules = sandboxRules({
+      ...(row?.refused && { refused: { taskId: task.id, gateways: row.refused.gateways } }),
       ...(ingress && {
         ingress: {
           interfaceName: names.overlays[0]!,
