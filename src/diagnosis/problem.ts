@@ -44,6 +44,8 @@ export interface Problem {
   readonly explains?: readonly string[];
   /** The ids of the nodes or services whose outage explains it, if all of them are out. */
   readonly dependsOn?: readonly string[];
+  /** For connections that are refused now, the id of the service that they call. */
+  readonly calleeId?: string;
   /** The problems that it joins. Each begins and ends by itself. */
   readonly parts?: readonly Problem[];
   /** What a user notices: "0 of 3 replicas run". */

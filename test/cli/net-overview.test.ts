@@ -192,6 +192,11 @@ const BROKEN: readonly (readonly [title: string, scene: Scene, verdict: string, 
     "tsctl why web",
   ],
   [
+    "calls of the service that are refused",
+    { sample: { 1: { flows: [{ protocol: "tcp", peer: "10.0.1.2", port: 81, refused: 4 }] } } },
+    "web has a problem: connections to web:81 are refused.",
+  ],
+  [
     "a full backlog behind a virtual IP",
     { ports: [], sample: { 2: { listeners: [{ protocol: "tcp", address: "::", port: 80, queued: 3, backlog: 2 }] } } },
     "web has a problem on host2: web.2 accepts connections too slowly.",

@@ -59,7 +59,7 @@ export async function failingConnections(t: ExecutionContext, cluster: Cluster):
     await untilShown(
       ["net", "inspect", "db"],
       [
-        /^db is reachable on all 3 nodes\. .* Service db .* LISTENS ON .* \[::\]:5432 1\/1/,
+        /^db has a problem: connections from web to db:\d+ are refused\. .* Service db .* LISTENS ON .* \[::\]:5432 1\/1/,
         /web 5433\/tcp 0 0 \d+ refused/,
         /no drift $/,
       ],

@@ -168,6 +168,7 @@ function failedCall(evidence: Evidence, call: Call): Fault | undefined {
     cause,
     command: next,
     between: `${from.name} ${end}`,
+    ...(kind === "connection-refused" && to.service && { calleeId: to.service.id }),
   });
   if (!isFailing) {
     return fault(

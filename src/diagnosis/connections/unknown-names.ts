@@ -12,7 +12,7 @@ import { tsctl } from "../wording.js";
 import { missedBy } from "./calls.js";
 import { nameRefusal } from "./lists.js";
 
-export interface Fault extends Pick<Problem, "kind" | "summary" | "cause" | "command"> {
+export interface Fault extends Pick<Problem, "kind" | "summary" | "cause" | "command" | "calleeId"> {
   /** Names a connection in the same way at both of its ends, whose commands differ. */
   readonly between?: string;
 }

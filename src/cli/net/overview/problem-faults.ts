@@ -57,7 +57,7 @@ export function problemFaults(evidence: Evidence, nodeIds: ReadonlySet<string>):
     ...connectionProblems(snapshot, services, survey, nowMs)
       // These only lead to the overview's own table of refusals.
       .filter(({ command, subject }) => command !== tsctl("net inspect", subject.name))
-      .map((one) => problemFault(evidence, one, "warning")),
+      .map((one) => problemFault(evidence, one, services.some(({ id }) => id === one.calleeId) ? "error" : "warning")),
   ];
 }
 
