@@ -230,6 +230,10 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
     outside({ ...REFUSED, firewall: verdict({ isInput: true }) }),
     /^listener failed: nothing on h1 accepts 198.51.100.7:443/,
   ],
+  "a silent port of the host, which its rules admit": [
+    outside({ ...SILENT, firewall: verdict({ isInput: true }) }),
+    /own node h1 does not answer on port 443, although its input chain admits/,
+  ],
   "a silent server, and no rule on the host": [
     outside({ ...SILENT, firewall: verdict({}) }),
     /a firewall on the server or on the way blocks it.* no rule of h1 stops it$/,

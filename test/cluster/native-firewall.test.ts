@@ -71,7 +71,7 @@ kernelTest.serial(
         /service web: on host1, the label tswarm.ports.ipv6 opens port 8080\/tcp to IPv6 clients, .*--dport 8080:8099/,
       );
       await cluster.until("the port is open", async () => (await answer(2000)) === `echo ${SIX.client}`);
-      t.is(await verdict(), "0 backend ok: 1 task of web");
+      t.is(await verdict(), "0 listener ok: web.1 listens on port 80");
       t.notRegex(warnings("service", "update", "--publish-add", "7000:80", "--detach", "web"), /IPv6/);
       await untilRelayed(7000);
 

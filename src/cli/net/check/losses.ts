@@ -37,7 +37,9 @@ export function measuredLosses(nodes: readonly Node[], reports: NodeReports): re
 export function lossFindings(losses: readonly MeasuredLoss[]) {
   return losses.filter(isLastingLoss).map((loss) => {
     const { rate, count } = lossWords([loss]);
-    const tunnel = about(TUNNELS[loss.kind] ?? "tunnel", { from: loss.from, to: loss.to, fault: "loss" });
+    const { from, to, kind } = loss;
+    // Both ends measure the same path.
+    const tunnel = about(TUNNELS[kind] ?? "tunnel", { from, to, fault: `loss ${kind} ${[from, to].sort()}` });
     return tunnel.error("loss", say`${rate} packet loss (${count})`, REMEDY);
   });
 }

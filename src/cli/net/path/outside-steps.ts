@@ -239,6 +239,14 @@ function nodeStep(evidence: Evidence, address: string, isRefused: boolean): Find
     return LISTENER.error("nothing-listens", found, advice);
   }
   if (node.id !== evidence.task!.nodeId) return undefined;
+  if (isOwn && !firewallDoubt(evidence, address)) {
+    const silent = say`the task's own node ${host} does not answer on port ${to.port}, although its input chain admits the connection`;
+    return CONNECTION.error(
+      "own-node",
+      silent,
+      say`on ${host}, look at the program's backlog, and at the output chain`,
+    );
+  }
   const found = say`the task's own node ${host} does not answer on port ${to.port}: its firewall blocks it, or the program's backlog is full`;
   const advice = say`on ${host}, allow incoming TCP port ${to.port} from the interface tswarm0`;
   return CONNECTION.error("own-node", found, advice);
