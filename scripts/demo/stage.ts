@@ -35,10 +35,9 @@ export class Stage {
     if (output.trim() !== "") this.output(output);
   }
 
-  /** Prints the output of a command, with its long lines folded at the width. */
+  /** Prints the output of a command with its lines whole, since their ends often say what matters. */
   output(text: string): void {
-    const lines = withShortTokens(text).trimEnd().split("\n");
-    this.say(lines.flatMap((line) => folded(line, this.#width)).join("\n"));
+    this.say(withShortTokens(text).trimEnd());
   }
 
   /** Reports whether a check has passed. */
@@ -65,14 +64,6 @@ export class Stage {
   #seconds(): string {
     return ((performance.now() - this.#started) / 1000).toFixed(1);
   }
-}
-
-/** Breaks a line at its last space that fits, or else within a word. The further lines are indented. */
-function folded(line: string, width: number): readonly string[] {
-  if (line.length <= width) return [line];
-  const space = line.lastIndexOf(" ", width);
-  const end = space > width / 2 ? space : width;
-  return [line.slice(0, end).trimEnd(), ...folded(`    ${line.slice(end).trimStart()}`, width)];
 }
 
 /** Wraps words into lines. The first begins with `start`, the others are indented as far, and all but the last end with `more`. */
