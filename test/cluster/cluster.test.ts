@@ -279,6 +279,10 @@ test.serial("the first task of a network on its node can call a virtual IP at on
       ]);
       t.is(status, 0, stderr);
     }
+    cluster.control(["service", "rm", "web", ...networks.map((network) => `caller-${network}`)]);
+    // Tasks keep a network in use until they are deleted.
+    for (const network of networks)
+      await cluster.until(`${network} is removed`, () => cluster.outcome(["network", "rm", network]).status === 0);
   });
 });
 
