@@ -193,8 +193,10 @@ function shortAge(ageMs: number): string {
 
 function driftLines(page: Page): Lines {
   const { shown, more } = limited(page, page.drift, MOST.drift, ({ isLasting }) => isLasting);
-  const text = ({ kind, keys, state }: Drift): string =>
-    `${kind} ${firstFew(keys, page.full ? keys.length : 1)} ${keys.length > 1 ? "are" : "is"} ${state}`;
+  const text = ({ kind, keys, state }: Drift): string => {
+    if (kind === "firewall") return `a firewall blocks traffic: ${[...new Set(keys)].join(", ")}`;
+    return `${kind} ${firstFew(keys, page.full ? keys.length : 1)} ${keys.length > 1 ? "are" : "is"} ${state}`;
+  };
   const columns: readonly Column<Drift>[] = [
     { title: "NODES", value: ({ nodeIds }) => nodesCell(page, nodeIds) },
     { title: "PLACE", value: ({ place }) => place },
