@@ -7,7 +7,7 @@ import { STEADY_LEADER } from "./with-cluster.js";
 
 const bed = useHttpsBed(test, "sg", { hosts: HOSTS, managers: HOSTS, daemonArguments: STEADY_LEADER });
 const PER_SECOND = 5;
-/** How long the requests go on once the node is down. */
+/** How long the requests go on once the node is down. bench/RESULTS.md has the result of a longer time. */
 const SECONDS = Number(process.env.STOPPED_SECONDS ?? 5);
 /** The port 8080 is open to all. The others admit the client's network at first. */
 const [OPEN, WIDENED, NARROWED] = [8080, 8081, 8082] as const;

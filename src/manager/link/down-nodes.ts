@@ -11,6 +11,8 @@ export class DownNodes {
   readonly #onChange: () => void;
   /** The rows of each node that may be needed, now or later. */
   readonly #rows = new Map<string, readonly Endpoint[]>();
+  /** The nodes whose gateways stay only with their tasks. */
+  readonly #withoutClients = new Set<string>();
   #serviceIds: ReadonlySet<string> = new Set();
   #gatewayNodeIds: readonly string[] = [];
   #isStale = false;
@@ -29,14 +31,20 @@ export class DownNodes {
     return this.#gatewayNodeIds;
   }
 
-  /** Takes the rows that a node had when it went down. */
-  keep(nodeId: string, rows: readonly Endpoint[]): void {
+  /**
+   * Takes the rows that a node had when it went down.
+   * @param mayHaveClients false for a node whose gateway an earlier leader has given up
+   */
+  keep(nodeId: string, rows: readonly Endpoint[], mayHaveClients = true): void {
+    if (mayHaveClients) this.#withoutClients.delete(nodeId);
+    else this.#withoutClients.add(nodeId);
     this.#rows.set(nodeId, rows);
     this.#markStale();
   }
 
   /** Leaves a node's rows as they are in the relay. @returns whether it had some here */
   release(nodeId: string): boolean {
+    this.#withoutClients.delete(nodeId);
     if (!this.#rows.delete(nodeId)) return false;
     this.#markStale();
     return true;
@@ -49,7 +57,7 @@ export class DownNodes {
     this.#store.view((read) => {
       const keepsGateways = this.#rows.size > 0 && canRefuseGateways(read);
       for (const [nodeId, before] of this.#rows) {
-        const gateways = before.filter(isGateway);
+        const gateways = this.#withoutClients.has(nodeId) ? [] : before.filter(isGateway);
         const unreplaced = unreplacedRows(read, before);
         const needed = neededRows(read, unreplaced);
         const relayed = needed.length === 0 && keepsGateways ? gateways : needed;

@@ -261,7 +261,7 @@ export class LinkService {
     for (const node of read.all("node").filter(({ status, description }) => status && description)) {
       if (isDockerNode(node.description)) continue;
       const { kind } = readNodeNotes(node.status);
-      if (isDown(node)) this.#downNodes.keep(node.id, this.#storedRows(node.id));
+      if (isDown(node)) this.#downNodes.keep(node.id, this.#storedRows(node.id), this.#refused.wasKept(node.id));
       else if (kind === "restarting") this.#machine.standIn(node.id, this.#storedRows(node.id));
       else this.#machine.expect([node.id]);
     }

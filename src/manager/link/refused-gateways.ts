@@ -70,6 +70,11 @@ export class RefusedGateways {
     this.#endWatch?.();
   }
 
+  /** Returns whether the last leader has kept the gateway of a node that is down. */
+  wasKept(nodeId: string): boolean {
+    return this.#inheritedSinceMs.has(nodeId);
+  }
+
   /** @param revision the relay's revision that will have the row */
   serviceChanged(serviceId: string, ingressRow: ServiceRow | undefined, revision: number): void {
     this.#limits.setPorts(serviceId, ingressRow, revision);

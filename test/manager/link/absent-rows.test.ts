@@ -24,7 +24,7 @@ function task(id: string, nodeId: string, slot: number, state = RUNNING, desired
 }
 
 /** The task "db" runs on the node "away", which is down. */
-async function downNode() {
+async function downNode(mayHaveClients = true) {
   const store = new Store(new MemoryProposer(), new ManualClock());
   await store.update((tx) => {
     const description = { engine: { labels: { "tswarm.tunnel-address": "192.0.2.7" } } };
@@ -37,7 +37,7 @@ async function downNode() {
   const relay = new ManagerRelayMachine();
   const down: DownNodes = new DownNodes(store, relay, () => down.resync());
   const rows = store.view((read) => storedRows(read, "away", "net"));
-  down.keep("away", rows);
+  down.keep("away", rows, mayHaveClients);
   /** @returns the ids of the node's rows in the relay */
   const after = async (change: (tx: Transaction) => void) => {
     await store.update(change);
@@ -79,6 +79,12 @@ test("a task returns when the other replica stops serving, but never once its sl
   t.deepEqual(await after(replace(task("two", "up", 2, TaskState.FAILED))), KEPT);
   t.deepEqual(await after(add(task("next", "up", 1, PREPARING))), GATEWAY);
   t.deepEqual(await after(replace(task("next", "up", 1, TaskState.FAILED))), GATEWAY);
+});
+
+test("a gateway that an earlier leader has given up stays only with a task", async (t) => {
+  const { after } = await downNode(false);
+  t.deepEqual(await after(add(task("two", "up", 2, PREPARING))), KEPT);
+  t.deepEqual(await after((tx) => tx.remove("task", "db")), []);
 });
 
 test("a node that is down loses its gateway while the tasks of another node could not refuse it", async (t) => {

@@ -105,6 +105,7 @@ test("the next leader refuses the same", async (t) => {
   world.digests = new Map([["s1", "second"]]);
   await world.passSecond();
   world.elect();
+  t.true(world.leader.wasKept("away"));
   t.deepEqual(world.refused(), { ...NOTHING, ports: ["82/tcp"], isProxyRefused: true });
 });
 
