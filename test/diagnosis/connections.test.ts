@@ -118,8 +118,13 @@ const INCIDENTS: readonly (readonly [title: string, Incident, expected: RegExp |
   ],
   [
     "a refused ping",
-    { ...LISTED, refused: [refusedCall(9, [9, 1], { protocol: "", port: 0 })] },
-    /9 packets .* --allow-to-add 192.168.7.5 web/,
+    { ...LISTED, refused: [refusedCall(90, [90, 1], { protocol: "", port: 0 })] },
+    /90 packets .* --allow-to-add 192.168.7.5 web/,
+  ],
+  [
+    "the ping of each of some net checks",
+    { ...LISTED, refused: [refusedCall(9, [90, 1], { protocol: "", port: 0 })] },
+    undefined,
   ],
   ["a call that was refused twice", { ...LISTED, refused: [refusedCall(2, [30, 10])] }, undefined],
   ["a refused call that has ended", { ...LISTED, refused: [refusedCall(60, [1800, 600])] }, undefined],

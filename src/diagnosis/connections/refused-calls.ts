@@ -18,6 +18,8 @@ import type { Fault } from "./unknown-names.js";
 
 /** One attempt may try two addresses, or a person may have tried it twice. */
 const MIN_REFUSALS = 3;
+/** Each `net check` sends a ping, also beside a connection that the list allows. */
+const MIN_PINGS = 30;
 /** Calls count as ended when none was refused for this long, and for twice their average interval. */
 const QUIET_MS = 300_000;
 /** `net check` probes these ports of TCP. */
@@ -77,7 +79,8 @@ function presentRefusal(
 function isGoingOn(calls: readonly RefusedCall[]): boolean {
   const count = countOf(calls);
   const intervalMs = (firstAgeOf(calls) - lastAgeOf(calls)) / (count - 1);
-  return count >= MIN_REFUSALS && lastAgeOf(calls) <= Math.max(QUIET_MS, 2 * intervalMs);
+  const isMany = count >= (calls[0]!.protocol === "" ? MIN_PINGS : MIN_REFUSALS);
+  return isMany && lastAgeOf(calls) <= Math.max(QUIET_MS, 2 * intervalMs);
 }
 
 function faultOf(service: Service, calls: readonly RefusedCall[]): RefusedCalls {
@@ -91,7 +94,7 @@ function faultOf(service: Service, calls: readonly RefusedCall[]): RefusedCalls 
   return {
     kind: "connection-refused",
     summary: `its calls to ${end}${others} keep being refused`,
-    cause: `${refusal.found}. It has refused ${what} in the last hour, most recently ${lastAge} ago. The list may be meant to do that; ${refusal.remedy}`,
+    cause: `${refusal.found}. The list has refused ${what} in the last hour, most recently ${lastAge} ago. It may be meant to do that; ${refusal.remedy}`,
     command: tsctl("net inspect", serviceName(service)),
     covers: (call) => call.protocol === protocol && call.port === port && byPeer.has(call.address),
   };
