@@ -100,7 +100,9 @@ function checkHistory(t: ExecutionContext, cluster: Cluster): void {
   for (let call = 0; call < 3; call++) t.is(ask(cluster, "web", "get", PRIVATE, 4, 25), REFUSED);
   t.regex(problems(), new RegExp(`its calls to ${PRIVATE}:25 keep being refused`));
   t.notRegex(problems(), new RegExp(STRANGER));
-  t.notRegex(cluster.outcome(["why"]).stdout, /refused/, "what is no problem of the cluster is in no notification");
+  const ofCluster = cluster.outcome(["why"]).stdout;
+  t.regex(ofCluster, /web: its calls to .* keep being refused/);
+  t.notRegex(ofCluster, new RegExp(STRANGER));
   const metrics = cluster.run("host1", ["curl", "--silent", "--max-time", "10", `${METRICS}/metrics`]);
   for (const list of ["allow-from", "allow-to"]) {
     t.regex(metrics, new RegExp(`^tswarm_allow_list_refusals_total\\{service="web",list="${list}"\\} [1-9]`, "m"));

@@ -1,9 +1,12 @@
 /** `tsctl why`: lists the problems of the cluster, or explains one object. */
 
+import { refusedCallProblems } from "../../diagnosis/connections/problems.js";
+import { surveyRefusals } from "../../diagnosis/connections/survey.js";
 import { explain } from "../../diagnosis/explain/explain.js";
 import type { Target } from "../../diagnosis/explain/explanation.js";
 import { AmbiguousKindError, findTarget, stackTarget, TARGET_KINDS } from "../../diagnosis/explain/find-target.js";
 import { findProblems } from "../../diagnosis/find-problems.js";
+import { withSilences } from "../../diagnosis/notifying/silenced.js";
 import { takeSnapshot } from "../../diagnosis/take-snapshot.js";
 import { gapsOf } from "../../diagnosis/unanswered-sources.js";
 import type { Connection } from "../../operations/connection.js";
@@ -19,6 +22,8 @@ import { printWarnings } from "../render/warnings.js";
 import { oneOf } from "../values/amount.js";
 import { clusterPage, explanationJson, explanationPage, problemJson } from "./page.js";
 
+const HISTORY_TIMEOUT_MS = 3000;
+
 /** Implements `tsctl why [SERVICE|TASK|NODE|HOST|STACK]`. */
 const why: Action = async (invocation) => {
   const { args, terminal, settings } = invocation;
@@ -30,7 +35,9 @@ const why: Action = async (invocation) => {
   const nowMs = terminal.now();
   const isJson = settings.format === "json";
   if (argument === undefined) {
-    const problems = findProblems(snapshot, nowMs);
+    const histories = await surveyRefusals(connection, snapshot, settings.waitTimeoutMs ?? HISTORY_TIMEOUT_MS);
+    const ofCalls = withSilences(snapshot, refusedCallProblems(snapshot, histories), nowMs);
+    const problems = [...findProblems(snapshot, nowMs), ...ofCalls];
     if (isJson) {
       printJson(invocation, problems.map(problemJson));
       const gaps = gapsOf(snapshot, nowMs).map(({ source, reason }) => `${source} not checked: ${reason}`);

@@ -1,8 +1,9 @@
 /**
- * Finds why the connections of one service fail. Nodes are asked for this evidence only when somebody looks at the
- * service, so these problems are in no notification. This module is pure.
+ * Finds why the connections of one service fail. Nodes are asked for this evidence only when somebody looks at
+ * it, so these problems are in no notification. This module is pure.
  */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { RefusalHistory } from "../../api/generated/tswarm/v1/link.js";
 import type { TransportPort } from "../../model/network/allow-lists.js";
 import { PROTOCOLS } from "../../model/ports/ports.js";
 import { serviceNetworks } from "../../model/service-spec.js";
@@ -56,6 +57,24 @@ export function connectionProblems(
   const faults = services.flatMap((service) =>
     faultsOf({ snapshot, service, nowMs }, survey, peerOf).map((fault) => ({ service, fault })),
   );
+  return problemsOf(snapshot, faults);
+}
+
+/** Returns, for each service of the cluster, the call that its list of destinations refuses most often. */
+export function refusedCallProblems(
+  snapshot: ClusterSnapshot,
+  histories: readonly RefusalHistory[],
+): readonly WordedProblem[] {
+  return [...snapshot.services.values()].flatMap((service) => {
+    const [most] = refusedCalls(snapshot, service, histories).map(({ covers: _, ...fault }) => ({ service, fault }));
+    return most ? problemsOf(snapshot, [most]) : [];
+  });
+}
+
+function problemsOf(
+  snapshot: ClusterSnapshot,
+  faults: readonly { readonly service: Service; readonly fault: Fault }[],
+): readonly WordedProblem[] {
   // Both ends of a connection may show the same fault.
   const isSame = (a: Fault, b: Fault): boolean =>
     a.cause === b.cause && (a.between ?? commandLine(a.command)) === (b.between ?? commandLine(b.command));

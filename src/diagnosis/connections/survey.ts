@@ -85,12 +85,7 @@ export async function surveyConnections(
     .sort((a, b) => a.at - b.at)
     .slice(0, MAX_OWN_TASKS)
     .map(({ task }) => task);
-  const listed = services.filter(({ spec }) => spec?.annotations?.labels[ALLOW_TO_LABEL] !== undefined);
-  const serviceIds = listed.slice(0, MAX_HISTORIES).map(({ id }) => id);
-  const refusals = serviceIds.length > 0 ? { serviceIds } : undefined;
-  // A program whose call is refused may end at once, so the nodes of earlier tasks are asked too.
-  const ever = [...own, ...serviceIds.flatMap((id) => snapshot.tasksByService.get(id) ?? [])];
-  const ownNodes = [...nodeIdsOf(ever)].slice(0, MAX_OWN_TASKS);
+  const { refusals, ownNodes } = historyQuestion(snapshot, services, own);
   const ask = (nodeIds: Iterable<string>, tasks: readonly Task[], question: Question): Promise<Replies> =>
     askNodes(connection, snapshot, nodeIds, tasks, question, timeoutMs);
   const [ofOwn, ofNeighbours] = await Promise.all([
@@ -103,6 +98,31 @@ export async function surveyConnections(
   const [unread = [], unreadNeighbours] = answers.map((some) => some.filter((one) => "reason" in one));
   const survey = { byService, unread, unreadNeighbours, unasked: started.length - own.length };
   return refusals ? { ...survey, ...refusalsIn(ofOwn, snapshot) } : survey;
+}
+
+/** Asks only for the destinations that the lists of all services have refused, which takes no time to listen. */
+export async function surveyRefusals(
+  connection: Connection,
+  snapshot: ClusterSnapshot,
+  timeoutMs: number,
+): Promise<readonly RefusalHistory[]> {
+  const { refusals, ownNodes } = historyQuestion(snapshot, [...snapshot.services.values()], []);
+  const replies = await askNodes(connection, snapshot, ownNodes, [], { listenMs: 0, refusals }, timeoutMs);
+  return refusalsIn(replies, snapshot).refusals ?? [];
+}
+
+/** Returns the services that have a list of destinations, and the nodes to ask about them and about some tasks. */
+function historyQuestion(
+  { tasksByService }: ClusterSnapshot,
+  services: readonly Service[],
+  tasks: readonly Task[],
+): Pick<Question, "refusals"> & { readonly ownNodes: readonly string[] } {
+  const listed = services.filter(({ spec }) => spec?.annotations?.labels[ALLOW_TO_LABEL] !== undefined);
+  const serviceIds = listed.slice(0, MAX_HISTORIES).map(({ id }) => id);
+  // A program whose call is refused may end at once, so the nodes of earlier tasks are asked too.
+  const ever = [...tasks, ...serviceIds.flatMap((id) => tasksByService.get(id) ?? [])];
+  const ownNodes = [...nodeIdsOf(ever)].slice(0, MAX_OWN_TASKS);
+  return { refusals: serviceIds.length > 0 ? { serviceIds } : undefined, ownNodes };
 }
 
 function nodeIdsOf(tasks: readonly Task[]): ReadonlySet<string> {
