@@ -135,7 +135,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "a task on another node": [{ remote: {} }, /^$/],
   "a ban on the direct path only": [{ remote: {}, stopsLocal: true, ways: [{ blockedBy: "a rule" }] }, /^firewall failed: for the connections to web.1: blocked by a rule/],
   "a blocked tunnel that is used": [{ remote: BLOCKED }, /^tunnel failed: from h1 to h2: no packets pass the tunnel \| allow UDP port 4789/],
-  "a tunnel that a known rule blocks": [{ remote: BLOCKED, drift: { kind: "firewall", key: "tunnels", found: "blocked by a rule", remedy: "open it" } }, /^tunnel failed: from h1 to h2: blocked by a rule \| open it$/],
+  "a tunnel that a known rule blocks": [{ remote: BLOCKED, drift: { kind: "firewall", key: "tunnels", found: "blocked by a rule", remedy: "open it" } }, /^tunnel failed: from h1 to h2: blocked by a rule \| on h1: open it$/],
   "a blocked tunnel that is avoided": [{ remote: { ...BLOCKED, getsConnections: false } }, /^tunnel warning: .*, so the tasks there get no connections \| allow UDP[^\n]*$/],
   "a tunnel that has never answered": [{ remote: { tunnelState: "unknown" } }, /^tunnel unknown: from h1 to h2: no probe/],
   "a tunnel to one of Docker's nodes": [{ remote: { tunnelState: "" } }, /^tunnel unknown/],

@@ -42,19 +42,20 @@ const CALL_TIMEOUT_MS = 10_000;
 
 /**
  * Follows an outside client to each published port of a service: one that the service's list allows, and no ban names.
- * Drift is left to the caller.
  * @param snapshot needs the nodes, networks, services and tasks; the nodes are asked for their reports if it has none
  * @param timeoutMs for each node
+ * @param kernels their state for the service, which names the rule that blocks a tunnel, and shows drift
  */
 export async function followPorts(
   connection: Connection,
   snapshot: ClusterSnapshot,
   service: Service,
   timeoutMs: number = CALL_TIMEOUT_MS,
+  kernels?: Promise<readonly NodeObservation[]>,
 ): Promise<readonly PortWays[]> {
   const ports = portRanges(service.endpoint?.ports ?? []);
   const visits = ports.map((port) => visitsOfAnyClient(snapshot, service, port));
-  const followed = await follow(connection, snapshot, visits, timeoutMs);
+  const followed = await follow(connection, snapshot, visits, timeoutMs, kernels);
   return ports.flatMap((port, at) => (visits[at]!.length > 0 ? { port, ...followed[at]! } : []));
 }
 
