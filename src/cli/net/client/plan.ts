@@ -114,6 +114,8 @@ export function entrancesOf(snapshot: ClusterSnapshot, { host, port: asked }: Cl
 /** Says why a node does not have the port, which may be intended. */
 export function withoutPort({ node, service, config, task }: Entrance): string | undefined {
   const name = serviceName(service);
+  if (config.publishMode === PublishMode.HOST && config.publishedPort === 0)
+    return `${name} publishes it in host mode without a number, and none was chosen here`;
   if (config.publishMode === PublishMode.HOST && !task)
     return `${name} publishes it in host mode, and has no task here`;
   const { addressesOf, problem } = restrictionOf(service.spec);
