@@ -1,4 +1,6 @@
-/** Clients call the published ports and routes of a node whose daemon is stopped, while the tasks run on another node. */
+/**
+ * Clients call the published ports and routes of a node whose daemon is stopped, while the tasks run on another node.
+ */
 import test from "ava";
 import { SteadyLoad } from "../../scripts/fabric/steady-load.js";
 import { CLIENT } from "../https/bed.js";

@@ -60,7 +60,9 @@ export function isGateway({ kind }: Endpoint): boolean {
   return kind === EndpointKind.ENDPOINT_INGRESS_GATEWAY;
 }
 
-/** Returns whether all tasks can refuse a gateway that has missed a limit. Otherwise a node that is down loses its own. */
+/**
+ * Returns whether all tasks can refuse a gateway that has missed a limit. Otherwise a node that is down loses its own.
+ */
 export function canRefuseGateways(read: StoreReader): boolean {
   return read.all("node").every((node) => isDown(node) || !lacksFeature(node.description, "refused-gateways"));
 }

@@ -1,4 +1,7 @@
-/** Finds the published ports that a change brings under a service's list of clients, or adds beside it. The module is pure. */
+/**
+ * Finds the published ports that a change brings under a service's list of clients, or adds beside it. The module is
+ * pure.
+ */
 import { PortConfig_PublishMode as PublishMode } from "../../api/generated/docker/swarmkit/v1/types.js";
 import {
   continuedPorts,

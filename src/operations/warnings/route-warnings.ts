@@ -16,7 +16,8 @@ import { Status } from "../rpc-status.js";
 import type { ServiceChange } from "../volumes/check-service.js";
 
 /**
- * Returns the warnings about a change; none when it is going to be refused. The leader is asked only about routes, protections, lists, new ports and new volumes.
+ * Returns the warnings about a change; none when it is going to be refused. The leader is asked only about routes,
+ * protections, lists, new ports and new volumes.
  * @throws RpcError, also when the leader would ignore new routes
  */
 export async function routeWarnings(connection: Connection, change: ServiceChange): Promise<readonly string[]> {

@@ -1,6 +1,6 @@
 /**
- * The rules by which a task refuses the ingress sandbox of a node that is down, where that node forwards by rows that no
- * longer hold. They come before any translation, and so see the published port, also of open connections.
+ * The rules by which a task refuses the ingress sandbox of a node that is down, where that node forwards by rows that
+ * no longer hold. They come before any translation, and so see the published port, also of open connections.
  */
 import type { PacketMatch, PacketRule } from "../../../../netns/packet-filter/rules.js";
 import type { RefusedGateway } from "../../../api/generated/tswarm/v1/link.js";

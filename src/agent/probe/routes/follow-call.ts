@@ -1,4 +1,7 @@
-/** Follows a task's own connection through the firewalls of its host. Nothing is sent. The thread must be in the host's namespace. */
+/**
+ * Follows a task's own connection through the firewalls of its host. Nothing is sent. The thread must be in the host's
+ * namespace.
+ */
 import type { Family } from "../../../../ipvs/family.js";
 import type { ObservedFirewall } from "../../../../netns/host-firewall/firewalls.js";
 import { GATEWAY_BRIDGE } from "../../../../overlay/names.js";

@@ -63,7 +63,10 @@ export class HostRoutes implements Disposable {
     return arrivalLinks(this.#allRoutes(), client, tables).flatMap((index) => this.#socket.link({ index })?.name ?? []);
   }
 
-  /** Returns the address of another machine in each network that has a route of its own. @param firstLink its networks come first */
+  /**
+   * Returns the address of another machine in each network that has a route of its own.
+   * @param firstLink its networks come first
+   */
   neighbours(firstLink = ""): readonly string[] {
     const indexOf = (name: string) => (name === "" ? undefined : this.#socket.link({ name })?.index);
     const [first, bridge] = [indexOf(firstLink), indexOf(GATEWAY_BRIDGE)];

@@ -31,7 +31,9 @@ export interface FollowUp {
 }
 
 interface Cause extends Finding {
-  /** The same for all findings that one fault of a host or a path explains. Absent for a fault of the subject itself. */
+  /**
+   * The same for all findings that one fault of a host or a path explains. Absent for a fault of the subject itself.
+   */
   readonly fault?: string;
   /** The name of the node that has the fault, where that is known. */
   readonly faultAt?: string;
@@ -260,7 +262,10 @@ class Diagnosis {
     return { ...cause("tcp-lost", LOST_TCP, remedy), fault: `tcp ${from}` };
   }
 
-  /** Explains a silent connection by a tunnel of the node that it enters. @param network the only one that it crosses */
+  /**
+   * Explains a silent connection by a tunnel of the node that it enters.
+   * @param network the only one that it crosses
+   */
   #behindTunnel(one: CompletedProbe, network?: string): Cause | undefined {
     const { nodeId, toNodeId = nodeId, result } = one;
     const tunnel = this.#checked.find(

@@ -1,4 +1,6 @@
-/** Judges the tunnels from the node that a client calls to its backends, by the nodes' own probes. The module is pure. */
+/**
+ * Judges the tunnels from the node that a client calls to its backends, by the nodes' own probes. The module is pure.
+ */
 import type { Network, Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { MeshBackend } from "../../../api/generated/tswarm/v1/probe.js";
 import { groupBy } from "../../../async/get-or-add.js";

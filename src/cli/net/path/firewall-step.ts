@@ -1,4 +1,6 @@
-/** Names the rule of a host that stops a task's connection to an address outside of its networks. The module is pure. */
+/**
+ * Names the rule of a host that stops a task's connection to an address outside of its networks. The module is pure.
+ */
 import { hostOf } from "../../../diagnosis/wording.js";
 import { type Finding, type Phrase, say } from "../../../model/findings/finding.js";
 import { nodeName } from "../../../operations/objects.js";

@@ -208,7 +208,10 @@ export function connectTargets({ snapshot, task: caller, to }: Question, target:
   ];
 }
 
-/** Finds the node that has an address. Hosts may have the same one on a bridge of their own, so the caller's comes first. */
+/**
+ * Finds the node that has an address. Hosts may have the same one on a bridge of their own, so the caller's comes
+ * first.
+ */
 export function calledNode({ snapshot, task }: Question, address: string): Node | undefined {
   const nodes = [snapshot.nodes.get(task?.nodeId ?? "") ?? [], ...snapshot.nodes.values()].flat();
   return nodes.find((one) => [one.status?.addr, ...callingAddresses(one, !isIPv4(address))].includes(address));

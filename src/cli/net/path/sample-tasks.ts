@@ -10,7 +10,10 @@ const CALL_TIMEOUT_MS = 20_000;
 /** The limit of one call, as in task_traffic.proto. */
 const MAX_TASKS = 256;
 
-/** Reads the sockets of tasks. Where a node cannot be asked, that is the error of its tasks' samples. @returns them by task id */
+/**
+ * Reads the sockets of tasks. Where a node cannot be asked, that is the error of its tasks' samples.
+ * @returns them by task id
+ */
 export async function sampleTasks(
   connection: Connection,
   { nodes }: Pick<ClusterSnapshot, "nodes">,
