@@ -147,7 +147,7 @@ const MANAGER: readonly Folder[] = [
   },
   {
     folder: "leadership",
-    imports: `${CORE} logbroker resource-allocator allocator keymanager ca membership mixed-versions/docker-forms.ts dispatcher bootstrap.ts`,
+    imports: `${CORE} logbroker resource-allocator allocator keymanager ca membership mixed-versions/docker-forms.ts mixed-versions/manager-support.ts dispatcher bootstrap.ts`,
     reason: "a term runs the core and the features that it is given",
   },
   {
@@ -167,7 +167,7 @@ const FEATURES: readonly Folder[] = [
   ...independent("monitoring", "failure-logs"),
   ...independent(
     "networks",
-    "default-encryption host-gateway ipv6-egress internal-dns lan-networks load-balancing native-ipv6 publish-addresses",
+    "default-encryption host-gateway ipv6-egress internal-dns lan-networks load-balancing native-ipv6 publish-addresses shared-addresses",
   ),
   ...independent("stacks", "migration-holds project-files project-defaults compose-meaning hostnames"),
   ...independent("tasks", "lifecycle-hooks readiness schedules secret-variables sockets tmpfs-owners"),

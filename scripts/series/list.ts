@@ -160,6 +160,7 @@ export const DEEPER: readonly string[] = [
   "raft/core/exploration",
   "raft/storage/crash",
   "simulation/simulation",
+  "simulation-cluster/addresses/simulation",
   "simulation-cluster/volumes/simulation",
   "simulation-orchestration/simulation",
   "up/takeover-watch",

@@ -9,7 +9,9 @@ export type SimWorld =
   /** Complete managers, and nodes with agents. */
   | "cluster"
   /** A small cluster whose services keep data on volumes, which move. */
-  | "volumes";
+  | "volumes"
+  /** A small cluster whose network is full. */
+  | "addresses";
 
 export interface SimOptions {
   readonly world: SimWorld;
@@ -26,16 +28,17 @@ export interface SimOptions {
 }
 
 export const USAGE = `usage: npm run sim -- [--seeds N] [--first N] [--seed N] [--members 3..7] [--steps N] [--jobs N] [--tell]
-                      [--world cluster|volumes [--agents N]]
+                      [--world cluster|volumes|addresses [--agents N]]
 
   --world W     raft: managers, their log and their store, without it; cluster: all that managers do, with nodes;
                 volumes: a small cluster whose services keep data on volumes, which move
+                addresses: a small cluster whose network is full
   --seeds N     run so many seeds (1000)
   --first N     beginning with this one (1)
   --seed N      run this one alone
   --members N   begin with so many managers; without it the seed decides
   --agents N    so many nodes besides those of the managers (not raft); without it the seed decides
-  --steps N     so many faults in each run (60; cluster: 30; volumes: 20), and requests in proportion
+  --steps N     so many faults in each run (60; cluster: 30; volumes: 20; addresses: 8), and requests in proportion
   --jobs N      processes (one for each core)
   --tell        print the whole story also of a seed that is well (with --seed)
 
@@ -71,10 +74,10 @@ export function parseOptions(args: readonly string[]): SimOptions | "help" {
   const seed = number("seed", 0, Number.MAX_SAFE_INTEGER);
   const seeds = seed === undefined ? (number("seeds", 1, 1e9) ?? 1000) : 1;
   const world = values.world ?? "raft";
-  if (world !== "raft" && world !== "cluster" && world !== "volumes")
-    throw new Error(`--world is raft, cluster or volumes, not ${JSON.stringify(world)}`);
+  if (world !== "raft" && world !== "cluster" && world !== "volumes" && world !== "addresses")
+    throw new Error(`--world is raft, cluster, volumes or addresses, not ${JSON.stringify(world)}`);
   const agents = number("agents", 1, 1000);
-  if (agents !== undefined && world === "raft") throw new Error("--agents needs --world cluster or volumes");
+  if (agents !== undefined && world === "raft") throw new Error("--agents needs --world cluster, volumes or addresses");
   return {
     world,
     agents,

@@ -25,7 +25,7 @@ process.on("message", (task: WorkerTask) => {
 
 async function run({ seed, options }: WorkerTask): Promise<WorkerResult> {
   const tell = options.world === "raft" ? simulateAndReport : simulateClusterAndReport;
-  const sizes = { ...options, hasVolumes: options.world === "volumes" };
+  const sizes = { ...options, hasVolumes: options.world === "volumes", hasAddresses: options.world === "addresses" };
   const { outcome, text } = await tell(seed, sizes, replayCommand(seed, options));
   return { seed, ok: outcome.breach === undefined, text, events: outcome.events, simulatedMs: outcome.simulatedMs };
 }

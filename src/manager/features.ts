@@ -29,6 +29,7 @@ import { LAN_NETWORKS } from "./features/networks/lan-networks/feature.js";
 import { LOAD_BALANCING } from "./features/networks/load-balancing/feature.js";
 import { NATIVE_IPV6 } from "./features/networks/native-ipv6/feature.js";
 import { PUBLISH_ADDRESSES } from "./features/networks/publish-addresses/feature.js";
+import { SHARED_ADDRESSES } from "./features/networks/shared-addresses/feature.js";
 import { COMPOSE_MEANING } from "./features/stacks/compose-meaning/feature.js";
 import { STACK_DEPLOYMENTS } from "./features/stacks/deployments/feature.js";
 import { KEPT_HOSTNAMES } from "./features/stacks/hostnames/feature.js";
@@ -65,6 +66,7 @@ export const FEATURES: Features = combineFeatures([
   PUBLISH_ADDRESSES,
   ALLOW_LISTS,
   NATIVE_IPV6,
+  SHARED_ADDRESSES,
   INGRESS,
   ROUTE_RULES,
   ROUTE_CONDITIONS,

@@ -31,6 +31,7 @@ const SAMPLES: Readonly<Record<Feature, ServiceSpec | null>> = {
   "host-gateway": specOf({ host: ["outside:host-gateway"] }),
   "image-look-up": null,
   "refused-gateways": null,
+  "shared-addresses": null,
   "image-access": null,
   "file-owners": null,
   "task-sockets": specOf({

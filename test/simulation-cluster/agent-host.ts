@@ -1,6 +1,7 @@
 /** A node of the simulated cluster: the real agent session and the real worker, with a fake executor. */
 
 import type { LinkClient } from "../../src/agent/link/link-client.js";
+import { RelayDirectory } from "../../src/agent/link/relay-directory.js";
 import { DispatcherSession } from "../../src/agent/session/dispatcher-session.js";
 import { type DispatcherTransport, grpcDispatcher } from "../../src/agent/session/dispatcher-transport.js";
 import { ManagerList, ManagerPicker } from "../../src/agent/session/manager-picker.js";
@@ -12,8 +13,10 @@ import {
   DispatcherService,
 } from "../../src/api/generated/docker/swarmkit/v1/dispatcher.js";
 import { NodeDescription } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { ObserveResult } from "../../src/api/generated/tswarm/v1/link.js";
 import type { SimulatedProcess } from "../simulation/process-host.js";
 import { SeededRandom } from "../simulation/random.js";
+import type { NodeNetwork } from "./addresses/node-network.js";
 import type { ClusterWorld } from "./cluster-world.js";
 import { FakeHost } from "./fake-host.js";
 import { SimulatedClient } from "./simulated-grpc.js";
@@ -43,6 +46,7 @@ export class AgentHost {
   readonly #world: ClusterWorld;
   readonly #random: SeededRandom;
   readonly #disk: SimulatedDisk | undefined;
+  readonly #network: NodeNetwork | undefined;
   #managers: readonly string[];
 
   /**
@@ -63,6 +67,7 @@ export class AgentHost {
     this.#random = new SeededRandom(world.seed, `agent ${name}`);
     this.machine = new TurnHost(name, world.turns, undefined, (process) => world.lines.died(process));
     this.#disk = world.volumes?.addDisk(nodeId);
+    this.#network = world.addresses?.addNetwork(nodeId);
     this.host = new FakeHost(nodeId, world.time, this.#random, world.nodeRules, world.flaws, this.#disk);
   }
 
@@ -111,11 +116,14 @@ export class AgentHost {
     const log = (line: string) => {
       if (process.isAlive) trace.note(this.name, line);
     };
+    const identity = { nodeId: this.nodeId, hostname: this.name, tunnelAddress: "192.0.2.1" };
+    const directory = new RelayDirectory(identity, async () => ObserveResult.fromPartial({}));
+    const steps = this.host.networkFor(process);
     const worker = new Worker({
       stateDir: "",
       records: this.host.recordsFor(process),
       executors: [this.host.executorFor(process)],
-      network: this.host.networkFor(process),
+      network: this.#network?.adopt(process, directory, steps) ?? steps,
       report: (id, status) => session.report(id, status),
       clock,
       random,
@@ -123,7 +131,7 @@ export class AgentHost {
     });
     const list = new ManagerList(this.#managers);
     const choice = new ManagerPicker(list, random);
-    const link = this.#disk && this.#link(this.#disk, process, list, log);
+    const link = (this.#disk ?? this.#network) && this.#link(directory, process, list, log);
     const session = new DispatcherSession({
       connect: () => this.#connect(process, choice),
       describe: () => this.description,
@@ -164,12 +172,16 @@ export class AgentHost {
     return result;
   }
 
-  #link(disk: SimulatedDisk, process: SimulatedProcess, list: ManagerList, log: (line: string) => void): LinkClient {
+  #link(
+    directory: RelayDirectory,
+    process: SimulatedProcess,
+    list: ManagerList,
+    log: (line: string) => void,
+  ): LinkClient {
     const { time, network, exchange } = this.#world;
     return nodeLink({
-      nodeId: this.nodeId,
-      hostname: this.name,
-      handlers: new SimulatedNodeVolumes(this.#world, disk, process, this.#random).handlers,
+      directory,
+      handlers: this.#disk ? new SimulatedNodeVolumes(this.#world, this.#disk, process, this.#random).handlers : [],
       probes: new SimulatedProbes(this.#world, this.name, process),
       managers: new ManagerPicker(list, this.#random.next),
       clientOf: (address) => this.#client(process, address),

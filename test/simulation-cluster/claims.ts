@@ -19,6 +19,10 @@ export class Claims {
     return this.#holders;
   }
 
+  holderOf(thing: string): string | undefined {
+    return this.#holders.get(thing);
+  }
+
   release(holder: string): void {
     for (const thing of this.#held.get(holder) ?? []) {
       if (this.#holders.get(thing) === holder) this.#holders.delete(thing);

@@ -80,7 +80,15 @@ export interface VolumeAction extends Omit<PeopleAction, "kind" | "act"> {
   readonly act: keyof typeof VOLUME_ACTS;
 }
 
-export type ClusterAction = { readonly at: number } & (Fault | NodeFault | PeopleAction | VolumeAction);
+/** What users do in a cluster with a full network, and how often. */
+export const ADDRESS_ACTS = { create: 3, remove: 2, scale: 2, update: 2 } as const;
+
+export interface AddressAction extends Omit<PeopleAction, "kind" | "act"> {
+  readonly kind: "addresses";
+  readonly act: keyof typeof ADDRESS_ACTS;
+}
+
+export type ClusterAction = { readonly at: number } & (Fault | NodeFault | PeopleAction | VolumeAction | AddressAction);
 
 export function describeClusterAction(action: ClusterAction): string {
   switch (action.kind) {
@@ -106,6 +114,7 @@ export function describeClusterAction(action: ClusterAction): string {
       return `node #${action.node} is removed, and another one comes`;
     case "people":
     case "volumes":
+    case "addresses":
       return `somebody asks manager #${action.host}: ${action.act} #${action.pick} (${action.seed})`;
     default:
       return describeAction(action as Action);

@@ -1,6 +1,7 @@
 /** Applies a plan's actions to the simulated cluster. */
 import type { Fault } from "../simulation/actions.js";
 import { injectFault } from "../simulation/faults.js";
+import { addressPersonActs } from "./addresses/address-people.js";
 import type { ClusterAction, NodeFault, PeopleAction } from "./cluster-actions.js";
 import type { ClusterWorld } from "./cluster-world.js";
 import { personActs } from "./people.js";
@@ -12,6 +13,7 @@ const MIN_NODES = 4;
 export function act(world: ClusterWorld, swarm: Swarm, action: ClusterAction): void {
   if (action.kind === "people") personActs(world, swarm, action as PeopleAction);
   else if (action.kind === "volumes") volumePersonActs(world, swarm, action);
+  else if (action.kind === "addresses") addressPersonActs(world, swarm, action);
   else if (isOfNodes(action)) disturb(world, swarm, action);
   else injectFault(swarm, action as Fault);
 }

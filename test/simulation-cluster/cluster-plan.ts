@@ -19,6 +19,8 @@ export interface ClusterPlan {
   readonly swarmkit: number;
   /** Whether the nodes have volumes; see volumes/volume-plan.ts. */
   readonly hasVolumes?: boolean;
+  /** Whether the nodes exchange the rows of a full network; see addresses/address-plan.ts. */
+  readonly hasAddresses?: boolean;
   /** The actions, sorted by time. */
   readonly actions: readonly ClusterAction[];
   /** When fault injection ends, in ms. */

@@ -1,7 +1,8 @@
 /** Reports the run of a seed and, if it fails, a shrunk plan that fails in the same way. */
 import { reportFailedRun } from "../simulation/failure-report.js";
+import { addressPlanOf, DEFAULT_ADDRESSES } from "./addresses/address-plan.js";
 import { type ClusterAction, describeClusterAction } from "./cluster-actions.js";
-import { type ClusterPlan, clusterPlanOf, DEFAULT_CLUSTER } from "./cluster-plan.js";
+import { type ClusterPlan, type ClusterPlanOptions, clusterPlanOf, DEFAULT_CLUSTER } from "./cluster-plan.js";
 import { type PlantedInCluster, SOUND_CLUSTER } from "./planted.js";
 import { type ClusterOutcome, simulateCluster } from "./simulate-cluster.js";
 import { DEFAULT_VOLUMES, volumePlanOf } from "./volumes/volume-plan.js";
@@ -9,6 +10,8 @@ import { DEFAULT_VOLUMES, volumePlanOf } from "./volumes/volume-plan.js";
 export interface ClusterReportOptions {
   /** Simulates a cluster with volumes. */
   readonly hasVolumes?: boolean;
+  /** Simulates a cluster with a full network. */
+  readonly hasAddresses?: boolean;
   readonly members?: number | undefined;
   /** The number of worker nodes. */
   readonly agents?: number | undefined;
@@ -31,7 +34,7 @@ export async function simulateClusterAndReport(
   replay: string,
   planted: PlantedInCluster = SOUND_CLUSTER,
 ): Promise<{ readonly outcome: ClusterOutcome; readonly text: string }> {
-  const [usual, planOf] = options.hasVolumes ? [DEFAULT_VOLUMES, volumePlanOf] : [DEFAULT_CLUSTER, clusterPlanOf];
+  const [usual, planOf] = plannerOf(options);
   const faults = options.steps ?? usual.faults;
   const requests = Math.ceil((usual.requests * faults) / usual.faults);
   const plan = planOf(seed, { members: options.members, agents: options.agents, faults, requests });
@@ -48,6 +51,11 @@ export async function simulateClusterAndReport(
     maxLines: MAX_LINES,
   });
   return { outcome, text };
+}
+
+function plannerOf(options: ClusterReportOptions): readonly [ClusterPlanOptions, typeof clusterPlanOf] {
+  if (options.hasVolumes) return [DEFAULT_VOLUMES, volumePlanOf];
+  return options.hasAddresses ? [DEFAULT_ADDRESSES, addressPlanOf] : [DEFAULT_CLUSTER, clusterPlanOf];
 }
 
 function tellWell(plan: ClusterPlan, outcome: ClusterOutcome): string {

@@ -11,6 +11,7 @@ import type { ProcessHost } from "../simulation/process-host.js";
 import { SeededRandom } from "../simulation/random.js";
 import type { Manager } from "../simulation/simulated-host.js";
 import { RaftWorld } from "../simulation/world.js";
+import { AddressRules } from "./addresses/address-rules.js";
 import type { ClusterPlan } from "./cluster-plan.js";
 import { SimulatedConnections } from "./connections.js";
 import { Ledger } from "./ledger.js";
@@ -34,6 +35,8 @@ export class ClusterWorld extends RaftWorld {
   readonly nodeRules: NodeRules;
   /** Undefined when the nodes have no volumes. */
   readonly volumes: VolumeRules | undefined;
+  /** Undefined when the nodes exchange no rows. */
+  readonly addresses: AddressRules | undefined;
   readonly heartbeatMs: number;
   /** The kernels of the nodes, which answer probes, by node id. */
   readonly kernels = new Map<string, { readonly name: string; readonly hasPower: boolean }>();
@@ -52,6 +55,7 @@ export class ClusterWorld extends RaftWorld {
     this.nodeRules = new NodeRules(this.ledger, (rule, text) => this.rules.broken(rule, text));
     this.ledger.onForgotten = (task) => this.nodeRules.forgotten(task);
     this.volumes = plan.hasVolumes ? new VolumeRules(this) : undefined;
+    this.addresses = plan.hasAddresses ? new AddressRules(this) : undefined;
     this.newCluster = clusterOf(plan);
   }
 
@@ -70,6 +74,7 @@ export class ClusterWorld extends RaftWorld {
   override made(store: Store): void {
     this.ledger.watch(store);
     this.volumes?.watch(store);
+    this.addresses?.watch(store);
   }
 
   override begun(manager: Manager, context: ManagerContext): void {

@@ -31,6 +31,8 @@ export interface Stage {
   readonly rule: string;
   /** @returns a function that lists what is still missing */
   readonly begin: () => () => readonly string[];
+  /** Whether a node is off during the stage. */
+  readonly losesNode?: boolean;
 }
 
 export type NextRequest = () =>

@@ -4,6 +4,7 @@
  * - A task's observed and desired states never decrease.
  * - No address, published port, VXLAN id, subnet, generic resource or host port has two owners, and no node is
  *   overcommitted. A task keeps its allocations until it has terminated; a successor takes over those of a node when it is told to start.
+ *   Only an excused task shares its address, and only with a task of its slot.
  * - Each slot has at most one unterminated task that is desired to run, except for tasks on nodes declared down and for services that
  *   start the new task first.
  * - A running task is not deleted, unless its node is lost.
@@ -22,6 +23,7 @@ import { isAllocated } from "../../src/manager/allocator/published-ports.js";
 import { hasEnded, isOver, isWanted, stateOf } from "../../src/manager/task-rules/task-life.js";
 import { startsAfter } from "../../src/manager/task-rules/task-succession.js";
 import { nodeLocalDriver } from "../../src/model/network/node-local-networks.js";
+import { attachedAddresses } from "../../src/model/network/slot-addresses.js";
 import type { StoreEvent } from "../../src/store/change.js";
 import type { Store } from "../../src/store/store.js";
 import { Claims } from "./claims.js";
@@ -126,9 +128,14 @@ export class Ledger {
     add(this.#slots, slotOf(task), id);
     if (isOver(task)) return;
     const holder = `task ${id}`;
+    const lent = [...this.#slots.get(slotOf(task))!].filter(
+      (other) => other !== id && (this.excused.has(id) || this.excused.has(other)),
+    );
+    const isShared = (thing: string) => lent.some((other) => this.#addresses.holderOf(thing) === `task ${other}`);
+    const addresses = attachedAddresses(task).map(({ networkId, address }) => `${networkId}/${address}`);
     this.#addresses.claim(
       holder,
-      task.networks.flatMap(({ network, addresses }) => addresses.map((address) => `${network?.id}/${address}`)),
+      addresses.filter((thing) => !isShared(thing)),
     );
     if (nodeId !== "" && stateOf(task) >= TaskState.ASSIGNED) this.#occupy(holder, task);
   }

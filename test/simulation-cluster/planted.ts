@@ -1,6 +1,7 @@
 /** Hooks for planting bugs in the cluster's components, to show that the simulation detects them. */
 import type { AssignmentsMessage } from "../../src/api/generated/docker/swarmkit/v1/dispatcher.js";
 import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import type { RowUpdate } from "../../src/api/generated/tswarm/v1/link.js";
 import type { TransferStepRequest } from "../../src/api/generated/tswarm/v1/volume_transfer.js";
 import type { Store } from "../../src/store/store.js";
 import type { Kind, ObjectTypes } from "../../src/store/tables.js";
@@ -14,6 +15,8 @@ export interface PlantedInCluster {
   readonly keep?: (kind: Kind, id: string) => boolean;
   /** Alters the assignment messages that nodes receive. */
   readonly assignments?: (message: AssignmentsMessage) => AssignmentsMessage;
+  /** Alters the rows that a node writes to its kernel. */
+  readonly rows?: (update: RowUpdate) => RowUpdate;
   /** Alters the task that a host starts. */
   readonly run?: (task: Task) => Task;
   /** Alters the step of a move that a node takes. */

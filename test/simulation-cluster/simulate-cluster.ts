@@ -4,6 +4,7 @@
  */
 import { HEALTHY_NETWORK } from "../simulation/network.js";
 import type { Outcome } from "../simulation/simulate.js";
+import { addressStages } from "./addresses/address-ending.js";
 import { describeClusterAction } from "./cluster-actions.js";
 import { act } from "./cluster-faults.js";
 import type { ClusterPlan } from "./cluster-plan.js";
@@ -85,10 +86,11 @@ async function run(world: ClusterWorld, plan: ClusterPlan) {
   swarm.heal();
   const healed = time.now;
   const { patienceMs } = plan;
-  for (const { rule, begin } of (world.volumes ? volumeStages : convergenceStages)(world, swarm)) {
+  const stagesOf = (world.volumes && volumeStages) ?? (world.addresses && addressStages) ?? convergenceStages;
+  for (const { rule, begin, losesNode } of stagesOf(world, swarm)) {
     trace.note("story", `next: ${rule}`);
     const look = begin();
-    const missing = await until(world, patienceMs, () => (isWhole(swarm) ? look() : [tellState(swarm)]));
+    const missing = await until(world, patienceMs, () => (losesNode || isWhole(swarm) ? look() : [tellState(swarm)]));
     if (missing.length > 0) rules.broken(rule, `not ${patienceMs / 1000} s after the trouble: ${some(missing)}`);
     if (rules.breach) return took;
   }

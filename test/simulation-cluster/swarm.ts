@@ -1,7 +1,7 @@
 /** The managers and nodes of a simulated cluster, and the operator who adds and removes them. */
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { newNode } from "../../src/manager/new-node.js";
-import { FEATURES, FEATURES_LABEL } from "../../src/model/labels/node-labels.js";
+import { FEATURES, FEATURES_LABEL, LOAD_BALANCER_LABEL } from "../../src/model/labels/node-labels.js";
 import type { JoinResult, Member } from "../../src/raft/node/raft.js";
 import { SimulatedRaftCluster } from "../simulation/cluster.js";
 import { SeededRandom } from "../simulation/random.js";
@@ -100,7 +100,10 @@ export class Swarm extends SimulatedRaftCluster {
   #start(name: string, nodeId: string): void {
     const kind = this.#random.chance(this.#swarmkit) ? "swarmkit" : "tswarm";
     const told = this.hosts.filter(({ hasRun, name: of }) => hasRun || of === "m1").map((host) => host.name);
-    const labels = this.#world.volumes && { [FEATURES_LABEL]: FEATURES.join() };
+    const { volumes, addresses } = this.#world;
+    // Other agents than tswarm's need an address of their own on each network.
+    const ofTswarm = addresses && { [LOAD_BALANCER_LABEL]: "nftables" };
+    const labels = (volumes ?? addresses) && { [FEATURES_LABEL]: FEATURES.join(), ...ofTswarm };
     const node = new AgentHost(this.#world, name, nodeId, kind, describeNode(name, this.#random, labels), told);
     this.nodes.push(node);
     node.startLater(this.#random.between(0, 2000));

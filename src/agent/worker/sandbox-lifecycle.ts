@@ -4,6 +4,7 @@ import type { PortStatus } from "../../api/generated/docker/swarmkit/v1/types.js
 import type { Clock } from "../../async/clock.js";
 import type { Log } from "../../log/log.js";
 import { taskTarget } from "../../model/ingress/http-targets.js";
+import { hasLostNetworks } from "../../model/network/slot-addresses.js";
 import { assignedPorts } from "../../model/ports/publish-rows.js";
 import type { PrimaryAnswer } from "../../model/readiness/primary-claims.js";
 import type { Readiness } from "../../model/readiness/readiness.js";
@@ -146,9 +147,14 @@ export class SandboxLifecycle {
     return this.#current;
   }
 
-  /** Takes an update of the task. Only its allow lists change a sandbox that exists. */
+  /** Takes an update of the task. Only its allow lists change a sandbox that exists, unless it has lost its networks. */
   update(task: Task): void {
     this.#updated = task;
+    if (hasLostNetworks(task)) {
+      // The task's address is another task's now, whose packets on this node would end here while this one stops.
+      if (!this.#released) void this.stopped();
+      return;
+    }
     this.#network.setAllowLists?.(task).catch(({ message }: Error) => {
       this.#deps.log(`${this.#label}: cannot change its allow lists: ${message}`, "warning");
     });

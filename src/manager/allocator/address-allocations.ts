@@ -31,6 +31,8 @@ export interface AllocationRules<K extends AddressedKind> {
   readonly kind: K;
   /** Returns the addresses that the object lists. A task that has terminated holds none. */
   allocationOf(object: ObjectTypes[K]): Allocation;
+  /** Returns whether the object rightly holds an address that another one holds too. */
+  shares?(object: ObjectTypes[K], address: HeldAddress, read: StoreReader): boolean;
   /**
    * Plans what an object is to be given.
    * @param take takes addresses of a network; they are put back when the plan fails
@@ -86,7 +88,9 @@ export class AddressAllocations<K extends AddressedKind> {
         this.#pools.claimAddress(networkId, address);
       } catch (error) {
         if (!(error instanceof AllocationError)) throw error;
-        conflicts.push({ networkId, address, reason: error.message });
+        const isShared = this.#store.view((read) => this.#rules.shares?.(object, { networkId, address }, read));
+        if (isShared) this.#pools.shareAddress(networkId, address);
+        else conflicts.push({ networkId, address, reason: error.message });
       }
     });
     this.#hold(object.id, conflicts.length > 0 ? without(allocation, conflicts) : allocation);
@@ -96,16 +100,17 @@ export class AddressAllocations<K extends AddressedKind> {
 
   /**
    * Releases the addresses of an object that was deleted or is over.
+   * @param slot the key of a task's slot
    * @returns whether the object held any
    */
-  release(id: string): boolean {
+  release(id: string, slot?: string): boolean {
     this.dirty.delete(id);
     this.waiting.delete(id);
     this.explained.delete(id);
     const held = this.#held.get(id);
     if (!held) return false;
     const now = this.#clock.now();
-    eachAddress(held, (networkId, address) => this.#pools.releaseAddress(networkId, address, now));
+    eachAddress(held, (networkId, address) => this.#pools.releaseAddress(networkId, address, now, slot));
     this.#held.delete(id);
     return true;
   }

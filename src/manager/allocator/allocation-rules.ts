@@ -14,20 +14,22 @@ import { httpUse } from "../../model/ingress/http-routes.js";
 import { askedTarget } from "../../model/ingress/http-targets.js";
 import { withInternalDns } from "../../model/network/internal-dns.js";
 import { withEgressDecision } from "../../model/network/ipv6-egress.js";
+import { hasLostNetworks, reservedAddresses, withSharedAddress } from "../../model/network/slot-addresses.js";
 import { withPublishLabel } from "../../model/ports/publish-rows.js";
 import { inRehearsal } from "../../model/rehearsal.js";
 import type { Refusal } from "../../model/status/refusal.js";
 import { plainStep, writeReport } from "../../model/status/task-report.js";
-import type { StoreReader } from "../../store/tables.js";
+import { type StoreReader, taskSlotKey } from "../../store/tables.js";
 import { rehearsalId } from "../state-restore.js";
 import { isOver, isWanted, stateOf, statusAt } from "../task-rules/task-life.js";
 import type { AllocationRules, TakeAddresses } from "./address-allocations.js";
 import type { Allocation } from "./allocation.js";
 import { AllocationError } from "./allocation-error.js";
-import type { HeldAddress } from "./network-pools.js";
+import type { AskingSlot, HeldAddress } from "./network-pools.js";
 import { type AttachedNetworks, isNetworkAllocated } from "./network-record.js";
 import type { NodeNetworks } from "./node-networks.js";
 import type { PublishedPorts } from "./published-ports.js";
+import { isSharedInSlot, sharableAddresses } from "./slot-sharing.js";
 import { isEndpointComplete, publishesOnIngress, taskNetworkIds, virtualIpNetworkIds } from "./wanted-endpoint.js";
 
 const WAITS_FOR_NODE = writeReport({ step: plainStep("waits for a node") });
@@ -46,6 +48,8 @@ export interface AllocationContext {
   /** Returns why a service waits. */
   readonly reasonOfService: (serviceId: string) => Refusal | string | undefined;
   readonly now: () => number;
+  /** Whether two tasks of a slot may hold one address, which every manager that can come to lead must understand. */
+  readonly mayShare?: (read: StoreReader) => boolean;
 }
 
 /**
@@ -130,8 +134,9 @@ export function taskRules(context: AllocationContext): AllocationRules<"task"> {
   const { ingressId, localIds, reasonOfService, attached, now } = context;
   return {
     kind: "task",
-    allocationOf: (task) => (isOver(task) ? NOTHING : task.networks),
-    plan: (task, read, take) => {
+    allocationOf: taskAllocation,
+    shares: (task, address, read) => isSharedInSlot(read, task, address),
+    plan: (task, read, takeAny) => {
       if (stateOf(task) !== TaskState.NEW || !isWanted(task)) return undefined;
       const service = read.get("service", task.serviceId);
       if (!service && task.serviceId !== "") return undefined;
@@ -140,6 +145,13 @@ export function taskRules(context: AllocationContext): AllocationRules<"task"> {
         throw new AllocationError(reason, { kind: "service", id: service.id });
       }
       const networkIds = service ? networkIdsOf(task, service, context) : ownNetworkIds(task);
+      const slot = service && askingSlot(task, read, context);
+      let isShared = false;
+      const take: TakeAddresses = (networkId, options) => {
+        const addresses = takeAny(networkId, { ...options, slot });
+        isShared ||= addresses.some((address) => address.isShared);
+        return addresses;
+      };
       const attachments = networkIds.map((networkId) => {
         const network = attached.of(allocatedNetwork(read, networkId));
         const { addresses: chosen = NO_CHOICE, aliases = NO_ALIASES } = configOn(task, networkId) ?? {};
@@ -157,7 +169,7 @@ export function taskRules(context: AllocationContext): AllocationRules<"task"> {
         allocation: attachments,
         write: (current) =>
           stateOf(current) === TaskState.NEW && isWanted(current)
-            ? decided(allocated(current, service, attachments, now()))
+            ? decided(allocated(isShared ? withSharedAddress(current) : current, service, attachments, now()))
             : undefined,
       };
     },
@@ -169,6 +181,20 @@ const NOTHING: Allocation = [];
 const NO_ALIASES: readonly string[] = [];
 const NO_CHOICE: readonly string[] = [];
 const NO_ADDRESSES: readonly HeldAddress[] = [];
+
+function taskAllocation(task: Task): Allocation {
+  if (isOver(task)) return NOTHING;
+  if (!hasLostNetworks(task)) return task.networks;
+  return reservedAddresses(task).map(({ networkId, address }) => ({ networkId, addr: address }));
+}
+
+function askingSlot(task: Task, read: StoreReader, { mayShare }: AllocationContext): AskingSlot {
+  const sharable = (): readonly HeldAddress[] => {
+    const addresses = sharableAddresses(read, task);
+    return addresses.length > 0 && mayShare?.(read) ? addresses : NO_ADDRESSES;
+  };
+  return { key: taskSlotKey(task), sharable };
+}
 
 /** Routes bring a task to the ingress network by its own labels, from which its node reads the port too. @throws AllocationError */
 function networkIdsOf(task: Task, service: Service, { ingressId, localIds }: AllocationContext): readonly string[] {

@@ -9,11 +9,13 @@ import { type Encryption, encryptionOf } from "../../model/encryption/network-en
 import { ROUTES_LABEL } from "../../model/labels/node-labels.js";
 import type { IpRange } from "../../model/network/address.js";
 import { nodeLocalDriver } from "../../model/network/node-local-networks.js";
+import { hasLostNetworks } from "../../model/network/slot-addresses.js";
 import { parseRoutes } from "../../model/network/subnet-clash.js";
+import { isHostSilent } from "../../model/nodes/node-state.js";
 import { RESTART_GRACE_MS, restartAnnouncement } from "../../model/nodes/restarts.js";
 import { refusedFields } from "../../model/status/task-report.js";
 import type { StoreEvent } from "../../store/change.js";
-import type { StoreReader } from "../../store/tables.js";
+import { type StoreReader, taskSlotKey } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";
 import type { Dependencies } from "../dependencies.js";
 import type { Reconciler } from "../loop/control-loop.js";
@@ -30,6 +32,8 @@ import { isEndpointComplete } from "./wanted-endpoint.js";
 
 export interface AllocatorOptions extends Dependencies<"store" | "clock" | "log"> {
   readonly subnetSources: readonly SubnetSource[];
+  /** See {@link AllocationContext.mayShare}. Without it, no address is shared. */
+  readonly mayShare?: (read: StoreReader) => boolean;
 }
 
 export class Allocator implements Reconciler {
@@ -74,6 +78,7 @@ export class Allocator implements Reconciler {
       nodeNetworks: this.#nodeNetworks,
       reasonOfService: (serviceId) => this.#services.waiting.refusalOf(serviceId),
       now: () => clock.now(),
+      mayShare: options.mayShare,
     };
     this.#nodes = new AddressAllocations(nodeRules(this.#context), this.#pools, store, clock);
     this.#services = new AddressAllocations(serviceRules(this.#context), this.#pools, store, clock);
@@ -252,6 +257,9 @@ export class Allocator implements Reconciler {
   }
 
   #handleNode(node: Node, previous: Node | undefined): void {
+    // A task may be able to share an address now: its predecessor's host is silent, or the last manager is upgraded.
+    const hasNews = isHostSilent(node) !== isHostSilent(previous) || node.description !== previous?.description;
+    if (hasNews || node.role !== previous?.role) this.#retryAllExhausted();
     const isKnown = previous !== undefined && node.attachments === previous.attachments;
     if (isKnown && node.description === previous.description) return;
     const hasChanged = this.#options.store.view((read) => this.#nodeNetworks.handleNode(node, read));
@@ -286,8 +294,25 @@ export class Allocator implements Reconciler {
   #handleTask(task: Task, isRemoved: boolean): void {
     const nodes = isRemoved ? this.#nodeNetworks.taskGone(task.id) : this.#nodeNetworks.handleTask(task);
     for (const id of nodes) this.#nodes.dirty.add(id);
-    if (isRemoved || isOver(task)) this.#hasReleased = this.#tasks.release(task.id) || this.#hasReleased;
-    else this.#resyncTask(task);
+    if (!isRemoved && !isOver(task)) {
+      this.#resyncTask(task);
+      if (hasLostNetworks(task)) this.#retrySlot(task);
+    } else if (this.#tasks.release(task.id, taskSlotKey(task))) {
+      this.#hasReleased = true;
+      this.#retrySlot(task);
+    }
+  }
+
+  /** Retries the waiting tasks of a slot in which a task has given up its addresses. */
+  #retrySlot(task: Task): void {
+    const { waiting, dirty } = this.#tasks;
+    if (waiting.size === 0 || task.serviceId === "") return;
+    const tasks = this.#options.store.view((read) => read.find("task", "slot", taskSlotKey(task)));
+    for (const { id } of tasks) if (waiting.get(id) !== undefined) dirty.add(id);
+  }
+
+  #retryAllExhausted(): void {
+    for (const networkId of this.#exhaustedNetworks) this.#tasks.retry("address", networkId);
   }
 
   #resyncTask(task: Task): void {
@@ -309,6 +334,7 @@ export class Allocator implements Reconciler {
   #nodeGone(nodeId: string): void {
     this.#nodeNetworks.nodeGone(nodeId);
     this.#hasReleased = this.#nodes.release(nodeId) || this.#hasReleased;
+    this.#retryAllExhausted();
   }
 
   #serviceGone({ id: serviceId, spec, endpoint }: Service): void {

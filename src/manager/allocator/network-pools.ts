@@ -16,6 +16,7 @@ import {
 } from "../../model/network/address.js";
 import { AddressPool } from "./address-pool.js";
 import { AllocationError } from "./allocation-error.js";
+import { LastSlots } from "./last-slots.js";
 import { readVni, readVnis, spareBySubnet, spareOf, VNI_OPTION, withSpare } from "./network-record.js";
 import { SubnetPool, type SubnetSource } from "./subnet-pool.js";
 import { VxlanIds } from "./vxlan-ids.js";
@@ -24,6 +25,15 @@ export interface HeldAddress {
   readonly networkId: string;
   /** The address with its prefix length, such as "10.0.1.4/24". */
   readonly address: string;
+  /** Whether another task of the same slot held the address when it was taken. */
+  readonly isShared?: boolean;
+}
+
+/** The slot of a task that asks for addresses. */
+export interface AskingSlot {
+  readonly key: string;
+  /** Returns the addresses that the task may share with others of the slot. */
+  readonly sharable: () => readonly HeldAddress[];
 }
 
 export interface TakeOptions {
@@ -33,6 +43,8 @@ export interface TakeOptions {
   readonly families?: readonly IpFamily[];
   /** The name of the service that asks, which gets the addresses that this name had before, while nothing else has taken them. */
   readonly name?: string | undefined;
+  /** When the network is full, the task gets an address of this slot. */
+  readonly slot?: AskingSlot | undefined;
 }
 
 interface NetworkPool {
@@ -46,6 +58,9 @@ interface NetworkPool {
   readonly only: Readonly<Partial<Record<IpFamily, AddressPool>>>;
   /** The virtual IPs of removed services, each with its service's name; the oldest come first. */
   readonly formerNames: Map<string, string>;
+  readonly lastSlots: LastSlots;
+  /** How many holders an address has besides the first. */
+  readonly sharers: Map<string, number>;
 }
 
 /** Bounds the memory for a network whose services have ever new names. */
@@ -144,7 +159,7 @@ export class NetworkPools {
   takeAddresses(
     networkId: string,
     nowMs: number,
-    { chosen = NONE, families, name }: TakeOptions = ANY,
+    { chosen = NONE, families, name, slot }: TakeOptions = ANY,
   ): readonly HeldAddress[] {
     const network = this.#network(networkId);
     const taken: HeldAddress[] = [];
@@ -153,9 +168,16 @@ export class NetworkPools {
         const asked = chosen.length > 0 ? chosen.find((text) => parseAddress(text)?.family === family) : undefined;
         const address =
           asked === undefined
-            ? (this.#takeFormer(networkId, name, family) ?? takeNext(networkId, network, family, nowMs))
+            ? (this.#takeFormer(networkId, name, family) ?? takeNext(network, family, nowMs))
             : this.#takeChosen(networkId, network, asked, nowMs);
+        if (address === undefined) {
+          const ofSlot = slot && this.#takeOfSlot(networkId, slot, family);
+          if (!ofSlot) throw exhaustion(networkId, network, family, nowMs);
+          taken.push(ofSlot);
+          continue;
+        }
         if (network.formerNames.get(address) !== name) network.formerNames.delete(address);
+        network.lastSlots.forget(address);
         taken.push({ networkId, address });
       }
       return taken;
@@ -179,11 +201,27 @@ export class NetworkPools {
     if (name === undefined) return undefined;
     const isOwn = ([address, former]: [string, string]) => former === name && parseAddress(address)?.family === family;
     const [address] = [...this.#network(networkId).formerNames].findLast(isOwn) ?? [];
+    return this.#reclaim(networkId, address);
+  }
+
+  /** Takes an address that a slot has released or holds. It needs no quarantine either: it means the same service. */
+  #takeOfSlot(networkId: string, slot: AskingSlot, family: IpFamily): HeldAddress | undefined {
+    const released = this.#reclaim(networkId, this.#network(networkId).lastSlots.addressOf(slot.key, family));
+    if (released !== undefined) return { networkId, address: released };
+    const held = slot
+      .sharable()
+      .find((one) => one.networkId === networkId && parseAddress(one.address)?.family === family);
+    if (!held) return undefined;
+    this.shareAddress(networkId, held.address);
+    return { ...held, isShared: true };
+  }
+
+  /** Takes an address although it may be in quarantine. @returns undefined when it is in use */
+  #reclaim(networkId: string, address: string | undefined): string | undefined {
     try {
       if (address !== undefined) this.claimAddress(networkId, address);
       return address;
     } catch (error) {
-      // It is in use.
       if (error instanceof AllocationError) return undefined;
       throw error;
     }
@@ -209,13 +247,26 @@ export class NetworkPools {
     pool.claim(address);
   }
 
-  releaseAddress(networkId: string, address: string, nowMs: number): void {
+  /** Registers one more holder of an address that is in use. Its quarantine begins when the last one releases it. */
+  shareAddress(networkId: string, address: string): void {
+    const { sharers } = this.#network(networkId);
+    sharers.set(address, (sharers.get(address) ?? 0) + 1);
+  }
+
+  /** @param slot the key of the slot whose task has held the address */
+  releaseAddress(networkId: string, address: string, nowMs: number, slot?: string): void {
+    const network = this.#networks.get(networkId);
+    if (!network || leaveSharers(network, address)) return;
+    if (slot !== undefined) network.lastSlots.remember(address, slot);
     this.#poolOf(networkId, address)?.release(address, nowMs + this.quarantineDelayMs);
   }
 
-  /** Puts back an address that was never used. */
+  /** Puts back an address that was never used. One that has skipped its quarantine returns there. */
   giveBackAddress(networkId: string, address: string, nowMs: number): void {
-    this.#poolOf(networkId, address)?.giveBack(address, nowMs);
+    const network = this.#networks.get(networkId);
+    if (network?.sharers.has(address) || network?.lastSlots.has(address) || network?.formerNames.has(address)) {
+      this.releaseAddress(networkId, address, nowMs);
+    } else this.#poolOf(networkId, address)?.giveBack(address, nowMs);
   }
 
   /** When more addresses of a network become available; undefined when none is quarantined. */
@@ -286,7 +337,8 @@ export class NetworkPools {
       const own = pools.filter(({ subnet }) => subnet.family === family);
       if (own.length === 1) only[family] = own[0]!;
     }
-    this.#networks.set(network.id, { name, vnis, pools, families, only, formerNames: new Map() });
+    const holders = { formerNames: new Map(), lastSlots: new LastSlots(), sharers: new Map() };
+    this.#networks.set(network.id, { name, vnis, pools, families, only, ...holders });
     return pools;
   }
 
@@ -314,19 +366,32 @@ function wantedConfigs({ spec }: Network): readonly IPAMConfig[] {
   return [...(four.length > 0 ? four : [NO_CHOICE]), ...(six.length > 0 ? six : noSix)];
 }
 
-function takeNext(networkId: string, network: NetworkPool, family: IpFamily, nowMs: number): string {
+/** Takes one holder from an address that has several. @returns false when it has only one */
+function leaveSharers({ sharers }: NetworkPool, address: string): boolean {
+  const count = sharers.get(address);
+  if (count === undefined) return false;
+  if (count > 1) sharers.set(address, count - 1);
+  else sharers.delete(address);
+  return true;
+}
+
+function takeNext(network: NetworkPool, family: IpFamily, nowMs: number): string | undefined {
   const only = network.only[family]?.take(nowMs);
   if (only !== undefined) return only;
   for (const pool of network.pools) {
     const address = pool.subnet.family === family ? pool.take(nowMs) : undefined;
     if (address !== undefined) return address;
   }
+  return undefined;
+}
+
+function exhaustion(networkId: string, network: NetworkPool, family: IpFamily, nowMs: number): AllocationError {
   const pools = poolsOf(network, family);
   const isQuarantined = pools.some((pool) => pool.nextWakeMs(nowMs) !== undefined);
   const remedy = isQuarantined ? "released addresses can be reused after a minute" : undefined;
   const subnets = pools.map(({ text }) => text).join(", ");
   const refusal = { kind: "no-address", network: network.name, subnets, remedy } as const;
-  throw new AllocationError(refusal, { kind: "address", id: networkId });
+  return new AllocationError(refusal, { kind: "address", id: networkId });
 }
 
 function poolsOf({ pools }: NetworkPool, family: IpFamily): readonly AddressPool[] {

@@ -74,6 +74,10 @@ export const RESTARTING = {
   ...writeNodeNotes({ kind: "restarting", text: RESTARTING_TEXT, paths: [] }),
 } as const;
 const DOWN = { state: NodeState.DOWN, message: "heartbeat failure" } as const;
+export const SILENT = {
+  ...DOWN,
+  report: { ...writeNodeNotes({ kind: "plain", text: DOWN.message, paths: [] }).report!, isSilent: true },
+} as const;
 const LEADER_CHANGED = {
   state: NodeState.UNKNOWN,
   message: "no heartbeat since the leader changed",

@@ -10,6 +10,7 @@ import {
 import type { NodeStatusReport } from "../../api/generated/tswarm/v1/node_report.js";
 import type { Clock } from "../../async/clock.js";
 import { EXCLUSIVE_LABEL } from "../../model/labels/task-label.js";
+import { isHostSilent } from "../../model/nodes/node-state.js";
 import { hasRestarted, withAnnouncement } from "../../model/nodes/restarts.js";
 import { permissionDenied } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
@@ -66,7 +67,8 @@ export class NodeRegistry {
       const node = tx.get("node", change.nodeId);
       if (!node || !isStillValid(change)) return;
       const { state, message, report } = change;
-      if (node.status?.state === state && node.status.message === message) return;
+      const isSame = node.status?.state === state && node.status.message === message;
+      if (isSame && (!report?.isSilent || isHostSilent(node))) return;
       tx.update("node", { ...node, status: { state, message, report, addr: node.status?.addr ?? "" } });
     });
   }

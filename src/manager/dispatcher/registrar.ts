@@ -9,6 +9,7 @@ import type { PathNote } from "../../api/generated/tswarm/v1/node_report.js";
 import { timestampMs } from "../../api/time.js";
 import { DeadlineTimer } from "../../async/deadline-timer.js";
 import { DeadlineWheel } from "../../async/deadline-wheel.js";
+import { isDown, isHostSilent } from "../../model/nodes/node-state.js";
 import { restartAnnouncement } from "../../model/nodes/restarts.js";
 import { readNodeNotes, writeNodeNotes } from "../../model/status/node-notes.js";
 import { PHRASE } from "../../model/status/sentences.js";
@@ -17,7 +18,7 @@ import { isTermOver } from "../calls/write-error.js";
 import type { Dependencies } from "../dependencies.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { type LeaderLink, LinkLostError } from "./leader-link.js";
-import { NodeLiveness, type NodeStatusChange, type SessionHolder } from "./node-liveness.js";
+import { NodeLiveness, type NodeStatusChange, type SessionHolder, SILENT } from "./node-liveness.js";
 import { type NodeRegistration, NodeRegistry } from "./node-registry.js";
 import {
   HeartbeatPeriod,
@@ -33,6 +34,8 @@ export interface RegistrarOptions extends Dependencies<"store" | "clock" | "log"
   readonly features: TaskHooks;
   /** The id of this manager's node. */
   readonly managerNodeId: string;
+  /** Whether a node's host answers no probes at present. */
+  readonly isSilent?: (nodeId: string) => boolean;
 }
 
 /** The tasks of a node that has been down for this long become ORPHANED, as in SwarmKit. */
@@ -152,15 +155,20 @@ export class Registrar {
     if (this.#stopped) return [];
     const losses = this.#liveness.hostsDied(nodeIds, this.#options.clock.now());
     if (losses.length === 0) return [];
-    this.#write(losses.map(({ change }) => change));
+    this.#write(losses.map(({ change }) => ({ ...change, ...SILENT })));
     for (const { change, holder } of losses) (holder as RegistrarLink | undefined)?.superseded([change.nodeId]);
     this.#arm();
     return losses.map(({ change }) => change.nodeId);
   }
 
-  /** Ends the time that the daemon of a host has for an announced restart, because the host answers no probes. */
+  /**
+   * Takes note of a host that answers no probes. Its daemon gets no more time for an announced restart. If its node is
+   * down, the status records the silence, because nobody probes that host afterwards.
+   */
   hostSilent(nodeId: string): void {
     this.#liveness.hostSilent(nodeId, this.#options.clock.now());
+    const node = this.#options.store.view((read) => read.get("node", nodeId));
+    if (isDown(node) && !isHostSilent(node) && !this.#stopped) this.#write([{ nodeId, ...SILENT }]);
     this.#arm();
   }
 
@@ -282,7 +290,10 @@ export class Registrar {
 
   #checkDeadlines(nowMs: number, lateMs: number): void {
     const changes = this.#liveness.sweep(nowMs, lateMs > this.#period.settings.periodMs);
-    if (changes.length > 0) this.#write(changes);
+    const isSilent = ({ nodeId, state }: NodeStatusChange) =>
+      state === NodeState.DOWN && this.#options.isSilent?.(nodeId);
+    if (changes.length > 0)
+      this.#write(changes.map((change) => (isSilent(change) ? { ...change, ...SILENT } : change)));
     this.#arm();
   }
 

@@ -5,7 +5,9 @@
 
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
+import type { StoreReader } from "../../store/tables.js";
 import { NodeCalls } from "../access/node-calls.js";
+import { AddressHandover } from "../allocator/address-handover.js";
 import { addressShortages } from "../allocator/address-shortage.js";
 import { Allocator } from "../allocator/allocator.js";
 import { addNodeLocalNetworks, bootstrapCluster, type ClusterDefaults, subnetSources } from "../bootstrap.js";
@@ -29,6 +31,7 @@ import { ManagerStatusReconciler } from "../membership/manager-status-reconciler
 import { MembershipService } from "../membership/membership-service.js";
 import { RoleManager } from "../membership/role-manager.js";
 import { DockerForms } from "../mixed-versions/docker-forms.js";
+import { allManagersHave } from "../mixed-versions/manager-support.js";
 import { type NewCluster, newCluster } from "../new-cluster.js";
 import { ServiceOrchestrator } from "../orchestrator/service-orchestrator.js";
 import { ResourceAllocator } from "../resource-allocator/resource-allocator.js";
@@ -74,7 +77,8 @@ export class LeaderTerm implements Term {
     const { store, raft, random, identity, nodeId, features, causeOf, log } = options;
     const { clock } = store;
     this.#options = options;
-    this.registrar = new Registrar({ store, clock, managerNodeId: nodeId, features, log });
+    const isSilent = (id: string) => this.#paths.isSilent(id);
+    this.registrar = new Registrar({ store, clock, managerNodeId: nodeId, features, isSilent, log });
     this.#relay = new RelayService({ registrar: this.registrar, store, clock, identity, log });
     const ping = (id: string) => this.#links.ping(id);
     const onSilent = (id: string) => {
@@ -88,7 +92,17 @@ export class LeaderTerm implements Term {
     const context = { ...options, caller: nodeCalls, handlerOf: (path: string) => this.#handlerOf(path) };
     this.#parts = new Map(features.all.map((one) => [one, one.leader?.(context) ?? {}]));
     const { proxies, routeChecks } = [...this.#parts.values()].find((part) => part.proxies) ?? {};
-    this.#links = new LinkService({ store, clock, identity, paths: this.#paths, proxies, routeChecks, onDrift, log });
+    this.#links = new LinkService({
+      store,
+      clock,
+      identity,
+      paths: this.#paths,
+      proxies,
+      routeChecks,
+      onDrift,
+      onSilent,
+      log,
+    });
     this.#authority = new LeaderAuthority({
       store,
       clock: options.clock,
@@ -160,13 +174,15 @@ export class LeaderTerm implements Term {
     const scheduler = new Scheduler(store, clock, { features, awaitsSurveys: true, backSince });
     const rebalancer = new Rebalancer({ store, clock, random, scheduler, features });
     this.#planning = { scheduler, rebalancer };
+    const mayShare = (read: StoreReader) => allManagersHave(read, nodeId, "shared-addresses");
     const work = loop(
       // The constraint enforcer comes first, so that the reason is written on a task before the task is replaced.
       new ConstraintEnforcer(store),
       this.#forms,
       ...parts.flatMap(({ reconcilers = [] }) => reconcilers),
       new ServiceOrchestrator({ store, clock, random, features }),
-      new Allocator({ store, clock, subnetSources: subnetSources(store), log }),
+      new Allocator({ store, clock, subnetSources: subnetSources(store), mayShare, log }),
+      new AddressHandover(store),
       scheduler,
       rebalancer,
     );

@@ -62,6 +62,8 @@ export interface LinkServiceOptions extends Dependencies<"store" | "clock" | "id
   readonly routeChecks?: CheckLinks | undefined;
   /** Called when a node has repaired what another program had changed, with one line that says what. */
   readonly onDrift?: (nodeId: string, text: string) => void;
+  /** Called when a node loses its rows because its host answers no probes. */
+  readonly onSilent?: (nodeId: string) => void;
 }
 
 /** How long row changes are collected, so that a burst becomes one message at little added latency. */
@@ -281,6 +283,7 @@ export class LinkService {
     } else {
       this.#downNodes.release(nodeId);
       this.#machine.nodeGone(nodeId);
+      if (mayServe) this.#options.onSilent?.(nodeId);
     }
     paths?.forget(nodeId);
     // A link that is still open must begin anew, so that its agent publishes all its rows again.

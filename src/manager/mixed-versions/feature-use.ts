@@ -28,6 +28,7 @@ export interface ReturningHost {
   readonly worker: Node | undefined;
   /** The services without a task on the worker. */
   readonly servicesElsewhere: readonly Service[];
+  readonly tasks?: readonly Task[];
   readonly cluster?: ClusterSpec | undefined;
   readonly ingress: IngressStatus | undefined;
   readonly backups: BackupOverview | undefined;

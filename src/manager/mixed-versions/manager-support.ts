@@ -7,7 +7,7 @@ import { failedPrecondition } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { hostnameOf } from "../calls/names.js";
 import { isDrained } from "../task-rules/task-life.js";
-import { checkNoDockerManager } from "./docker-support.js";
+import { checkNoDockerManager, dockerManagers } from "./docker-support.js";
 
 /** Lists the host names of the managers, and of the nodes about to become managers, whose tswarm lacks a feature. @param selfId this manager's node */
 export function outdatedManagers(read: StoreReader, selfId: string, feature: Feature): readonly string[] {
@@ -19,6 +19,11 @@ export function outdatedManagers(read: StoreReader, selfId: string, feature: Fea
     .filter(({ description }) => !hasFeature(description, feature) && !isDockerNode(description))
     .map(hostnameOf)
     .sort();
+}
+
+/** Returns whether every manager that may come to lead has a feature. @param selfId this manager's node */
+export function allManagersHave(read: StoreReader, selfId: string, feature: Feature): boolean {
+  return dockerManagers(read).length === 0 && outdatedManagers(read, selfId, feature).length === 0;
 }
 
 /** @param what the feature, as the subject of a sentence @throws StatusError (FAILED_PRECONDITION) */

@@ -115,6 +115,7 @@ export const FEATURES = [
   "project-defaults",
   "hostless-checks",
   "refused-gateways",
+  "shared-addresses",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

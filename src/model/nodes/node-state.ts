@@ -5,3 +5,8 @@ import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmk
 export function isDown(node: Node | undefined): boolean {
   return node?.status?.state === NodeState.DOWN;
 }
+
+/** Whether the node is down and its host has stopped answering probes: the host is dead, or its link is cut. */
+export function isHostSilent(node: Node | undefined): boolean {
+  return isDown(node) && node?.status?.report?.isSilent === true;
+}

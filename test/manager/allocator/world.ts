@@ -2,6 +2,7 @@
 import type { ExecutionContext } from "ava";
 import { Network, type Node, Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { AddressHandover } from "../../../src/manager/allocator/address-handover.js";
 import { Allocator } from "../../../src/manager/allocator/allocator.js";
 import { ControlLoop } from "../../../src/manager/loop/control-loop.js";
 import { parseRange } from "../../../src/model/network/address.js";
@@ -28,6 +29,8 @@ export class AllocatorWorld {
   readonly log = new RefusingLog();
   readonly store = new Store(this.log, this.clock);
   readonly logged: string[] = [];
+  /** Whether all managers understand shared addresses. */
+  mayShare = true;
   #loop: ControlLoop | undefined;
 
   constructor(t: ExecutionContext) {
@@ -46,8 +49,14 @@ export class AllocatorWorld {
       { pool: parseRange("10.0.0.0/8")!, subnetLength: 24 },
       { pool: parseRange("fd00::/48")!, subnetLength: 64 },
     ];
-    const allocator = new Allocator({ store: this.store, clock: this.clock, subnetSources, log });
-    this.#loop = new ControlLoop(this.store, this.clock, [allocator], log);
+    const allocator = new Allocator({
+      store: this.store,
+      clock: this.clock,
+      subnetSources,
+      mayShare: () => this.mayShare,
+      log,
+    });
+    this.#loop = new ControlLoop(this.store, this.clock, [allocator, new AddressHandover(this.store)], log);
     this.#loop.start();
   }
 

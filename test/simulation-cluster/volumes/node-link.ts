@@ -1,17 +1,16 @@
-/** The real link and call server of an agent, by which the leader reaches the node's volumes. */
+/** The real link and call server of an agent, for its rows and for the leader's calls to its volumes. */
 import type { CallHandler } from "../../../src/agent/calls/call-handler.js";
 import { CallServer } from "../../../src/agent/calls/call-server.js";
 import { LinkClient, type OpenLink } from "../../../src/agent/link/link-client.js";
-import { RelayDirectory } from "../../../src/agent/link/relay-directory.js";
+import type { RelayDirectory } from "../../../src/agent/link/relay-directory.js";
 import type { ManagerPicker } from "../../../src/agent/session/manager-picker.js";
-import { AgentLinkService, ObserveResult } from "../../../src/api/generated/tswarm/v1/link.js";
+import { AgentLinkService } from "../../../src/api/generated/tswarm/v1/link.js";
 import type { Log } from "../../../src/log/log.js";
 import type { SimulatedClient } from "../simulated-grpc.js";
 import type { SimulatedProbes } from "./probes.js";
 
 export interface NodeLinkOptions {
-  readonly nodeId: string;
-  readonly hostname: string;
+  readonly directory: RelayDirectory;
   readonly handlers: readonly CallHandler[];
   readonly probes: SimulatedProbes;
   readonly managers: ManagerPicker;
@@ -24,7 +23,7 @@ export interface NodeLinkOptions {
 }
 
 export function nodeLink(options: NodeLinkOptions): LinkClient {
-  const { nodeId, hostname, handlers, probes, managers, clientOf, reaches, now, random, log } = options;
+  const { directory, handlers, probes, managers, clientOf, reaches, now, random, log } = options;
   const open = (): OpenLink => {
     const address = managers.pick(now());
     const { client } = clientOf(address);
@@ -42,8 +41,5 @@ export function nodeLink(options: NodeLinkOptions): LinkClient {
       },
     };
   };
-  const directory = new RelayDirectory({ nodeId, hostname, tunnelAddress: "192.0.2.1" }, async () =>
-    ObserveResult.fromPartial({}),
-  );
   return new LinkClient({ directory, calls: new CallServer(handlers, log), open, random, log: () => undefined });
 }
