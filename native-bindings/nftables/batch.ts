@@ -27,6 +27,7 @@ import {
   FAMILIES,
   type Family,
   HOOKS,
+  INET_INGRESS,
   NETDEV_INGRESS,
   type Rule,
   type SetDefinition,
@@ -145,7 +146,8 @@ export class NftBatch {
       writer.attrString(7, base.type);
       if (base.policy) writer.attrU32be(5, base.policy === "drop" ? VERDICT_DROP : VERDICT_ACCEPT);
       const hook = writer.nestBegin(4);
-      const number = base.hook === "ingress" ? NETDEV_INGRESS : HOOKS[base.hook];
+      const ingress = chain.family === "inet" ? INET_INGRESS : NETDEV_INGRESS;
+      const number = base.hook === "ingress" ? ingress : HOOKS[base.hook];
       writer.attrU32be(1, number).attrU32be(2, base.priority);
       if (base.device !== undefined) writer.attrString(3, base.device);
       writer.nestEnd(hook);

@@ -23,6 +23,7 @@ import {
   type Family,
   HOOKS,
   type Hook,
+  INET_INGRESS,
   NETDEV_INGRESS,
   type Rule,
   type SetDefinition,
@@ -38,6 +39,7 @@ const HOOK_NAMES: ReadonlyMap<number, Hook> = new Map(
 );
 const CHAIN_TYPES: ReadonlySet<string> = new Set(["filter", "nat", "route"]);
 const VERDICT_DROP = 0;
+const NFTA_DEVICE_PREFIX = 2;
 
 export function parseTable(message: NetlinkMessage): Table {
   const { family, attributes } = parseNftMessage(message);
@@ -70,8 +72,10 @@ function parseBase(attributes: Attributes, family: Family): ChainBase | undefine
   if (!hookBytes || type === undefined || !CHAIN_TYPES.has(type)) return undefined;
   const hookAttributes = parseAttributes(hookBytes);
   const number = optional(hookAttributes, 1, readU32be) ?? -1;
-  const hook = family === "netdev" ? (number === NETDEV_INGRESS ? "ingress" : undefined) : HOOK_NAMES.get(number);
+  const isIngress = number === (family === "netdev" ? NETDEV_INGRESS : INET_INGRESS);
+  const hook = isIngress ? "ingress" : family === "netdev" ? undefined : HOOK_NAMES.get(number);
   const device = optional(hookAttributes, 3, readString);
+  const devices = device === undefined ? optional(hookAttributes, 4, parseDevices) : undefined;
   const priority = optional(hookAttributes, 2, readU32be);
   if (hook === undefined || priority === undefined) return undefined;
   const policy = optional(attributes, 5, readU32be);
@@ -79,9 +83,16 @@ function parseBase(attributes: Attributes, family: Family): ChainBase | undefine
     type: type as ChainBase["type"],
     hook,
     ...(device === undefined ? {} : { device }),
+    ...(devices && { devices }),
     priority: priority | 0,
     ...(policy === undefined ? {} : { policy: policy === VERDICT_DROP ? "drop" : "accept" }),
   };
+}
+
+function parseDevices(bytes: Buffer): readonly string[] {
+  const names: string[] = [];
+  forEachAttribute(bytes, 0, (type, name) => names.push(readString(name) + (type === NFTA_DEVICE_PREFIX ? "*" : "")));
+  return names;
 }
 
 export function parseRule(message: NetlinkMessage): Rule {

@@ -11,6 +11,8 @@ export type Family = keyof typeof FAMILIES;
 export const HOOKS = { prerouting: 0, input: 1, forward: 2, output: 3, postrouting: 4 } as const;
 /** Number of the hook `ingress` in the family netdev: NF_NETDEV_INGRESS. */
 export const NETDEV_INGRESS = 0;
+/** Number of that hook in the family inet: NF_INET_INGRESS. */
+export const INET_INGRESS = 5;
 export type Hook = keyof typeof HOOKS | "ingress";
 
 export interface TableId {
@@ -28,8 +30,10 @@ export interface ChainBase {
   /** Type of the chain: `filter`, `nat`, or `route` (output only: a packet whose mark or address changes is routed again). */
   readonly type: "filter" | "nat" | "route";
   readonly hook: Hook;
-  /** Name of the device whose received packets the chain sees; for the hook `ingress` of the family netdev alone. */
+  /** Name of the device whose received packets the chain sees; for the hook `ingress` alone. */
   readonly device?: string;
+  /** Takes the place of `device` for a chain with several, or with a prefix such as `eth*`. It is not written. */
+  readonly devices?: readonly string[];
   readonly priority: number;
   /** The chain's policy, `accept` by default. */
   readonly policy?: "accept" | "drop";

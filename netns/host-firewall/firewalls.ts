@@ -5,7 +5,7 @@
 import * as nft from "../../native-bindings/nftables/constants.js";
 import type { Table, TableId } from "../../native-bindings/nftables/objects.js";
 import { NftSocket } from "../../native-bindings/nftables/socket.js";
-import { RouteSocket } from "../../native-bindings/route/index.js";
+import { type Link, RouteSocket } from "../../native-bindings/route/index.js";
 import { findIptables } from "../packet-filter/iptables-command.js";
 import { DEFAULT_CHAIN_PREFIX } from "../packet-filter/iptables-filter.js";
 import { nftablesGeneration, readIptables } from "../packet-filter/iptables-read.js";
@@ -13,6 +13,7 @@ import type { SavedTable, SavedTables } from "../packet-filter/iptables-save.js"
 import { DEFAULT_TABLE } from "../packet-filter/nftables-filter.js";
 import { DOCKER_USER, keepsPortsClosed, withDockerUserRules } from "./docker-user-plan.js";
 import type { Firewall, FirewallRule, ProbePacket } from "./evaluate.js";
+import { atIngress } from "./ingress-chains.js";
 import { type IpsetLookUp, iptablesFirewall } from "./iptables-evaluate.js";
 import { evaluateExpressions, type ObservedSet, type RulesetContext } from "./nftables-evaluate.js";
 
@@ -24,6 +25,8 @@ export interface ObservedFirewall extends Firewall {
   readonly hook: Hook;
   /** Whether it sees packets before their destination is translated. */
   readonly isBeforeNat: boolean;
+  /** The only link whose packets it sees, for a chain at the ingress of a device. Its hook counts as prerouting. */
+  readonly inInterface?: string;
   /** Whether tswarm leaves published ports to the policy, because a flush has removed rules of the operator. */
   readonly hasLostRules?: boolean;
 }
@@ -122,13 +125,15 @@ function nftFirewalls(
   textsOf: RuleTexts | undefined,
 ): ObservedFirewall[] {
   using socket = NftSocket.open();
-  const linkIndexes = new Map([[bridge, UNUSED_INDEX], ...indexesOfLinks()]);
+  const links = readLinks();
+  const linkIndexes = new Map([[bridge, UNUSED_INDEX], ...links.map(({ name, index }) => [name, index] as const)]);
   const tables = socket.tables().filter((table) => isActive(table, family));
   return tables.flatMap((table) => {
     const chains = socket.chains(table.family).filter((chain) => chain.table === table.table);
     const bases = chains.flatMap(({ name, base }) => {
-      const hook = HOOKS.find((one) => one === base?.hook);
-      return hook && base?.type === "filter" && !isSeen(table, name) ? [{ ...base, name, hook }] : [];
+      const isIngress = base?.hook === "ingress";
+      const hook = isIngress ? "prerouting" : HOOKS.find((one) => one === base?.hook);
+      return hook && base?.type === "filter" && !isSeen(table, name) ? [{ ...base, name, hook, isIngress }] : [];
     });
     if (bases.length === 0) return [];
     const context: RulesetContext = { set: setReader(table), linkIndex: (name) => linkIndexes.get(name) };
@@ -143,20 +148,24 @@ function nftFirewalls(
         evaluate: (packet) => evaluateExpressions(expressions, packet, context),
       });
     }
-    return bases.map(({ name, hook, policy = "accept", priority }) => ({
-      chains: rules,
-      baseChain: name,
-      policy,
-      program: "nft",
-      table: `${table.family} ${table.table}`,
-      hook,
-      isBeforeNat: hook === "prerouting" && priority <= NAT_PRIORITY,
-    }));
+    return bases.flatMap(({ name, hook, policy = "accept", priority, isIngress, device, devices = [] }) => {
+      const firewall: ObservedFirewall = {
+        chains: rules,
+        baseChain: name,
+        policy,
+        program: "nft",
+        table: `${table.family} ${table.table}`,
+        hook,
+        isBeforeNat: isIngress || (hook === "prerouting" && priority <= NAT_PRIORITY),
+      };
+      return isIngress ? atIngress(firewall, device === undefined ? devices : [device], links) : firewall;
+    });
   });
 }
 
 function isActive({ family, table, flags = 0 }: Table, wanted: Family): boolean {
-  return (family === wanted || family === "inet") && table !== DEFAULT_TABLE && (flags & nft.NFT_TABLE_F_DORMANT) === 0;
+  const isOurs = family === "netdev" ? table.startsWith(`${DEFAULT_TABLE}-`) : table === DEFAULT_TABLE;
+  return [wanted, "inet", "netdev"].includes(family) && !isOurs && (flags & nft.NFT_TABLE_F_DORMANT) === 0;
 }
 
 /** Reads each set once, and only the sets that a rule looks up. */
@@ -172,7 +181,7 @@ function setReader(table: TableId): (name: string) => ObservedSet | undefined {
   };
 }
 
-function indexesOfLinks(): ReadonlyMap<string, number> {
+function readLinks(): readonly Link[] {
   using socket = RouteSocket.open();
-  return new Map(socket.links().map(({ name, index }) => [name, index]));
+  return socket.links();
 }

@@ -72,16 +72,22 @@ export function outcomeIn(
 ): Outcome {
   const passages = firewalls.flatMap((firewall) => {
     const packet = packetAt(firewall);
-    return packet ? [{ ...tracePacket(firewall, packet), firewall, packet }] : [];
+    if (!packet || (firewall.inInterface ?? packet.inInterface) !== packet.inInterface) return [];
+    return [{ ...tracePacket(firewall, packet), firewall, packet }];
   });
   if (passages.some(({ mayPass }) => !mayPass)) return { state: "closed", passages };
   return { state: passages.some(({ stops }) => stops.length > 0) ? "unclear" : "open", passages };
 }
 
 /** Names the rule that certainly stops the answers which the host forwards to a client; undefined if there is none. */
-export function ruleAgainstAnswers({ firewalls, hostAddress, port, target }: Path, client: string): string | undefined {
-  if (!target) return undefined;
-  return ruleAgainst(firewalls, {
+export function ruleAgainstAnswers(path: Path, client: string): string | undefined {
+  return ruleOfAnswers(outcomeOfAnswers(path, client));
+}
+
+/** Follows the answers which the host forwards to a client. */
+export function outcomeOfAnswers({ firewalls, hostAddress, port, target }: Path, client: string): Outcome {
+  if (!target) return { state: "open", passages: [] };
+  return answerOutcome(firewalls, {
     family: familyOf(hostAddress) === 4 ? "ip" : "ip6",
     ...{ inInterface: target.link, source: target.address, sourcePort: target.port },
     ...{ outInterface: hostAddress.link, destination: client, destinationPort: CLIENT_PORT },
@@ -90,15 +96,26 @@ export function ruleAgainstAnswers({ firewalls, hostAddress, port, target }: Pat
   });
 }
 
-/** Does the same for any answer. @param before what differs while the answer is not translated back yet */
+/** Names the rule that stops any answer. @param before what differs while the answer is not translated back yet */
 export function ruleAgainst(
   firewalls: readonly ObservedFirewall[],
   answer: Omit<ProbePacket, "hook" | "state">,
   before: Partial<ProbePacket> = {},
 ): string | undefined {
-  const outcome = outcomeIn(firewalls, ({ hook, isBeforeNat }) =>
+  return ruleOfAnswers(answerOutcome(firewalls, answer, before));
+}
+
+function answerOutcome(
+  firewalls: readonly ObservedFirewall[],
+  answer: Omit<ProbePacket, "hook" | "state">,
+  before: Partial<ProbePacket> = {},
+): Outcome {
+  return outcomeIn(firewalls, ({ hook, isBeforeNat }) =>
     hook === "input" ? undefined : { ...answer, ...(isBeforeNat && before), hook, state: "established" },
   );
+}
+
+function ruleOfAnswers(outcome: Outcome): string | undefined {
   return outcome.state === "closed" ? `${closingRule(outcome)}, which stops the answers` : undefined;
 }
 
@@ -118,6 +135,11 @@ export function closingRule({ passages }: Outcome): string {
   const { firewall, stops } =
     passages.find(({ mayPass }) => !mayPass) ?? passages.find(({ stops }) => stops.length > 0)!;
   return describeBlockingRule(firewall, stops.at(-1)!);
+}
+
+/** Whether a rule closes the port, and not the policy of a chain. */
+export function isClosedByRule({ passages }: Outcome): boolean {
+  return passages.find(({ mayPass }) => !mayPass)?.stops.at(-1)?.rule !== undefined;
 }
 
 /** Names the rules because of which the outcome is not known. */

@@ -133,6 +133,15 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     found: ({ host }) => new RegExp(`^${host} firewall failed: blocked by .* --match-set ${BANS} src .*-j DROP$`),
     overview: WELL,
   },
+  "a ban of the port at the ingress of the device": {
+    cause: byScript(
+      () =>
+        `nft 'table netdev ban { chain i { type filter hook ingress device eth0 priority -500; tcp dport ${PORT} drop; }; }'`,
+      () => "nft delete table netdev ban",
+    ),
+    failing: onlyThere,
+    found: ({ host }) => new RegExp(`^${host} firewall failed: blocked by nft netdev ban: tcp dport ${PORT} drop$`),
+  },
   "a list without the client": {
     cause: async ({ cluster }) => {
       await cluster.controlMeanwhile(["service", "update", "--allow-from-add", "198.51.100.0/24", "web"]);

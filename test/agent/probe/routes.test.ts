@@ -58,6 +58,10 @@ const crowdSec = (banned: string) => `ipset create bans hash:net timeout 300; ip
 const CROWDSEC_TABLE = `nft 'table ip crowdsec { counter bans { }; set bans { type ipv4_addr; flags timeout; elements = { 203.0.113.7 timeout 4h }; }
   chain forward { type filter hook forward priority -10; ip saddr @bans counter name bans drop; }; }'`;
 
+const atIngress = (family: string, devices: string, rule: string) =>
+  `nft 'table ${family} ban { chain i { type filter hook ingress ${devices} priority -500; ${rule}; }; }'`;
+const BELOW_C0 = "ip link add port0 up master c0 type veth peer port1";
+
 interface Case {
   readonly script?: string;
   readonly request?: Partial<FollowClientRequest>;
@@ -98,6 +102,14 @@ const CASES: Readonly<Record<string, Case>> = {
   "CrowdSec's table of nf_tables": { script: CROWDSEC_TABLE, ways: ['c0 10.77.1.1: nft ip crowdsec: ip saddr @bans counter name "bans" drop'] },
   "that table, for another client": { script: CROWDSEC_TABLE, request: { client: "203.0.113.8" }, ways: ["c0 10.77.1.1: "] },
   "a ban of the answers before routing": { script: "iptables-nft -t raw -A PREROUTING -s 172.18.0.2 -j DROP", ways: ["c0 10.77.1.1: iptables-nft raw: -A PREROUTING -s 172.18.0.2/32 -j DROP, which stops the answers"] },
+  "a port closed at the ingress": { script: atIngress("netdev", "device c0", "tcp dport 8080 drop"), ways: ["c0 10.77.1.1: nft netdev ban: tcp dport 8080 drop"] },
+  "a ban at the ingress of two devices": { script: atIngress("netdev", "devices = { s0, c0 }", "ip saddr 203.0.113.7 drop"), ways: ["c0 10.77.1.1: nft netdev ban: ip saddr 203.0.113.7 drop"] },
+  "a ban at the ingress, in the family inet": { script: atIngress("inet", "device c0", "ip saddr 203.0.113.7 drop"), ways: ["c0 10.77.1.1: nft inet ban: ip saddr 203.0.113.7 drop"] },
+  "a ban of IPv4 at the ingress, and an IPv6 client": { script: atIngress("netdev", "device c0", "ip saddr 0.0.0.0/0 drop"), request: SIX, ways: ["c0 fd77:1::1: "] },
+  "a ban of another client at the ingress": { script: atIngress("netdev", "device c0", "ip saddr 203.0.113.8 drop"), ways: ["c0 10.77.1.1: "] },
+  "a ban at the ingress of another device": { script: atIngress("netdev", "device s0", "drop"), ways: ["c0 10.77.1.1: "] },
+  "a policy at the ingress of a bridge's port": { script: `${BELOW_C0}; ${atIngress("netdev", "device port0", "policy drop")}`, ways: ["c0 10.77.1.1: unclear"] },
+  "a ban of another client at that port": { script: `${BELOW_C0}; ${atIngress("netdev", "device port0", "ip saddr 203.0.113.8 drop")}`, ways: ["c0 10.77.1.1: "] },
   "native IPv6 and the input chain": { script: "ip6tables-nft -P INPUT DROP", request: SIX, ways: ["c0 fd77:1::1: "] },
   "relayed IPv6 and the input chain": { script: "ip6tables-nft -P INPUT DROP", request: { ...SIX, delivery: Delivery.RELAYED }, ways: ["c0 fd77:1::1: ip6tables-nft filter: policy of chain INPUT"] },
   "relayed IPv6 and an exit node for IPv4": { script: EXIT_NODE, request: { ...SIX, delivery: Delivery.RELAYED }, ways: [`c0 fd77:1::1: routing rule 5270 (table 52) ${TO_TASKS}`], isReported: true },
@@ -120,6 +132,7 @@ for (const [title, { script = "", request, ways, isReported = false }] of Object
       ),
       ways,
     );
+    for (const { blockedBy, isByRule } of found) t.is(isByRule, blockedBy !== "" && !blockedBy.includes("policy of"));
     const { routeFault } = found[0] ?? {};
     t.deepEqual(inNamespace(host, routeFaults), { faults: isReported ? [routeFault] : [] });
     // The rule for the answers of a sandbox needs the data plane, which test/cluster/net-check-evidence.ts has.

@@ -14,7 +14,15 @@ import {
 import { TaskSample } from "../../../api/generated/tswarm/v1/task_traffic.js";
 import { groupBy } from "../../../async/get-or-add.js";
 import { openingCommand } from "../../../firewall/outbound.js";
-import { closingRule, outcomeOf, type Path, ruleAgainstAnswers, unclearRules } from "../../../firewall/outcome.js";
+import {
+  closingRule,
+  isClosedByRule,
+  outcomeOf,
+  outcomeOfAnswers,
+  type Path,
+  ruleAgainstAnswers,
+  unclearRules,
+} from "../../../firewall/outcome.js";
 import { canonicalIp, scopeOf } from "../../../model/network/address.js";
 import { coversAddress } from "../../../model/ports/host-address.js";
 import { PROTOCOLS } from "../../../model/ports/ports.js";
@@ -92,6 +100,7 @@ export function followClient(
       ...hostAddress,
       routeFault: routes.between(client, hostAddress, address) ?? relayFault,
       blockedBy: outcome.state === "closed" ? closingRule(outcome) : (ruleAgainstAnswers(path, client) ?? ""),
+      isByRule: isClosedByRule(outcome.state === "closed" ? outcome : outcomeOfAnswers(path, client)),
       unclearRules: unclearRules(outcome),
       stoppedTaskIds: byHop.get(hop)?.map((one) => one.taskId) ?? [],
       remedy: target ? undefined : openingCommand(path, client, client),

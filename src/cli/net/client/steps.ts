@@ -7,6 +7,7 @@ import {
   type FollowClientResponse,
 } from "../../../api/generated/tswarm/v1/probe.js";
 import { clientRefusal, hasClientList } from "../../../diagnosis/connections/lists.js";
+import { isDown } from "../../../diagnosis/facts.js";
 import type { Missing } from "../../../diagnosis/missing-evidence.js";
 import { currentPortNote } from "../../../diagnosis/services/current-port-note.js";
 import { nodeArgument } from "../../../diagnosis/wording.js";
@@ -23,7 +24,19 @@ import { counted } from "../../../model/text/format.js";
 import { nameList } from "../../../operations/name-list.js";
 import { nodeName, serviceName } from "../../../operations/objects.js";
 import type { ClusterSnapshot } from "../../../operations/snapshot/cluster-snapshot.js";
-import { ADDRESS, BACKEND, FIREWALL, isFailed, isReached, LIST, PORT, ROUTE, routeStep, run } from "../path/hops.js";
+import {
+  ADDRESS,
+  BACKEND,
+  FIREWALL,
+  isFailed,
+  isReached,
+  LIST,
+  liftingAdvice,
+  PORT,
+  ROUTE,
+  routeStep,
+  run,
+} from "../path/hops.js";
 import { runningTasks } from "../path/plan.js";
 import { onwardSteps, type Surroundings, taskNames } from "./onward-steps.js";
 import { type ClientQuestion, type Entrance, requestOf, withoutPort } from "./plan.js";
@@ -39,7 +52,7 @@ export function clientSteps(
   const steps = [
     portStep(question, entrance),
     ...hostSteps(snapshot, question, entrance, answer),
-    ...listSteps(question, entrance),
+    ...listSteps(question, entrance, "missing" in answer || isDown(entrance.node)),
     backendStep(snapshot, entrance, onward.length > 0 ? surroundings.samples : new Map()),
     ...onward,
   ];
@@ -109,14 +122,16 @@ function waySteps(
   way: ClientWay,
   doctor: Advice,
 ): readonly Finding[] {
-  const { link, address, routeFault, blockedBy, unclearRules, stoppedTaskIds, remedy } = way;
+  const { link, address, routeFault, blockedBy, unclearRules, stoppedTaskIds, remedy, isByRule } = way;
   const partly = (step: Finding): Finding =>
     stoppedTaskIds.length > 0 && isFailed(step)
       ? { ...step, message: say`for the connections to ${taskNames(snapshot, stoppedTaskIds)}: ${step.message}` }
       : step;
   const advice = remedy
     ? say`on ${host}, run ${remedy}`
-    : say`change that on ${host}; for a default policy, see ${doctor}`;
+    : isByRule
+      ? liftingAdvice(host)
+      : say`change that on ${host}; for a default policy, see ${doctor}`;
   const firewall = blockedBy
     ? FIREWALL.error("blocked", say`blocked by ${blockedBy}`, advice)
     : unclearRules.length > 0
@@ -129,9 +144,19 @@ function waySteps(
   ].map(partly);
 }
 
-function listSteps({ client, port, isAnyClient }: ClientQuestion, { node, service }: Entrance): readonly Finding[] {
+/** @param isUnread whether the node may have missed a change of the list */
+function listSteps(
+  { client, port, isAnyClient }: ClientQuestion,
+  { node, service }: Entrance,
+  isUnread: boolean,
+): readonly Finding[] {
   if (!hasClientList(service, port) || isOwnAddress(node, client)) return [];
   const refusal = clientRefusal(service, port, client);
+  if (isUnread) {
+    const wanted = refusal?.found ?? say`${ALLOW_FROM_LABEL} allows ${client}`;
+    const found = say`${nodeName(node)} enforces the list that it had last, which may be an earlier one. Now ${wanted}`;
+    return [LIST.unknown("unread", found)];
+  }
   if (isAnyClient && !refusal) return [LIST.ok("restricted", say`only for the clients in ${ALLOW_FROM_LABEL}`)];
   // A port may be published only for the programs of the nodes.
   if (isAnyClient && !refusal?.isMistake)

@@ -5,7 +5,7 @@ import { hostOf } from "../../../diagnosis/wording.js";
 import { type Finding, type Phrase, say } from "../../../model/findings/finding.js";
 import { nodeName } from "../../../operations/objects.js";
 import type { Evidence } from "./evidence.js";
-import { FIREWALL } from "./hops.js";
+import { FIREWALL, liftingAdvice } from "./hops.js";
 import { calledNode } from "./plan.js";
 
 /** Looks at the caller's node, and then at the node that is called. */
@@ -21,7 +21,7 @@ function blocked(
   host: string,
   { blockedBy, remedy }: { readonly blockedBy: string; readonly remedy?: string | undefined },
 ): Finding {
-  const advice = remedy ? say`on ${host}, run ${remedy}` : say`if that is not intended, change that rule on ${host}`;
+  const advice = remedy ? say`on ${host}, run ${remedy}` : liftingAdvice(host);
   return FIREWALL.error("blocked", say`on ${host}, blocked by ${blockedBy}`, advice);
 }
 

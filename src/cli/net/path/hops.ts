@@ -31,6 +31,11 @@ export function run(...words: Parameters<typeof tsctl>): Advice {
   return { command: tsctl(...words) };
 }
 
+/** A rule that stops packets may be a ban, so no command overrides it. */
+export function liftingAdvice(host: string): Phrase {
+  return say`if that is not intended, change that rule on ${host}`;
+}
+
 export function routeStep(fault: RouteFault, host: string, client?: string): Finding {
   const advice = say`on ${host}: ${routeRemedy(fault)}`;
   return ROUTE.error("misrouted", say`on ${host}, ${routeFaultText(fault, client)}`, advice);
