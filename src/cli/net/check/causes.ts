@@ -2,16 +2,25 @@
 import { groupBy } from "../../../async/get-or-add.js";
 import { counted, firstFew } from "../../../model/text/format.js";
 import { nameList } from "../../../operations/name-list.js";
-import { type ProbeFinding, type ProbeRow, rowOf } from "./diagnose.js";
+import { indented, wrapped } from "../../render/paragraphs.js";
+import { type Column, displayWidth, renderTable } from "../../render/table.js";
+import { type ProbeFinding, type ProbeRow, placedAdvice, rowOf } from "./diagnose.js";
 
 export interface Causes {
-  /** One for each cause. */
+  /** One for each cause. Its remedy names the host on which to follow it. */
   readonly rows: readonly ProbeRow[];
   /** A sentence for each cause that explains more findings than its row shows. */
   readonly notes: readonly string[];
 }
 
 const MAX_SUBJECTS = 8;
+
+const COLUMNS: readonly Column<ProbeRow>[] = [
+  { title: "FROM", value: ({ from }) => from },
+  { title: "TO", value: ({ to }) => to },
+  { title: "WHAT", value: ({ what }) => what },
+  { title: "FOUND", value: ({ found }) => found },
+];
 
 /** @param findings those of tunnels come before those of what passes them */
 export function causesOf(findings: readonly ProbeFinding[]): Causes {
@@ -23,7 +32,22 @@ export function causesOf(findings: readonly ProbeFinding[]): Causes {
     const subjects = firstFew(distinct(others.map(({ subject }) => subject)), MAX_SUBJECTS);
     return `${whose} affects ${counted(others.length, "more probe")}, from ${nodes}: ${subjects}.`;
   });
+  const beside = findings.find(({ isFromBeside }) => isFromBeside);
+  if (beside)
+    notes.push(`"${beside.from}" is a test client on that host. Its packets enter as if they came from the LAN.`);
   return { rows: groups.map(({ row }) => row), notes };
+}
+
+/** Writes a table. On a screen that is too narrow for it, each row becomes a paragraph, so that no cause is cut. */
+export function renderCauses(rows: readonly ProbeRow[], columns: number | undefined): string {
+  if (rows.length === 0) return "";
+  const table = renderTable(COLUMNS, rows);
+  if (!columns || table.split("\n").every((line) => displayWidth(line) <= columns)) return table;
+  const lines = rows.flatMap(({ from, to, what, found }, at) => [
+    ...wrapped(`${rows.length > 1 ? `${at + 1}. ` : ""}From ${from}${to && ` to ${to}`}, ${what}:`, columns),
+    ...indented(found, "  ", columns),
+  ]);
+  return `${lines.join("\n")}\n`;
 }
 
 /** The row shows the first subject, at the node that has the fault, or else at the one that most probes have missed. */
@@ -34,7 +58,7 @@ function split(group: readonly ProbeFinding[]): { readonly row: ProbeRow; readon
     ({ to }) => to,
   );
   const ways = byTarget.get(faultAt ?? "") ?? [...byTarget.values()].reduce((a, b) => (b.length > a.length ? b : a));
-  const row = rowOf(ways[0]!);
+  const row = rowOf({ ...ways[0]!, advice: placedAdvice(ways[0]!) });
   const shown = ways.filter((one) => rowOf(one).found === row.found);
   const from = nameList(distinct(shown.map((one) => one.from)));
   return { row: { ...row, from }, others: group.filter((one) => !shown.includes(one)) };

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ProbeOutcome as Outcome, ProbeKind } from "../../../api/generated/tswarm/v1/probe.js";
 import { isDockerNode, isTswarmAgent, TUNNEL_ADDRESS_LABEL } from "../../../model/labels/node-labels.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../../model/network/data-path.js";
+import { isDown } from "../../../model/nodes/node-state.js";
 import { counted } from "../../../model/text/format.js";
 import type { Connection } from "../../../operations/connection.js";
 import { nameList } from "../../../operations/name-list.js";
@@ -12,7 +13,6 @@ import { CommandError, ExitCode } from "../../failure.js";
 import type { Action, Invocation } from "../../invocation.js";
 import { printJson } from "../../render/list.js";
 import { renderSections } from "../../render/sections.js";
-import { type Column, renderTable } from "../../render/table.js";
 import { printWarnings } from "../../render/warnings.js";
 import { checkClient } from "../client/check-client.js";
 import { isClientQuestion } from "../client/plan.js";
@@ -20,7 +20,7 @@ import { listFacts, observeKernels } from "../cluster-facts.js";
 import { askForViews } from "../members/views.js";
 import { checkPath } from "../path/check-path.js";
 import { proseLines } from "../prose.js";
-import { causesOf } from "./causes.js";
+import { causesOf, renderCauses } from "./causes.js";
 import { clientFindings, type SendProbes } from "./clients.js";
 import { closedPortWarnings } from "./closed-ports.js";
 import {
@@ -28,7 +28,6 @@ import {
   describeSubject,
   isUnsent,
   type ProbeFinding,
-  type ProbeRow,
   probeFindings,
   probeSucceeded,
   rowOf,
@@ -46,13 +45,6 @@ const SHORT_BYTES = 576;
 const HOST_ECHO = { kind: ProbeKind.PROBE_ECHO, from: "", bytes: SHORT_BYTES };
 /** The delay before failed datagram probes are repeated, which gives all nodes time to learn that a task is stopping. */
 const RETRY_DELAY_MS = 2000;
-
-const COLUMNS: readonly Column<ProbeRow>[] = [
-  { title: "FROM", value: ({ from }) => from },
-  { title: "TO", value: ({ to }) => to },
-  { title: "WHAT", value: ({ what }) => what },
-  { title: "FOUND", value: ({ found }) => found },
-];
 
 /** Implements `tsctl net check`. */
 const checkNet: Action = async (invocation) => {
@@ -79,7 +71,8 @@ const checkNet: Action = async (invocation) => {
     sendAll(plan),
     askForViews(connection, agents, true).then((views) => checkGossip(nodes, views, sendAll)),
   ]);
-  const first = plan.map((one, at) => ({ ...one, result: results[at]! }));
+  const down = new Set<string | undefined>(nodes.filter(isDown).map(({ id }) => id));
+  const first = plan.map((one, at) => ({ ...one, result: results[at]!, isToDownNode: down.has(one.toNodeId) }));
   const checked = await followUp(connection, facts, await retryDatagramProbes(connection, first));
   // Beside Docker's nodes the routing mesh hides the client's address on purpose.
   const clients = docker.length > 0 ? [] : await clientFindings(facts, checked, sendAll);
@@ -93,11 +86,12 @@ const checkNet: Action = async (invocation) => {
   const observations = "nodes" in kernels ? kernels.nodes : [];
   const lost = probeFindings(routed, observations, cluster?.VXLANUDPPort || DEFAULT_DATA_PATH_PORT, losses);
   const lossy = lossFindings(losses);
-  const findings = [...lossy, ...lost, ...clients];
+  const findings: readonly ProbeFinding[] = [...lossy, ...lost, ...clients];
   const missing = missingEvidence(facts, checked, allPassed ? undefined : { reports, kernels });
   if (settings.format === "json") {
     const probes = checked.map(asJson);
-    printJson(invocation, { probes, findings: findings.map(rowOf), warnings: warnings.map(gossipRow), missing });
+    const rows = findings.map((one) => ({ ...rowOf(one), remedyOn: one.faultAt ?? "" }));
+    printJson(invocation, { probes, findings: rows, warnings: warnings.map(gossipRow), missing });
   } else {
     print(invocation, { sent: sent.length, unsent: checked.length - sent.length }, { lossy, lost, clients }, missing);
     if (warnings.length > 0) terminal.writeError(`\n${renderGossipWarnings(warnings)}`);
@@ -150,7 +144,7 @@ function print(
   const hidden = clients.length === 0 ? "" : "; some tasks do not see their clients' addresses";
   const loss = lossy.length === 0 ? "" : "; some tunnels lose packets";
   const blocks = [
-    rows.length > 0 ? renderTable(COLUMNS, rows, { columns: terminal.outputColumns() }) : "",
+    renderCauses(rows, terminal.outputColumns()),
     proseLines(notes),
     renderSections([["What to do", remedies]]),
     proseLines(missing.map(({ nodes, what, reason }) => `Missing: ${what} of ${nameList(nodes)}: ${reason}`)),

@@ -8,9 +8,10 @@ import { humanDuration } from "../../../api/time.js";
 import { isDrifted, itemState, wholeRemedy } from "../../../diagnosis/network/drift-counts.js";
 import { routeFaultText, routeRemedy } from "../../../diagnosis/network/host-route-wording.js";
 import { LOST_TCP, lostTcpRemedy } from "../../../diagnosis/network/lost-tcp-wording.js";
-import { about, type Finding, say, wordsOf } from "../../../model/findings/finding.js";
+import { type Advice, about, type Finding, say, wordsOf } from "../../../model/findings/finding.js";
 import { wireguardPort } from "../../../model/network/data-path.js";
 import { NO_SOURCE_PORT, SOURCE_PORT_REMEDY } from "../path/caller-step.js";
+import { liftingAdvice } from "../path/hops.js";
 import { lossCause, type MeasuredLoss } from "./losses.js";
 import type { PlannedProbe, ProbeSubject } from "./plan.js";
 
@@ -20,6 +21,10 @@ export interface CompletedProbe extends PlannedProbe {
   readonly followUp?: FollowUp;
   /** What the probed node's kernel says about the routes of a probe that has failed. */
   readonly routeFault?: RouteFault | undefined;
+  /** The rule by which the probed node's firewall stops a probe that has failed. */
+  readonly blockedBy?: string | undefined;
+  /** Whether the probed node is down. */
+  readonly isToDownNode?: boolean;
 }
 
 /** The results of further tests where full packets do not pass a tunnel. */
@@ -35,12 +40,14 @@ interface Cause extends Finding {
    * The same for all findings that one fault of a host or a path explains. Absent for a fault of the subject itself.
    */
   readonly fault?: string;
-  /** The name of the node that has the fault, where that is known. */
+  /** The name of the node that has the fault, where the advice has to be followed there and does not say so. */
   readonly faultAt?: string;
 }
 
 /** A finding about the way between two nodes. */
 export interface ProbeFinding extends Cause {
+  /** Whether the probe came from the namespace beside its host. */
+  readonly isFromBeside?: boolean;
   readonly from: string;
   readonly to: string;
 }
@@ -51,6 +58,11 @@ export type ProbeRow = ReturnType<typeof rowOf>;
 export function rowOf(finding: ProbeFinding) {
   const { text: found, advice: remedy } = wordsOf(finding);
   return { from: finding.from, to: finding.to, what: finding.subject, found, remedy };
+}
+
+/** Returns the advice together with the host on which to follow it. */
+export function placedAdvice({ advice, faultAt }: Cause): Advice {
+  return faultAt && advice ? say`on ${faultAt}: ${advice}` : advice;
 }
 
 /** Makes the finding of a failed probe, which then gets the probe's own subject. */
@@ -141,13 +153,25 @@ export function probeFindings(
   return failed
     .filter(({ subject }) => subject.kind !== "same-port" || !dead.has(subject.port))
     .filter((one) => one.subject.kind !== "tunnel-tcp" || !diagnosis.losesEchoes(one))
-    .map((one) => ({ ...causeOf(one), from: one.from, to: one.to, subject: describeSubject(one.subject) }));
+    .map((one) => ({
+      ...causeOf(one),
+      from: one.from,
+      to: one.to,
+      subject: describeSubject(one.subject),
+      isFromBeside: one.probe.from === "stranger",
+    }));
 }
 
 function routeCause({ routeFault, from, to }: CompletedProbe): Cause | undefined {
   if (!routeFault) return undefined;
   const found = cause("misrouted", routeFaultText(routeFault, from), say`on ${to}: ${routeRemedy(routeFault)}`);
   return { ...found, fault: `route ${to} ${routeFault.kind} ${routeFault.rulePriority}` };
+}
+
+/** A node that is down learns of no new task, so the others and it no longer agree on the way of a packet. */
+function downCause({ to, toNodeId }: CompletedProbe): Cause {
+  const advice = say`start tswarmd on ${to}; if it runs, see "tsctl why ${to}"`;
+  return { ...cause("node-down", say`node ${to} is down`, advice), fault: `down ${toNodeId}` };
 }
 
 /** Whether a probe has crossed the network in vain, and nothing else is known to stop it. */
@@ -206,6 +230,7 @@ class Diagnosis {
       return cause("no-source-port", say`the caller has no free source port (${errorCode})`, SOURCE_PORT_REMEDY);
     }
     if (result.outcome === Outcome.PROBE_FAILED) return cause("not-sent", say`not sent: ${result.found}`);
+    if (one.isToDownNode && subject.kind !== "tunnel") return this.#behindTunnel(one) ?? downCause(one);
     switch (subject.kind) {
       case "tunnel":
         return this.#tunnel(one);
@@ -219,7 +244,11 @@ class Diagnosis {
       }
       case "name":
         return result.outcome === Outcome.PROBE_SILENT
-          ? cause("no-resolver", "the resolver does not answer", this.#drift(one.nodeId)?.advice)
+          ? cause(
+              "no-resolver",
+              "the resolver does not answer",
+              placedAdvice(this.#drift(one.nodeId, one.from) ?? NO_ANSWER),
+            )
           : cause("wrong-address", say`${result.found || "no address"} instead of ${subject.expected}`);
       case "virtual":
         return this.#behindTunnel(one, subject.network) ?? this.#lost(one);
@@ -245,6 +274,7 @@ class Diagnosis {
       const advice = say`check the network between the hosts: ping ${to}`;
       return { ...cause("host-unreachable", say`host ${to} is unreachable from ${from}`, advice), fault: "hosts" };
     }
+    if (one.isToDownNode) return downCause(one);
     const { trafficPaths, packets, advice = "" } = this.#transportOf(one.subject);
     const blocked = trafficPaths.map((name) => this.#firewall(one, name)).find(Boolean);
     if (blocked) return blocked;
@@ -271,14 +301,17 @@ class Diagnosis {
     const tunnel = this.#checked.find(
       (other) =>
         other.subject.kind === "tunnel" &&
+        // The other nodes send no connections to the tasks of a node that is down.
+        (!other.isToDownNode || other.toNodeId === toNodeId) &&
         (!network || other.subject.network === network) &&
         !probeSucceeded(other) &&
         !isUnsent(other) &&
         [other.nodeId, other.toNodeId].includes(toNodeId),
     );
     if (!tunnel || result.outcome === Outcome.PROBE_REFUSED) return this.#behindLostTcp(one, network);
+    const found = this.#tunnel(tunnel);
     const message = say`no answer: the tunnel between ${tunnel.from} and ${tunnel.to} is blocked`;
-    return { ...this.#tunnel(tunnel), message };
+    return found.code === "node-down" ? found : { ...found, message };
   }
 
   /** Explains a silent connection by a tunnel that loses TCP: one of the node that it enters, or one that leads there. */
@@ -326,6 +359,12 @@ class Diagnosis {
       const command = say`tsctl service update --network-add NETWORK ${service}`;
       return cause("internal-only", "no task is reachable: the service is only on internal networks", { command });
     }
+    const blocked = this.#firewall(one, "to tasks");
+    // Where a firewall stops all forwarding, the node knows the command that ends it.
+    if (one.blockedBy && !blocked) {
+      const found = cause("firewall", say`blocked by ${one.blockedBy}`, liftingAdvice(one.to));
+      return { ...found, fault: `rule ${one.toNodeId} ${one.blockedBy}` };
+    }
     if (one.result.outcome === Outcome.PROBE_REFUSED) {
       return cause("refused", "refused", say`the task must listen on ${isNative ? "[::]" : "0.0.0.0"}:${target}`);
     }
@@ -335,7 +374,6 @@ class Diagnosis {
       const advice = say`check the IPv6 route from ${one.from}, and run "tsctl doctor" on ${one.to}`;
       return this.#lost(one, { ...NO_ANSWER, advice });
     }
-    const blocked = this.#firewall(one, "to tasks");
     if (blocked) return blocked;
     const tunnel = this.#behindTunnel(one);
     if (tunnel) return tunnel;
@@ -344,7 +382,7 @@ class Diagnosis {
         other !== one && other.toNodeId === one.toNodeId && other.nodeId === one.toNodeId && isSamePort(other, port),
     );
     if (localProbe && probeSucceeded(localProbe) && one.nodeId !== one.toNodeId) {
-      const advice = say`allow TCP port ${port.split("/")[0]!} between the hosts`;
+      const advice = say`allow TCP port ${port.split("/")[0]!} between the hosts; "tsctl net check CLIENT ${one.to}:${one.probe.port}" names a rule of the host itself`;
       return cause("port-closed", "no answer, though the port works from the host itself", advice);
     }
     return this.#lost(one);
@@ -362,20 +400,20 @@ class Diagnosis {
   }
 
   /** Describes a lost packet. Objects that differ from the wanted state are the most likely cause. */
-  #lost({ nodeId, toNodeId = nodeId }: CompletedProbe, symptom: Cause = NO_ANSWER): Cause {
-    const drift = this.#drift(toNodeId) ?? this.#drift(nodeId);
+  #lost({ nodeId, toNodeId, from, to }: CompletedProbe, symptom: Cause = NO_ANSWER): Cause {
+    const drift = (toNodeId === undefined ? undefined : this.#drift(toNodeId, to)) ?? this.#drift(nodeId, from);
     return drift ? { ...drift, message: say`${symptom.message}: ${drift.message}` } : symptom;
   }
 
-  #drift(nodeId: string): Cause | undefined {
+  #drift(nodeId: string, host: string): Cause | undefined {
     const items = this.#items.get(nodeId) ?? [];
     const [first, ...others] = items;
     if (!first) return undefined;
     const more = others.length > 0 ? say` and ${others.length} more` : "";
     const inspect = '"tsctl net inspect" shows each node\'s kernel state; nodes repair drift within seconds';
-    const advice = wholeRemedy(first, items) || inspect;
+    const remedy = wholeRemedy(first, items);
     const found = say`${first.kind} ${first.key} is ${itemState(first)}${more}`;
-    return { ...cause("drift", found, advice), fault: `drift ${nodeId}` };
+    return { ...cause("drift", found, remedy || inspect), fault: `drift ${nodeId}`, ...(remedy && { faultAt: host }) };
   }
 }
 

@@ -52,8 +52,8 @@ function tunnelFault(tunnels: Tunnels, peerId: string, state: string): Finding |
     if (isDown(snapshot.nodes.get(peerId)))
       return TUNNEL.error("node-down", say`node ${peer} is down`, run("why", peer));
     const subject = { kind: "tunnel", network: networkName(ingress), ...(encryption && { encryption }) } as const;
-    const { code, message, advice, faultAt } = silenceCause({ ...tunnels, dataPathPort }, subject, node.id, peerId);
-    return TUNNEL.error(code, say`${way}: ${message}`, faultAt && advice ? say`on ${faultAt}: ${advice}` : advice);
+    const { code, message, advice } = silenceCause({ ...tunnels, dataPathPort }, subject, node.id, peerId);
+    return TUNNEL.error(code, say`${way}: ${message}`, advice);
   }
   // A connection needs both directions, and each end reports its own.
   for (const [from, to] of [

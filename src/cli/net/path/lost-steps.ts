@@ -7,7 +7,7 @@ import { type Finding, type Phrase, say } from "../../../model/findings/finding.
 import { readWorkload } from "../../../model/workload.js";
 import { nameList } from "../../../operations/name-list.js";
 import { networkName } from "../../../operations/objects.js";
-import { probeFindings } from "../check/diagnose.js";
+import { placedAdvice, probeFindings } from "../check/diagnose.js";
 import { measuredLosses } from "../check/losses.js";
 import type { ProbeSubject } from "../check/plan.js";
 import type { Evidence } from "./evidence.js";
@@ -81,5 +81,6 @@ export function silenceCause(
   const ends = { nodeId, toNodeId, from: hostOf(snapshot, nodeId), to: hostOf(snapshot, toNodeId) };
   const silent = { ...ends, subject, probe: Probe.create(), result: ProbeResult.create() };
   const losses = nodeId === toNodeId ? [] : measuredLosses([...snapshot.nodes.values()], snapshot.reports);
-  return probeFindings([silent], onWay, dataPathPort, losses)[0]!;
+  const found = probeFindings([silent], onWay, dataPathPort, losses)[0]!;
+  return { ...found, advice: placedAdvice(found) };
 }
