@@ -99,7 +99,7 @@ function networkProblem(subject: Subject, effects: readonly ServiceProblem[]): P
 }
 
 /** Makes one problem of the same fault on many nodes, with the cause and the command of the worst. */
-function joinAlike(ofNodes: readonly Problem[]): readonly Problem[] {
+export function joinAlike(ofNodes: readonly Problem[]): readonly Problem[] {
   return [...groupBy(ofNodes, ({ kind }) => kind)].flatMap(([kind, problems]) => {
     if (problems.length <= MAX_ALIKE) return problems;
     const first = worstFirst(problems)[0]!;

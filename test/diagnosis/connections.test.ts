@@ -6,7 +6,7 @@ import { RefusalHistory, type RefusedConnections } from "../../src/api/generated
 import { HealthReport } from "../../src/api/generated/tswarm/v1/node_reports.js";
 import { TaskSample } from "../../src/api/generated/tswarm/v1/task_traffic.js";
 import { renderTraffic, type ServiceTraffic, trafficJson } from "../../src/cli/net/connections.js";
-import { connectionProblems } from "../../src/diagnosis/connections/problems.js";
+import { connectionProblems, refusedCallProblems } from "../../src/diagnosis/connections/problems.js";
 import { namedPorts } from "../../src/diagnosis/connections/settings.js";
 import { findProblems } from "../../src/diagnosis/find-problems.js";
 import { snapshotOf } from "../../src/operations/snapshot/cluster-snapshot.js";
@@ -305,6 +305,17 @@ for (const [title, incident, expected] of INCIDENTS) {
     if (expected) t.regex(found[0]!, expected);
   });
 }
+
+test("the problems of the cluster name one refused call of a service, and count the others", (t) => {
+  const summaries = (...ports: readonly number[]) => {
+    const { snapshot, survey } = trafficOf({ ...LISTED, refused: ports.map((port) => ({ ...EVERY_20_S, port })) });
+    return refusedCallProblems(snapshot, survey.refusals!).map(({ summary }) => summary);
+  };
+  t.deepEqual(summaries(25), ["its calls to 192.168.7.5:25 keep being refused"]);
+  t.deepEqual(summaries(25, 465, 587), [
+    "its calls to 192.168.7.5:25 keep being refused, as do those to 2 other ports",
+  ]);
+});
 
 test("a fault that two services of a stack both show is one problem", (t) => {
   const db = { ...DB, ...calling(WEB_VIP, 5433, { isIncoming: true, refused: 2 }) };

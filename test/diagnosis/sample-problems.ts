@@ -172,6 +172,10 @@ export const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegE
     having(PUBLISHED, (of) => task(of, { message: note(["3000/tcp"]), created: 1 })),
     /^error web \| 1 of 1 replicas run, but connections are refused \| nothing listens on port 80\/tcp in its tasks, the target of published port 8080: they listen on 3000\/tcp \| tsctl service update --publish-rm 80 --publish-add 8080:3000 web$/,
   ],
+  "the target port in the other protocol": [
+    having(PUBLISHED, (of) => task(of, { message: note(["3000/tcp", "80/udp"]), created: 1 })),
+    / \| tsctl service update --publish-rm 80 --publish-add 8080:80\/udp web$/,
+  ],
   "a port on localhost": [having(PUBLISHED, (of) => task(of, { message: note([], ["80/tcp"]) })), /localhost only/],
   "one silent port of two": [
     having(service("web", {}, { endpoint: { ports: [{ targetPort: 80 }, { targetPort: 443 }] } }), (of) =>

@@ -66,8 +66,10 @@ export function refusedCallProblems(
   histories: readonly RefusalHistory[],
 ): readonly WordedProblem[] {
   return [...snapshot.services.values()].flatMap((service) => {
-    const [most] = refusedCalls(snapshot, service, histories).map(({ covers: _, ...fault }) => ({ service, fault }));
-    return most ? problemsOf(snapshot, [most]) : [];
+    const [most, ...others] = refusedCalls(snapshot, service, histories).map(({ covers: _, ...fault }) => fault);
+    if (!most) return [];
+    const more = others.length > 0 ? `, as do those to ${counted(others.length, "other port")}` : "";
+    return problemsOf(snapshot, [{ service, fault: { ...most, summary: most.summary + more } }]);
   });
 }
 

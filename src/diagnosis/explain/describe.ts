@@ -15,7 +15,7 @@ import { createdMs } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { describeLeaderless, isLeaderless } from "../cluster/without-leader.js";
 import { changedMs, isDown } from "../facts.js";
-import { findProblems } from "../find-problems.js";
+import { findProblems, joinAlike } from "../find-problems.js";
 import { routeProblems } from "../ingress/route-problems.js";
 import { parseSite, routesOf, routesOfSite, servicesOf } from "../ingress/routes.js";
 import { rulesOf } from "../kinds.js";
@@ -62,7 +62,8 @@ function descriptionOf(snapshot: ClusterSnapshot, { kind, id }: Target, nowMs: n
   const own = foldEffects(reported, description.problems);
   const missesOthers = own.length > 0 && rules.attempt("outages", () => missedServices(snapshot).has(id));
   const outages = missesOthers ? problemsOf(findProblems(snapshot, nowMs).filter(isNodeDown), id) : [];
-  return { ...description, problems: [...outages, ...own, ...rules.failures] };
+  const rest = own.filter(({ key }) => !outages.some((one) => one.key === key));
+  return { ...description, problems: [...outages, ...rest, ...rules.failures] };
 }
 
 /** Returns whether a problem that a node has reported belongs on the page of an object. */
@@ -114,11 +115,22 @@ function describeService(rules: RuleRunner, service: Service): Description {
       ...routeWayProblems(snapshot, routes, nowMs),
       ...clusterProblemsOf(rules, id),
       ...(isInMesh ? paths.slice(0, MAX_PATHS) : problemsOf(paths, id).slice(0, MAX_PATHS)),
+      ...(isPublished && running.length > 0 ? joinAlike(ofNodes.filter(isNodeDown).map(asEntrance)) : []),
     ],
     findings: serviceFindings(serviceCase, slots),
     isChanging: !isComplete || isUpdating(service) || awaitsCertificate,
     driftScope: running.length > 0 ? { serviceId: id } : undefined,
     historyOf: { serviceId: id },
+  };
+}
+
+/** Says what a node that is down means for the ports of the routing mesh, which work on the other nodes. */
+function asEntrance(problem: Problem): Problem {
+  return {
+    ...problem,
+    severity: "warning",
+    summary: `${problem.summary}, so published ports may not answer there`,
+    cause: `${problem.cause}. Until the node is back, it learns of no new task and no change of an allow list`,
   };
 }
 

@@ -246,13 +246,23 @@ export function silentPortCause({ snapshot, service }: ServiceCase, task: Task):
   }
   // The command below names no addresses.
   if (restrictsPorts(service.spec)) return { text, command: logs, isTotal };
-  if (!port?.publishedPort || dead.length > 1 || spare.length !== 1) return { text, command: logs, isTotal };
-  const target = Number.parseInt(spare[0]!, 10);
-  const suffix = port.protocol === "tcp" ? "" : `/${port.protocol}`;
+  if (!port?.publishedPort || dead.length > 1) return { text, command: logs, isTotal };
+  // A forgotten "/udp" is more likely than a wrong number.
+  const twin = listening.find((one) => one.startsWith(`${port.targetPort}/`) && ports.every((p) => p.target !== one));
+  const meant = twin ?? (spare.length === 1 ? spare[0] : undefined);
+  if (!meant) return { text, command: logs, isTotal };
+  const [target, protocol = ""] = meant.split("/");
+  const suffix = (of: string): string => (of === "tcp" ? "" : `/${of}`);
   const added =
     port.publishMode === PublishMode.HOST
-      ? `published=${port.publishedPort},target=${target},protocol=${port.protocol},mode=host`
-      : `${port.publishedPort}:${target}${suffix}`;
-  const command = updateService(name, "--publish-rm", `${port.targetPort}${suffix}`, "--publish-add", added);
+      ? `published=${port.publishedPort},target=${target},protocol=${protocol},mode=host`
+      : `${port.publishedPort}:${target}${suffix(protocol)}`;
+  const command = updateService(
+    name,
+    "--publish-rm",
+    `${port.targetPort}${suffix(port.protocol)}`,
+    "--publish-add",
+    added,
+  );
   return { text, command, isTotal };
 }

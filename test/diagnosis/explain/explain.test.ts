@@ -2,7 +2,12 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import test from "ava";
-import { Mount_Type as MountType, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { NetworkAttachment } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import {
+  Mount_Type as MountType,
+  PortConfig_PublishMode as PublishMode,
+  TaskState,
+} from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { BackupOverview } from "../../../src/api/generated/tswarm/v1/backups.js";
 import { HistoryEvent } from "../../../src/api/generated/tswarm/v1/history.js";
 import { IngressStatus } from "../../../src/api/generated/tswarm/v1/ingress.js";
@@ -23,7 +28,7 @@ import { type Connection, RpcError, TimeoutError } from "../../../src/operations
 import { Status } from "../../../src/operations/rpc-status.js";
 import { type ClusterObjects, snapshotOf } from "../../../src/operations/snapshot/cluster-snapshot.js";
 import { NO_PINS } from "../../../src/operations/volumes/pins.js";
-import { idOf, NOW_MS, node, restarting, service, task } from "../sample-cluster.js";
+import { DOWN, idOf, NOW_MS, node, restarting, service, task } from "../sample-cluster.js";
 
 const H1 = node("h1");
 const WEB = service("web");
@@ -61,6 +66,19 @@ test("an old failure is the task's own, and not that of its service", (t) => {
   t.like(problems, [{ severity: "warning", command: `tsctl service logs ${CRASHED.id}`, taskId: CRASHED.id }]);
   t.regex(problems[0]!.cause, /status 139 \(SIGSEGV, a segmentation fault\) after about a minute/);
   t.regex(findings[0]!.text, /its slot now has task \w+, which is running/);
+});
+
+test("a node that is down is a warning for a service with ports in the routing mesh, and for no other", (t) => {
+  const problemsWith = (...modes: readonly PublishMode[]) => {
+    const ports = modes.map((publishMode) => ({ publishedPort: 8080, targetPort: 80, publishMode }));
+    const web = service("web", {}, { endpoint: { ports } });
+    const tasks = [{ ...task(web), networks: [NetworkAttachment.fromPartial({ addresses: ["10.0.0.5/24"] })] }];
+    const snapshot = snapshotOf({ nodes: [H1, node("h3", DOWN)], services: [web], tasks });
+    return describe(snapshot, { kind: "service", id: web.id }, NOW_MS).problems;
+  };
+  const summary = "the node is down, so published ports may not answer there";
+  t.like(problemsWith(PublishMode.INGRESS), [{ severity: "warning", subject: { name: "h3" }, summary }]);
+  t.deepEqual([problemsWith(PublishMode.HOST), problemsWith()], [[], []]);
 });
 
 test("no text has an environment value or a volume option", (t) => {
