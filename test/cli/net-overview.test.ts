@@ -5,9 +5,11 @@ import { ItemState } from "../../src/api/generated/tswarm/v1/link.js";
 import { RouteFault_Kind } from "../../src/api/generated/tswarm/v1/network_report.js";
 import { isReachable, overviewOf } from "../../src/cli/net/overview/overview.js";
 import { type OverviewOptions, renderOverview } from "../../src/cli/net/overview/render.js";
-import { ADDRESS, FIREWALL, LIST, LISTENER, PORT, ROUTE, TUNNEL } from "../../src/cli/net/path/hops.js";
+import { ADDRESS, BACKEND, FIREWALL, LIST, LISTENER, PORT, ROUTE, TUNNEL } from "../../src/cli/net/path/hops.js";
 import { displayWidth } from "../../src/cli/render/table.js";
-import { DOWN, idOf, NOW_MS } from "../diagnosis/sample-cluster.js";
+import { findProblems } from "../../src/diagnosis/find-problems.js";
+import { snapshotOf } from "../../src/operations/snapshot/cluster-snapshot.js";
+import { DOWN, idOf, NOW_MS, service, task } from "../diagnosis/sample-cluster.js";
 import { evidenceOf, type Scene, WEB_ID } from "./overview-evidence.js";
 
 function shown(scene: Scene, options: Partial<OverviewOptions> = {}): string {
@@ -113,6 +115,7 @@ const ON_LOOPBACK = { listeners: [{ protocol: "tcp", address: "127.0.0.1", port:
 const CLOSED_PORT = {
   network: { closedPorts: [{ port: 8080, targetPort: 80, protocol: "tcp", blockedBy: "a rule" }] },
 };
+const NO_TASK = BACKEND.error("no-task", "no task of web gets traffic");
 const STARTING = { state: TaskState.STARTING, created: 1 };
 
 /** Each has one cause, which the verdict has to name once. */
@@ -212,7 +215,11 @@ const BROKEN: readonly (readonly [title: string, scene: Scene, verdict: string, 
     "web has a problem: no task gets traffic.",
     "tsctl why web",
   ],
-  ["a published port without replicas", { replicas: 0 }, "web has a problem: no task gets traffic."],
+  [
+    "a published port without replicas",
+    { replicas: 0, step: { 1: NO_TASK } },
+    "web takes no connections: it is scaled to 0.",
+  ],
   ["no replicas", { replicas: 0, ports: [] }, "web takes no connections: it is scaled to 0."],
   [
     "a load balancer without backends",
@@ -355,6 +362,35 @@ test("the refusals of all nodes are summed up, and the task's own view of them i
 test("a node that counts refusals without remembering them is named", (t) => {
   const lists = [{ serviceId: WEB_ID, label: "tswarm.allow-to", connections: 7 }];
   t.regex(shown({ labels: LISTS, refusals: { 2: { lists } } }), /public \(7 refused; tswarm on host2 is too old/);
+});
+
+test("a node that does not answer may have an earlier list", (t) => {
+  const doubt = /^An earlier list may still be in force on host3, which did not answer\.$/m;
+  t.regex(shown({ labels: LISTS, node: { 3: DOWN } }), doubt);
+  t.regex(shown({ labels: LISTS, silent: { 3: "no answer within 5s" } }), doubt);
+  t.notRegex(shown({ labels: LISTS }), /earlier list/);
+});
+
+test("the verdict on a node that is down leaves out the other services that suffer from it", (t) => {
+  const evidence = evidenceOf({ nodes: 4, node: { 4: DOWN }, silent: { 4: "the node is down" } });
+  const { nodes, networks, services, tasks, reports } = evidence.snapshot;
+  const db = service("db");
+  const snapshot = snapshotOf({
+    nodes: [...nodes.values()],
+    networks: [...networks.values()],
+    services: [...services.values(), db],
+    tasks: [...tasks.values(), task(db, { on: "n4" })],
+    reports,
+  });
+  t.regex(findProblems(snapshot, NOW_MS)[0]!.summary, /db lacks replicas/);
+  const [fault] = overviewOf({ ...evidence, snapshot }).faults;
+  t.is(fault!.message, "the node is down");
+  t.notRegex(String(fault!.cause), /db/);
+});
+
+test("a service that is scaled to 0 is no fault of the ingress network", (t) => {
+  const subject = { kind: "network", id: idOf("ingress"), name: "ingress" } as const;
+  t.deepEqual(overviewOf({ ...evidenceOf({ replicas: 0, step: { 1: NO_TASK } }), subject }).faults, []);
 });
 
 test("drift comes last, in one row for the nodes that agree", (t) => {

@@ -88,6 +88,9 @@ test("net inspect asks for the network or the service, and its status tells of d
   );
   t.like(peer.requests("observe")[1], { networkId: "", serviceId: id("sweb") });
   t.is((await tsctl(peer, "net", "inspect", "web", "--exit-code")).status, 3);
+  t.regex((await tsctl(peer, "net", "inspect", "wbe")).stderr, /no such network or service: wbe; did you mean web\?/);
+  t.regex((await tsctl(peer, "net", "inspect", "web.1")).stderr, /: web\.1; .* use its name: web\n/);
+  t.regex((await tsctl(peer, "net", "inspect", "other")).stderr, /no such network or service: other\n/);
   peer.networks = [{ ...SHOP, spec: { ...SHOP.spec!, annotations: { name: "web", labels: {}, indices: [] } } }];
   const both = await tsctl(peer, "net", "inspect", "web");
   t.is(both.status, 1);

@@ -199,3 +199,25 @@ async function asReader(t: ExecutionContext, cluster: Cluster): Promise<void> {
   );
   t.regex(check("web.host1 web:80"), /connection +unknown +not tried: .*status 1/s);
 }
+
+/** The daemon of host3 stops for good, and then the list of web is narrowed. */
+export async function checkDownNode(t: ExecutionContext, cluster: Cluster): Promise<void> {
+  const output = async (...args: readonly string[]): Promise<string> => {
+    const { stdout } = await cluster.outcomeMeanwhile(args);
+    t.log(stdout);
+    return stdout.replace(/\s+/g, " ");
+  };
+  await cluster.stopDaemon("host3");
+  await cluster.until("host3 is down", () => /host3 +Down/.test(cluster.control(["node", "ls"])));
+  cluster.control(["service", "update", "--detach", "--allow-from-add", "198.51.100.0/24", "web"]);
+  const [mesh, client, overview, why] = await Promise.all([
+    output("net", "check"),
+    output("net", "check", CLIENT, "host3:8080"),
+    output("net", "inspect", "web"),
+    output("why", "web"),
+  ]);
+  t.notRegex(mesh, /4789/);
+  t.regex(client, /list unknown host3 enforces the list that it had last/);
+  t.regex(overview, /An earlier list may still be in force on host3/);
+  t.regex(why, /node host3: the node is down, so published ports may not answer there/);
+}

@@ -7,7 +7,7 @@ import type { Cluster } from "../../scripts/fabric/cluster.js";
 import type { FindingJson } from "../../src/cli/doctor/json.js";
 import { BUILD } from "../../src/host/installation.js";
 import { track } from "../agent/probe/probing.js";
-import { checkEvidence } from "./net-check-evidence.js";
+import { checkDownNode, checkEvidence } from "./net-check-evidence.js";
 import { checkConnections } from "./net-check-path.js";
 import { running, tasks, webServer, withCluster } from "./with-cluster.js";
 
@@ -95,6 +95,13 @@ test("net check passes on a healthy cluster, then detects a firewall that blocks
       "host3 to host2: blocked by nft ip user: rule 1 of chain forward",
     ]);
 
+    const restriction = "ip saddr != 198.51.100.0/24 drop";
+    shut("forward", `iifname eth0 ${restriction}`);
+    t.deepEqual(
+      await found(cluster, PORT),
+      ["host1", "host3"].map((from) => `${from} to host2: blocked by nft ip user: iifname "eth0" ${restriction}`),
+    );
+
     shut("input", "udp dport 4789 drop");
     const reached = ["host1 to host2", "host2 to host1", "host2 to host3", "host3 to host2"];
     for (const network of ["network ingress", "network shop"]) {
@@ -112,7 +119,9 @@ test("net check passes on a healthy cluster, then detects a firewall that blocks
     );
     t.notRegex(text, /ethtool/);
     t.true(
-      text.includes(`\nWhat to do:\n  nft insert rule ip user input ip saddr ${others} udp dport 4789 accept\n\n`),
+      text.includes(
+        `\nWhat to do:\n  on host2: nft insert rule ip user input ip saddr ${others} udp dport 4789 accept\n\n`,
+      ),
       text,
     );
 
@@ -121,6 +130,9 @@ test("net check passes on a healthy cluster, then detects a firewall that blocks
       await found(cluster, "network ingress"),
       reached.map((way) => `${way}: packets of 1450 bytes are lost, but small ones pass`),
     );
+
+    cluster.run("host2", ["nft", "delete table ip user"]);
+    await checkDownNode(t, cluster);
   });
 });
 

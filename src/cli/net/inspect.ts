@@ -3,6 +3,7 @@ import { NodeObservation as NodeObservationCodec } from "../../api/generated-jso
 import { itemState, tally } from "../../diagnosis/network/drift-counts.js";
 import { nodeLocalDriver } from "../../model/network/node-local-networks.js";
 import type { Connection } from "../../operations/connection.js";
+import { NotFoundError } from "../../operations/failure.js";
 import { byName, listNetworks, listServices, networkName, serviceName } from "../../operations/objects.js";
 import { mayBeId, pickOne } from "../../operations/resolve.js";
 import type { CommandDefinition } from "../command-maker.js";
@@ -18,6 +19,7 @@ import { overviewOf } from "./overview/overview.js";
 import { renderOverview } from "./overview/render.js";
 import { readablePlace } from "./readable.js";
 import { renderObservations } from "./render.js";
+import { similarTarget } from "./similar-target.js";
 import { watchConnections } from "./watch.js";
 
 const MAX_UINT32 = 2 ** 32 - 1;
@@ -158,6 +160,11 @@ async function findTarget(connection: Connection, argument: string): Promise<Tar
       isNodeLocal: false,
     })),
   ];
+  if (candidates.length === 0) {
+    const [allServices, allNetworks] = await Promise.all([listServices(connection), listNetworks(connection)]);
+    const hint = similarTarget(argument, allServices.map(serviceName), allNetworks.map(networkName));
+    throw new NotFoundError(`no such network or service: ${argument}${hint}`);
+  }
   return pickOne("network or service", argument, candidates);
 }
 

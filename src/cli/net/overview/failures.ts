@@ -3,6 +3,8 @@ import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.
 import { getOrAdd } from "../../../async/get-or-add.js";
 import { callsOf, endText, FAILURES } from "../../../diagnosis/connections/calls.js";
 import type { PeerFinder } from "../../../diagnosis/connections/peers.js";
+import { isDown } from "../../../diagnosis/facts.js";
+import { nodeError } from "../../../diagnosis/network/drift-counts.js";
 import { ALLOW_FROM_LABEL, ALLOW_TO_LABEL, type AllowLabel, allowListOf } from "../../../model/network/allow-lists.js";
 import { serviceName } from "../../../operations/objects.js";
 import { unknownNamesOf } from "../connections.js";
@@ -18,6 +20,8 @@ export interface List {
   readonly forgetfulNodeIds: readonly string[];
   /** Whether a node had no room for some of the peers. */
   readonly hasOmitted: boolean;
+  /** The nodes that are down or have not answered, and may have an earlier list. */
+  readonly unreadNodeIds: readonly string[];
 }
 
 /** The connections from one party to one port of another that have ended in the same way. */
@@ -30,7 +34,11 @@ export interface Failure {
   readonly ageMs: number | undefined;
 }
 
-export function listsOf({ services, observations }: Evidence): readonly List[] {
+export function listsOf({ snapshot, services, observations }: Evidence): readonly List[] {
+  const silent = new Set(observations.filter(nodeError).map(({ nodeId }) => nodeId));
+  const unreadNodeIds = [...snapshot.nodes.values()].flatMap((one) =>
+    isDown(one) || silent.has(one.id) ? one.id : [],
+  );
   return services.flatMap((service) =>
     ([ALLOW_FROM_LABEL, ALLOW_TO_LABEL] as const).flatMap((label) => {
       const list = allowListOf(label, service.spec?.annotations?.labels);
@@ -43,6 +51,7 @@ export function listsOf({ services, observations }: Evidence): readonly List[] {
       return {
         service: serviceName(service),
         label,
+        unreadNodeIds,
         entries: list.entries.map(({ text }) => text),
         refused: counts.reduce((sum, { connections }) => sum + connections, 0),
         forgetfulNodeIds: counts.flatMap(({ nodeId, history }) => (history ? [] : nodeId)),

@@ -6,6 +6,7 @@ import { routesOf } from "../../../diagnosis/ingress/routes.js";
 import { rulesOf } from "../../../diagnosis/kinds.js";
 import { driftProblems, withDrift } from "../../../diagnosis/network/drift-problems.js";
 import { commandLine } from "../../../diagnosis/next-step.js";
+import { nodeDiagnosis } from "../../../diagnosis/nodes/node-problems.js";
 import { causeWithOutput, type Problem, type ProblemKind, problemsOf } from "../../../diagnosis/problem.js";
 import { tsctl } from "../../../diagnosis/wording.js";
 import type { Level } from "../../../model/findings/finding.js";
@@ -47,10 +48,10 @@ export function problemFaults(evidence: Evidence, nodeIds: ReadonlySet<string>):
     .map((problem) => ({ ...problem, command: commandLine(problem.command) }));
   const judged = withDrift(known, driftProblems(snapshot, {}, firewalls, firewalls)).flatMap((problem) => {
     const level = STEPS[problem.kind] ? levelOnNode(evidence, problem, nodeIds) : levelInService(evidence, problem);
-    return level ? { problem, fault: problemFault(evidence, problem, level) } : [];
+    return level ? { problem, fault: problemFault(evidence, withoutOthers(evidence, problem), level) } : [];
   });
   const alike = groupBy(judged, ({ problem, fault }) =>
-    problem.subject.kind === "node" ? `${problem.kind} ${fault.level} ${problem.summary}` : problem.key,
+    problem.subject.kind === "node" ? `${problem.kind} ${fault.level} ${fault.message}` : problem.key,
   );
   return [
     ...[...alike.values()].map((some) => ({ ...some[0]!.fault, nodeIds: some.flatMap(({ fault }) => fault.nodeIds) })),
@@ -59,6 +60,15 @@ export function problemFaults(evidence: Evidence, nodeIds: ReadonlySet<string>):
       .filter(({ command, subject }) => command !== tsctl("net inspect", subject.name))
       .map((one) => problemFault(evidence, one, services.some(({ id }) => id === one.calleeId) ? "error" : "warning")),
   ];
+}
+
+/** `why` adds to the outage of a node all services that suffer from it, of which most may not be the subject. */
+function withoutOthers({ snapshot, services, nowMs }: Evidence, problem: Problem): Problem {
+  const node = snapshot.nodes.get(problem.subject.id);
+  const isOwn = (problem.affected ?? []).every(({ id }) => services.some((one) => one.id === id));
+  if (!node || isOwn || !rulesOf(problem).isOutage) return problem;
+  const { summary, cause } = nodeDiagnosis(snapshot, nowMs)(node).find(({ key }) => key === problem.key) ?? problem;
+  return { ...problem, summary, cause };
 }
 
 function problemFault({ services }: Evidence, problem: Problem, level: Level): Fault {

@@ -169,7 +169,10 @@ function listLines(page: Page): Lines {
     const owner = page.subject.kind === "network" ? ` of ${service}` : "";
     return `${label}${owner}: ${listed}${remarks.length > 0 ? ` (${remarks.join("; ")})` : ""}`;
   };
-  return [...shown.flatMap((list) => wrapped(line(list), page.columns)), ...more];
+  const { unreadNodeIds } = page.lists[0]!;
+  const doubt = `An earlier list may still be in force on ${nodesText(page, unreadNodeIds)}, which did not answer.`;
+  const doubts = unreadNodeIds.length > 0 ? wrapped(doubt, page.columns) : [];
+  return [...shown.flatMap((list) => wrapped(line(list), page.columns)), ...more, ...doubts];
 }
 
 function failureLines(page: Page): Lines {

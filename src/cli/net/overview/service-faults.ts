@@ -14,8 +14,15 @@ import { serviceName } from "../../../operations/objects.js";
 import type { ClusterSnapshot } from "../../../operations/snapshot/cluster-snapshot.js";
 import { BACKEND, run } from "../path/hops.js";
 import { runningTasks } from "../path/plan.js";
-import { type Evidence, isEnteredFromOutside } from "./evidence.js";
+import type { Evidence } from "./evidence.js";
 import { type Fault, faultOf } from "./fault.js";
+
+/** Whether no task serves, and none is asked for: the service is a job, or is scaled to 0. */
+export function isMeantToRest({ snapshot, nowMs }: Evidence, service: Service): boolean {
+  const running = runningTasks(snapshot, service);
+  if (running.some(runsWithTraffic)) return false;
+  return isJob(service.spec) || (running.length === 0 && diagnoseService({ snapshot, service, nowMs }).isComplete);
+}
 
 export function serviceFault(evidence: Evidence, service: Service): Fault | undefined {
   const { snapshot, subject, survey, nowMs } = evidence;
@@ -26,10 +33,8 @@ export function serviceFault(evidence: Evidence, service: Service): Fault | unde
   const isFollowed = (evidence.ports.get(service.id)?.length ?? 0) > 0;
   const isEntered = (service.endpoint?.ports.length ?? 0) > 0 || routesOf(snapshot).byService.has(service.id);
   if (serving.length === 0) {
-    const { summary, isComplete } = diagnoseService({ snapshot, service, nowMs });
-    const isMeant = isJob(service.spec) || (isComplete && running.length === 0);
-    if (isMeant && !(isEntered && isEnteredFromOutside(snapshot, subject)))
-      return isAlone ? faultOf(BACKEND.note("no-task", summary), {}) : undefined;
+    const { summary } = diagnoseService({ snapshot, service, nowMs });
+    if (isMeantToRest(evidence, service)) return isAlone ? faultOf(BACKEND.note("no-task", summary), {}) : undefined;
     const finding = BACKEND.error("no-task", "no task gets traffic", run("why", name));
     return faultOf(finding, { service: name, cause: summary });
   }

@@ -19,7 +19,7 @@ import { explains, type Fault, faultOf, worstFirst } from "./fault.js";
 import type { EntryPaths } from "./paths.js";
 import { portFaults } from "./port-faults.js";
 import { problemFaults } from "./problem-faults.js";
-import { serviceFault } from "./service-faults.js";
+import { isMeantToRest, serviceFault } from "./service-faults.js";
 
 const NODE = about("node");
 
@@ -46,7 +46,8 @@ export function faultsOf(evidence: Evidence, parts: Parts): readonly Fault[] {
   add(silentNodes(evidence, parts));
   add(evidence.services.flatMap((service) => serviceFault(evidence, service) ?? []));
   add(driftFaults(evidence));
-  add(evidence.services.flatMap((service) => portFaults(service, evidence.ports.get(service.id) ?? [])));
+  const active = evidence.services.filter((service) => !isMeantToRest(evidence, service));
+  add(active.flatMap((service) => portFaults(service, evidence.ports.get(service.id) ?? [])));
   add(unreachableBackends(parts));
   add(emptyBalancers(parts));
   add(unfollowedPorts(evidence));
