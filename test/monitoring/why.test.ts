@@ -58,7 +58,10 @@ test.serial("tsctl why names the cause of each fault, and its commands help", as
     const { command } = json("api");
     t.is(command, "tsctl service update --publish-rm 80 --publish-add 8081:3000 api");
     cluster.control(splitWords(command)!.slice(1));
-    await cluster.until("api and web are healthy", () => ["api", "web"].every((name) => json(name).verdict === "ok"));
+    const problemsOf = (name: string) => json(name).problems.map((one) => `${one.severity} ${one.kind}`);
+    await cluster.until("api and web are healthy, but for their ports on the dead node", () =>
+      ["api", "web"].every((name) => problemsOf(name).join() === "warning node-down"),
+    );
     why("api");
 
     process.kill(cluster.pid("host2"), "SIGSTOP");
