@@ -2,10 +2,11 @@
  * Presents the Engine API's JSON to the templates of `inspect --format` as docker's Go structs would: a field that the JSON omits has its zero value,
  * and durations print with units.
  */
+
 import type { Cluster, Network, Node, Secret, Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { NEWEST_VERSION } from "../engine-api/server/router.js";
 import { EVERY_FIELD } from "../engine-api/swarm/convert/codec.js";
-import { networkToJson } from "../engine-api/swarm/convert/network.js";
+import { networkStatusToJson, networkToJson } from "../engine-api/swarm/convert/network.js";
 import { nodeToJson } from "../engine-api/swarm/convert/node.js";
 import { configToJson, secretToJson } from "../engine-api/swarm/convert/payload.js";
 import { serviceToJson } from "../engine-api/swarm/convert/service.js";
@@ -13,12 +14,13 @@ import { clusterToJson } from "../engine-api/swarm/convert/swarm.js";
 import { taskToJson } from "../engine-api/swarm/convert/task.js";
 import { type Struct, type Value, withForms } from "../model/template/values.js";
 import { runtimeName } from "../model/workload.js";
+import type { SubnetUse } from "../operations/address-use.js";
 import type { Payload } from "./payload/kind.js";
 import { formatDuration } from "./values/duration.js";
 
 type Json = Readonly<Record<string, unknown>>;
 
-const MAPS = /^(Labels|Options|Sysctls|DriverOpts|AuxiliaryAddresses)$/;
+const MAPS = /^(Labels|Options|Sysctls|DriverOpts|AuxiliaryAddresses|Subnets)$/;
 const DURATIONS = /^(Delay|Monitor|Window|Timeout|\w*Interval|\w+Period|NodeCertExpiry)$/;
 
 // These tables have the values of fields that the JSON omits. `{{json}}` prints them, since scripts rely on these keys, except for null, which is a
@@ -108,8 +110,11 @@ export function nodeShape(node: Node): Struct {
   return shape({ ...NODE, ManagerStatus }, (version) => nodeToJson(node, version));
 }
 
-export function networkShape(network: Network): Struct {
-  return shape({ ...NETWORK, ID: network.id }, (version) => networkToJson(network, version));
+export function networkShape(network: Network, subnets: readonly SubnetUse[] = []): Struct {
+  return shape({ ...NETWORK, ID: network.id }, (version) => ({
+    ...networkToJson(network, version),
+    ...networkStatusToJson(subnets),
+  }));
 }
 
 /** Returns what `docker info` shows of a cluster under Swarm.Cluster. */

@@ -181,7 +181,7 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
     )
     .option(
       "--default-addr-pool <subnet,...>",
-      "Address pools for the subnets of networks; with --init (default: 10.0.0.0/8)",
+      "Address pools for the subnets of networks; with --init (default: a part of 10.0.0.0/8)",
       (text: string) => text.split(","),
     )
     .option(

@@ -35,7 +35,7 @@ export function findProblems(snapshot: ClusterSnapshot, nowMs: number): readonly
     ...[...snapshot.networks.values()].flatMap((network) =>
       effects.has(network.id) ? networkProblem(networkSubject(network), effects.get(network.id)!) : [],
     ),
-    ...rules.inCluster(),
+    ...rules.inCluster().filter(({ kind, subject }) => kind !== "network-filling" || !effects.has(subject.id)),
     ...foldEffects(reported, own),
   ];
   const folded = rules.attempt("outages", () => foldIntoOutages(snapshot, problems)) ?? problems;

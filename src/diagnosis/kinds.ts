@@ -13,6 +13,7 @@ import { unconvertedProblems } from "./ingress/traefik-labels.js";
 import type { KindRules } from "./kind-rules.js";
 import { ambiguousNameProblems } from "./network/ambiguous-names.js";
 import { closedPortProblems } from "./network/closed-ports.js";
+import { fillingNetworkProblems } from "./network/filling-networks.js";
 import { routeFaultProblems } from "./network/host-route-problems.js";
 import { packetLossProblems } from "./network/lossy-paths.js";
 import { lostPacketProblems } from "./network/lost-packets.js";
@@ -91,6 +92,7 @@ export const KINDS = table({
   "unknown-name": {},
 
   quorum: { inCluster: quorumProblems },
+  "network-filling": { inCluster: fillingNetworkProblems },
   rehearsal: { inCluster: rehearsalProblem },
   "ignored-label": { inCluster: objectLabelProblems, inService: serviceLabelProblems },
   "anonymous-data": { inService: anonymousProblem },

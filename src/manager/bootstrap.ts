@@ -6,7 +6,13 @@ import { NetworkSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../log/log.js";
 import { encryptionDefaultOf, withDefaultEncryption } from "../model/encryption/default-encryption.js";
-import { addressPoolsOf, DEFAULT_SUBNET_LENGTH, type IpRange, parseRange } from "../model/network/address.js";
+import {
+  addressPoolsOf,
+  DEFAULT_SUBNET_LENGTH,
+  INGRESS_LENGTH_LABEL,
+  type IpRange,
+  parseRange,
+} from "../model/network/address.js";
 import { PREDEFINED_LABEL, PREDEFINED_NETWORKS, predefinedNetwork } from "../model/network/node-local-networks.js";
 import { newObjectId, type RandomBytes } from "../store/object-id.js";
 import type { Store } from "../store/store.js";
@@ -75,7 +81,9 @@ export function subnetSources(store: Store): readonly SubnetSource[] {
   const [cluster] = store.view((read) => read.all("cluster"));
   if (!cluster) return [];
   const subnetLength = cluster.subnetSize || DEFAULT_SUBNET_LENGTH;
-  const pools = addressPoolsOf(cluster).map((text) => ({ pool: readPool(text), subnetLength }));
+  const asked = Number(cluster.spec?.annotations?.labels[INGRESS_LENGTH_LABEL]);
+  const ingress = Number.isInteger(asked) && asked > 0 && asked < subnetLength ? { ingressLength: asked } : {};
+  const pools = addressPoolsOf(cluster).map((text) => ({ pool: readPool(text), subnetLength, ...ingress }));
   return [...pools, { pool: uniqueLocalPool(cluster.id), subnetLength: IPV6_SUBNET_LENGTH }];
 }
 

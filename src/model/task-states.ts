@@ -17,6 +17,11 @@ export function hasEnded(task: Task): boolean {
   return stateOf(task) > TaskState.RUNNING;
 }
 
+/** Returns whether nothing of the task runs or ever will: it has ended, or was cancelled before a node knew of it. */
+export function isOver(task: Task): boolean {
+  return hasEnded(task) || (!isWanted(task) && stateOf(task) < TaskState.ASSIGNED);
+}
+
 export function isComplete(task: Task): boolean {
   return stateOf(task) === TaskState.COMPLETE;
 }

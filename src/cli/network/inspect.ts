@@ -1,5 +1,7 @@
 import { Network } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
+import { addressUseText } from "../../model/network/address-use.js";
 import { networkDriver } from "../../model/network/node-local-networks.js";
+import { readSubnetUse, type SubnetUse, useByFamily } from "../../operations/address-use.js";
 import { findNetwork, networkName } from "../../operations/objects.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { networkShape } from "../docker-json.js";
@@ -11,21 +13,34 @@ import { timestampText } from "../render/time-ago.js";
 import { labelLines } from "../render/words.js";
 import { networkEncryption, networkSubnets, networkTraits, networkVnis } from "./columns.js";
 
+interface Inspected {
+  readonly network: Network;
+  readonly subnets: readonly SubnetUse[];
+}
+
 /** Implements `tsctl network inspect NETWORK…`. */
 export const inspectNetworks: Action = async (invocation) => {
   const connection = await invocation.connect();
-  return inspectEach<Network>(invocation, {
-    find: (argument) => findNetwork(connection, argument),
-    shape: networkShape,
-    toJson: Network.toJSON,
-    describe: async (network) => describe(network),
+  return inspectEach<Inspected>(invocation, {
+    async find(argument) {
+      const network = await findNetwork(connection, argument);
+      return { network, subnets: await readSubnetUse(connection, network.id) };
+    },
+    shape: ({ network, subnets }) => networkShape(network, subnets),
+    toJson,
+    describe: async (inspected) => describe(inspected),
   });
 };
 
 /** Defines `tsctl network inspect` and its flags. */
 export const NETWORK_INSPECT_COMMAND: CommandDefinition = { configure: withTemplates, run: inspectNetworks };
 
-function describe(network: Network): string {
+function toJson({ network, subnets }: Inspected): object {
+  const addresses = useByFamily(subnets).map(({ family, used, limit }) => ({ family: `ipv${family}`, used, limit }));
+  return { ...(Network.toJSON(network) as object), ...(addresses.length > 0 && { addresses }) };
+}
+
+function describe({ network, subnets }: Inspected): string {
   const configs = network.ipam?.configs ?? network.spec?.ipam?.configs ?? [];
   const listed = (key: "gateway" | "range") => configs.flatMap((config) => config[key] || []).join(", ");
   const sections: Section[] = [
@@ -37,6 +52,7 @@ function describe(network: Network): string {
     ["Subnet", networkSubnets(network).join(", ")],
     ["Gateway", listed("gateway")],
     ["Range", listed("range")],
+    ["In use", useByFamily(subnets).map(addressUseText).join(", ")],
     ["Options", networkTraits(network).join(", ")],
     ["Encryption", encryptionText(network)],
     ["Labels", labelLines(network.spec?.annotations?.labels)],

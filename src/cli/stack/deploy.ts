@@ -1,8 +1,10 @@
 /** Implements `tsctl stack deploy STACK`. */
+
 import type { Command } from "commander";
 import type { DeploymentPlan } from "../../api/generated/tswarm/v1/deployments.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError, unlessFailed } from "../../operations/failure.js";
+import { addressWarnings } from "../../rollout/checks/check-changes.js";
 import { Refusal } from "../../rollout/checks/refusal.js";
 import { remove } from "../../rollout/clean-up.js";
 import { type DeploymentSettings, deploymentOfFiles } from "../../rollout/plan/deployment-plan.js";
@@ -122,6 +124,7 @@ export async function deployLoaded(
     checkStrict("nothing was changed");
     // --strict does not count these: they are guesses, and must not fail a deployment that repairs a service.
     printWarnings(given.terminal, await composeWarnings(connection, stack, plan, live, !settings.detach));
+    printWarnings(given.terminal, await addressWarnings(connection, plan, live, prunes));
     await warnOfDeployment(given, connection, plan);
     printWarnings(given.terminal, await renamedStackWarnings(connection, plan, live));
     if (!display.hasBegun) await beforeChanges?.(plan);

@@ -59,10 +59,13 @@ export const INIT_COMMAND: CommandDefinition = {
       .option("--data-path-port <port>", "UDP port for data path traffic (1024 to 49151; default: 4789)")
       .option(
         "--default-addr-pool <cidr>",
-        "Address pool for network subnets, in CIDR format (repeatable; default: 10.0.0.0/8)",
+        "Address pool for network subnets, in CIDR format (repeatable; default: a part of 10.0.0.0/8)",
         repeated,
       )
-      .option("--default-addr-pool-mask-length <bits>", "Subnet mask length for the address pool (default: 24)")
+      .option(
+        "--default-addr-pool-mask-length <bits>",
+        "Subnet mask length for the address pool (default: 24; without a pool, 22)",
+      )
       .option("--load-balancer <driver>", "Load balancer of all nodes (ipvs, nftables, auto; default: auto)")
       .option(
         "--network-encryption <kind>",

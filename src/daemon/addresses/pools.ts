@@ -73,6 +73,42 @@ export function freePool(routes: readonly string[]): string | undefined {
   return isFree(parseRange(FALLBACK_POOL)!) ? FALLBACK_POOL : undefined;
 }
 
+/** Compose files name subnets in this range, so the larger default subnets stay out of it. */
+const NAMED_RANGE = "10.0.0.0/16";
+/** The pools of a host without routes into 10.0.0.0/8. They also leave out the low ranges that most LANs use. */
+const ROOMY_POOLS: readonly string[] = ["10.64.0.0/10", "10.128.0.0/9"];
+/** These subnets give out 1,021 addresses, and 4,093 on the ingress network. */
+const ROOMY = { maskLength: 22, ingressLength: 20 } as const;
+
+/** The subnets of a cluster that was given neither a pool nor a mask. */
+export interface ChosenPools {
+  readonly pools: readonly string[];
+  /** 0 for Docker's default. */
+  readonly maskLength: number;
+  readonly ingressLength?: number;
+  /** Whether the host's routes have decided the pool. */
+  readonly avoidsRoutes: boolean;
+}
+
+/**
+ * Chooses the pools and the sizes of subnets. The cluster stores them as if they were given, so every manager, also an
+ * older one or Docker's, allocates by them. A pool of /16 keeps subnets of /24, or it would hold only 60 networks.
+ * @param routes as for {@link freePool}
+ * @param gatewaySubnet is avoided too, if that is possible
+ */
+export function choosePools(routes: readonly string[], gatewaySubnet: string): ChosenPools {
+  const isSmall = (pool: string): boolean => parseRange(pool)!.length >= MAX_POOL_PREFIX_LENGTH;
+  const freeBeside = (taken: readonly string[]) => freePool([...taken, gatewaySubnet]) ?? freePool(taken);
+  // Where nothing is free, as behind a VPN that routes all private ranges, the host's LANs can still be avoided.
+  const lans = routes.filter((route) => (rangeOf(route)?.length ?? 0) >= MAX_POOL_PREFIX_LENGTH);
+  const avoided = freeBeside(routes) === undefined ? lans : routes;
+  const free = freeBeside(avoided);
+  if (free === undefined) return { pools: ROOMY_POOLS, ...ROOMY, avoidsRoutes: false };
+  const roomy = overlaps(parseRange(free)!, parseRange(NAMED_RANGE)!) ? freeBeside([...avoided, NAMED_RANGE]) : free;
+  if (roomy === undefined || isSmall(roomy)) return { pools: [free], maskLength: 0, avoidsRoutes: true };
+  return { pools: [roomy], ...ROOMY, avoidsRoutes: true };
+}
+
 /** Checks that the VXLAN port is in the permitted range. @param port the UDP port of the overlays; 0 for the default @throws AddressError */
 export function checkDataPathPort(port: number): void {
   if (port !== 0 && (port < MIN_PORT || port > MAX_PORT)) {

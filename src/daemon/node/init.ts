@@ -1,16 +1,17 @@
 /** Creates a cluster with this node as its first manager: `tsctl init` and `tswarmd --init`. */
 
 import { hostRoutes } from "../../../overlay/underlay.js";
+import { ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { InitClusterRequest, type InitClusterResponse } from "../../api/generated/tswarm/v1/node.js";
 import { encryptionDefaultOf } from "../../model/encryption/default-encryption.js";
-import { DEFAULT_ADDRESS_POOL } from "../../model/network/address.js";
+import { DEFAULT_ADDRESS_POOL, INGRESS_LENGTH_LABEL } from "../../model/network/address.js";
 import type { DriverChoice } from "../../model/network/load-balancing.js";
 import { NO_IPSEC_THROUGH_NAT } from "../../model/network/nat.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import { addressesToInit } from "../addresses/choose.js";
 import { addressSettings } from "../addresses/follow.js";
 import { hostInterfaces } from "../addresses/interfaces.js";
-import { checkAddressPools, checkDataPathPort, freePool } from "../addresses/pools.js";
+import { type ChosenPools, checkAddressPools, checkDataPathPort, choosePools } from "../addresses/pools.js";
 import type { NodeContext } from "../manager/node-manager.js";
 import { withoutAbsent } from "../options.js";
 import { type NodeSettings, newMembership } from "../state/membership.js";
@@ -43,12 +44,9 @@ export async function initCluster(
   const { settings } = context.flags.start;
   const dataPathPort = request.dataPathPort || settings.dataPathPort;
   const gateway = await newGateway(context, request.gatewaySubnet, [], request.defaultAddrPool);
-  const pool =
-    request.defaultAddrPool.length > 0
-      ? undefined
-      : (freePool([...hostRoutes(), gateway.subnet]) ?? freePool(hostRoutes()));
-  const notes = pool
-    ? [`using the address pool ${pool}, because this host's routes overlap ${DEFAULT_ADDRESS_POOL}`]
+  const chosen = request.defaultAddrPool.length > 0 ? undefined : choosePools(hostRoutes(), gateway.subnet);
+  const notes = chosen?.avoidsRoutes
+    ? [`using the address pool ${chosen.pools.join(", ")}, because this host's routes overlap ${DEFAULT_ADDRESS_POOL}`]
     : [];
   if (addresses.natAddress) notes.push(`this host does not have ${addresses.natAddress}: assuming 1:1 NAT`);
   for (const note of notes) context.log(note);
@@ -60,14 +58,18 @@ export async function initCluster(
       ...driverSettings(loadBalancer),
     }),
     (node) =>
-      node.beginCluster({
-        ...request,
-        dataPathPort: dataPathPort ?? 0,
-        defaultAddrPool: pool ? [pool] : request.defaultAddrPool,
-      }),
+      node.beginCluster({ ...(chosen ? withPools(request, chosen) : request), dataPathPort: dataPathPort ?? 0 }),
     gateway,
   );
   return notes;
+}
+
+function withPools(request: InitClusterRequest, { pools, maskLength, ingressLength }: ChosenPools): InitClusterRequest {
+  const pooled = { ...request, defaultAddrPool: [...pools], defaultAddrPoolMaskLength: maskLength };
+  if (ingressLength === undefined) return pooled;
+  const { annotations } = request.spec ?? {};
+  const labels = { [INGRESS_LENGTH_LABEL]: String(ingressLength), ...annotations?.labels };
+  return { ...pooled, spec: ClusterSpec.fromPartial({ ...request.spec, annotations: { ...annotations, labels } }) };
 }
 
 export async function initAnswer(node: ClusterNode, notes: readonly string[]): Promise<InitClusterResponse> {

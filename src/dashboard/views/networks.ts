@@ -1,10 +1,13 @@
 /** The list of networks. */
+
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { encryptionOf } from "../../model/encryption/network-encryption.js";
+import { type AddressUse, scarcest } from "../../model/network/address-use.js";
 import { networkDriver, nodeLocalDriver, predefinedNetwork } from "../../model/network/node-local-networks.js";
 import { pathNotesOf } from "../../model/status/node-notes.js";
 import { byName, networkName } from "../../operations/objects.js";
+import { addressUseIn } from "../../operations/snapshot/address-use.js";
 import type { Route } from "../protocol.js";
 import type { Reference } from "./objects.js";
 import { type Page, pageOf, searchOf } from "./paging.js";
@@ -20,6 +23,8 @@ export interface NetworkRow extends Reference {
   readonly isOverlay: boolean;
   readonly traits: readonly string[];
   readonly subnets: readonly string[];
+  /** Undefined where the cluster does not allocate the addresses. */
+  readonly addresses: AddressUse | undefined;
   /** What runs on the network. */
   readonly services: number;
   readonly tasks: number;
@@ -83,6 +88,7 @@ export function networkRows(assessment: Assessment, route: Route): Page<NetworkR
         isOverlay: !nodeLocalDriver(network),
         traits: traitsOf(network),
         subnets: network.ipam?.configs.map(({ subnet }) => subnet) ?? [],
+        addresses: scarcest(addressUseIn(snapshot, network)),
         services: use.serviceIds.size,
         tasks: use.tasks,
         nodes: use.nodeIds.size,

@@ -5,6 +5,7 @@ import { isUpdating } from "../../model/updates/last-converged.js";
 import { NotFoundError } from "../../operations/failure.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { findProblems } from "../find-problems.js";
+import { isAboutNetworkOf } from "../network/filling-networks.js";
 import type { WordedProblem } from "../problem.js";
 import { diagnoseService } from "../services/service-problems.js";
 import { deploymentAccounts } from "../stacks/deployment-summaries.js";
@@ -53,9 +54,10 @@ export function problemsOfStack(
   stack: string,
 ): readonly WordedProblem[] {
   const ids = new Set(servicesOfStack(snapshot, stack).map(({ id }) => id));
-  return problems.filter(({ subject, affected = [], explains = [] }) =>
-    subject.kind === "stack"
-      ? subject.id === stack
-      : [subject, ...affected].some(({ id }) => ids.has(id)) || explains.some((id) => ids.has(id)),
-  );
+  return problems.filter((problem) => {
+    const { subject, affected = [], explains = [] } = problem;
+    if (subject.kind === "stack") return subject.id === stack;
+    const isNamed = [subject, ...affected].some(({ id }) => ids.has(id)) || explains.some((id) => ids.has(id));
+    return isNamed || [...ids].some((id) => isAboutNetworkOf(snapshot, problem, id));
+  });
 }

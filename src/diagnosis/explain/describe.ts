@@ -19,6 +19,7 @@ import { findProblems } from "../find-problems.js";
 import { routeProblems } from "../ingress/route-problems.js";
 import { parseSite, routesOf, routesOfSite, servicesOf } from "../ingress/routes.js";
 import { rulesOf } from "../kinds.js";
+import { isAboutNetworkOf } from "../network/filling-networks.js";
 import { missedServices } from "../network/missed-names.js";
 import { nodeDiagnosis } from "../nodes/node-problems.js";
 import { isWithNode } from "../nodes/silent-nodes.js";
@@ -82,7 +83,11 @@ function concerns(snapshot: ClusterSnapshot, { kind, id }: Target): (problem: Pr
 /** Those of the ingress are left out, because they concern a service only through its own routes. */
 function clusterProblemsOf(rules: RuleRunner, id: string): readonly Problem[] {
   const found = rules.inCluster().filter((problem) => rulesOf(problem).area !== "ingress");
-  return found.flatMap((problem) => problemsOf(problem.parts ?? [problem], id).slice(0, MAX_ALIKE));
+  return found.flatMap((problem) =>
+    isAboutNetworkOf(rules.snapshot, problem, id)
+      ? problem
+      : problemsOf(problem.parts ?? [problem], id).slice(0, MAX_ALIKE),
+  );
 }
 
 function describeService(rules: RuleRunner, service: Service): Description {
@@ -104,6 +109,7 @@ function describeService(rules: RuleRunner, service: Service): Description {
   const paths = ofNodes.filter(({ kind }) => kind === "node-path");
   const hosts = new Set(slots.flatMap(({ tasks }) => tasks.filter(isWanted)).map(({ nodeId }) => nodeId));
   const silent = ofNodes.filter(({ kind, subject }) => kind === "node-silent" && hosts.has(subject.id));
+  const waitsOn = problems.map(({ blames }) => blames?.id);
   return {
     subject: { ...serviceSubject(service), kind: "service" },
     summary,
@@ -112,7 +118,9 @@ function describeService(rules: RuleRunner, service: Service): Description {
       ...rules.inService(serviceCase, diagnosis),
       ...silent.slice(0, MAX_ALIKE),
       ...routeWayProblems(snapshot, routes, nowMs),
-      ...clusterProblemsOf(rules, id),
+      ...clusterProblemsOf(rules, id).filter(
+        ({ kind, subject }) => kind !== "network-filling" || !waitsOn.includes(subject.id),
+      ),
       ...(isInMesh ? paths.slice(0, MAX_PATHS) : problemsOf(paths, id).slice(0, MAX_PATHS)),
     ],
     findings: serviceFindings(serviceCase, slots),

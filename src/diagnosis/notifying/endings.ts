@@ -31,6 +31,7 @@ const WITHOUT: Partial<Record<ProblemKind, string>> = {
   "node-firewall": "its firewall forwards packets again",
   "name-server": "no name server fails any more",
   "network-full": "no task waits for an address any more",
+  "network-filling": "it has enough free addresses again",
   clock: "the clocks agree again",
   "tunnel-tcp": "its tunnels no longer lose TCP",
   mtu: "large packets are no longer lost",

@@ -2,6 +2,8 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { askedTarget } from "../../model/ingress/http-targets.js";
+import { adviceFor } from "../../model/network/address-pressure.js";
 import { taskRefusal } from "../../model/status/task-report.js";
 import { isWanted } from "../../model/task-states.js";
 import { isSurplus } from "../../model/volumes/surplus-replicas.js";
@@ -62,7 +64,10 @@ export function allocationCause({ snapshot, service }: ServiceCase, task: Task):
   const network = [...snapshot.networks.values()].find((one) => one.id === named || networkName(one) === named);
   if (network) {
     const blames = { kind: "network", id: network.id, effect: "waits for an address" } as const;
-    return { text: reason, command: tsctl("network inspect", networkName(network)), blames };
+    // The leader's sentence about a task with routes has the advice already.
+    const hasAdvice = network.spec?.ingress && askedTarget(task);
+    const text = kind === "no-address" && !hasAdvice ? `${reason}; ${adviceFor(network)}` : reason;
+    return { text, command: tsctl("network inspect", networkName(network)), blames };
   }
   const text = `its network or port cannot be allocated: ${reason}`;
   if (kind === "no-ingress") return { text, command: "tsctl network create --ingress ingress" };

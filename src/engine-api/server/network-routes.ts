@@ -2,7 +2,7 @@
 import { LocalNodeState } from "../../api/generated/tswarm/v1/node.js";
 import { PREDEFINED_NETWORKS } from "../../model/network/node-local-networks.js";
 import { ApiError, type Route } from "../route.js";
-import { networkToJson } from "../swarm/convert/network.js";
+import { NETWORK_STATUS_VERSION, networkToJson } from "../swarm/convert/network.js";
 import { listRule } from "../swarm/network-filters.js";
 import { booleanOf } from "../swarm/query.js";
 import { ENGINE_NETWORK, lowerCased } from "./attached/create-request.js";
@@ -50,7 +50,8 @@ export function networkRoutes(backends: Backends, node: NodeNetworks): readonly 
         const isVerbose = booleanOf(call, "verbose");
         const network = await find(call, (count, by) => `${count} matches found based on ${by}: ${ambiguous(call)}`);
         if (!network) return TO_ENGINE;
-        return { status: 200, body: { ...network, ...(await node.members(network, isVerbose)) } };
+        const [members, status] = await Promise.all([node.members(network, isVerbose), statusOf(call, network)]);
+        return { status: 200, body: { ...network, ...members, ...status } };
       },
     },
     {
@@ -95,6 +96,14 @@ export function networkRoutes(backends: Backends, node: NodeNetworks): readonly 
     // As in Docker, a manager counts every network as dangling, and as in use too while its own node is on it.
     const isEnough = all !== undefined && (all.length > 0 || !call.query.get("filters")?.includes('"dangling"'));
     return isEnough ? all : ofNode(call);
+  }
+
+  /** A network that was found in a list has no status yet. A node without a manager cannot tell it. */
+  async function statusOf(call: ServerCall, network: NetworkSummary): Promise<object> {
+    if (call.version < NETWORK_STATUS_VERSION || "Status" in network) return {};
+    const inspected = inspect.handle({ ...call, params: { id: network.Id } });
+    const { Status } = (await inspected.then(jsonOf<{ readonly Status?: object }>, () => undefined)) ?? {};
+    return Status ? { Status } : {};
   }
 
   async function ofNode(call: ServerCall): Promise<readonly NetworkSummary[]> {

@@ -1,15 +1,18 @@
 /** Predicts which tasks get no address once services have all their tasks. The module is pure. */
+
 import type { Network, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { serviceRouting } from "../../model/ingress/http-routes.js";
 import { DEFAULT_SUBNET_LENGTH } from "../../model/network/address.js";
+import { largerNetworkAdvice } from "../../model/network/address-pressure.js";
+import { subnetOf } from "../../model/network/address-use.js";
 import { nodeLocalDriver } from "../../model/network/node-local-networks.js";
 import { wantedTasks } from "../../model/service-spec.js";
 import { counted } from "../../model/text/format.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isNodeLost } from "../task-rules/task-life.js";
-import { heldAddresses, subnetOf } from "./address-use.js";
+import { heldAddresses } from "./address-use.js";
 import { taskNetworkIds, virtualIpNetworkIds } from "./wanted-endpoint.js";
 
 export interface AddressShortage {
@@ -42,20 +45,26 @@ export function addressShortages(
   };
   for (const service of services) take(overlays(virtualIpNetworkIds(service, ingressId)), 1);
   return services.flatMap((service) => {
-    const forRoutes = ingressId && serviceRouting(service.spec)?.target ? [ingressId] : [];
-    const networks = overlays([...taskNetworkIds(service, ingressId), ...forRoutes]);
+    const networks = overlays(plannedNetworkIds(service, ingressId));
     const wanted = taskCount(read, service);
     const tooSmall = networks.filter((network) => freeOn(network) < wanted);
     const rooms = tooSmall.map((one) => `network ${one.spec?.annotations?.name} has room for ${freeOn(one)}`);
     const tasks = wanted - Math.min(wanted, ...tooSmall.map(freeOn));
     take(networks, wanted - tasks);
-    const reason = `${tasks} of ${counted(wanted, "task")} would get no address (${rooms.join(", ")}): use a larger subnet`;
+    const advice = largerNetworkAdvice(tooSmall.every(({ id }) => id === ingressId));
+    const reason = `${tasks} of ${counted(wanted, "task")} would get no address (${rooms.join(", ")}): ${advice}`;
     return tasks > 0 ? { service, tasks, reason } : [];
   });
 }
 
+/** The ids of the networks on which each task of a service gets an address. */
+export function plannedNetworkIds(service: Service, ingressId: string | undefined): readonly string[] {
+  const forRoutes = ingressId && serviceRouting(service.spec)?.target ? [ingressId] : [];
+  return [...new Set([...taskNetworkIds(service, ingressId), ...forRoutes])];
+}
+
 /** Counts the IPv4 addresses that a network gives out, also before it has its subnet. */
-function capacityOf(read: StoreReader, { ipam, spec }: Network): number {
+export function capacityOf(read: StoreReader, { ipam, spec }: Network): number {
   const sizes = ((ipam ?? spec?.ipam)?.configs ?? []).flatMap((config) => {
     const subnet = subnetOf(config);
     return subnet?.range.family === 4 ? subnet.size - Number(config.gateway === "" && config.range === "") : [];
@@ -64,7 +73,7 @@ function capacityOf(read: StoreReader, { ipam, spec }: Network): number {
   return 2 ** (32 - (read.all("cluster")[0]?.subnetSize || DEFAULT_SUBNET_LENGTH)) - RESERVED_ADDRESSES;
 }
 
-function taskCount(read: StoreReader, { spec }: Service): number {
+export function taskCount(read: StoreReader, { spec }: Service): number {
   const replicas = spec && wantedTasks(spec);
   if (replicas !== undefined) return replicas;
   const constraints = parseConstraints(spec?.task?.placement?.constraints ?? []);

@@ -12,6 +12,7 @@ import type { Encryption } from "../../model/encryption/network-encryption.js";
 import { canEncrypt } from "../../model/encryption/node-encryption.js";
 import { httpUse } from "../../model/ingress/http-routes.js";
 import { askedTarget } from "../../model/ingress/http-targets.js";
+import { largerNetworkAdvice } from "../../model/network/address-pressure.js";
 import { withInternalDns } from "../../model/network/internal-dns.js";
 import { withEgressDecision } from "../../model/network/ipv6-egress.js";
 import { withPublishLabel } from "../../model/ports/publish-rows.js";
@@ -188,7 +189,7 @@ function takeForRoutes(take: TakeAddresses, ingressId: string): readonly HeldAdd
   } catch (error) {
     if (!(error instanceof AllocationError) || error.refusal.kind !== "no-address") throw error;
     const { refusal, blocker } = error;
-    const remedy = `${refusal.remedy ? `${refusal.remedy}; ` : ""}each task with HTTP routes needs one: run fewer tasks with routes or published ports, or create the ingress network anew with a larger --subnet`;
+    const remedy = `${refusal.remedy ? `${refusal.remedy}; ` : ""}each task with HTTP routes needs one: run fewer tasks with routes or published ports; ${largerNetworkAdvice(true)}`;
     throw new AllocationError({ ...refusal, remedy }, blocker);
   }
 }

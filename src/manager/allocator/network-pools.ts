@@ -261,7 +261,8 @@ export class NetworkPools {
   #complete(network: Network, config: IPAMConfig, avoided: readonly IpRange[]): IPAMConfig {
     const asked = config.subnet === "" ? undefined : readRange(config.subnet, nameOf(network));
     if (asked) this.#claimSubnet(network, asked);
-    const subnet = asked ?? this.#subnets.take(network.id, config.family === AddressFamily.IPV6 ? 6 : 4, avoided);
+    const wanted = config.family === AddressFamily.IPV6 ? 6 : 4;
+    const subnet = asked ?? this.#subnets.take(network.id, wanted, avoided, network.spec?.ingress);
     const gateway = config.gateway || formatIp(subnet.family, subnet.first + 1n);
     const family = subnet.family === 6 ? AddressFamily.IPV6 : AddressFamily.IPV4;
     return { ...config, family, subnet: formatRange(subnet), gateway };

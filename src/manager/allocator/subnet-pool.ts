@@ -7,6 +7,8 @@ export interface SubnetSource {
   readonly pool: IpRange;
   /** The prefix length of the subnets that are cut from the pool. */
   readonly subnetLength: number;
+  /** The prefix length for the ingress network, if its subnet is to be larger. */
+  readonly ingressLength?: number;
 }
 
 interface Allocation {
@@ -50,11 +52,13 @@ export class SubnetPool {
   /**
    * Takes the next free subnet.
    * @param avoided ranges from which subnets are taken only when nothing else is left
+   * @param isIngress whether the subnet is to have the size for the ingress network, as long as such a one is free
    * @throws AllocationError when the pools are used up
    */
-  take(owner: string, family: IpFamily, avoided: readonly IpRange[] = []): IpRange {
+  take(owner: string, family: IpFamily, avoided: readonly IpRange[] = [], isIngress = false): IpRange {
     const subnets = this.#families[family];
-    const range = subnets.take(owner, avoided) ?? subnets.take(owner, []);
+    const large = isIngress ? subnets.take(owner, avoided, true) : undefined;
+    const range = large ?? subnets.take(owner, avoided, false) ?? subnets.take(owner, [], false);
     if (!range) throw new AllocationError(`no free IPv${family} subnet in the cluster's address pools`);
     return range;
   }
@@ -85,10 +89,11 @@ class FamilySubnets {
     return allocation;
   }
 
-  take(owner: string, avoided: readonly IpRange[]): IpRange | undefined {
+  take(owner: string, avoided: readonly IpRange[], isIngress: boolean): IpRange | undefined {
     const { source, address } = this.#cursor;
     const found =
-      this.#search(source, address, this.#sources.length, avoided) ?? this.#search(0, 0n, source + 1, avoided);
+      this.#search(source, address, this.#sources.length, avoided, isIngress) ??
+      this.#search(0, 0n, source + 1, avoided, isIngress);
     if (!found) return undefined;
     this.#cursor = { source: found.source, address: found.range.last + 1n };
     this.claim(owner, found.range);
@@ -111,9 +116,11 @@ class FamilySubnets {
     fromAddress: bigint,
     endSource: number,
     avoided: readonly IpRange[],
+    isIngress: boolean,
   ): { readonly source: number; readonly range: IpRange } | undefined {
     for (let source = fromSource; source < Math.min(endSource, this.#sources.length); source++) {
-      const { pool, subnetLength } = this.#sources[source]!;
+      const { pool, subnetLength: usualLength, ingressLength = usualLength } = this.#sources[source]!;
+      const subnetLength = isIngress ? ingressLength : usualLength;
       const { family } = pool;
       const size = 1n << BigInt((family === 4 ? 32 : 128) - subnetLength);
       let first =

@@ -1,6 +1,7 @@
 /** Validates a series of changes against a copy of the store, so that a deployment can fail before its first change. */
 
 import type {
+  CheckAddressesRequest,
   CheckChangesRequest,
   CheckChangesResponse,
   CompareSecretRequest,
@@ -10,6 +11,7 @@ import { unary } from "../../rpc/server-call.js";
 import { invalidArgument, StatusError } from "../../rpc/status-error.js";
 import { Overlay } from "../../store/overlay.js";
 import type { ObjectTypes, StoreReader } from "../../store/tables.js";
+import { addressWarnings } from "../allocator/address-forecast.js";
 import { addressShortages } from "../allocator/address-shortage.js";
 import { checkWrite, resolveWrite, verifyWrite } from "./admission.js";
 import type { ControlContext, Methods } from "./context.js";
@@ -116,6 +118,10 @@ export function checkMethods(context: ControlContext): Methods {
   const { store, log } = context;
   return {
     compareSecret: unary((request: CompareSecretRequest) => store.view((read) => compareSecret(request, read)), log),
+    checkAddresses: unary(
+      (request: CheckAddressesRequest) => ({ warnings: store.view((read) => addressWarnings(read, request)) }),
+      log,
+    ),
     checkChanges: unary((request: CheckChangesRequest) => checkAndAdvise(request, context), log),
   };
 }

@@ -10,8 +10,10 @@ import type {
 } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { Network, type Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { NetworkAddressUse } from "../../api/generated/tswarm/v1/address_use.js";
 import { encryptionDefaultOf, withDefaultEncryption } from "../../model/encryption/default-encryption.js";
 import { leavesEncryptionOpen } from "../../model/encryption/network-encryption.js";
+import { ADDRESS_USE_TYPE } from "../../model/network/address-use.js";
 import { withDnsMark } from "../../model/network/internal-dns.js";
 import { withEgressMark } from "../../model/network/ipv6-egress.js";
 import { isLanNetwork } from "../../model/network/lan-networks.js";
@@ -19,6 +21,7 @@ import { predefinedNetwork } from "../../model/network/node-local-networks.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
+import { subnetUse } from "../allocator/address-use.js";
 import { publishesOnIngress } from "../allocator/wanted-endpoint.js";
 import { checkNetworkUnderDocker, dockerManagers } from "../mixed-versions/docker-support.js";
 import { checkManagerReleases } from "../mixed-versions/manager-support.js";
@@ -33,7 +36,12 @@ export function networkMethods(context: ControlContext): Methods {
 }
 
 function getNetwork({ store }: ControlContext, request: GetNetworkRequest): GetNetworkResponse {
-  return { network: store.view((read) => findNetwork(read, request)) };
+  return store.view((read) => {
+    const network = findNetwork(read, request);
+    if (request.appdata?.typeUrl !== ADDRESS_USE_TYPE) return { network };
+    const value = Buffer.from(NetworkAddressUse.encode(subnetUse(read, network)).finish());
+    return { network: { ...network, extra: { typeUrl: ADDRESS_USE_TYPE, value } } };
+  });
 }
 
 function listNetworks({ store }: ControlContext, { filters }: ListNetworksRequest): ListNetworksResponse {

@@ -2,24 +2,23 @@
 
 import type { Exposition } from "../../model/metrics/exposition.js";
 import { formatRange, type IpRange, overlaps } from "../../model/network/address.js";
+import { addressUseOf, subnetOf } from "../../model/network/address-use.js";
 import type { StoreReader } from "../../store/tables.js";
-import { type ByFamily, heldAddresses, subnetOf } from "../allocator/address-use.js";
+import { heldAddresses } from "../allocator/address-use.js";
 import type { SubnetSource } from "../allocator/subnet-pool.js";
 
 export function addAddresses(page: Exposition, read: StoreReader, sources: readonly SubnetSource[]): void {
-  const used = heldAddresses(read);
+  const held = heldAddresses(read);
   const ranges: IpRange[] = [];
-  for (const { id, spec, ipam } of read.all("network")) {
-    const limits: ByFamily = { 4: 0, 6: 0 };
-    for (const { range, size } of (ipam?.configs ?? []).flatMap((config) => subnetOf(config) ?? [])) {
-      limits[range.family] += size;
-      ranges.push(range);
+  for (const network of read.all("network")) {
+    for (const config of network.ipam?.configs ?? []) {
+      const subnet = subnetOf(config);
+      if (subnet) ranges.push(subnet.range);
     }
-    for (const family of [4, 6] as const) {
-      if (limits[family] === 0) continue;
-      const labels = { network: spec?.annotations?.name ?? id, family: `ipv${family}` };
-      page.add("tswarm_network_addresses_used", used.get(id)?.[family] ?? 0, labels);
-      page.add("tswarm_network_addresses_limit", limits[family], labels);
+    for (const { family, used, limit } of addressUseOf(network, held)) {
+      const labels = { network: network.spec?.annotations?.name ?? network.id, family: `ipv${family}` };
+      page.add("tswarm_network_addresses_used", used, labels);
+      page.add("tswarm_network_addresses_limit", limit, labels);
     }
   }
   // The IPv6 pool is not a setting, and has 65,536 subnets. A pool that is listed twice must not give two series.

@@ -4,14 +4,9 @@ import { NodeSpec_Availability as Availability } from "../../api/generated/docke
 import { TaskState, type TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampOf } from "../../api/time.js";
 import { isDown } from "../../model/nodes/node-state.js";
-import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
+import { hasEnded, isOver, isWanted, stateOf } from "../../model/task-states.js";
 
-export { hasEnded, isWanted, stateOf };
-
-/** Returns whether nothing of the task runs or ever will: it has ended, or was cancelled before a node knew of it. */
-export function isOver(task: Task): boolean {
-  return hasEnded(task) || (!isWanted(task) && stateOf(task) < TaskState.ASSIGNED);
-}
+export { hasEnded, isOver, isWanted, stateOf };
 
 /** Returns whether the node's tasks need other nodes, because it is unknown what runs there, or because nothing should. */
 export function isNodeLost(node: Node | undefined): boolean {

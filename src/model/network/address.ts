@@ -7,6 +7,9 @@ export const DEFAULT_ADDRESS_POOL = "10.0.0.0/8";
 /** The prefix length of the subnets that are taken from a pool, as in Docker. */
 export const DEFAULT_SUBNET_LENGTH = 24;
 
+/** The cluster label with the prefix length of the ingress network's subnet, if that is larger than the others. */
+export const INGRESS_LENGTH_LABEL = "tswarm.ingress-subnet-size";
+
 /** Returns the pools of a cluster. Docker stores none for the default. */
 export function addressPoolsOf(cluster: { readonly defaultAddressPool: readonly string[] }): readonly string[] {
   return cluster.defaultAddressPool.length > 0 ? cluster.defaultAddressPool : [DEFAULT_ADDRESS_POOL];

@@ -2,10 +2,11 @@
 
 import { Network, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { SecretSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import type { CheckChangesRequest } from "../../api/generated/tswarm/v1/planner.js";
+import { type CheckChangesRequest, PlannerService } from "../../api/generated/tswarm/v1/planner.js";
 import { secretNamed, secretVariablesOf } from "../../model/secrets/secret-variables.js";
 import { readWorkload } from "../../model/workload.js";
 import type { Connection } from "../../operations/connection.js";
+import { unlessFailed } from "../../operations/failure.js";
 import { checkScheduleSupport } from "../../operations/jobs/calls.js";
 import { asksForRoutes, tryChanges, warningsIn } from "../../operations/warnings/route-warnings.js";
 import { stoppedOldServices } from "../plan/handover-plan.js";
@@ -14,7 +15,7 @@ import type { PayloadKind } from "../plan/payload-versions.js";
 import { routeSecrets } from "../plan/payload-versions.js";
 import { changesAnything, type ServicePlan, type StackPlan, startRounds } from "../plan/plan.js";
 import { namingOf, referencesOf, withIds } from "../plan/references.js";
-import { mergedSpec } from "../plan/service-change.js";
+import { mergedSpec, replacesTasks } from "../plan/service-change.js";
 import { Refusal } from "./refusal.js";
 
 /** How many refusals a message has, so that a mistake in a block that all services share does not fill the screen. */
@@ -37,7 +38,7 @@ export async function checkChanges(
   if (!changesAnything(plan) && !(isPruned && plan.orphans.length > 0)) return [];
   const written = plan.services.flatMap(({ action, wanted }) => (action === "keep" ? [] : wanted.spec));
   await checkScheduleSupport(connection, written);
-  const serviceIds = isPruned ? plan.orphans.filter(({ kind }) => kind === "service").map(({ id }) => id) : [];
+  const serviceIds = isPruned ? orphanIds(plan) : [];
   const request = { ...changesOf(plan, live, ignoreOrder), removed: { serviceIds } };
   const needsRoutes = plan.services.some((one) => asksForRoutes(one.wanted.spec, one.live?.spec));
   const answer = await tryChanges(connection, request, needsRoutes);
@@ -47,6 +48,31 @@ export async function checkChanges(
   const shown = refusals.slice(0, MAX_SHOWN).map(({ kind, name, reason }) => `${kind} ${name}: ${reason}`);
   const more = refusals.length > MAX_SHOWN ? [`and ${refusals.length - MAX_SHOWN} more`] : [];
   throw new Refusal([...shown, ...more]);
+}
+
+/**
+ * Asks which networks of the stack are short of addresses after the deployment, also if it changes nothing.
+ * @returns no warnings where the leader runs an older version
+ */
+export async function addressWarnings(
+  connection: Connection,
+  plan: StackPlan,
+  live: LiveObjects,
+  isPruned: boolean,
+): Promise<readonly string[]> {
+  const { networks, services } = changesOf(plan, live, true);
+  const kept = plan.services.flatMap((one) => (one.action === "keep" && one.live) || []);
+  const request = {
+    networks,
+    services: [...services, ...kept.map(({ id, spec }) => ({ ...Service.fromPartial({ id }), spec }))],
+    updatedServiceIds: plan.services.flatMap((one) => (one.live && replacesTasks(one.changes) ? one.live.id : [])),
+    removedServiceIds: isPruned ? orphanIds(plan) : [],
+  };
+  return (await unlessFailed(connection.call(PlannerService.checkAddresses, request)))?.warnings ?? [];
+}
+
+function orphanIds({ orphans }: StackPlan): readonly string[] {
+  return orphans.filter(({ kind }) => kind === "service").map(({ id }) => id);
 }
 
 function changesOf(plan: StackPlan, live: LiveObjects, ignoreOrder: boolean): CheckChangesRequest {

@@ -1,8 +1,10 @@
 /** Makes the overview of a service or a network, as data. The module is pure. */
+
 import { peerFinder } from "../../../diagnosis/connections/peers.js";
 import { routesOf } from "../../../diagnosis/ingress/routes.js";
 import { hostOf } from "../../../diagnosis/wording.js";
 import { serviceNetworks } from "../../../model/service-spec.js";
+import { addressesOf, type NetworkUse } from "./addresses.js";
 import { type Backend, backendsOf } from "./backends.js";
 import { nodesOnNetwork } from "./balancers.js";
 import { type Drift, driftOf } from "./drift.js";
@@ -25,6 +27,7 @@ export interface Overview {
   readonly lists: readonly List[];
   readonly failures: readonly Failure[];
   readonly drift: readonly Drift[];
+  readonly addresses: readonly NetworkUse[];
 }
 
 /** @param resolveNames whether nodes and peers have names, instead of ids and addresses */
@@ -47,6 +50,7 @@ export function overviewOf(evidence: Evidence, resolveNames = true): Overview {
     lists: listsOf(evidence),
     failures: failuresOf(evidence, resolveNames ? peerFinder(snapshot) : (name) => ({ kind: "outside", name })),
     drift: driftOf(evidence),
+    addresses: addressesOf(evidence),
   };
 }
 

@@ -1,6 +1,8 @@
 /** Writes the overview for one screen. What is wrong comes first, and what is well takes few lines. It is pure. */
+
 import { PortConfig_Protocol as Protocol } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { wordsOf } from "../../../model/findings/finding.js";
+import { addressUseText } from "../../../model/network/address-use.js";
 import { ALLOW_FROM_LABEL, ALLOW_TO_LABEL } from "../../../model/network/allow-lists.js";
 import { addressesPrefix } from "../../../model/ports/host-address.js";
 import { publishedText, targetText } from "../../../model/ports/port-ranges.js";
@@ -42,7 +44,10 @@ const GAP = 2;
 
 export function renderOverview(overview: Overview, options: OverviewOptions): string {
   const page = { ...overview, ...options };
-  const parts = [verdictLines, pathLines, backendLines, listLines, failureLines, driftLines].map((part) => part(page));
+  const settingLines = (one: Page): Lines => [...addressLines(one), ...listLines(one)];
+  const parts = [verdictLines, pathLines, backendLines, settingLines, failureLines, driftLines].map((part) =>
+    part(page),
+  );
   return parts.flatMap((lines) => (lines.length > 0 ? `${lines.join("\n")}\n` : [])).join("\n");
 }
 
@@ -154,6 +159,11 @@ function backendLines(page: Page): Lines {
     { title: "STATE", value: (one) => stateOf(one) || "serving" },
   ];
   return [...table(page, columns, shown), ...more];
+}
+
+function addressLines({ addresses, columns }: Page): Lines {
+  const uses = addresses.map((use) => `${addressUseText(use)} on ${use.network}`);
+  return uses.length > 0 ? wrapped(`In use: ${uses.join(", ")}.`, columns) : [];
 }
 
 function listLines(page: Page): Lines {

@@ -3,10 +3,12 @@
 import type { Network, Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { currentPortNote } from "../../../diagnosis/services/current-port-note.js";
 import { encryptionOf } from "../../../model/encryption/network-encryption.js";
+import { addressUseText, scarcest } from "../../../model/network/address-use.js";
 import { networkDriver, nodeLocalDriver } from "../../../model/network/node-local-networks.js";
 import { serviceNetworks } from "../../../model/service-spec.js";
 import { ClientError, NotFoundError } from "../../../operations/failure.js";
 import { byName } from "../../../operations/objects.js";
+import { addressUseIn } from "../../../operations/snapshot/address-use.js";
 import type { ClusterSnapshot } from "../../../operations/snapshot/cluster-snapshot.js";
 import type { Route } from "../../protocol.js";
 import { mapPage, type Page, pageOf, searchOf } from "../paging.js";
@@ -103,12 +105,14 @@ export function drawNetwork(
   const isOverlay = nodeLocalDriver(network) === undefined;
   const tunnel = isOverlay ? TUNNEL_NAMES[state.kind]! : "";
   const findings = isOverlay && services.length > 0 ? findingsOf(state) : [];
+  const use = scarcest(addressUseIn(snapshot, network));
   const { annotations, ingress, internal, attachable, driverConfig } = network.spec ?? {};
   return {
     name: annotations?.name ?? network.id,
     facts: [
       `${networkDriver(network)} network`,
       ...(network.ipam?.configs.map(({ subnet }) => subnet) ?? []),
+      use && `${addressUseText(use)} in use`,
       isOverlay && (encryptionOf(driverConfig?.options) ? `encrypted with ${tunnel}` : "not encrypted"),
       ingress && "carries the published ports",
       internal && "internal",

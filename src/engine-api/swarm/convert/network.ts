@@ -1,6 +1,7 @@
 import type { Network } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { NetworkSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { Driver, IPAMConfig, IPAMOptions } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import type { NetworkAddressUse_Subnet as SubnetUse } from "../../../api/generated/tswarm/v1/address_use.js";
 import { withoutDnsMark } from "../../../model/network/internal-dns.js";
 import { networkDriver } from "../../../model/network/node-local-networks.js";
 import { ApiError } from "../../route.js";
@@ -137,4 +138,16 @@ export function networkFromJson(json: unknown, version: number): NetworkSpec {
 
 function ipamOf({ name, options, configs }: CreatedIpam): IPAMOptions {
   return { driver: { name: name || "default", options }, configs };
+}
+
+/** The API version from which the inspection of a network has its `Status`. */
+export const NETWORK_STATUS_VERSION = 52;
+
+/** Docker counts the addresses that a subnet reserves among those in use. */
+export function networkStatusToJson(subnets: readonly SubnetUse[]): object {
+  const entries = subnets.map(({ subnet, used, limit, reserved }) => [
+    subnet,
+    { IPsInUse: used + reserved, DynamicIPsAvailable: Math.max(0, limit - used) },
+  ]);
+  return entries.length > 0 ? { Status: { IPAM: { Subnets: Object.fromEntries(entries) } } } : {};
 }

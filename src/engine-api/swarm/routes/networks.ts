@@ -1,16 +1,18 @@
 /** The networks of the swarm. Those of the node's own engine are not known here. */
+
 import { setTimeout as pause } from "node:timers/promises";
 import { ControlService } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import { labelWarnings } from "../../../model/labels/label-faults.js";
 import { predefinedNetwork } from "../../../model/network/node-local-networks.js";
 import { refusalOf } from "../../../model/status/older-peers.js";
+import { readSubnetUse } from "../../../operations/address-use.js";
 import { type Connection, hasStatus, RpcError, UnreachableError } from "../../../operations/connection.js";
 import { releasesIfAny } from "../../../operations/history/releases.js";
 import { listNetworks, listServices, listTasks, networkName } from "../../../operations/objects.js";
 import { Status } from "../../../operations/rpc-status.js";
 import { ApiError } from "../../route.js";
 import { toApiError } from "../api-errors.js";
-import { networkFromJson, networkToJson } from "../convert/network.js";
+import { NETWORK_STATUS_VERSION, networkFromJson, networkStatusToJson, networkToJson } from "../convert/network.js";
 import { findNetwork } from "../find.js";
 import type { Handlers } from "../handlers.js";
 import { listRule, networkPruneRule } from "../network-filters.js";
@@ -52,7 +54,8 @@ export const networkHandlers: Handlers = {
     const network = await findNetwork(cluster.manager(), given);
     // Without `scope=swarm`, the name of a predefined network means the local engine's network.
     if (scope === "" && predefinedNetwork(network) && network.id !== given) throw missing;
-    return { status: 200, body: networkToJson(network, call.version) };
+    const subnets = call.version >= NETWORK_STATUS_VERSION ? await readSubnetUse(cluster.manager(), network.id) : [];
+    return { status: 200, body: { ...networkToJson(network, call.version), ...networkStatusToJson(subnets) } };
   },
 
   "DELETE /networks/{id}": async (cluster, call) => {

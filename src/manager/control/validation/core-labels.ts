@@ -1,7 +1,9 @@
 /** Declares the labels that belong to no feature. */
+
 import { containerLabel, internalLabel, type Label, oneOf, serviceLabel } from "../../../model/labels/label.js";
 import * as names from "../../../model/labels/spec-labels.js";
 import { VERSION_LABEL } from "../../../model/labels/stack-labels.js";
+import { INGRESS_LENGTH_LABEL } from "../../../model/network/address.js";
 import * as traffic from "../../../model/network/service-traffic.js";
 import { GRACE_PERIOD } from "../../../model/nodes/certificate-grace.js";
 import { STOPPED_LABEL } from "../../../model/stacks/handover-stop.js";
@@ -40,5 +42,6 @@ export const CORE_LABELS: readonly Label[] = [
     internalLabel(name, "service"),
   ),
   ...["tswarm.client.", "tswarm.dashboard-token."].map((prefix) => internalLabel(prefix, "cluster")),
+  internalLabel(INGRESS_LENGTH_LABEL, "cluster"),
   internalLabel(VERSION_LABEL, "secret", "config"),
 ];

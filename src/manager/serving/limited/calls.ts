@@ -157,6 +157,9 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
     if (!secret || !scope.showsPayload(secret)) throw scope.refusal();
   }),
   checked(PlannerService.checkChanges, checkDeployment),
+  checked(PlannerService.checkAddresses, ({ services, removedServiceIds }, scope) => {
+    for (const id of [...services.map((service) => service.id), ...removedServiceIds]) scope.checkShown(id);
+  }),
   checked(ServiceImagesService.preview, ({ writes }, scope) => {
     for (const { serviceId } of writes) scope.checkShown(serviceId);
   }),
