@@ -131,7 +131,7 @@ async function change(t: ExecutionContext, cluster: Cluster): Promise<void> {
   const { address } = cluster.host("host1");
   const echoes = (host: string, prefix: string, to: string): string =>
     sh(cluster, host, `${prefix} timeout 60 bash -c 'exec 3<>/dev/tcp/${to}; echo hi >&3; head -1 <&3'`);
-  const [, peer] = /inet (10\.128\.1\.\d+)/.exec(sh(cluster, "host1", `${inside(before[0]!)} ip -4 address`))!;
+  const [, peer] = /inet (10\.128\.16\.\d+)/.exec(sh(cluster, "host1", `${inside(before[0]!)} ip -4 address`))!;
   const flows = [
     flow(cluster, "host1", [...words(inside(before[1]!)), process.execPath, "-e", TCP_FLOW, peer!]),
     flow(cluster, "client", [process.execPath, "-e", UDP_FLOW, address]),

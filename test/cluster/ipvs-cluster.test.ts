@@ -58,7 +58,7 @@ kernelTest.serial(
       const ingress = `tsw-${nodeId}-sbx-ingress`;
       const services = inside(ingress, "ipvsadm", "-ln");
       t.log(services);
-      t.regex(services, /FWM\s+\d+ rr\n(\s+-> 10\.0\.0\.\d+:0\s+Masq\s+1\s+\d+\s+\d+\s*\n){3}/);
+      t.regex(services, /FWM\s+\d+ rr\n(\s+-> 10\.64\.0\.\d+:0\s+Masq\s+1\s+\d+\s+\d+\s*\n){3}/);
       const mangleOf = (namespace: string) =>
         probeKernel("nftables") === undefined
           ? inside(namespace, "nft", "list", "table", "ip", "tswarm-mangle")

@@ -65,7 +65,7 @@ function tsctl({ host, control }: DaemonHost, ...args: readonly string[]): strin
 test("a node whose LAN overlaps the ingress subnet is warned on joining, with the command that changes the subnet", async (t) => {
   t.timeout(300_000);
   const [first, second] = new DaemonHosts(t, "clash", 2).hosts as readonly [DaemonHost, DaemonHost];
-  joinLan(second.host.namespace, "10.0.0.200/23");
+  joinLan(second.host.namespace, "10.64.0.200/23");
   await Promise.all([first.start(), second.start()]);
   const { workerJoinToken, managerAddr, notes } = await first.node.init({});
   t.deepEqual(notes, []);
@@ -75,15 +75,32 @@ test("a node whose LAN overlaps the ingress subnet is warned on joining, with th
     dataPathAddr: second.host.address,
   });
   const cure = "tsctl network rm ingress && tsctl network create --ingress ingress";
-  const text = `network ingress (10.0.0.0/24) overlaps this host's route to 10.0.0.0/23: its tasks cannot reach machines there; while no port is published, "${cure}" assigns another subnet`;
+  const text = `network ingress (10.64.0.0/20) overlaps this host's route to 10.64.0.0/23: its tasks cannot reach machines there; while no port is published, "${cure}" assigns another subnet`;
   t.deepEqual(networkProblems, [text]);
   t.true(tsctl(first, "node", "ls").includes(`h2: ${text}\n`));
   t.true(tsctl(second, "doctor").replaceAll(/\s+/g, " ").includes("tsctl network rm ingress"));
 
   for (const command of cure.split(" && ")) tsctl(first, ...command.split(" ").slice(1));
   await until("ingress has a subnet that leaves the LAN alone", () =>
-    tsctl(first, "network", "ls").includes("10.0.2.0/24"),
+    tsctl(first, "network", "ls").includes("10.64.16.0/20"),
   );
   t.false(tsctl(first, "node", "ls").includes("ingress"));
   await until("the node is on it", async () => (await second.node.info()).networkProblems.length === 0);
+});
+
+test("a new cluster has room and leaves 10.0.0.0/16 to Compose files, unless it is given a pool", async (t) => {
+  t.timeout(300_000);
+  const [host] = new DaemonHosts(t, "room", 1).hosts as readonly [DaemonHost];
+  await host.start();
+  const subnets = async (...more: readonly string[]): Promise<readonly string[]> => {
+    for (const line of ["shop", ...more]) tsctl(host, "network", "create", ...line.split(" "));
+    const listed = () => tsctl(host, "network", "ls").match(/[\d.]+\/\d+/g) ?? [];
+    await until("all networks have subnets", () => listed().length === 2 + more.length);
+    return listed();
+  };
+  await host.node.init({});
+  t.deepEqual(await subnets("--subnet 10.0.0.0/16 web"), ["10.64.0.0/20", "10.64.16.0/22", "10.0.0.0/16"]);
+  tsctl(host, "leave", "--force");
+  await host.node.init({ defaultAddrPool: ["10.0.0.0/8"] });
+  t.deepEqual(await subnets(), ["10.0.0.0/24", "10.0.1.0/24"]);
 });

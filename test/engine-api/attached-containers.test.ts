@@ -98,7 +98,7 @@ check("docker shows the network, the address and the ports of such a container",
   ];
   t.deepEqual(settings.Ports, { "80/tcp": bindings });
   const { IPAddress: address, IPPrefixLen: length, NetworkID: networkId, Aliases: aliases } = settings.Networks.shop!;
-  t.deepEqual([length, aliases[0]], [24, "a"]);
+  t.deepEqual([length, aliases[0]], [22, "a"]);
   t.regex(
     await one.docker("ps --filter name=shown --format {{.Networks}}:{{.Ports}}"),
     /^shop:.*0\.0\.0\.0:8081->80\/tcp/,
@@ -106,7 +106,7 @@ check("docker shows the network, the address and the ports of such a container",
   t.regex(await one.docker("ps --filter network=shop --format {{.Names}}"), /^shown$/m);
   const network = await one.inspect<InspectedNetwork>("network", "shop");
   t.is(network.Id, networkId);
-  t.is(Object.values(network.Containers).find(({ Name }) => Name === "shown")?.IPv4Address, `${address}/24`);
+  t.is(Object.values(network.Containers).find(({ Name }) => Name === "shown")?.IPv4Address, `${address}/22`);
   t.regex(cluster.run("host1", ["curl", "-s", `http://${cluster.host("host1").address}:8081/name`]), /^\w{12}\n$/);
   await one.refuses(
     `run --rm --network shop -p 8081:80 ${IMAGE}`,

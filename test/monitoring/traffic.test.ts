@@ -36,7 +36,7 @@ test("nodes count connections although tasks are replaced, and report drift but 
     cluster.control(["service", "create", ...web, ...webServer()]);
     for (const host of [H1, H2]) t.is(answersAt(cluster, cluster.host(host).address).length, 2);
     const [caller] = running(cluster, "web");
-    const [address] = /10\.0\.1\.\d+/.exec(cluster.control(["service", "inspect", "web"]))!;
+    const [address] = /10\.64\.16\.\d+/.exec(cluster.control(["service", "inspect", "web"]))!;
     t.is(
       answersTo(cluster, `http://${address}/`, {
         host: caller!.node,

@@ -63,11 +63,11 @@ export function networkIdsOf(snapshot: ClusterSnapshot, serviceId: string): Read
 function updatesByNetwork(snapshot: ClusterSnapshot): ReadonlyMap<string, readonly Update[]> {
   const updates = new Map<string, Update[]>();
   for (const service of snapshot.services.values()) {
-    // An update that runs has taken some of the addresses that it needs.
-    if (!service.spec || service.pendingDelete || isUpdating(service)) continue;
+    if (!service.spec || service.pendingDelete) continue;
     const tasks = wantedTasks(service.spec) ?? wantedTasksOf(snapshot, service.id).length;
     const addresses = addressesToUpdate(service.spec, tasks);
-    if (addresses === 0) continue;
+    // An update that runs has taken some of the addresses that it needs.
+    if (addresses === 0 || isUpdating(service)) continue;
     for (const id of networkIdsOf(snapshot, service.id)) getOrAdd(updates, id, () => []).push({ service, addresses });
   }
   return updates;

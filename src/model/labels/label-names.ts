@@ -20,7 +20,8 @@ export const LABEL_NAMES: readonly Label[] = [
     tswarm.stack.stopped com.tswarm.wide-integers tswarm.node-addresses tswarm.proxy-ports tswarm.pre-start.of
     tswarm.stack.joined-volumes tswarm.resolved-images tswarm.stack.variables tswarm.stack.overrides
     tswarm.stack.stopped-by-user tswarm.stack.defaults tswarm.docker-socket-default`),
-  ...named({ places: ["cluster"], isInternal: true }, `tswarm.client. tswarm.dashboard-token. tswarm.rehearsal-of`),
+  ...named({ places: ["cluster"], isInternal: true }, `tswarm.client. tswarm.dashboard-token. tswarm.ingress-subnet-size
+    tswarm.rehearsal-of`),
   ...named({ places: ["secret", "config"], isInternal: true }, `tswarm.stack.version-of`),
   ...named({ places: ["container"], restrictsAccess: true }, `com.tswarm.ipv6-egress tswarm.network-of`),
   ...named({ places: ["network"], isInternal: true }, `tswarm.ipv6-egress-by-default tswarm.dns-closed-by-default

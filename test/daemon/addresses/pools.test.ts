@@ -1,5 +1,5 @@
 import test from "ava";
-import { checkAddressPools, checkDataPathPort, freePool } from "../../../src/daemon/addresses/pools.js";
+import { checkAddressPools, checkDataPathPort, choosePools, freePool } from "../../../src/daemon/addresses/pools.js";
 
 const pools: readonly (readonly [string, readonly string[], number, RegExp?])[] = [
   ["none", [], 0],
@@ -33,6 +33,29 @@ const free: readonly (readonly [string, readonly string[], string | undefined])[
 for (const [title, routes, pool] of free) {
   test(`the pool of a cluster that was not given one: ${title}`, (t) => {
     t.is(freePool(routes), pool);
+  });
+}
+
+const chosen: readonly (readonly [string, routes: readonly string[], pools: string, hasRoom: boolean])[] = [
+  ["a LAN elsewhere", ["192.168.1.0/24"], "10.64.0.0/10,10.128.0.0/9", true],
+  ["a LAN in the lower half", ["10.64.0.0/24"], "10.128.0.0/9", true],
+  ["a LAN in the upper half", ["10.200.0.0/16"], "10.64.0.0/10", true],
+  ["only the first quarter is free", ["10.64.0.0/10", "10.128.0.0/9"], "10.32.0.0/11", true],
+  ["only a /16 is free", ["10.0.0.0/8"], "192.168.0.0/16", false],
+  [
+    "only a /16 is free beside the range of Compose files",
+    ["10.2.0.0/15", "10.4.0.0/14", "10.8.0.0/13", "10.16.0.0/12", "10.32.0.0/11", "10.64.0.0/10", "10.128.0.0/9"],
+    "10.0.0.0/15",
+    false,
+  ],
+  ["a VPN has all routes", ["10.0.0.0/8", "192.168.0.0/24"], "10.64.0.0/10,10.128.0.0/9", true],
+  ["a VPN has all routes, beside a LAN", ["10.0.0.0/8", "192.168.0.0/16", "10.64.0.0/24"], "10.128.0.0/9", true],
+];
+
+for (const [title, routes, expected, hasRoom] of chosen) {
+  test(`the subnets of a new cluster: ${title}`, (t) => {
+    const { pools, maskLength, ingressLength } = choosePools(routes, "172.18.0.0/16");
+    t.deepEqual([pools.join(), maskLength, ingressLength], [expected, ...(hasRoom ? [22, 20] : [0, undefined])]);
   });
 }
 

@@ -145,10 +145,10 @@ export class Comparison {
   }
 }
 
-/** Makes the first node of each side a manager, with the id `{node}`. */
+/** Makes the first node of each side a manager, with the id `{node}`. Without a pool, tswarm's subnets are larger. */
 export const INIT: Row = {
   ask: "POST /swarm/init",
-  body: { ListenAddr: "0.0.0.0:2377", AdvertiseAddr: "{address}" },
+  body: { ListenAddr: "0.0.0.0:2377", AdvertiseAddr: "{address}", DefaultAddrPool: ["10.0.0.0/8"] },
   keep: { node: "" },
 };
 

@@ -117,7 +117,7 @@ slowTest("docker steers the swarm at the same address, and shows its tasks as co
   const address = docker("inspect", "--format", "{{.NetworkSettings.Networks.shop.IPAddress}}", id);
   t.true(docker("exec", id, "nslookup", "-type=a", id).endsWith(`Address: ${address}`));
   const members = "{{range .Containers}}{{.IPv4Address}}{{end}} {{len .Peers}} {{len .Services.web.Tasks}}";
-  t.is(docker("network", "inspect", "--verbose", "--format", members, "shop"), `${address}/24 1 1`);
+  t.is(docker("network", "inspect", "--verbose", "--format", members, "shop"), `${address}/22 1 1`);
   const stats = ["--silent", "--unix-socket", socket, `http://docker/containers/${id}/stats?stream=0&one-shot=1`];
   t.regex(execFileSync("curl", stats, { encoding: "utf8" }), /"networks":\{.*"eth0":\{"rx_bytes":\d+/);
   docker("network", "create", "--driver", "overlay", "idle");

@@ -8,7 +8,7 @@ import { MONITORING } from "./monitoring.js";
 import { REPLICATION } from "./replication.js";
 import { SECOND_DAY } from "./second-day.js";
 import { CONTAINERS, IMAGES, PRE_START, SCHEDULES, STACKS } from "./services.js";
-import { INGRESS, NETWORKING, ROUTES } from "./traffic.js";
+import { INGRESS, LARGER_NETWORKS, NETWORKING, ROUTES } from "./traffic.js";
 
 /** A guide that continues another one comes right after it. */
 export const WALKTHROUGHS: Readonly<Record<string, Walkthrough>> = {
@@ -18,6 +18,7 @@ export const WALKTHROUGHS: Readonly<Record<string, Walkthrough>> = {
   containers: CONTAINERS,
   stacks: STACKS,
   networking: NETWORKING,
+  "larger-networks": LARGER_NETWORKS,
   ingress: INGRESS,
   routes: ROUTES,
   volumes: VOLUMES,

@@ -1,6 +1,6 @@
 /** Walkthroughs of the guides about networks and the HTTPS proxy. */
 
-import { ADD_AND_DEPLOY, addTo, deployLabel, OPEN_SHOP } from "../shop.js";
+import { ADD, ADD_AND_DEPLOY, addTo, deployLabel, OPEN_SHOP } from "../shop.js";
 import { below, createService, type Scripts, type Step, type Walkthrough } from "../walkthrough.js";
 
 export const BLOCK_TUNNELS = "iptables-nft -A INPUT -i eth0 -p udp --dport 4789 -j DROP";
@@ -84,6 +84,28 @@ export const NETWORKING: Walkthrough = {
       check: "tsctl net check",
     },
     { at: "tsctl doctor", on: "host1" },
+  ],
+};
+
+const IDLE = "--network back -- sleep infinity";
+const CALLS_WEB = "tsctl exec worker wget -qO- http://web:8080";
+
+export const LARGER_NETWORKS: Walkthrough = {
+  managers: 1,
+  on: "laptop",
+  steps: [
+    { at: "network inspect", before: OPEN_SHOP },
+    { at: "shop_large", ...ADD },
+    { at: "tsctl up", before: addTo("web", 'ports: ["8080:8080"]'), check: `${CALLS_WEB} && curl -f host1:8080` },
+    { at: "rm shop_default", repeat: true },
+    {
+      at: "back2",
+      before: `tsctl network create --subnet 10.9.0.0/29 back
+        ${createService("api", IDLE)}; ${createService("cache", IDLE)}`,
+    },
+    { at: "network rm back", repeat: true, check: "tsctl net inspect back2 | grep '4 of 4093 addresses'" },
+    { at: "network rm ingress", repeat: true },
+    { at: "tsctl up", check: "curl -f host1:8080 && tsctl network inspect ingress | grep '5 of 65533 addresses'" },
   ],
 };
 

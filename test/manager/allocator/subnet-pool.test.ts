@@ -23,6 +23,15 @@ test("subnets that overlap the nodes' routes are allocated last", (t) => {
   t.deepEqual(taken, ["10.0.2.0/24", "10.0.3.0/24", "10.0.0.0/24", "10.0.1.0/24"]);
 });
 
+test("the ingress network gets a larger subnet while one is free, and then one of the usual size", (t) => {
+  const pool = new SubnetPool([{ pool: range("10.64.0.0/19"), subnetLength: 22, ingressLength: 20 }]);
+  const take = (owner: string, avoided: readonly string[] = []) =>
+    formatRange(pool.take(owner, 4, avoided.map(range), owner === "ingress"));
+  t.deepEqual([take("ingress"), take("shop")], ["10.64.0.0/20", "10.64.16.0/22"]);
+  pool.release("ingress");
+  t.is(take("ingress", ["10.64.0.0/24"]), "10.64.20.0/22");
+});
+
 test("overlapping subnets are refused, with the holder's name", (t) => {
   const pool = new SubnetPool([]);
   pool.claim("shop", range("10.9.0.0/16"));

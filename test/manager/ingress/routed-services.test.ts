@@ -288,7 +288,7 @@ test("a routed task waits for an address of the ingress network, and for a node 
   const { id } = await cluster.createService(routed("web", {}, { task }, 6));
   const has = (text: RegExp) => cluster.tasks(id).some((one) => text.test(one.status?.err ?? ""));
   await cluster.until("addresses run out", () =>
-    has(/^no available IP addresses in network ingress .* larger --subnet$/),
+    has(/^no available IP addresses in network ingress .* "The ingress network" in docs\/larger-networks\.md$/),
   );
   await cluster.until("no node fits", () =>
     has(/Docker runs on 1 node; missing plugin on 1 node.*the label tswarm.http.host$/),
