@@ -21,7 +21,8 @@ test("inspections count the addresses, and why warns before a task has to wait",
   const tsctl = async (line: string): Promise<string> =>
     (await execute(["-s", cluster.socket, ...line.split(" ")])).stdout;
   const problems = async (name = ""): Promise<readonly Problem[]> => {
-    const found: readonly Problem[] = JSON.parse(await tsctl(`why --format json ${name}`.trim())).problems;
+    const json = JSON.parse(await tsctl(`why --format json ${name}`.trim()));
+    const found: readonly Problem[] = name === "" ? json : json.problems;
     return found.filter(({ kind }) => /^network-|^tasks-unallocated/.test(kind));
   };
   const small = await cluster.createNetwork("small", { ipam: { configs: [{ subnet: SUBNET }] } });

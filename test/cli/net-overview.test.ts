@@ -68,6 +68,7 @@ test("a healthy service on 30 nodes, where nodes that agree share a row", (t) =>
     "web.2  host2    33%            4  serving",
     "web.3  host3    33%            6  serving",
     "",
+    "In use: 4 of 254 addresses (1%) on ingress, 4 of 254 addresses (1%) on shop.",
     "No allow list is set.",
   ]);
 });

@@ -118,6 +118,15 @@ slowTest("docker steers the swarm at the same address, and shows its tasks as co
   t.true(docker("exec", id, "nslookup", "-type=a", id).endsWith(`Address: ${address}`));
   const members = "{{range .Containers}}{{.IPv4Address}}{{end}} {{len .Peers}} {{len .Services.web.Tasks}}";
   t.is(docker("network", "inspect", "--verbose", "--format", members, "shop"), `${address}/22 1 1`);
+  const inspectAt = (version: string) =>
+    JSON.parse(
+      String(execFileSync("curl", ["-s", "--unix-socket", socket, `http://docker/${version}/networks/ingress`])),
+    );
+  t.deepEqual(
+    [inspectAt("v1.51").Status, inspectAt("v1.52").Status],
+    [undefined, { IPAM: { Subnets: { "10.64.0.0/20": { IPsInUse: 4, DynamicIPsAvailable: 4092 } } } }],
+    "the node has an address, and three are reserved",
+  );
   const stats = ["--silent", "--unix-socket", socket, `http://docker/containers/${id}/stats?stream=0&one-shot=1`];
   t.regex(execFileSync("curl", stats, { encoding: "utf8" }), /"networks":\{.*"eth0":\{"rx_bytes":\d+/);
   docker("network", "create", "--driver", "overlay", "idle");
