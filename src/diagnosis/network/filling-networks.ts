@@ -18,6 +18,9 @@ import { wantedTasksOf } from "../facts.js";
 import { type Problem, problemAbout } from "../problem.js";
 import { networkSubject, serviceSubject, tsctl } from "../wording.js";
 
+/** The use goes up and down with each update, which is worth no message. */
+const RETURNS_WITHIN_MS = 15 * 60_000;
+
 interface Update {
   readonly service: Service;
   readonly addresses: number;
@@ -43,6 +46,7 @@ export function fillingNetworkProblems(snapshot: ClusterSnapshot): readonly Prob
       affected: lacking.map(({ service }) => serviceSubject(service)),
       summary: `the network ${networkName(network)} uses ${addressUseText(use)}`,
       cause: `${risk}; ${adviceFor(network)}`,
+      returnsWithinMs: RETURNS_WITHIN_MS,
       command: tsctl("network inspect", networkName(network)),
     };
   });

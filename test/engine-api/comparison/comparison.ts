@@ -148,7 +148,7 @@ export class Comparison {
 /** Makes the first node of each side a manager, with the id `{node}`. Without a pool, tswarm's subnets are larger. */
 export const INIT: Row = {
   ask: "POST /swarm/init",
-  body: { ListenAddr: "0.0.0.0:2377", AdvertiseAddr: "{address}", DefaultAddrPool: ["10.0.0.0/8"] },
+  body: { ListenAddr: "0.0.0.0:2377", AdvertiseAddr: "{address}", DefaultAddrPool: ["10.0.0.0/8"], SubnetSize: 24 },
   keep: { node: "" },
 };
 
