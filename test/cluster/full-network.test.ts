@@ -36,7 +36,7 @@ test("a replacement takes over the address of its slot, and the returning host d
       running(cluster, "web").find(({ slot, id }) => slot === old.slot && id !== old.id);
 
     cluster.control(["network", "create", ...SIX_ADDRESSES, "full"]);
-    create("db", ["--constraint", "node.hostname==h2"]);
+    create("db", ["--constraint", "node.hostname==h2", "--stop-grace-period", "1s"]);
     create("web", ["--replicas", "3", "--publish", "8080:80", ...GRACE]);
     const [db] = running(cluster, "db") as [TaskRow];
     const lost = running(cluster, "web").find(({ node }) => node === "h2")!;
@@ -77,5 +77,11 @@ test("a replacement takes over the address of its slot, and the returning host d
       addresses,
     );
     await cluster.until("a successor answers", () => ask(db, addresses[1]!) === successors()[1]?.id);
+
+    cluster.control(["service", "update", "--force", "db"]);
+    t.deepEqual(
+      running(cluster, "db").map((task) => [task.id === db.id, addressOf(task)]),
+      [[false, dbAddress]],
+    );
   });
 });

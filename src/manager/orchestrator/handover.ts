@@ -8,6 +8,7 @@ import {
   TaskState,
   UpdateConfig_UpdateOrder as UpdateOrder,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { taskRefusal } from "../../model/status/task-report.js";
 import { DEFAULT_PROGRESS_DEADLINE_MS } from "../../model/updates/progress-deadline.js";
 import { namesVolumes } from "../../model/volumes/volume-use.js";
 import { stateOf } from "../task-rules/task-life.js";
@@ -47,6 +48,13 @@ export function isServing(slot: Slot, task: Task, order: UpdateOrder, context: C
 /** Whether a task needs nothing but the word to start. A node that has just fallen silent may never hear it. */
 export function isPrepared(task: Task, context: ClusterContext): boolean {
   return stateOf(task) === TaskState.READY && context.node(task.nodeId)?.status?.state === NodeState.READY;
+}
+
+/** Whether a task cannot get ready before the old one has stopped, because it needs that one's address. */
+export function needsAddressOf(old: Task, next: Task): boolean {
+  if (stateOf(next) !== TaskState.NEW) return false;
+  const { kind, network } = taskRefusal(next.status);
+  return kind === "no-address" && old.networks.some((one) => one.network?.spec?.annotations?.name === network);
 }
 
 /**

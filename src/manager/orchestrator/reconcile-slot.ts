@@ -20,7 +20,15 @@ import {
   successorLabels,
 } from "../task-rules/task-succession.js";
 import { type Action, desire, type Labels, NOTHING, type Outcome } from "./action.js";
-import { isPrepared, isServing, isUnprepared, lostPredecessor, patienceEndsMs, stopsFirst } from "./handover.js";
+import {
+  isPrepared,
+  isServing,
+  isUnprepared,
+  lostPredecessor,
+  needsAddressOf,
+  patienceEndsMs,
+  stopsFirst,
+} from "./handover.js";
 import { isUp, nodeCondition, silentPortCount } from "./node-condition.js";
 import { awaitPreStop, requestPreStop } from "./pre-stop-gate.js";
 import { mayRestart, startDueMs, startWhenDue, wasInterrupted, whyNoAttempts, whyNoRestart } from "./restart.js";
@@ -130,9 +138,10 @@ function advanceSuccessor(slot: Slot, old: Task, next: Task, rules: SlotRules, c
   if (!isAlive || !waitsForOld) return reconcileCurrentTask(slot, next, rules, context, old);
   if (context.nowMs < startDueMs(slot, next, context)) return startWhenDue(slot, next, context);
   // A task without the label cannot count on the old one's resources, and may get no node before that has stopped.
-  return isPrepared(next, context) || startsAfter(next) === undefined
-    ? oneStep(stopFor(old, next, rules, context))
-    : NOTHING;
+  const isDue = isPrepared(next, context) || startsAfter(next) === undefined;
+  // Rebalancing is not worth stopping a task whose successor may find no node.
+  const isInTheWay = needsAddressOf(old, next) && !isRebalanced(next);
+  return isDue || isInTheWay ? oneStep(stopFor(old, next, rules, context)) : NOTHING;
 }
 
 /** Handles a slot without a task that is meant to run: the task was taken away, or the restart policy has given the slot up. */

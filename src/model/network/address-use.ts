@@ -3,6 +3,7 @@ import type { Network, Node, Service, Task } from "../../api/generated/docker/sw
 import type { IPAMConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { isOver } from "../task-states.js";
 import { contains, type IpAddress, type IpFamily, type IpRange, parseAddress, parseRange } from "./address.js";
+import { addressKey, hasLostNetworks, reservedAddresses, sharesAddress, type TaskAddress } from "./slot-addresses.js";
 
 export type ByFamily = Record<IpFamily, number>;
 
@@ -45,7 +46,15 @@ export function eachHeldAddress(
   const attach = (attachments: Task["networks"]): void => {
     for (const { network, addresses } of attachments) for (const one of addresses) visit(network?.id ?? "", one);
   };
-  for (const task of tasks) if (!isOver(task)) attach(task.networks);
+  // Two tasks of a slot may hold one address. That is rare, so only the tasks of such services are compared.
+  const live = [...tasks].filter((task) => !isOver(task));
+  const sharing = new Set(live.flatMap((task) => (sharesAddress(task) || hasLostNetworks(task) ? task.serviceId : [])));
+  const distinct = new Map<string, TaskAddress>();
+  for (const task of live) {
+    if (!sharing.has(task.serviceId)) attach(task.networks);
+    else for (const one of reservedAddresses(task)) distinct.set(addressKey(one), one);
+  }
+  for (const { networkId, address } of distinct.values()) visit(networkId, address);
   for (const node of nodes) attach(node.attachments);
   for (const { endpoint } of services) {
     for (const { networkId, addr } of endpoint?.virtualIps ?? []) if (addr !== "") visit(networkId, addr);
@@ -103,7 +112,7 @@ function measured(config: IPAMConfig): Subnet | undefined {
   const { first, last } = parseRange(config.range) ?? range;
   const end = last - first < MAX_SIZE ? last + 1n : first + MAX_SIZE;
   const named = [config.gateway, ...Object.values(config.reserved)].flatMap((text) => parseAddress(text) ?? []);
-  const inSubnet = [...reservedAddresses(range), ...named].filter((address) => contains(range, address));
+  const inSubnet = [...subnetAddresses(range), ...named].filter((address) => contains(range, address));
   const reserved = [...new Set(inSubnet.map(({ value }) => value))];
   const size = Number(end - first) - reserved.filter((value) => value >= first && value < end).length;
   return { range, size, reserved: reserved.length };
@@ -113,7 +122,7 @@ function measured(config: IPAMConfig): Subnet | undefined {
  * The addresses that a subnet reserves. For IPv4, these are the network's own address and the broadcast address, which
  * /31 and /32 do not have; for IPv6, it is the routers' anycast address (RFC 4291, 2.6.1).
  */
-function reservedAddresses({ family, first, last, length }: IpRange): readonly IpAddress[] {
+function subnetAddresses({ family, first, last, length }: IpRange): readonly IpAddress[] {
   if (family === 6) return length < 127 ? [{ family, value: first }] : [];
   return length < 31 ? [first, last].map((value) => ({ family, value })) : [];
 }

@@ -9,6 +9,7 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { LEAVING_SINCE, successorLabels } from "../../../src/manager/task-rules/task-succession.js";
 import { OUTSIDE_ENDS } from "../../../src/model/status/failure-reasons.js";
+import { writeRefusal } from "../../../src/model/status/refusal.js";
 import {
   lines,
   type NodeRow,
@@ -59,6 +60,7 @@ const retry = (state: TaskRow["state"], more: Partial<TaskRow> = {}) => next(sta
 const DRAINED = { a: "drained" } as const;
 const FIRST = service(undefined, Order.START_FIRST);
 const NO_NODE = "no suitable node";
+const noAddress = (network: string): string => writeRefusal({ kind: "no-address", network, subnets: "10.0.1.0/24" });
 const KILLED = `task: non-zero exit (137): ${OUTSIDE_ENDS.containerStopped}`;
 const withVolume = (driver: string, more: object = {}) =>
   taskSpec("one", {
@@ -106,6 +108,27 @@ const ROWS: readonly Row[] = [
     tasks: [old(), next("PENDING", { err: NO_NODE })],
     expected: [],
     wakes: 790,
+  },
+  {
+    name: "update: the old task stops when the new one needs its address",
+    service: service(UPDATING),
+    tasks: [old({ isAttached: true }), next("NEW", { node: "", err: noAddress("shop") })],
+    expected: ["old → SHUTDOWN"],
+  },
+  {
+    name: "update: not for an address on a network that the old task is not on",
+    service: service(UPDATING),
+    tasks: [old({ isAttached: true }), next("NEW", { node: "", err: noAddress("other") })],
+    expected: [],
+  },
+  {
+    name: "update: nor with start-first",
+    service: service(UPDATING, Order.START_FIRST),
+    tasks: [
+      old({ isAttached: true }),
+      beside("NEW", { node: "", spec: two, version: 2, update: BEGAN, err: noAddress("shop") }),
+    ],
+    expected: [],
   },
   {
     name: "update: the old task stops when the new one is ready",

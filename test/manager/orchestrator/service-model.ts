@@ -98,7 +98,7 @@ export function tasksOf(rows: readonly TaskRow[]): readonly Task[] {
       specVersion: { index: version },
       status: { state: TaskState[row.state], appliedAt: { seconds: since }, err: row.err ?? "", message: row.message },
       desiredState: TaskState[row.wanted ?? "RUNNING"],
-      networks: row.isAttached ? [{ network: { id: "shop" } }] : [],
+      networks: row.isAttached ? [{ network: { id: "shop", spec: { annotations: { name: "shop" } } } }] : [],
       ...(row.routes && {
         serviceAnnotations: { labels: row.routes },
         networks: [{ network: { spec: { ingress: true } } }],
