@@ -151,6 +151,12 @@ export interface LoadBalancer {
   apply(wanted: readonly VirtualService[]): ApplyResult;
   /** Compares the kernel's state with `wanted` without writing anything, and reports connection counts. */
   observe(wanted: readonly VirtualService[]): readonly DestinationDrift[];
+  /**
+   * Reports on a few of the wanted services as {@link observe} does, at a cost that does not grow with the others.
+   * @param some members of `wanted`
+   * @returns undefined when one of them may have drifted, so that only {@link observe} can tell
+   */
+  confirm?(wanted: readonly VirtualService[], some: readonly VirtualService[]): readonly DestinationDrift[] | undefined;
   /** Removes everything that the driver ever wrote in this namespace, except for settings. */
   clear(): void;
 }

@@ -7,6 +7,7 @@
  * that proxy_ndp names.
  */
 
+import { NetlinkError } from "../native-bindings/netlink/errors.js";
 import * as rt from "../native-bindings/route/constants.js";
 import {
   deleteRoute,
@@ -60,6 +61,23 @@ export function readRoutes(socket: RouteSocket): VirtualRoutes {
     }
   }
   return routes;
+}
+
+/**
+ * Returns whether the kernel uses these routes. It looks each one up, which for a few is faster than reading all.
+ * @throws NetlinkTransportError
+ */
+export function hasRoutes(socket: RouteSocket, routes: VirtualRoutes): boolean {
+  try {
+    return [...routes].every(([destination, source]) => {
+      const { type, preferredSource } = socket.routeTo({ destination });
+      return type === "local" && preferredSource === source;
+    });
+  } catch (error) {
+    // The kernel has no route at all to one of the addresses.
+    if (error instanceof NetlinkError) return false;
+    throw error;
+  }
 }
 
 /**

@@ -24,7 +24,7 @@ import type {
 import { hasChanges, type ServiceChanges, serviceChanges, sidesOf } from "../service-changes.js";
 import { differingSysctls, familySettings, setSysctls } from "../sysctl.js";
 import { validateChanges } from "../validation.js";
-import { planRoutes, readRoutes, removeRoutes, wantedRoutes, writeRoutes } from "../virtual-routes.js";
+import { hasRoutes, planRoutes, readRoutes, removeRoutes, wantedRoutes, writeRoutes } from "../virtual-routes.js";
 import { NftablesCounter } from "./counter.js";
 import { tableDrift, untouchedDrift } from "./drift.js";
 import {
@@ -84,9 +84,7 @@ export class NftablesLoadBalancer implements LoadBalancer {
 
   observe(wanted: readonly VirtualService[]): readonly DestinationDrift[] {
     using kernel = new KernelSockets();
-    const known = this.#known;
-    const untouched =
-      known?.generation === kernel.nft.generation() && !hasChanges(serviceChanges(known.services, wanted));
+    const untouched = this.#isUntouched(kernel, wanted);
     const routes = readRoutes(kernel.route);
     const connections = countFlows(wanted.length > 0 ? trackedEnds(kernel) : []);
     const drifts = untouched
@@ -95,6 +93,15 @@ export class NftablesLoadBalancer implements LoadBalancer {
     if (wanted.length > 0) drifts.push(...settingDrift(differingSysctls(familySettings(wanted))));
     if (drifts.some(({ state }) => state !== "present")) this.#known = undefined;
     return drifts;
+  }
+
+  confirm(wanted: readonly VirtualService[], some: readonly VirtualService[]): readonly DestinationDrift[] | undefined {
+    using kernel = new KernelSockets();
+    const routes = wantedRoutes(some);
+    if (!this.#isUntouched(kernel, wanted) || !hasRoutes(kernel.route, routes)) return undefined;
+    const called = this.counter.calledAddresses(kernel);
+    const mayBeCalled = some.some(({ virtual }) => !virtual || !called || called.has(virtual.address));
+    return untouchedDrift(some, { routes, connections: countFlows(mayBeCalled ? trackedEnds(kernel) : []) });
   }
 
   clear(): void {
@@ -106,6 +113,12 @@ export class NftablesLoadBalancer implements LoadBalancer {
     const flows = flowRulesOfResync([], routes.keys(), publishedPorts(found));
     this.#execute(kernel, orderedSteps(removal, planClear(found), flows));
     this.counter.clear(kernel.nft);
+  }
+
+  /** Returns whether the tables were last written with these services, and by this driver. */
+  #isUntouched(kernel: KernelSockets, wanted: readonly VirtualService[]): boolean {
+    const known = this.#known;
+    return known?.generation === kernel.nft.generation() && !hasChanges(serviceChanges(known.services, wanted));
   }
 
   /** Applies changes to the kernel's known state. */

@@ -212,5 +212,11 @@ test("net inspect of agents that hold no link says which", async (t) => {
   const { status, stdout } = await run("net", "inspect", "shop", "--exit-code");
   t.is(status, 3);
   t.regex(stdout, /^host1: .+$/m);
-  t.regex(stdout, /\n2 nodes did not respond completely; no drift on the others\n$/);
+  t.regex(stdout, /\n2 nodes did not respond completely; drift is unknown\n$/);
+  for (const flags of [[], ["--format", "json"]]) {
+    const { status, stdout, stderr } = await run("net", "inspect", "shop", ...flags);
+    t.is(status, 1);
+    t.regex(stdout, /not connected/);
+    t.regex(stderr, /^tsctl: cannot inspect shop: no node has answered\n {2}host1, host2: .*not connected\n/);
+  }
 });

@@ -56,10 +56,9 @@ test("the verdict says no drift only when every node answered", (t) => {
   t.is(verdict([good, bad]), "3 objects drifted on 1 node");
   t.is(verdict([good, silent]), "1 node did not respond completely; no drift on the others");
   t.is(verdict([bad, silent]), "1 node did not respond completely; 3 objects drifted on 1 node");
-  t.is(
-    verdict([observed("h", [], { error: "cut short" })]),
-    "1 node did not respond completely; no drift on the others",
-  );
+  t.is(verdict([observed("h", [], { error: "cut short" })]), "1 node did not respond completely; drift is unknown");
+  const docker = NodeObservation.fromPartial({ nodeId: "n4", isDocker: true });
+  t.is(verdict([docker, silent]), "1 node did not respond completely; drift is unknown");
   t.is(verdict([]), "not in use on any node");
 });
 

@@ -325,6 +325,21 @@ test("shares follow the load balancers of all nodes", (t) => {
   );
 });
 
+test("a destination that a node has summed up counts for each of its sandboxes", (t) => {
+  const spare = { weight: 0, found: "not preferred" };
+  const evidence = evidenceOf({
+    nodes: 2,
+    replicas: 2,
+    ports: [],
+    destination: (from, to) => (from === 1 && to === 2 ? spare : {}),
+  });
+  const [first, older] = evidence.observations;
+  const summary = { totals: [], destinations: first!.result!.items.map((item) => ({ item, sandboxes: 3 })) };
+  const observations = [{ ...first!, result: { ...first!.result!, items: [], summary } }, older!];
+  const shares = overviewOf({ ...evidence, observations }).backends.map(({ share }) => share);
+  t.deepEqual(shares, [0.875, 0.125]);
+});
+
 test("the lists and their latest refusals, among which strangers leave room for the tasks' own", (t) => {
   t.deepEqual(linesOf(shown(FLOODED)).slice(-10), [
     "tswarm.allow-from: 203.0.113.0/24 (40 refused)",

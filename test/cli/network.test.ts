@@ -88,6 +88,14 @@ test("net inspect asks for the network or the service, and its status tells of d
   );
   t.like(peer.requests("observe")[1], { networkId: "", serviceId: id("sweb") });
   t.is((await tsctl(peer, "net", "inspect", "web", "--exit-code")).status, 3);
+  peer.observations.push(NodeObservation.fromPartial({ nodeId: "other", error: "the node is down" }));
+  for (const flags of [["--tables"], ["--all"], ["--format", "json"]])
+    await output(t, "net", "inspect", "web", ...flags);
+  t.like(peer.requests("observe").slice(-3), [
+    { wantsSummary: true },
+    { wantsSummary: false },
+    { wantsSummary: false },
+  ]);
   peer.networks = [{ ...SHOP, spec: { ...SHOP.spec!, annotations: { name: "web", labels: {}, indices: [] } } }];
   const both = await tsctl(peer, "net", "inspect", "web");
   t.is(both.status, 1);

@@ -15,6 +15,8 @@ export async function listFacts(connection: Connection): Promise<ClusterFacts> {
   return { nodes, networks, services, tasks };
 }
 
+/** Asks for the objects that have drifted; most others are only counted. */
 export function observeKernels(connection: Connection, serviceId = "") {
-  return orMissing(connection.call(InspectorService.observe, { requestId: 0, networkId: "", serviceId }));
+  const request = { requestId: 0, networkId: "", serviceId, wantsSummary: true };
+  return orMissing(connection.call(InspectorService.observe, request));
 }

@@ -1,18 +1,22 @@
-import { InspectorService, type NodeObservation } from "../../api/generated/tswarm/v1/link.js";
+import type { NodeObservation } from "../../api/generated/tswarm/v1/link.js";
 import { NodeObservation as NodeObservationCodec } from "../../api/generated-json/tswarm/v1/link.js";
-import { itemState, tally } from "../../diagnosis/network/drift-counts.js";
+import { groupBy } from "../../async/get-or-add.js";
+import { isUnanswered, itemState, nodeError, tally } from "../../diagnosis/network/drift-counts.js";
 import { nodeLocalDriver } from "../../model/network/node-local-networks.js";
+import { quote } from "../../model/text/shell-quote.js";
 import type { Connection } from "../../operations/connection.js";
-import { byName, listNetworks, listServices, networkName, serviceName } from "../../operations/objects.js";
+import { nameList } from "../../operations/name-list.js";
+import { listNetworks, listServices, networkName, serviceName } from "../../operations/objects.js";
 import { mayBeId, pickOne } from "../../operations/resolve.js";
 import type { CommandDefinition } from "../command-maker.js";
-import { CommandError, ExitCode, UsageError } from "../failure.js";
+import { CommandError, DetailedError, ExitCode, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { networkSubnets, networkVnis } from "../network/columns.js";
 import { printJson } from "../render/list.js";
 import { WIDTH } from "../render/paragraphs.js";
 import { readTraffic, renderTraffic, trafficJson } from "./connections.js";
+import { observeNodes } from "./observe-nodes.js";
 import { type Evidence, gatherEvidence } from "./overview/evidence.js";
 import { overviewOf } from "./overview/overview.js";
 import { renderOverview } from "./overview/render.js";
@@ -54,9 +58,9 @@ export const inspectNet: Action = async (invocation) => {
   const { waitTimeoutMs } = invocation.settings;
   const limit = waitTimeoutMs === undefined ? {} : { timeoutMs: Math.min(Math.ceil(waitTimeoutMs * 0.9), MAX_UINT32) };
   const isJson = invocation.settings.format === "json";
-  const observed = connection
-    .call(InspectorService.observe, { requestId: 0, networkId, serviceId, withRefusals: !isJson, ...limit })
-    .then(({ nodes }) => nodes.toSorted((a, b) => byName(a.hostname, b.hostname) || byName(a.nodeId, b.nodeId)));
+  const wantsSummary = !isJson && !flags.isSet("--all");
+  const fields = { networkId, serviceId, withRefusals: !isJson, wantsSummary };
+  const observed = observeNodes(connection, { requestId: 0, ...fields, ...limit });
   if (isJson) {
     const [nodes, traffic] = await Promise.all([
       observed,
@@ -71,9 +75,23 @@ export const inspectNet: Action = async (invocation) => {
     const [, evidence] = await Promise.all([observed, gatherEvidence(connection, subject, observed, limit.timeoutMs)]);
     invocation.terminal.write(page(invocation, title, { ...evidence, nowMs: invocation.terminal.now() }));
   }
-  const { drifted, silentNodes } = tally(await observed);
-  return flags.isSet("--exit-code") && (drifted > 0 || silentNodes > 0) ? ExitCode.drift : undefined;
+  const nodes = await observed;
+  const { drifted, silentNodes } = tally(nodes);
+  if (flags.isSet("--exit-code")) return drifted > 0 || silentNodes > 0 ? ExitCode.drift : undefined;
+  if (isUnanswered(nodes)) throw unansweredError(name, nodes);
+  return undefined;
 };
+
+function unansweredError(name: string, nodes: readonly NodeObservation[]): CommandError {
+  const silent = nodes.filter((node) => nodeError(node) !== "");
+  const reasons = [...groupBy(silent, nodeError)].map(
+    ([reason, alike]) => `${nameList(alike.map(({ hostname, nodeId }) => hostname || nodeId))}: ${reason}`,
+  );
+  return new DetailedError(`cannot inspect ${name}: no node has answered`, reasons, [
+    ["To see the state of the nodes", "tsctl node ls"],
+    ["To give them more time", `tsctl net inspect ${quote(name)} --timeout 1m`],
+  ]);
+}
 
 /** Scripts read the tables, so only a screen goes without them. */
 function page(invocation: Invocation, title: string, evidence: Evidence): string {

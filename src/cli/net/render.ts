@@ -1,5 +1,6 @@
-import type { NodeObservation, ObservedItem } from "../../api/generated/tswarm/v1/link.js";
+import type { KindTotal, NodeObservation, ObservedItem } from "../../api/generated/tswarm/v1/link.js";
 import { isDrifted, itemState, nodeError, tally, tallyKinds, verdict } from "../../diagnosis/network/drift-counts.js";
+import { LISTED_ROWS } from "../../model/network/item-totals.js";
 import { counted } from "../../model/text/format.js";
 import { type Column, renderTable, visible } from "../render/table.js";
 import { contrast } from "./readable.js";
@@ -8,9 +9,6 @@ const RED = "\x1b[31m";
 const GREEN = "\x1b[32m";
 const BOLD = "\x1b[1m";
 const PLAIN = "\x1b[0m";
-
-/** The limit on destinations, and on DNS answers, for one node without --all: about one screen, so that drift is not buried. */
-const MAX_ROWS = 40;
 
 /** Options for how much is shown, and how. */
 export interface RenderOptions {
@@ -83,7 +81,7 @@ function renderNode(
   if (node.isDocker) return `${colour(BOLD, visible(name))}: Docker's node, not inspected\n`;
   if (result === undefined) return `${colour(BOLD, visible(name))}: ${colour(RED, visible(error))}\n`;
   const items = result.items.map((item) => ({ ...item, place: options.place(item.place) }));
-  const kinds = tallyKinds(items);
+  const kinds = result.summary?.totals ?? tallyKinds(items);
   const sum = (key: "wanted" | "present" | "drifted") => kinds.reduce((all, kind) => all + kind[key], 0);
   let text = `${colour(BOLD, visible(name))}: load balancer ${visible(result.loadBalancer || "none")}, packet filter ${visible(result.packetFilter || "none")}, `;
   text += `${sum("wanted")} wanted, ${sum("present")} present, ${sum("drifted")} drifted\n`;
@@ -91,16 +89,18 @@ function renderNode(
   const paint = (line: string, item: ObservedItem) => (isDrifted(item) ? colour(RED, line) : line);
   const table = (columns: readonly Column<ObservedItem>[], items: readonly ObservedItem[]) =>
     items.length === 0 ? "" : `\n${renderTable(columns, items, { indent: 2, paint })}`;
-  if (!options.all) text += renderKinds(items);
+  if (!options.all) text += renderKinds(kinds);
   text += table(itemColumns(options.full), options.all ? items : items.filter(isDrifted));
   const remedies = items.filter(isDrifted).flatMap(({ remedy }) => (remedy === "" ? [] : [remedy]));
   if (remedies.length > 0) text += `\n${remedies.map((remedy) => `  fix: ${visible(remedy)}\n`).join("")}`;
-  const some = (columns: readonly Column<ObservedItem>[], items: readonly ObservedItem[]) =>
-    options.all || items.length <= MAX_ROWS
-      ? table(columns, items)
-      : `${table(columns, items.slice(0, MAX_ROWS))}  and ${items.length - MAX_ROWS} more (use --all to show them)\n`;
-  text += some(DESTINATION_COLUMNS, ofKind(items, "destination"));
-  text += some(DNS_COLUMNS, ofKind(items, "dns"));
+  const some = (columns: readonly Column<ObservedItem>[], kind: string) => {
+    const shown = items.filter((item) => item.kind === kind).slice(0, options.all ? undefined : LISTED_ROWS);
+    const { present = 0, drifted = 0 } = kinds.find((total) => total.kind === kind) ?? {};
+    const more = present + drifted - shown.length;
+    return table(columns, shown) + (more > 0 ? `  and ${more} more (use --all to show them)\n` : "");
+  };
+  text += some(DESTINATION_COLUMNS, "destination");
+  text += some(DNS_COLUMNS, "dns");
   const refusals = (result.refusals?.lists ?? []).map(
     ({ label, connections }) => `  ${visible(label)} has refused ${counted(connections, "connection")}\n`,
   );
@@ -110,12 +110,8 @@ function renderNode(
   return text;
 }
 
-function ofKind(items: readonly ObservedItem[], kind: string): readonly ObservedItem[] {
-  return items.filter((item) => item.kind === kind);
-}
-
-function renderKinds(items: readonly ObservedItem[]): string {
-  if (items.length === 0) return "";
+function renderKinds(kinds: readonly KindTotal[]): string {
+  if (kinds.length === 0) return "";
   return renderTable(
     [
       { title: "KIND", value: ({ kind }) => kind },
@@ -123,7 +119,7 @@ function renderKinds(items: readonly ObservedItem[]): string {
       { title: "PRESENT", value: ({ present }) => String(present), align: "right" },
       { title: "DRIFTED", value: ({ drifted }) => String(drifted), align: "right" },
     ],
-    tallyKinds(items),
+    kinds,
     { indent: 2 },
   );
 }

@@ -30,6 +30,7 @@ export async function confirmLists(connection: Connection, before: Service): Pro
       requestId: 0,
       networkId: "",
       serviceId: before.id,
+      wantsSummary: true,
     });
     return nodes.filter((node) => nodeError(node) !== "" && up.some(({ id }) => id === node.nodeId));
   };

@@ -1,14 +1,9 @@
 /** Counts and words drift: the differences between the network state that a node wants and what its kernel has. */
 import { ItemState, type NodeObservation, type ObservedItem } from "../../api/generated/tswarm/v1/link.js";
+import { countItem, type KindTally } from "../../model/network/item-totals.js";
 import { counted } from "../../model/text/format.js";
 
-/** How many objects of one kind a node wants and has. */
-export interface KindTally {
-  readonly kind: string;
-  wanted: number;
-  present: number;
-  drifted: number;
-}
+export type { KindTally };
 
 /** Names the state of an item: `present`, `missing`, `different` or `extra`. */
 export function itemState(item: ObservedItem): string {
@@ -22,13 +17,7 @@ export function isDrifted(item: ObservedItem): boolean {
 /** Counts objects by kind, in the order in which the kinds first appear. */
 export function tallyKinds(items: readonly ObservedItem[]): KindTally[] {
   const kinds = new Map<string, KindTally>();
-  for (const item of items) {
-    const entry = kinds.get(item.kind) ?? { kind: item.kind, wanted: 0, present: 0, drifted: 0 };
-    kinds.set(item.kind, entry);
-    if (item.state !== ItemState.ITEM_EXTRA) entry.wanted += 1;
-    if (isDrifted(item)) entry.drifted += 1;
-    else entry.present += 1;
-  }
+  for (const { kind, state } of items) countItem(kinds, kind, state);
   return [...kinds.values()];
 }
 
@@ -53,6 +42,12 @@ export function nodeError(node: NodeObservation): string {
   return node.error || node.result?.error || (node.result === undefined && !node.isDocker ? "no answer" : "");
 }
 
+/** Returns whether nodes were asked, and none of them has answered completely. Docker's nodes are not asked. */
+export function isUnanswered(nodes: readonly NodeObservation[]): boolean {
+  const asked = nodes.filter(({ isDocker }) => !isDocker);
+  return asked.length > 0 && asked.every((node) => nodeError(node) !== "");
+}
+
 /** Returns the last line: `no drift` only when every node answered, otherwise how much drifted and where. */
 export function verdict(nodes: readonly NodeObservation[]): string {
   if (nodes.length === 0) return "not in use on any node";
@@ -60,10 +55,8 @@ export function verdict(nodes: readonly NodeObservation[]): string {
   if (silentNodes === 0 && drifted === 0) {
     return nodes.some(({ isDocker }) => isDocker) ? "no drift on tswarm's nodes" : "no drift";
   }
-  const drift =
-    drifted === 0
-      ? "no drift on the others"
-      : `${counted(drifted, "object")} drifted on ${counted(driftedNodes, "node")}`;
+  const noDrift = isUnanswered(nodes) ? "drift is unknown" : "no drift on the others";
+  const drift = drifted === 0 ? noDrift : `${counted(drifted, "object")} drifted on ${counted(driftedNodes, "node")}`;
   return silentNodes === 0 ? drift : `${counted(silentNodes, "node")} did not respond completely; ${drift}`;
 }
 

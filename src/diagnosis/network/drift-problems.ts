@@ -47,7 +47,8 @@ export async function surveyDrift(
   const timeoutMs = Math.min(Math.ceil(limitMs * LOOK_SHARE), MAX_LOOK_MS);
   const look = async (nodeIds: readonly string[]) => {
     const fields = { serviceId: scope.serviceId, timeoutMs, nodeId: nodeIds.length === 1 ? nodeIds[0] : undefined };
-    const { nodes } = await connection.call(InspectorService.observe, ObserveRequest.fromPartial(fields), limitMs);
+    const request = ObserveRequest.fromPartial({ ...fields, wantsSummary: true });
+    const { nodes } = await connection.call(InspectorService.observe, request, limitMs);
     return nodes.filter(({ nodeId }) => nodeIds.length === 0 || nodeIds.includes(nodeId));
   };
   const first = await look(scope.nodeId ? [scope.nodeId] : []);
@@ -130,7 +131,7 @@ export function withDrift(
   return [...joined.filter(({ key }) => !rest.some((one) => one.key === key)), ...rest];
 }
 
-/** Nodes leave out the load balancers of other services, but not the objects of their networks and tasks. */
+/** Nodes leave out the load balancers of other services, but older ones not the objects of their networks and tasks. */
 export function scopeTest(
   { tasksByService }: ClusterSnapshot,
   { serviceId }: DriftScope,

@@ -7,10 +7,12 @@ import {
   type NodeObservation,
   type ObserveRequest,
   type ObserveResponse,
+  type ObserveResult,
   type TrafficRequest,
 } from "../../api/generated/tswarm/v1/link.js";
 import type { Log } from "../../log/log.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
+import { withLaterPages } from "../../model/network/observed-pages.js";
 import { pathNotesOf } from "../../model/status/node-notes.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { unary } from "../../rpc/server-call.js";
@@ -55,12 +57,25 @@ export class Inspector {
     if (node.status?.state === NodeState.DOWN) return { ...about, error: "the node is down", result: undefined };
     if (isDockerNode(node.description)) return { ...about, error: "", result: undefined, isDocker: true };
     try {
-      const timeoutMs = Math.min(request.timeoutMs || OBSERVE_TIMEOUT_MS, MAX_OBSERVE_TIMEOUT_MS);
-      const result = await this.#links.observe(node.id, request, timeoutMs);
+      const result = await this.#ask(node.id, request);
       return { ...about, error: result.error, result };
     } catch (error) {
       return { ...about, error: error instanceof Error ? error.message : String(error), result: undefined };
     }
+  }
+
+  /** A message that is too long would end the node's link, so a node may always answer in pages. */
+  async #ask(nodeId: string, request: ObserveRequest): Promise<ObserveResult> {
+    const { clock } = this.#store;
+    const timeoutMs = Math.min(request.timeoutMs || OBSERVE_TIMEOUT_MS, MAX_OBSERVE_TIMEOUT_MS);
+    if (request.fromSandboxId !== undefined) return this.#links.observe(nodeId, request, timeoutMs);
+    const endMs = clock.now() + timeoutMs;
+    const first = await this.#links.observe(nodeId, { ...request, fromSandboxId: "" }, timeoutMs);
+    return withLaterPages(first, (fromSandboxId) => {
+      const leftMs = Math.ceil(endMs - clock.now());
+      if (leftMs <= 0) throw new Error(`no complete response within ${timeoutMs} ms`);
+      return this.#links.observe(nodeId, { ...request, fromSandboxId }, leftMs);
+    });
   }
 }
 

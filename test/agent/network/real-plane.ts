@@ -8,7 +8,7 @@ import { DataPlane } from "../../../src/agent/network/data-plane/data-plane.js";
 import type { DataPlaneChange, DataPlaneProblem } from "../../../src/agent/network/data-plane/data-plane-protocol.js";
 import { NetworkKeyStore } from "../../../src/agent/network/encryption/network-key-store.js";
 import { GatewayAddresses } from "../../../src/agent/network/gateway-addresses.js";
-import { observeNode } from "../../../src/agent/network/inspect/observation.js";
+import { Observation, observeNode } from "../../../src/agent/network/inspect/observation.js";
 import { openKernel } from "../../../src/agent/network/kernel/kernel.js";
 import type { NetworkFacts } from "../../../src/agent/network/network-facts.js";
 import { ItemState, ObserveRequest } from "../../../src/api/generated/tswarm/v1/link.js";
@@ -56,8 +56,10 @@ export function realPlane(t: ExecutionContext, timeouts?: ConntrackTimeouts) {
         return sandboxIds;
       }),
     /** Returns what `tsctl net inspect` gets for a network; for everything without one. */
-    observe: (networkId = "") =>
-      host.run(() => observeNode(plane, kernel, ObserveRequest.fromPartial({ networkId }), options)),
+    observe: (networkId = "", more: Partial<ObserveRequest> = {}) =>
+      host.run(() => observeNode(plane, kernel, ObserveRequest.fromPartial({ networkId, ...more }), options)),
+    /** Begins to observe everything. The steps have to be taken on the host. */
+    steps: () => new Observation(plane, kernel, ObserveRequest.fromPartial({}), options).steps(),
     /** Reads everything, as `tsctl net inspect` does. @returns what is not as wanted */
     drift: (): readonly string[] =>
       host
@@ -75,9 +77,9 @@ export function network(number: number): NetworkFacts {
   return { id, name: id, vni: 4096 + number, subnet, gatewayPrefix, internal: false, ingress: false };
 }
 
-export function localTask(id: string, networkNumber: number, host: number): DataPlaneChange {
+export function localTask(id: string, networkNumber: number, host: number, serviceId = "s1"): DataPlaneChange {
   const attachments = [{ networkId: `n${networkNumber}`, addressPrefix: `10.0.${networkNumber}.${host}/24` }];
-  const names = { name: id, serviceId: "s1", serviceName: "web", hostname: id };
+  const names = { name: id, serviceId, serviceName: "web", hostname: id };
   return { kind: "task", task: { id, ...names, slot: 1, attachments, ingressPorts: [], hostPorts: [] } };
 }
 

@@ -77,23 +77,22 @@ export class RefusalCollector {
     return [...this.#totals.values()].map(({ seenMs: _, ...total }) => total);
   }
 
-  /** Returns the latest clients and destinations of a service, up to now. @param serviceId empty for all */
+  /**
+   * Returns the latest clients of a service up to now, and its destinations up to each sandbox's last collection.
+   * @param serviceId empty for all
+   */
   observe(serviceId: string): Report {
     const isAsked = (one: { readonly serviceId: string }): boolean => serviceId === "" || one.serviceId === serviceId;
-    this.#collectFor(isAsked);
+    this.#collectHost();
     return this.history.report(isAsked, MAX_OBSERVED, Date.now());
   }
 
   /** Returns all destinations of some services, up to now. */
   destinationsOf(serviceIds: readonly string[]): Report {
     const isAsked = ({ serviceId }: { readonly serviceId: string }): boolean => serviceIds.includes(serviceId);
-    this.#collectFor(isAsked);
-    return this.history.report((one) => one.label === ALLOW_TO_LABEL && isAsked(one), MAX_REMEMBERED, Date.now());
-  }
-
-  #collectFor(isAsked: (task: { readonly serviceId: string }) => boolean): void {
     for (const task of this.#wanted.tasks.values()) if (isAsked(task)) this.collectSandbox(task.id);
     this.#collectHost();
+    return this.history.report((one) => one.label === ALLOW_TO_LABEL && isAsked(one), MAX_REMEMBERED, Date.now());
   }
 
   #collectHost(): void {

@@ -2,7 +2,7 @@
 import { NetlinkError } from "../../../../native-bindings/netlink/errors.js";
 import { NftSocket } from "../../../../native-bindings/nftables/socket.js";
 import { type PacketRecord, readCounts, readRecords } from "../../../../netns/packet-filter/nftables-counts.js";
-import type { PacketRules, RuleFamily } from "../../../../netns/packet-filter/rules.js";
+import type { RuleFamily } from "../../../../netns/packet-filter/rules.js";
 import type { ListRefusal } from "../../../api/generated/tswarm/v1/link.js";
 import { attempt } from "../../../async/attempt.js";
 import { getOrAdd, groupBy } from "../../../async/get-or-add.js";
@@ -12,15 +12,30 @@ import type { WantedState } from "../wanted/wanted-state.js";
 import { type RecordingRule, recordingRules } from "./list-rules.js";
 import { portOf } from "./open-connections.js";
 
-/** @param serviceId empty for all */
-export function countRefusals(wanted: WantedState, kernel: KernelPort, serviceId: string): readonly ListRefusal[] {
-  const counts = readRules(wanted, kernel, serviceId, (socket, rules) => {
+/** Returns the host, and the sandboxes whose tasks have a list of destinations. @param serviceId empty for all */
+export function placesOfLists({ tasks }: WantedState, serviceId: string): readonly TargetNamespace[] {
+  const callers = [...tasks.values()].filter((task) => task.allowTo && belongsTo(task, serviceId));
+  return ["host", ...callers.map(({ id }) => ({ sandboxId: id }))];
+}
+
+/** Returns the count of each rule in one namespace. @param serviceId empty for all */
+export function countRefusals(
+  wanted: WantedState,
+  kernel: KernelPort,
+  serviceId: string,
+  place: TargetNamespace,
+): readonly ListRefusal[] {
+  return readRules(wanted, kernel, serviceId, place, (socket, rules) => {
     const readers = new Map<RuleFamily, ReturnType<typeof readCounts>>();
     return rules.map(({ key, family = "ip", owner: { serviceId, label } }) => {
       const connections = getOrAdd(readers, family, () => readCounts(socket, family))(key, "packets");
       return { serviceId, label, connections };
     });
   });
+}
+
+/** Returns one count for each list. */
+export function sumRefusals(counts: readonly ListRefusal[]): ListRefusal[] {
   return [...groupBy(counts, ({ serviceId, label }) => `${serviceId} ${label}`).values()].map((own) => ({
     ...own[0]!,
     connections: own.reduce((sum, { connections }) => sum + connections, 0),
@@ -28,8 +43,10 @@ export function countRefusals(wanted: WantedState, kernel: KernelPort, serviceId
 }
 
 export function recentRefusals(wanted: WantedState, kernel: KernelPort, serviceId: string): readonly RecentRefusal[] {
-  return readRules(wanted, kernel, serviceId, (socket, rules) =>
-    rules.flatMap((rule) => attempt(() => recordsOf(socket, rule), NetlinkError) ?? []),
+  return placesOfLists(wanted, serviceId).flatMap((place) =>
+    readRules(wanted, kernel, serviceId, place, (socket, rules) =>
+      rules.flatMap((rule) => attempt(() => recordsOf(socket, rule), NetlinkError) ?? []),
+    ),
   );
 }
 
@@ -52,18 +69,16 @@ function readRules<Item>(
   wanted: WantedState,
   kernel: KernelPort,
   serviceId: string,
+  place: TargetNamespace,
   read: (socket: NftSocket, rules: readonly RecordingRule[]) => readonly Item[],
 ): readonly Item[] {
-  const isAsked = (owner: { readonly serviceId: string }) => serviceId === "" || owner.serviceId === serviceId;
-  const callers = [...wanted.tasks.values()].filter((task) => task.allowTo && isAsked(task));
-  const places: readonly (readonly [TargetNamespace, PacketRules])[] = [
-    ["host", wanted.hostRules()],
-    ...callers.map(({ id }) => [{ sandboxId: id }, wanted.sandboxRules(id)] as const),
-  ];
-  return places.flatMap(([place, all]) => {
-    const rules = recordingRules(all).filter(({ owner }) => isAsked(owner));
-    if (rules.length === 0) return [];
-    using socket = attempt(() => kernel.inside(place, () => NftSocket.open()), Error);
-    return socket ? read(socket, rules) : [];
-  });
+  const all = place === "host" ? wanted.hostRules() : wanted.sandboxRules(place.sandboxId);
+  const rules = recordingRules(all).filter(({ owner }) => belongsTo(owner, serviceId));
+  if (rules.length === 0) return [];
+  using socket = attempt(() => kernel.inside(place, () => NftSocket.open()), Error);
+  return socket ? read(socket, rules) : [];
+}
+
+function belongsTo(owner: { readonly serviceId: string }, serviceId: string): boolean {
+  return serviceId === "" || owner.serviceId === serviceId;
 }

@@ -2,7 +2,12 @@
 
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
-import type { ObserveRequest, ObserveResult, RefusalHistory } from "../../../api/generated/tswarm/v1/link.js";
+import type {
+  ObservedItem,
+  ObserveRequest,
+  ObserveResult,
+  RefusalHistory,
+} from "../../../api/generated/tswarm/v1/link.js";
 import { bundlePath } from "../../../host/installation.js";
 import type { Log } from "../../../log/log.js";
 import { stackOf } from "../../../log/stack-trace.js";
@@ -47,6 +52,7 @@ export class DataPlaneClient {
   readonly #exit: Promise<unknown>;
   readonly #changes = new Map<number, Waiter<readonly DataPlaneProblem[]>>();
   readonly #observations = new Map<number, Waiter<ObserveResult>>();
+  readonly #observedItems = new Map<number, (readonly ObservedItem[])[]>();
   readonly #readings = new Map<number, Waiter<readonly RecentRefusal[]>>();
   readonly #histories = new Map<number, Waiter<RefusalHistory>>();
   readonly #backends = new Map<number, Waiter<readonly PortBackend[]>>();
@@ -138,9 +144,16 @@ export class DataPlaneClient {
     return this.#forwarding;
   }
 
-  observe(request: ObserveRequest): Promise<ObserveResult> {
+  async observe(request: ObserveRequest): Promise<ObserveResult> {
     const sequence = ++this.#sequence;
-    return this.#ask(this.#observations, sequence, { kind: "observe", sequence, request });
+    const found: (readonly ObservedItem[])[] = [];
+    this.#observedItems.set(sequence, found);
+    try {
+      const result = await this.#ask(this.#observations, sequence, { kind: "observe", sequence, request });
+      return { ...result, items: found.flat() };
+    } finally {
+      this.#observedItems.delete(sequence);
+    }
   }
 
   /** Returns what the allow lists of a service have refused in the last seconds. */
@@ -216,6 +229,9 @@ export class DataPlaneClient {
         return;
       case "resynced":
         this.#onResync(message.outcome);
+        return;
+      case "observed-items":
+        this.#observedItems.get(message.sequence)?.push(message.items);
         return;
       case "observed":
         this.#observations.get(message.sequence)?.resolve(message.result);

@@ -4,6 +4,7 @@ import type { Family } from "../../../../ipvs/family.js";
 import type { Algorithm, BackendTraffic } from "../../../../ipvs/load-balancer.js";
 import type { ConntrackTimeouts } from "../../../../overlay/conntrack-timeouts.js";
 import type {
+  ObservedItem,
   ObserveRequest,
   ObserveResult,
   RefusalHistory,
@@ -170,6 +171,8 @@ export type FromDataPlane =
   | { readonly kind: "done"; readonly sequence: number; readonly problems: readonly DataPlaneProblem[] }
   /** The kernel receives with this key of encrypted networks from now on, so other nodes may use it. */
   | { readonly kind: "network-key"; readonly lamportTime: number }
+  /** Some items of the result that `observed` ends. */
+  | { readonly kind: "observed-items"; readonly sequence: number; readonly items: readonly ObservedItem[] }
   | { readonly kind: "observed"; readonly sequence: number; readonly result: ObserveResult }
   | { readonly kind: "balanced"; readonly sequence: number; readonly backends: readonly PortBackend[] }
   | { readonly kind: "counted"; readonly traffic: CountedTraffic }

@@ -9,13 +9,13 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { parentPort, workerData } from "node:worker_threads";
 import { chooseLoadBalancer } from "../../../../ipvs/choose.js";
 import { closePending } from "../../../../ipvs/deferred-close.js";
+import type { ObservedItem, ObserveRequest } from "../../../api/generated/tswarm/v1/link.js";
 import type { Endpoint } from "../../cluster-view.js";
 import { enterHostMountNamespace, isUnitProcess } from "../../daemon-unit.js";
 import { HistoryFile } from "../allow-lists/history-file.js";
 import { recentRefusals } from "../allow-lists/refusals.js";
 import { NetworkKeyStore } from "../encryption/network-key-store.js";
 import { GatewayAddresses, gatewayAddressesFile } from "../gateway-addresses.js";
-import { observeNode } from "../inspect/observation.js";
 import { portBackends } from "../inspect/port-backends.js";
 import { containerPort } from "../kernel/container-port.js";
 import { chooseBridgeSubnet, openKernel } from "../kernel/kernel.js";
@@ -30,6 +30,7 @@ import type {
   ToDataPlane,
 } from "./data-plane-protocol.js";
 import { ownPorts, watchForwarding } from "./forwarding-watch.js";
+import { observeInSlices } from "./observation-loop.js";
 import { watchReloads } from "./reload-watch.js";
 import { Repairs } from "./repairs.js";
 import { runResyncs, slices } from "./resync-loop.js";
@@ -173,6 +174,12 @@ function start(): void {
     historyFile.saveIfDue();
   };
 
+  const observe = async (sequence: number, request: ObserveRequest) => {
+    const onItems = (items: readonly ObservedItem[]) => post({ kind: "observed-items", sequence, items });
+    const result = await observeInSlices(request, { plane, kernel, options, flush, onItems });
+    post({ kind: "observed", sequence, result });
+  };
+
   // What the kernel refuses here, the next resync tries again and reports.
   const endReloadWatch = watchReloads({
     onChange: () => repairs.watch(!plane.isDirty, "", () => plane.repairHostRules()),
@@ -196,12 +203,7 @@ function start(): void {
         return;
       }
       case "observe":
-        flush();
-        post({
-          kind: "observed",
-          sequence: message.sequence,
-          result: observeNode(plane, kernel, message.request, options),
-        });
+        void observe(message.sequence, message.request);
         return;
       case "refusals":
         post({

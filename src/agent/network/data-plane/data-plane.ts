@@ -165,6 +165,15 @@ export class DataPlane {
     return [...this.#sandboxes.all.keys()];
   }
 
+  hasSandbox(sandboxId: string): boolean {
+    return this.#sandboxes.all.has(sandboxId);
+  }
+
+  /** The wanted links of the last pass, which are another object after each pass. */
+  get lastPass(): NodeWanted | undefined {
+    return this.#lastPass;
+  }
+
   /** Resyncs the packet-filter rules and load-balancer services of one sandbox. */
   resyncSandbox(sandboxId: string): readonly DataPlaneProblem[] {
     if (this.#phase !== "running") return [];

@@ -17,7 +17,7 @@ const MAX_DELAY_MS = 2000;
 /** How often a resync reads everything, whatever the kernel has announced. */
 const WHOLE_INTERVAL_MS = 600_000;
 /** The longest time that a change waits while sandboxes are read. */
-const SLICE_MS = 5;
+export const SLICE_MS = 5;
 
 export interface ResyncLoopOptions {
   readonly plane: DataPlane;

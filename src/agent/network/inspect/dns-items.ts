@@ -6,6 +6,7 @@ import {
   type ObservedItem,
   type ObserveRequest,
 } from "../../../api/generated/tswarm/v1/link.js";
+import { groupBy } from "../../../async/get-or-add.js";
 import { type ClusterView, type Endpoint, lifeState, preferReachable } from "../../cluster-view.js";
 import type { NetworkFacts } from "../network-facts.js";
 import { observedItem } from "./observed-item.js";
@@ -30,16 +31,14 @@ export function dnsItems(
   request: ObserveRequest,
 ): readonly ObservedItem[] {
   const items: ObservedItem[] = [];
+  const byService = groupBy(view.endpoints.values(), ({ serviceId }) => serviceId);
   for (const row of view.services.values()) {
     const facts = names.networks.get(row.networkId);
     if (!facts || facts.ingress || row.name === "") continue;
     if (request.networkId !== "" && request.networkId !== row.networkId) continue;
     if (request.serviceId !== "" && request.serviceId !== row.serviceId) continue;
-    const tasks = [...view.endpoints.values()].filter(
-      (endpoint) =>
-        endpoint.kind === EndpointKind.ENDPOINT_TASK &&
-        endpoint.networkId === row.networkId &&
-        endpoint.serviceId === row.serviceId,
+    const tasks = (byService.get(row.serviceId) ?? []).filter(
+      ({ kind, networkId }) => kind === EndpointKind.ENDPOINT_TASK && networkId === row.networkId,
     );
     const serving = tasks.filter(({ state }) => state === EndpointState.ENDPOINT_ACTIVE);
     const listed = tasks.filter(

@@ -1,256 +1,219 @@
-/** Answers `tsctl net inspect` on a node: every wanted object next to what the kernel has, and the paths of packets. */
-import { isIP } from "node:net";
-import type { IpsecDrift } from "../../../../ipsec/index.js";
+/**
+ * Answers `tsctl net inspect` on a node: the wanted objects next to what the kernel has, and the paths of packets. The
+ * work is split into steps that read one namespace each, so that a change never waits for all of it.
+ */
 import type { DestinationDrift } from "../../../../ipvs/load-balancer.js";
-import type { TrafficPath } from "../../../../netns/host-firewall/traffic-paths.js";
-import type { RuleDrift } from "../../../../netns/packet-filter/rules.js";
-import {
-  EndpointState,
-  ItemState,
-  type ObservedItem,
-  type ObserveRequest,
-  type ObserveResult,
-  RotationRole,
+import type { NodeWanted } from "../../../../overlay/wanted.js";
+import type {
+  ListRefusal,
+  ListRefusals,
+  ObservedItem,
+  ObserveRequest,
+  ObserveResult,
 } from "../../../api/generated/tswarm/v1/link.js";
-import type { Encryption } from "../../../model/encryption/network-encryption.js";
-import type { Endpoint } from "../../cluster-view.js";
-import { countRefusals } from "../allow-lists/refusals.js";
+import { getOrAdd, groupBy } from "../../../async/get-or-add.js";
+import { LastResult } from "../../../async/last-result.js";
+import { PAGE_ITEMS } from "../../../model/network/observed-pages.js";
+import { countRefusals, placesOfLists, sumRefusals } from "../allow-lists/refusals.js";
 import type { DataPlane } from "../data-plane/data-plane.js";
 import type { DataPlaneOptions } from "../data-plane/data-plane-protocol.js";
-import { WIREGUARD_ITEM } from "../encryption/tunnel-port.js";
-import type { KernelPort, TargetNamespace } from "../kernel/kernel-port.js";
+import type { KernelPort, OverlayPart, TargetNamespace } from "../kernel/kernel-port.js";
 import { encryptionsOf } from "../network-facts.js";
-import { type MissingAlgorithm, missingAlgorithms } from "../wanted/algorithms.js";
+import { missingAlgorithms } from "../wanted/algorithms.js";
 import { INGRESS_SANDBOX } from "../wanted/node-wanted.js";
 import { rowKeyOf } from "../wanted/virtual-services.js";
-import { ITEM_STATES, observedItem } from "./observed-item.js";
-import { DETOURS, packetPaths } from "./packet-paths.js";
+import { balancerDrift, balancerItem } from "./balancer-items.js";
+import { ItemCounter } from "./item-summary.js";
+import { algorithmItem, ipsecItem, ruleItems, trafficPathItems, unreadableItem } from "./kernel-items.js";
+import { concerns, isAsked, type ObservedScope, scopeOf } from "./observed-scope.js";
+import { packetPaths } from "./packet-paths.js";
 
+/** Each step yields the items that it has found. */
+type Steps<Result = void> = Generator<readonly ObservedItem[], Result, void>;
+
+/** Takes all steps at once. */
 export function observeNode(
   plane: DataPlane,
   kernel: KernelPort,
   request: ObserveRequest,
   options: DataPlaneOptions,
 ): ObserveResult {
-  const items: ObservedItem[] = [...kernel.overlay.observe(plane.wanted.node())];
-  const { packetFilter, hostFirewall, tunnel } = kernel;
-  const nodes = [...plane.wanted.rows.endpoints.values()]
-    .filter(({ nodeId }) => nodeId !== options.nodeId)
-    .map(({ tunnelAddress }) => tunnelAddress);
-  if (tunnel) items.push(...observed(kernel, "host", () => tunnel.observe(plane.wanted.tunnel())));
-  if (packetFilter) {
-    items.push(...observed(kernel, "host", () => ruleItems("host", packetFilter.observe(plane.wanted.hostRules()))));
+  const steps = new Observation(plane, kernel, request, options).steps();
+  const found: (readonly ObservedItem[])[] = [];
+  for (let step = steps.next(); ; step = steps.next()) {
+    if (step.done) return { ...step.value, items: found.flat() };
+    found.push(step.value);
   }
-  items.push(
-    ...observed(kernel, "host", () => [
-      ...ruleItems("host", hostFirewall.observe()),
-      ...hostFirewall.trafficPaths(encryptionsOf(plane.wanted.networks.values()), nodes).flatMap(trafficPathItems),
-    ]),
-  );
-  items.push(
-    ...observed(kernel, "host", () =>
-      kernel.ipsec.observe(plane.wanted.ipsec(), localIpsecNetworks(plane)).map(ipsecItem),
-    ),
-  );
-  const flows = (plane.wanted.direct.size > 0 && kernel.countDirectFlows?.()) || new Map<string, number>();
-  for (const sandboxId of plane.sandboxIds()) {
-    items.push(...observed(kernel, { sandboxId }, () => sandboxItems(plane, kernel, sandboxId, flows)));
+}
+
+export class Observation {
+  readonly #plane: DataPlane;
+  readonly #kernel: KernelPort;
+  readonly #request: ObserveRequest;
+  readonly #options: DataPlaneOptions;
+  readonly #scope: ObservedScope;
+  readonly #counter: ItemCounter | undefined;
+  readonly #links = new LastResult<NodeWanted>();
+  /** The row of each service of the load balancers; null if the request is about others. */
+  readonly #rowKeys = new Map<string, string | null>();
+
+  constructor(plane: DataPlane, kernel: KernelPort, request: ObserveRequest, options: DataPlaneOptions) {
+    this.#plane = plane;
+    this.#kernel = kernel;
+    this.#request = request;
+    this.#options = options;
+    this.#scope = scopeOf(plane.wanted, request);
+    this.#counter = request.wantsSummary ? new ItemCounter() : undefined;
   }
-  const { rows } = plane.wanted;
-  const services = request.networkId === "" ? rows.services : rows.servicesOf(request.networkId);
-  items.push(...missingAlgorithms(services.values(), kernel.facts).map(algorithmItem));
-  const hasRefusals = request.networkId === "" || request.withRefusals;
-  const lists = hasRefusals ? countRefusals(plane.wanted, kernel, request.serviceId) : [];
-  const history = hasRefusals ? plane.listRefusals.observe(request.serviceId) : undefined;
-  return {
-    requestId: request.requestId,
-    error: "",
-    loadBalancer: kernel.facts.loadBalancer,
-    packetFilter: kernel.facts.packetFilter,
-    items: items.filter((item) => concerns(item, request, plane)),
-    paths: packetPaths(plane, request, options),
-    ...(lists.length + (history?.entries.length ?? 0) > 0 && { refusals: { lists, history } }),
-  };
-}
 
-function sandboxItems(
-  plane: DataPlane,
-  kernel: KernelPort,
-  sandboxId: string,
-  flows: ReadonlyMap<string, number>,
-): readonly ObservedItem[] {
-  const place = sandboxName(plane, sandboxId);
-  const rules = kernel.packetFilter?.observe(plane.wanted.sandboxRules(sandboxId)) ?? [];
-  const services = plane.wantedServices(sandboxId);
-  // The ingress sandbox does not know the tasks that have had only direct connections.
-  const onlyDirect = services.flatMap(({ id, mark }) =>
-    [...(plane.wanted.direct.get(id)?.neverBalanced ?? [])].map(
-      (part): DestinationDrift => ({ serviceId: id, mark, part, state: "present", weight: 0 }),
-    ),
-  );
-  const balanced = [...(plane.balancer(sandboxId)?.observe(services) ?? []), ...onlyDirect];
-  return [
-    ...ruleItems(place, rules),
-    ...balanced.map((drift) => balancerItem(place, withDirect(drift, plane, flows), plane)),
-  ];
-}
+  /**
+   * The data plane may change between two steps, but must be flushed before each: a step compares the kernel with what
+   * is wanted at that time.
+   * @returns the result without its items
+   */
+  *steps(): Steps<ObserveResult> {
+    const plane = this.#plane;
+    const request = this.#request;
+    const { facts } = this.#kernel;
+    const { requestId, networkId, withRefusals, wantsSummary } = request;
+    const { loadBalancer, packetFilter } = facts;
+    const empty = { requestId, error: "", loadBalancer, packetFilter, items: [], paths: [] };
+    const fromSandboxId = wantsSummary ? undefined : request.fromSandboxId;
+    if (!fromSandboxId) {
+      yield* this.#overlay();
+      yield* this.#host();
+    }
+    const nextSandboxId = yield* this.#sandboxes(fromSandboxId);
+    if (nextSandboxId !== undefined) return { ...empty, nextSandboxId };
+    const { rows } = plane.wanted;
+    const services = networkId === "" ? rows.services : rows.servicesOf(networkId);
+    yield this.#select(missingAlgorithms(services.values(), facts).map(algorithmItem));
+    const refusals = networkId === "" || withRefusals ? yield* this.#refusals() : undefined;
+    return {
+      ...empty,
+      paths: packetPaths(plane, request, this.#options),
+      ...(refusals && { refusals }),
+      ...(this.#counter && { summary: this.#counter.summary }),
+    };
+  }
 
-/** Adds what the host sends straight to a task to its destination in the ingress sandbox. */
-function withDirect(
-  drift: DestinationDrift,
-  { wanted }: DataPlane,
-  flows: ReadonlyMap<string, number>,
-): DestinationDrift {
-  const path = wanted.direct.get(drift.serviceId);
-  const address = path?.kept.get(drift.part);
-  if (!path || !address) return drift;
-  const connections = path.ports.reduce(
-    (sum, { port }) => sum + (flows.get(`${address} ${port}`) ?? 0),
-    drift.connections ?? 0,
-  );
-  return { ...drift, connections, ...(path.direct.has(drift.part) && { weight: 1 }) };
-}
+  get #wantedLinks(): NodeWanted {
+    return this.#links.get([this.#plane.lastPass], () => this.#plane.wanted.node());
+  }
 
-/** Observes one namespace. A namespace that is missing is itself the drift, so its rules and services need no item each. */
-function observed(
-  kernel: KernelPort,
-  place: TargetNamespace,
-  observe: () => readonly ObservedItem[],
-): readonly ObservedItem[] {
-  try {
-    return kernel.inside(place, observe);
-  } catch (error) {
-    const name = place === "host" ? "host" : place.sandboxId;
-    return [
-      observedItem({
-        kind: "filter",
-        place: name,
-        key: "rules and services",
-        wanted: "readable",
-        found: error instanceof Error ? error.message : String(error),
-        state: ItemState.ITEM_MISSING,
-      }),
+  *#overlay(): Steps {
+    const { isWhole, hasNetwork, hasSandbox } = this.#scope;
+    const { networks, sandboxes } = this.#wantedLinks;
+    const parts: readonly OverlayPart[] = [
+      "host",
+      ...networks.flatMap(({ id }) => (hasNetwork(id) ? { networkId: id } : [])),
+      ...sandboxes.flatMap(({ id }) => (hasSandbox(id) ? { sandboxId: id } : [])),
+      ...(isWhole ? (["unwanted"] as const) : []),
     ];
+    for (const part of parts) yield this.#select(this.#kernel.overlay.observe(this.#wantedLinks, part));
   }
-}
 
-function ruleItems(place: string, drift: readonly RuleDrift[]): readonly ObservedItem[] {
-  return drift.map((rule) =>
-    observedItem({
-      kind: "filter",
-      place,
-      key: rule.key,
-      wanted: rule.wanted ?? "",
-      found: rule.found ?? "",
-      state: ITEM_STATES[rule.state],
-    }),
-  );
-}
-
-/** Returns one item for each firewall that blocks the traffic path. */
-function trafficPathItems({ name, obstacles }: TrafficPath): readonly ObservedItem[] {
-  const path = { kind: "firewall", place: "host", key: name, wanted: "open" };
-  if (obstacles.length === 0) return [observedItem({ ...path, found: "open", state: ItemState.ITEM_PRESENT })];
-  return obstacles.map(({ found, remedy, isRestricted }) =>
-    observedItem({ ...path, found: `blocked by ${found}`, remedy, isRestricted, state: ItemState.ITEM_DIFFERENT }),
-  );
-}
-
-function localIpsecNetworks({ wanted }: DataPlane): readonly string[] {
-  const ids = wanted.node().networks.map(({ id }) => id);
-  return ids.filter((id) => wanted.networks.get(id)?.encryption === "ipsec");
-}
-
-function ipsecItem({ kind, key, wanted, found, state, networkId = "" }: IpsecDrift): ObservedItem {
-  return observedItem({
-    kind,
-    place: "host",
-    key,
-    wanted: wanted ?? "",
-    found: found ?? "",
-    state: ITEM_STATES[state],
-    networkId,
-  });
-}
-
-function balancerItem(place: string, drift: DestinationDrift, plane: DataPlane): ObservedItem {
-  const [serviceId = "", networkId = ""] = drift.serviceId.split("/");
-  const rowKey = rowKeyOf(drift.serviceId);
-  const name = plane.wanted.rows.services.get(rowKey)?.name ?? serviceId;
-  const isDestination = isIP(drift.part) !== 0;
-  const endpoint = isDestination
-    ? [...plane.wanted.rows.endpointsOfService(rowKey).values()].find(
-        ({ address, address6 }) => address === drift.part || address6 === drift.part,
-      )
-    : undefined;
-  const path = plane.wanted.direct.get(drift.serviceId);
-  const detour = path?.detours.get(drift.part);
-  return observedItem({
-    kind: isDestination ? "destination" : "load-balancer",
-    place,
-    key: `${name} 0x${drift.mark.toString(16)} ${drift.part}`,
-    wanted: drift.wanted ?? "",
-    found:
-      drift.found ?? (endpoint && drift.state === "present" && drift.weight === 0 ? whyOutOfRotation(endpoint) : ""),
-    state: ITEM_STATES[drift.state],
-    networkId,
-    serviceId,
-    endpointId: endpoint?.id ?? "",
-    weight: drift.weight ?? 0,
-    connections: drift.connections ?? 0,
-    ...(path?.direct.has(drift.part) && { isDirect: true }),
-    ...(detour && { detour: DETOURS[detour] }),
-  });
-}
-
-function algorithmItem({ serviceId, name, algorithm, text }: MissingAlgorithm): ObservedItem {
-  const item = { kind: "load-balancer", place: "host", key: `${name} algorithm`, serviceId };
-  return observedItem({
-    ...item,
-    wanted: algorithm,
-    found: "round-robin",
-    remedy: text,
-    state: ItemState.ITEM_DIFFERENT,
-  });
-}
-
-function whyOutOfRotation({ state, rotation, isUnreachable }: Endpoint): string {
-  if (state === EndpointState.ENDPOINT_DRAINING && rotation?.isStopping === false) {
-    return rotation.role === RotationRole.ROLE_UNHEALTHY ? "unhealthy" : "unconfirmed";
+  *#host(): Steps {
+    const { wanted } = this.#plane;
+    const { packetFilter, hostFirewall, tunnel, ipsec } = this.#kernel;
+    const read = (observe: () => readonly ObservedItem[]) => this.#inside("host", () => this.#select(observe()));
+    if (tunnel) yield read(() => tunnel.observe(wanted.tunnel(this.#wantedLinks)));
+    if (packetFilter) yield read(() => ruleItems("host", packetFilter.observe(wanted.hostRules())));
+    yield read(() => {
+      const nodes = [...wanted.rows.endpoints.values()]
+        .filter(({ nodeId }) => nodeId !== this.#options.nodeId)
+        .map(({ tunnelAddress }) => tunnelAddress);
+      return [
+        ...ruleItems("host", hostFirewall.observe()),
+        ...hostFirewall.trafficPaths(encryptionsOf(wanted.networks.values()), nodes).flatMap(trafficPathItems),
+      ];
+    });
+    yield read(() => {
+      const ids = this.#wantedLinks.networks.map(({ id }) => id);
+      const encrypted = ids.filter((id) => wanted.networks.get(id)?.encryption === "ipsec");
+      return ipsec.observe(wanted.ipsec(), encrypted).map(ipsecItem);
+    });
   }
-  if (state === EndpointState.ENDPOINT_DRAINING) return "draining";
-  return isUnreachable ? "unreachable" : "not preferred";
-}
 
-/** The kinds of items that all networks with the same encryption share, each with that encryption. */
-const ENCRYPTION_OF_KIND: ReadonlyMap<string, Encryption> = new Map([
-  ["association", "ipsec"],
-  ["policy", "ipsec"],
-  ["guard", "ipsec"],
-  [WIREGUARD_ITEM, "wireguard"],
-]);
+  /**
+   * Pages follow the order of the ids, so that none misses a sandbox when others come or go.
+   * @param fromId undefined for a result without pages
+   * @returns the sandbox at which the next page begins
+   */
+  *#sandboxes(fromId: string | undefined): Steps<string | undefined> {
+    const all = this.#plane.sandboxIds();
+    let count = 0;
+    for (const id of fromId === undefined ? all : all.filter((one) => one >= fromId).sort()) {
+      if (fromId !== undefined && count >= PAGE_ITEMS) return id;
+      const items = this.#plane.hasSandbox(id) ? this.#sandbox(id) : [];
+      count += items.length;
+      yield items;
+    }
+    return undefined;
+  }
 
-/** The keys of the rules that publish ports, on the host and in the sandboxes of tasks. */
-const PORT_RULE = /^(ip6\/)?(mesh|direct|host-port|only|loopback|relay|port|ingress|return|lan|egress)\//;
+  /** Reads the rules and the load balancer of a sandbox, as far as they are in the scope. */
+  #sandbox(sandboxId: string): readonly ObservedItem[] {
+    const plane = this.#plane;
+    const kernel = this.#kernel;
+    const hasRules = this.#scope.hasSandbox(sandboxId);
+    if (!hasRules && !this.#scope.hasBalancer(sandboxId)) return [];
+    const place = sandboxName(plane, sandboxId);
+    const hasDirectPaths = sandboxId === INGRESS_SANDBOX && plane.wanted.direct.size > 0;
+    const flows = (hasDirectPaths && kernel.countDirectFlows?.()) || new Map<string, number>();
+    return this.#inside({ sandboxId }, () => {
+      const rules = (hasRules && kernel.packetFilter?.observe(plane.wanted.sandboxRules(sandboxId))) || [];
+      const drifts = balancerDrift(plane, sandboxId, flows, this.#scope.serviceId);
+      return [...this.#select(ruleItems(place, rules)), ...this.#balanced(place, drifts)];
+    });
+  }
 
-/**
- * Filters the items of a request. The rules of published ports concern the ingress network. Other rules and links of
- * the host concern every network; those of a sandbox only the networks that it is attached to.
- */
-function concerns(one: ObservedItem, request: ObserveRequest, plane: DataPlane): boolean {
-  if (request.serviceId !== "" && one.serviceId !== "" && one.serviceId !== request.serviceId) return false;
-  if (request.networkId === "") return true;
-  if (one.networkId !== "") return one.networkId === request.networkId;
-  const encryption = ENCRYPTION_OF_KIND.get(one.kind);
-  if (encryption) return plane.wanted.networks.get(request.networkId)?.encryption === encryption;
-  const isIngress = plane.wanted.ingress?.networkId === request.networkId;
-  if (one.kind === "filter" && PORT_RULE.test(one.key) && !isIngress) return false;
-  if (one.place === "host") return true;
-  if (one.place === INGRESS_SANDBOX) return isIngress;
-  const task = [...plane.wanted.tasks.values()].find(
-    (candidate) => candidate.id === one.place || candidate.name === one.place,
-  );
-  return task?.attachments.some((attachment) => attachment.networkId === request.networkId) ?? false;
+  /** Every sandbox has every service of its networks, so these parts are selected before their items are made. */
+  #balanced(place: string, drifts: readonly DestinationDrift[]): readonly ObservedItem[] {
+    const counter = this.#counter;
+    const itemOf = (drift: DestinationDrift): ObservedItem => balancerItem(place, drift, this.#plane);
+    if (!counter) return drifts.filter((drift) => this.#rowKeyOf(drift) !== null).map(itemOf);
+    return [...groupBy(drifts, (drift) => this.#rowKeyOf(drift))].flatMap(([rowKey, own]) =>
+      rowKey === null ? [] : counter.countService(rowKey, own, itemOf),
+    );
+  }
+
+  #rowKeyOf({ serviceId: id }: DestinationDrift): string | null {
+    return getOrAdd(this.#rowKeys, id, () => {
+      const [serviceId = "", networkId = ""] = id.split("/");
+      return isAsked({ serviceId, networkId }, this.#request) ? rowKeyOf(id) : null;
+    });
+  }
+
+  *#refusals(): Steps<ListRefusals | undefined> {
+    const plane = this.#plane;
+    const { serviceId } = this.#request;
+    const counts: ListRefusal[] = [];
+    for (const place of placesOfLists(plane.wanted, serviceId)) {
+      if (place !== "host" && !plane.hasSandbox(place.sandboxId)) continue;
+      counts.push(...countRefusals(plane.wanted, this.#kernel, serviceId, place));
+      if (place !== "host") plane.listRefusals.collectSandbox(place.sandboxId);
+      yield [];
+    }
+    const history = plane.listRefusals.observe(serviceId);
+    return counts.length + history.entries.length > 0 ? { lists: sumRefusals(counts), history } : undefined;
+  }
+
+  /** Counts the items that concern the request. @returns those that are sent */
+  #select(items: readonly ObservedItem[]): readonly ObservedItem[] {
+    return items.filter(
+      (item) =>
+        concerns(item, this.#request, this.#plane.wanted) && (this.#counter?.count(item.kind, item.state) ?? true),
+    );
+  }
+
+  #inside(place: TargetNamespace, observe: () => readonly ObservedItem[]): readonly ObservedItem[] {
+    try {
+      return this.#kernel.inside(place, observe);
+    } catch (error) {
+      return this.#select([unreadableItem(place, error)]);
+    }
+  }
 }
 
 export function sandboxName(plane: DataPlane, sandboxId: string): string {

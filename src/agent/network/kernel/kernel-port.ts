@@ -34,6 +34,9 @@ export type OverlayScope =
       readonly sandboxIds: ReadonlySet<string>;
     };
 
+/** One namespace of the node, or those that it has without wanting them. */
+export type OverlayPart = TargetNamespace | { readonly networkId: string } | "unwanted";
+
 export interface OverlayPort {
   /** Creates and repairs what is wanted; removes nothing that may still be in use. */
   extend(wanted: NodeWanted, scope: OverlayScope): readonly DataPlaneProblem[];
@@ -46,8 +49,8 @@ export interface OverlayPort {
   survey?(wanted: NodeWanted): ReadonlySet<string> | undefined;
   /** Restores the guards of ports on the gateway bridge, as they were last applied. @throws the kernel's refusal */
   repairGatewayGuards?(): void;
-  /** Compares the wanted state with the kernel's, without writing. */
-  observe(wanted: NodeWanted): readonly ObservedItem[];
+  /** Compares the wanted state with the kernel's, without writing. @param part everything when absent */
+  observe(wanted: NodeWanted, part?: OverlayPart): readonly ObservedItem[];
   /** Removes every namespace and link of this node. */
   removeAll(wanted: NodeWanted): readonly DataPlaneProblem[];
 }

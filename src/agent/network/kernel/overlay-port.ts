@@ -3,10 +3,9 @@ import { accessSync, constants } from "node:fs";
 import { totalmem } from "node:os";
 import { isDeepStrictEqual } from "node:util";
 import { sysctlFile } from "../../../../netns/sysctl.js";
-import { drift, type OverlayDrift } from "../../../../overlay/drift.js";
-import { expectedNode, TRACKED_CONNECTIONS } from "../../../../overlay/expected-state.js";
+import type { OverlayDrift } from "../../../../overlay/drift.js";
+import { TRACKED_CONNECTIONS } from "../../../../overlay/expected-state.js";
 import { networkNamespace, sandboxNamespace } from "../../../../overlay/names.js";
-import { observe } from "../../../../overlay/observe.js";
 import type { PlanPart } from "../../../../overlay/plan-removal.js";
 import { reconcile } from "../../../../overlay/reconcile.js";
 import { removeAll } from "../../../../overlay/remove-all.js";
@@ -20,6 +19,7 @@ import { ITEM_STATES, observedItem } from "../inspect/observed-item.js";
 import { type DriftWatch, namespacesOf } from "./drift-watch.js";
 import type { KernelPort, OverlayPort, OverlayScope } from "./kernel-port.js";
 import type { OpenNamespaces } from "./open-namespaces.js";
+import { overlayDrift } from "./overlay-drift.js";
 import { timeoutRemedy } from "./timeout-flags.js";
 
 export interface OverlayPortOptions extends Pick<KernelPort, "debug" | "repairs"> {
@@ -124,10 +124,7 @@ export function overlayPort({
       const changed = guards?.repairGateways() ?? 0;
       repairs?.note("rules", changed);
     },
-    observe: (wanted) => {
-      const all = { ...wanted, ...own };
-      return drift(observe(expectedNode(all, nodeId)), all).map(overlayItem);
-    },
+    observe: (wanted, part) => overlayDrift(nodeId, { ...wanted, ...own }, part).map(overlayItem),
     removeAll: (wanted) => {
       watch.close();
       const { failures } = removeAll(nodeId, wanted.gatewayBridge.name);

@@ -61,16 +61,17 @@ export function backendsOf(evidence: Evidence, service: Service): readonly Backe
 /** Each load balancer gives equal parts to the tasks that it has in rotation. */
 function sharesOf({ snapshot }: Evidence, destinations: readonly Destination[]): ReadonlyMap<string, number> {
   // While no task gets traffic, each still reaches itself.
-  const isSelfCall = ({ taskId, place }: Destination): boolean => {
+  const isSelfCall = ({ taskId, place, sandboxes }: Destination): boolean => {
     const task = snapshot.tasks.get(taskId);
-    return task !== undefined && !runsWithTraffic(task) && place.endsWith(taskId);
+    return task !== undefined && !runsWithTraffic(task) && sandboxes === 1 && place.endsWith(taskId);
   };
   const chosen = destinations.filter((one) => one.weight > 0 && !isSelfCall(one));
   const balancers = groupBy(chosen, ({ nodeId, place, networkId }) => `${nodeId} ${place} ${networkId}`);
   const shares = new Map<string, number>();
+  const total = [...balancers.values()].reduce((sum, some) => sum + some[0]!.sandboxes, 0);
   for (const some of balancers.values()) {
     const taskIds = new Set(some.map(({ taskId }) => taskId));
-    for (const id of taskIds) shares.set(id, (shares.get(id) ?? 0) + 1 / taskIds.size / balancers.size);
+    for (const id of taskIds) shares.set(id, (shares.get(id) ?? 0) + some[0]!.sandboxes / taskIds.size / total);
   }
   return shares;
 }

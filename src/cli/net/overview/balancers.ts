@@ -6,11 +6,12 @@ import { isWanted } from "../../../model/task-states.js";
 import { isRunning } from "../../task/running.js";
 import type { Evidence } from "./evidence.js";
 
-/** One task in the load balancer of one sandbox. */
+/** One task in the load balancer of one sandbox, and in those of its node that balance the service alike. */
 export interface Destination extends ObservedItem {
   /** The node of the load balancer. */
   readonly nodeId: string;
   readonly taskId: string;
+  readonly sandboxes: number;
 }
 
 const known = new WeakMap<Evidence, ReadonlyMap<string, readonly Destination[]>>();
@@ -23,9 +24,12 @@ export function destinationsOf(evidence: Evidence, { id }: Service): readonly De
 function byService({ observations }: Evidence): ReadonlyMap<string, readonly Destination[]> {
   const found = new Map<string, Destination[]>();
   for (const { nodeId, result } of observations) {
-    for (const item of result?.items ?? []) {
-      if (item.kind !== "destination" || item.state === ItemState.ITEM_MISSING) continue;
-      getOrAdd(found, item.serviceId, () => []).push({ ...item, nodeId, taskId: item.endpointId.split("/")[0]! });
+    // An older node, or one that was asked for all items, has an item for each sandbox.
+    const shared = result?.summary?.destinations ?? result?.items.map((item) => ({ item, sandboxes: 1 })) ?? [];
+    for (const { item, sandboxes } of shared) {
+      if (item?.kind !== "destination" || item.state === ItemState.ITEM_MISSING) continue;
+      const taskId = item.endpointId.split("/")[0]!;
+      getOrAdd(found, item.serviceId, () => []).push({ ...item, nodeId, taskId, sandboxes });
     }
   }
   return found;

@@ -3,6 +3,7 @@ import { CallServer } from "../../../agent/calls/call-server.js";
 import { LinkClient } from "../../../agent/link/link-client.js";
 import { RelayDirectory } from "../../../agent/link/relay-directory.js";
 import { type AnswersByName, dnsItems } from "../../../agent/network/inspect/dns-items.js";
+import { withItems } from "../../../agent/network/inspect/item-summary.js";
 import { rowOwnerOf } from "../agent-description.js";
 import type { Part, PartContext } from "../part.js";
 
@@ -11,11 +12,11 @@ export function relay({ options, dataPlane, facts, parts }: PartContext): Part<R
   const { balancesIpv6 } = facts();
   const offers = new RelayDirectory(identity, async (request) => {
     const result = await dataPlane.observe(request);
+    if (result.nextSandboxId !== undefined) return result;
     const answers: AnswersByName["answers"] = (...question) => parts.names.answers(...question);
     const known = { networks: parts.network.networks, answers };
     return {
-      ...result,
-      items: [...result.items, ...dnsItems(parts.gossip.directory.view(), known, balancesIpv6, request)],
+      ...withItems(result, dnsItems(parts.gossip.directory.view(), known, balancesIpv6, request)),
       paths: [...result.paths, ...parts.ports.hidden(request.serviceId)],
     };
   });
