@@ -10,6 +10,7 @@ import { Exposition } from "../../model/metrics/exposition.js";
 import { addDataPlane, addDns, addProxy, addRecords } from "./agent-series.js";
 import { EngineProbe } from "./engine-probe.js";
 import { addCertificates, addDisk, addOtherDisks, addTrackedConnections } from "./host-series.js";
+import { LoopDelay, WITHOUT_TIMER } from "./loop-delay.js";
 import { addCounts, addStatus, askStore } from "./manager-series.js";
 import type { MetricsSources } from "./sources.js";
 
@@ -24,6 +25,7 @@ type Ask = <Answer>(source: Source, question: () => Promise<Answer | undefined>)
 export class MetricsCollector {
   /** The metrics of the daemon's own process. */
   readonly #process = new Registry();
+  readonly #loopDelay: LoopDelay;
   readonly #sources: MetricsSources;
   /** The questions that are not answered yet. Later scrapes wait for the same answer, so that nothing piles up before a frozen source. */
   readonly #open = new Map<Source, Promise<unknown>>();
@@ -33,7 +35,8 @@ export class MetricsCollector {
 
   constructor(sources: MetricsSources) {
     this.#sources = sources;
-    collectDefaultMetrics({ register: this.#process });
+    collectDefaultMetrics({ register: this.#process, ...WITHOUT_TIMER });
+    this.#loopDelay = new LoopDelay(this.#process);
   }
 
   get contentType(): string {
@@ -48,6 +51,7 @@ export class MetricsCollector {
   }
 
   close(): void {
+    this.#loopDelay.stop();
     this.#engine?.close();
   }
 
@@ -62,6 +66,7 @@ export class MetricsCollector {
     };
     try {
       const info = await ask("daemon", () => this.#sources.info());
+      this.#loopDelay.publish();
       const [ofManager = "", ofProcess] = await Promise.all([
         info && this.#addManager(page, info, ask),
         this.#process.metrics(),
