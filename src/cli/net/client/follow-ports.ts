@@ -41,22 +41,29 @@ export interface PortWays extends Ways {
 const CALL_TIMEOUT_MS = 10_000;
 
 /**
- * Follows an outside client to each published port of a service: one that the service's list allows, and no ban names.
+ * Follows an outside client to each published port of some services: one that the service's list allows, and no ban
+ * names. The services share one sample of their tasks, since each sample costs a node a thread.
  * @param snapshot needs the nodes, networks, services and tasks; the nodes are asked for their reports if it has none
  * @param timeoutMs for each node
- * @param kernels their state for the service, which names the rule that blocks a tunnel, and shows drift
+ * @param kernels their state for the services, which names the rule that blocks a tunnel, and shows drift
+ * @returns the ports by the ids of their services
  */
 export async function followPorts(
   connection: Connection,
   snapshot: ClusterSnapshot,
-  service: Service,
+  services: readonly Service[],
   timeoutMs: number = CALL_TIMEOUT_MS,
   kernels?: Promise<readonly NodeObservation[]>,
-): Promise<readonly PortWays[]> {
-  const ports = portRanges(service.endpoint?.ports ?? []);
-  const visits = ports.map((port) => visitsOfAnyClient(snapshot, service, port));
+): Promise<ReadonlyMap<string, readonly PortWays[]>> {
+  const ports = services
+    .flatMap((service) => portRanges(service.endpoint?.ports ?? []).map((port) => ({ service, port })))
+    .map((one) => ({ ...one, visits: visitsOfAnyClient(snapshot, one.service, one.port) }))
+    .filter(({ visits }) => visits.length > 0);
+  const visits = ports.map((one) => one.visits);
   const followed = await follow(connection, snapshot, visits, timeoutMs, kernels);
-  return ports.flatMap((port, at) => (visits[at]!.length > 0 ? { port, ...followed[at]! } : []));
+  const waysOf = (service: Service): readonly PortWays[] =>
+    ports.flatMap((one, at) => (one.service === service ? { port: one.port, ...followed[at]! } : []));
+  return new Map(services.map((service) => [service.id, waysOf(service)]));
 }
 
 /** @throws CommandError if the question names no port or node of the cluster */

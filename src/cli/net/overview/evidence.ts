@@ -51,16 +51,13 @@ export async function gatherEvidence(
   const services = servicesOf(objects, subject);
   const published = isEnteredFromOutside(objects, subject) ? services.filter(hasPorts) : [];
   const unfollowed = published.slice(MAX_FOLLOWED_SERVICES);
-  const follow = async (service: Service): Promise<[string, readonly PortWays[]]> => [
-    service.id,
-    published.includes(service) ? await followPorts(connection, objects, service, timeoutMs, observed) : [],
-  ];
+  const asked = services.filter((one) => !unfollowed.includes(one));
   const lists = { nodes: Promise.resolve(facts.nodes), services: Promise.resolve(facts.services) };
   const [observations, answers, survey, ports] = await Promise.all([
     observed,
     askSources({ connection, timeoutMs, ...lists }),
     surveyConnections(connection, objects, services, timeoutMs ?? TIMEOUT_MS),
-    Promise.all(services.filter((one) => !unfollowed.includes(one)).map(follow)),
+    followPorts(connection, objects, published.slice(0, MAX_FOLLOWED_SERVICES), timeoutMs, observed),
   ]);
   return {
     subject,
@@ -68,7 +65,7 @@ export async function gatherEvidence(
     services,
     observations,
     survey,
-    ports: new Map(ports),
+    ports: new Map(asked.map(({ id }) => [id, ports.get(id) ?? []])),
   };
 }
 
