@@ -33,6 +33,7 @@ const GROUPS = [
   "dispatcher",
   "process-tasks",
   "full-node",
+  "many-services",
   "failover",
   "containers",
   "idle",
@@ -56,13 +57,14 @@ const GROUPS = [
   "tsctl",
   "stack-deploy",
 ];
+const WITH_OPTIONS = ["failover", "many-services"];
 
 const words = process.argv.slice(2);
 const firstOption = words.findIndex((word) => word.startsWith("-"));
 const asked = firstOption < 0 ? words : words.slice(0, firstOption);
 const options = words.slice(asked.length);
-if (options.length > 0 && asked.join() !== "failover") {
-  console.error(`bench: ${options[0]}: only the group failover takes options, when it is named alone`);
+if (options.length > 0 && !WITH_OPTIONS.includes(asked.join())) {
+  console.error(`bench: ${options[0]}: only the groups ${WITH_OPTIONS.join(" and ")} take options, when named alone`);
   process.exit(2);
 }
 const unknown = asked.filter((group) => !GROUPS.includes(group));

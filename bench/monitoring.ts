@@ -3,16 +3,16 @@
  * target. Argument: the build directory of a version without reports and samples, for the second. Without it, the difference lacks what nodes always do.
  */
 import { once } from "node:events";
-import { readdirSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { Cluster } from "../scripts/fabric/cluster.js";
-import { procText } from "../scripts/fabric/host-processes.js";
 import { makeImage } from "../scripts/fabric/image.js";
 import { UsageSampler } from "../src/agent/usage/usage-sampler.js";
 import { UsageHistoryRequest } from "../src/api/generated/tswarm/v1/usage.js";
 import { openConnection } from "../src/client/open-connection.js";
 import { listTasks } from "../src/operations/objects.js";
+import { livingThreadsCpuMs } from "./process-cpu.js";
 import { removeOnSignal } from "./remove-on-signal.js";
 import { printFigures } from "./table.js";
 
@@ -73,10 +73,10 @@ async function measure(): Promise<void> {
   sampler.start();
   const pids = [...clusters.flatMap((cluster) => [cluster.pid(HOST), cluster.managerPid(HOST)!]), process.pid];
   await pause(SETTLE_MS);
-  const before = pids.map(cpuMs);
+  const before = pids.map(livingThreadsCpuMs);
   await pause(MEASURE_MS);
   const [agent = 0, manager = 0, baseAgent = 0, baseManager = 0, own = 0] = pids.map(
-    (pid, at) => (100 * (cpuMs(pid) - before[at]!)) / MEASURE_MS,
+    (pid, at) => (100 * (livingThreadsCpuMs(pid) - before[at]!)) / MEASURE_MS,
   );
   sampler.stop();
   if (sampler.history(UsageHistoryRequest.create()).tasks.length !== TASKS)
@@ -93,12 +93,4 @@ async function measure(): Promise<void> {
     ),
     row("the sampler alone, in a process of its own", own, "target ≤ 0.12"),
   ]);
-}
-
-/** The scheduler's count is exact, unlike the ticks of /proc/PID/stat. */
-function cpuMs(pid: number): number {
-  return readdirSync(`/proc/${pid}/task`).reduce(
-    (sum, id) => sum + Number(procText(pid, `task/${id}/schedstat`).split(" ")[0]) / 1e6,
-    0,
-  );
 }

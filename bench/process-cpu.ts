@@ -11,13 +11,25 @@ export function processCpuMs(pid: number, withChildren = false): number {
   return ticksToMs(fields.slice(11, withChildren ? 15 : 13));
 }
 
+/** Returns the scheduler's count for the threads that run now. It is exact, unlike the ticks of /proc/PID/stat. */
+export function livingThreadsCpuMs(pid: number): number {
+  return readdirSync(`/proc/${pid}/task`).reduce(
+    (sum, id) => sum + Number(procText(pid, `task/${id}/schedstat`).split(" ")[0]) / 1e6,
+    0,
+  );
+}
+
 /** Returns the time of a dockerd and its containerd, with their children that have ended. */
 export function engineCpuMs(dockerd: number): number {
+  return enginePids(dockerd).reduce((sum, pid) => sum + processCpuMs(pid, true), 0);
+}
+
+/** Returns a dockerd and its containerd. */
+export function enginePids(dockerd: number): readonly number[] {
   const children = readdirSync(`/proc/${dockerd}/task`)
     .flatMap((thread) => procText(dockerd, `task/${thread}/children`).split(" ").filter(Boolean))
     .map(Number);
-  const pids = [dockerd, ...children.filter((pid) => procText(pid, "comm") === "containerd\n")];
-  return pids.reduce((sum, pid) => sum + processCpuMs(pid, true), 0);
+  return [dockerd, ...children.filter((pid) => procText(pid, "comm") === "containerd\n")];
 }
 
 /** Returns the time of all cores in programs, the kernel and interrupts. */

@@ -15,7 +15,7 @@ import { byName } from "../../operations/objects.js";
  * @returns the nodes in the order of their names
  */
 export async function observeNodes(
-  connection: Connection,
+  connection: Pick<Connection, "call">,
   request: ObserveRequest,
 ): Promise<readonly NodeObservation[]> {
   const ask = async (fields: Partial<ObserveRequest>): Promise<readonly NodeObservation[]> =>

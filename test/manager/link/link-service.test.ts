@@ -8,10 +8,13 @@ import {
   Endpoint,
   InspectorService,
   type ManagerMessage,
+  type ObserveRequest,
   ObserveResult,
   ServiceResolution,
   TrafficReport,
 } from "../../../src/api/generated/tswarm/v1/link.js";
+import { observeNodes } from "../../../src/cli/net/observe-nodes.js";
+import type { Connection } from "../../../src/operations/connection.js";
 import { openChannel } from "../../../src/rpc/client-call.js";
 import { grpcTarget } from "../../../src/security/transport.js";
 import { agentIdentity } from "../admitted-nodes.js";
@@ -27,7 +30,7 @@ class TestLink {
   readonly applied = new Set<string>();
   ended: Error | undefined;
   /** Answers requests to observe the kernel's state. If undefined, they go unanswered. */
-  answer: (() => Partial<ObserveResult>) | undefined;
+  answer: ((request: ObserveRequest) => Partial<ObserveResult>) | undefined;
   /** The number of questions about traffic that it has got. */
   trafficQueries = 0;
   observeQueries = 0;
@@ -101,7 +104,7 @@ class TestLink {
       this.observeQueries++;
       if (!this.answer) return;
       const { requestId } = message.value;
-      this.send({ $case: "observed", value: ObserveResult.fromPartial({ requestId, ...this.answer() }) });
+      this.send({ $case: "observed", value: ObserveResult.fromPartial({ requestId, ...this.answer(message.value) }) });
     }
   }
 }
@@ -222,6 +225,28 @@ test("the inspector returns each node's kernel state, or the reason why it is mi
   );
   t.is(nodes[0]?.result?.items[0]?.key, "vxlan0");
   t.is((await observe(700, { timeoutMs: 700 }))[2]?.error, "no response within 700 ms");
+});
+
+test("the pages of a node are joined by tsctl, or by the inspector for an older client", async (t) => {
+  const cluster = await TestCluster.start(t, 1);
+  const net = await cluster.createNetwork("net");
+  const tasks = await everywhere(cluster, "all", net.id);
+  const link = new TestLink(t, cluster, 1);
+  link.answer = ({ fromSandboxId }) => ({
+    items: [{ key: `from ${fromSandboxId}` } as never],
+    ...(fromSandboxId === "xx" ? { paths: ["last"] } : { nextSandboxId: `${fromSandboxId}x` }),
+  });
+  const row = rowOf(tasks.get(link.nodeId)!, net.id, { revision: 1 });
+  link.subscribe(net.id);
+  link.publish(row);
+  await cluster.until("its row is acknowledged", () => link.applied.has(`${row.id}@1`));
+  const request = { requestId: 0, networkId: "", serviceId: "" };
+  const whole = { items: [{ key: "from " }, { key: "from x" }, { key: "from xx" }], paths: ["last"] };
+  const { nodes } = await cluster.call(InspectorService.observe, request);
+  t.like(nodes[0]?.result, { ...whole, nextSandboxId: undefined });
+  const page = await cluster.call(InspectorService.observe, { ...request, fromSandboxId: "" });
+  t.is(page.nodes[0]?.result?.nextSandboxId, "x");
+  t.like((await observeNodes(cluster as Pick<Connection, "call">, request))[0]?.result, whole);
 });
 
 test("the inspector sums the traffic of nodes, names those that report none, and reuses its answer", async (t) => {
