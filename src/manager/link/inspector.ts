@@ -65,9 +65,10 @@ export class Inspector {
   }
 
   /** A message that is too long would end the node's link, so a node may always answer in pages. */
-  async #ask(nodeId: string, request: ObserveRequest): Promise<ObserveResult> {
+  async #ask(nodeId: string, asked: ObserveRequest): Promise<ObserveResult> {
     const { clock } = this.#store;
-    const timeoutMs = Math.min(request.timeoutMs || OBSERVE_TIMEOUT_MS, MAX_OBSERVE_TIMEOUT_MS);
+    const timeoutMs = Math.min(asked.timeoutMs || OBSERVE_TIMEOUT_MS, MAX_OBSERVE_TIMEOUT_MS);
+    const request = { ...asked, timeoutMs };
     if (request.fromSandboxId !== undefined) return this.#links.observe(nodeId, request, timeoutMs);
     const endMs = clock.now() + timeoutMs;
     const first = await this.#links.observe(nodeId, { ...request, fromSandboxId: "" }, timeoutMs);

@@ -4,7 +4,12 @@ import type { ExecutionContext } from "ava";
 import { sandboxNamespace } from "../../../overlay/names.js";
 import { withItems } from "../../../src/agent/network/inspect/item-summary.js";
 import { observedItem } from "../../../src/agent/network/inspect/observed-item.js";
-import { ItemState, type ObservedItem, type ObserveResult } from "../../../src/api/generated/tswarm/v1/link.js";
+import {
+  ItemState,
+  type ObservedItem,
+  ObserveRequest,
+  type ObserveResult,
+} from "../../../src/api/generated/tswarm/v1/link.js";
 import { isDrifted, itemState, tallyKinds } from "../../../src/diagnosis/network/drift-counts.js";
 import { withLaterPages } from "../../../src/model/network/observed-pages.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
@@ -14,7 +19,7 @@ import { serviceRow, update } from "./rows.js";
 const KERNEL = { needs: ["nftables", "vxlan"] } as const;
 const SUMMARY = { wantsSummary: true };
 
-/** The tasks a, b and c of the services s0, s1 and s2 are on n1, and d is on n50. Each service has backends elsewhere. */
+/** The tasks a, b and c of the services s0, s1 and s2 are on n1, and d is on n50. The backends are elsewhere. */
 function crowded(t: ExecutionContext, { services, backends }: Record<"services" | "backends", number>) {
   const plane = realPlane(t);
   const numbers = (count: number) => [...Array(count).keys()];
@@ -114,4 +119,11 @@ kernelTest("what changes between two steps is no drift", KERNEL, (t) => {
   }
   t.deepEqual(lines(items.filter(isDrifted)), []);
   t.true(lines(items).includes("c destination s0 10.0.1.10 present"));
+});
+
+kernelTest("a node gives up when nobody waits for its answer any more", KERNEL, async (t) => {
+  const plane = crowded(t, { services: 1, backends: 1 });
+  const slowPass = () => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+  const result = await plane.observeInSlices(ObserveRequest.fromPartial({ timeoutMs: 10 }), slowPass);
+  t.is(result.error, "no response within 10 ms");
 });

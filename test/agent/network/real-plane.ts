@@ -6,6 +6,7 @@ import type { ConntrackTimeouts } from "../../../overlay/conntrack-timeouts.js";
 import { macFromAddress } from "../../../overlay/mac-address.js";
 import { DataPlane } from "../../../src/agent/network/data-plane/data-plane.js";
 import type { DataPlaneChange, DataPlaneProblem } from "../../../src/agent/network/data-plane/data-plane-protocol.js";
+import { observeInSlices } from "../../../src/agent/network/data-plane/observation-loop.js";
 import { NetworkKeyStore } from "../../../src/agent/network/encryption/network-key-store.js";
 import { GatewayAddresses } from "../../../src/agent/network/gateway-addresses.js";
 import { Observation, observeNode } from "../../../src/agent/network/inspect/observation.js";
@@ -60,6 +61,9 @@ export function realPlane(t: ExecutionContext, timeouts?: ConntrackTimeouts) {
       host.run(() => observeNode(plane, kernel, ObserveRequest.fromPartial({ networkId, ...more }), options)),
     /** Begins to observe everything. The steps have to be taken on the host. */
     steps: () => new Observation(plane, kernel, ObserveRequest.fromPartial({}), options).steps(),
+    /** Observes as the data plane's thread does. Only the first slice runs on the host. */
+    observeInSlices: (request: ObserveRequest, flush: () => void) =>
+      host.run(() => [observeInSlices(request, { plane, kernel, options, flush, onItems: () => {} })] as const)[0],
     /** Reads everything, as `tsctl net inspect` does. @returns what is not as wanted */
     drift: (): readonly string[] =>
       host

@@ -17,12 +17,25 @@ export interface ObservationLoopOptions {
   readonly onItems: (items: readonly ObservedItem[]) => void;
 }
 
-/** @returns the result without its items, or with the reason why the kernel could not be read */
+/**
+ * It gives up when the inspector has, so that the questions to a slow node do not pile up.
+ * @returns the result without its items, or with the reason why the kernel could not be read
+ */
 export async function observeInSlices(request: ObserveRequest, loop: ObservationLoopOptions): Promise<ObserveResult> {
   const { plane, kernel, options, flush, onItems } = loop;
+  const { requestId, timeoutMs } = request;
+  const failed = (error: string): ObserveResult => ({
+    requestId,
+    error,
+    loadBalancer: "",
+    packetFilter: "",
+    items: [],
+    paths: [],
+  });
+  const endMs = performance.now() + (timeoutMs || Number.POSITIVE_INFINITY);
   flush();
   const steps = new Observation(plane, kernel, request, options).steps();
-  for (;;) {
+  while (performance.now() < endMs) {
     const untilMs = performance.now() + SLICE_MS;
     try {
       do {
@@ -31,10 +44,10 @@ export async function observeInSlices(request: ObserveRequest, loop: Observation
         if (step.value.length > 0) onItems(step.value);
       } while (performance.now() < untilMs);
     } catch (error) {
-      const text = error instanceof Error ? error.message : String(error);
-      return { requestId: request.requestId, error: text, loadBalancer: "", packetFilter: "", items: [], paths: [] };
+      return failed(error instanceof Error ? error.message : String(error));
     }
     await nextTurn();
     flush();
   }
+  return failed(`no response within ${timeoutMs} ms`);
 }

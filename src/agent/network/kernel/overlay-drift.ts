@@ -12,8 +12,8 @@ import { namespacesOf } from "./drift-watch.js";
 import type { OverlayPart } from "./kernel-port.js";
 
 /**
- * Returns nothing for a network or a sandbox that is not wanted. That two ends of a veth belong together is checked with
- * the sandbox.
+ * Returns nothing for a network or a sandbox that is not wanted. That two ends of a veth belong together is checked
+ * with the sandbox.
  * @param part everything when absent
  */
 export function overlayDrift(nodeId: string, wanted: NodeWanted, part?: OverlayPart): readonly OverlayDrift[] {
