@@ -1,6 +1,6 @@
 /**
- * Compares what idle hosts spend on tswarm and on Docker Swarm. Each has a manager and a worker with engines of their own
- * and the same containers, and both are measured in the same seconds.
+ * Compares what idle hosts spend on tswarm and on Docker Swarm. Each has a manager and a worker with engines of their
+ * own and the same containers, and both are measured in the same seconds.
  */
 import { readdirSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
