@@ -51,8 +51,8 @@ const REMOTE_PORT = 2377;
 const MANAGER_USER = "nobody";
 const DEFAULT_TIMEOUT_MS = 60_000;
 
-/** Matches tsctl's errors while the managers elect a leader. */
-const LEADERLESS = /have had no leader|does not have a leader/;
+/** Matches tsctl's errors while the managers elect a leader, and until the agents have found it. */
+const LEADERLESS = /have had no leader|does not have a leader|no node has answered/;
 
 export class Cluster {
   readonly directory: string;
