@@ -91,6 +91,14 @@ test("net inspect asks for the network or the service, and its status tells of d
   t.regex((await tsctl(peer, "net", "inspect", "wbe")).stderr, /no such network or service: wbe; did you mean web\?/);
   t.regex((await tsctl(peer, "net", "inspect", "web.1")).stderr, /: web\.1; .* use its name: web\n/);
   t.regex((await tsctl(peer, "net", "inspect", "other")).stderr, /no such network or service: other\n/);
+  peer.observations.push(NodeObservation.fromPartial({ nodeId: "other", error: "the node is down" }));
+  for (const flags of [["--tables"], ["--all"], ["--format", "json"]])
+    await output(t, "net", "inspect", "web", ...flags);
+  t.like(peer.requests("observe").slice(-3), [
+    { wantsSummary: true },
+    { wantsSummary: false },
+    { wantsSummary: false },
+  ]);
   peer.networks = [{ ...SHOP, spec: { ...SHOP.spec!, annotations: { name: "web", labels: {}, indices: [] } } }];
   const both = await tsctl(peer, "net", "inspect", "web");
   t.is(both.status, 1);
