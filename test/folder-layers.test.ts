@@ -147,7 +147,7 @@ const MANAGER: readonly Folder[] = [
   },
   {
     folder: "leadership",
-    imports: `${CORE} logbroker resource-allocator allocator keymanager ca membership mixed-versions/docker-forms.ts mixed-versions/manager-support.ts dispatcher bootstrap.ts`,
+    imports: `${CORE} logbroker resource-allocator allocator keymanager ca membership mixed-versions/docker-forms.ts dispatcher bootstrap.ts`,
     reason: "a term runs the core and the features that it is given",
   },
   {

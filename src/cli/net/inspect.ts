@@ -7,7 +7,7 @@ import { quote } from "../../model/text/shell-quote.js";
 import type { Connection } from "../../operations/connection.js";
 import { NotFoundError } from "../../operations/failure.js";
 import { nameList } from "../../operations/name-list.js";
-import { byName, listNetworks, listServices, networkName, serviceName } from "../../operations/objects.js";
+import { listNetworks, listServices, networkName, serviceName } from "../../operations/objects.js";
 import { mayBeId, pickOne } from "../../operations/resolve.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, DetailedError, ExitCode, UsageError } from "../failure.js";
