@@ -167,7 +167,7 @@ const FEATURES: readonly Folder[] = [
   ...independent("monitoring", "failure-logs"),
   ...independent(
     "networks",
-    "default-encryption host-gateway ipv6-egress internal-dns lan-networks load-balancing native-ipv6 publish-addresses shared-addresses",
+    "attachable default-encryption host-gateway ipv6-egress internal-dns lan-networks load-balancing native-ipv6 publish-addresses shared-addresses",
   ),
   ...independent("stacks", "migration-holds project-files project-defaults compose-meaning hostnames"),
   ...independent("tasks", "lifecycle-hooks readiness schedules secret-variables sockets tmpfs-owners"),

@@ -21,6 +21,7 @@ import { LOCAL_VIEW } from "./features/monitoring/local-view/feature.js";
 import { NOTIFICATIONS } from "./features/monitoring/notifications/feature.js";
 import { SILENCING } from "./features/monitoring/notifications/silences.js";
 import { ALLOW_LISTS } from "./features/networks/allow-lists/feature.js";
+import { ATTACHABLE_NETWORKS } from "./features/networks/attachable/feature.js";
 import { DEFAULT_ENCRYPTION } from "./features/networks/default-encryption/feature.js";
 import { HOST_GATEWAY } from "./features/networks/host-gateway/feature.js";
 import { INTERNAL_DNS } from "./features/networks/internal-dns/feature.js";
@@ -63,6 +64,7 @@ export const FEATURES: Features = combineFeatures([
   INTERNAL_DNS,
   DEFAULT_ENCRYPTION,
   LAN_NETWORKS,
+  ATTACHABLE_NETWORKS,
   PUBLISH_ADDRESSES,
   ALLOW_LISTS,
   NATIVE_IPV6,

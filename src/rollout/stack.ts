@@ -27,6 +27,8 @@ export interface Stack {
   readonly builders?: readonly StackService[];
   /** The networks that the stack needs and that do not belong to another owner. */
   readonly networks: readonly NetworkSpec[];
+  /** The names of those that must not become attachable: the files say so, or they stand for `network_mode: none`. */
+  readonly closedNetworks?: readonly string[];
   readonly secrets: readonly SecretSpec[];
   readonly configs: readonly ConfigSpec[];
   /** The names of networks, secrets and configs that must exist already. */
@@ -96,6 +98,8 @@ export interface StackService {
   readonly build?: Build;
   /** Set for `pull_policy: build`. */
   readonly isOnlyBuilt?: boolean;
+  /** Set when `up` has chosen between the `image` and the `build` of its image's services, and has said so. */
+  readonly source?: "pull" | "build";
   /** The period of a `pull_policy` such as `daily`. */
   readonly refreshMs?: number;
   /** Set when its images are resolved although the file names the same ones. */

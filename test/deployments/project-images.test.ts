@@ -183,6 +183,40 @@ test.serial("builds are deployed under Compose's names, and build leaves the dep
   await user.expect("shop_named", "v6");
 });
 
+test.serial(
+  "a service with image and build is pulled by its policy or without a Dockerfile, or else built",
+  async (t) => {
+    const { cluster, folder, run, write, user } = await start(t, "both");
+    await cluster.engines.load(makeImage({ ...release("v0"), tags: ["base:1"] }));
+    writeFileSync(join(folder, "Dockerfile"), "FROM base:1\nRUN echo v1 >/www/index.html\n");
+    await open.push("vendor:1", release("v2"));
+    const web = { build: ".", image: open.image("own:1"), pull_policy: "always" };
+    write({ web, vendor: { build: "./source", image: open.image("vendor:1") } });
+    const plan = await run("up --dry-run --strict");
+    t.regex(plan, /web: \S+ is built, since it cannot be pulled.*would build web,/s);
+    t.regex(plan, /vendor: \S+ is pulled, since its Dockerfile does not exist\n/);
+    await run("up");
+    await user.expect("both_web", "v1");
+    await user.expect("both_vendor", "v2");
+
+    await open.push("own:1", release("v3"));
+    t.regex(await run("up"), /web: \S+ is pulled, since its pull_policy says to pull/);
+    await user.expect("both_web", "v3");
+    await open.stop();
+    t.regex(await run("up"), /it keeps its image.*nothing to change/s);
+    await open.serve();
+    await run("up --build --strict web");
+    await user.expect("both_web", "v1");
+    await run("up --images-only");
+    await user.expect("both_web", "v3");
+    await open.push("vendor:1", release("v4"));
+    t.regex(await run("pull vendor"), /"tsctl up" deploys the new images of vendor\n$/);
+    await run("up");
+    await user.expect("both_vendor", "v4");
+    t.regex(await run("up --strict"), /nothing to change/);
+  },
+);
+
 test.serial("a takeover asks for the login that other nodes will need", async (t) => {
   const { cluster, registry, run, write, user } = await start(t, "taken");
   await registry.push("old:1", release("v8"));

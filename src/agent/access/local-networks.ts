@@ -58,7 +58,9 @@ export class LocalNetworks {
     const joined = new Set(sandboxes().flatMap(({ attachments }) => attachments.map(({ networkId }) => networkId)));
     const ofTasks = tasks()
       .flatMap(({ networks }) => networks.flatMap(({ network }) => network ?? []))
-      .filter(({ id }) => joined.has(id));
+      .filter(({ id }) => joined.has(id))
+      // The last copy counts. A task that is older than a change to attachable has a copy without it.
+      .sort((a, b) => Number(a.spec?.attachable ?? false) - Number(b.spec?.attachable ?? false));
     const all = this.#ingress ? [this.#ingress, ...ofTasks] : ofTasks;
     return [...new Map(all.map((network) => [network.id, network])).values()];
   }

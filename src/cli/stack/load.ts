@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterImage } from "../../api/generated/tswarm/v1/cluster_images.js";
 import { APPLY_FLAG } from "../../model/stacks/ignored-by-docker.js";
+import { canMakeAttachable } from "../../operations/attachable-networks.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
 import { previewImages } from "../../operations/image/service-writes.js";
@@ -207,7 +208,7 @@ export async function planStack(
     warn: (text) => printWarnings(terminal, [text]),
     preview: (writes) => previewImages(connection, writes, settings.longTimeoutMs),
   });
-  const changes = withRebuilds(planDeployment(stack, live, images.specs), images);
+  const changes = await forManagers(connection, withRebuilds(planDeployment(stack, live, images.specs), images));
   const { plan, warnings: ofClashes } = withHandovers(changes, live, flags.isSet("--prune"));
   const checked = await runPlanChecks(connection, plan, live, {
     ...checkOptions(invocation),
@@ -221,6 +222,14 @@ export async function planStack(
   printWarnings(terminal, warnings);
   for (const note of left.notes) terminal.writeError(`${note}\n`);
   return { plan, live, warnings: [...ofKeys, ...warnings] };
+}
+
+/** COMPAT(0.6.0): its managers cannot make a network attachable, so that is only reported. */
+async function forManagers(connection: Connection, plan: StackPlan): Promise<StackPlan> {
+  if (!plan.attachable?.length || (await canMakeAttachable(connection))) return plan;
+  const refused = { option: "attachable", inCluster: "false", inFile: "true", needsUpgrade: true } as const;
+  const drift = plan.attachable.map(({ name }) => ({ network: name, ...refused }));
+  return { ...plan, attachable: [], drift: [...plan.drift, ...drift] };
 }
 
 /** Without --keep-images, services keep the copies that they have: the nodes may have no login for the registry. */

@@ -21,10 +21,12 @@ export function upToDateText(stack: string, isImagesOnly: boolean, lostSchemaMig
 
 /** Returns a line for each option of a network that the cluster cannot change. */
 export function driftLines({ drift, stack }: StackPlan): readonly string[] {
-  return drift.map(
-    ({ network, option, inCluster, inFile }) =>
-      `network ${network} is not changed: ${option} is ${inCluster}, and the file says ${inFile}; only "tsctl stack rm ${stack}" and a new deployment change a network`,
-  );
+  return drift.map(({ network, option, inCluster, inFile, needsUpgrade }) => {
+    const remedy = needsUpgrade
+      ? "deploy again once all managers are upgraded"
+      : `only "tsctl stack rm ${stack}" and a new deployment change a network`;
+    return `network ${network} is not changed: ${option} is ${inCluster}, and the file says ${inFile}; ${remedy}`;
+  });
 }
 
 /** Returns a line for each service in which keys for rights take effect. */
@@ -49,6 +51,7 @@ function startsNoRun({ live, wanted }: ServicePlan): boolean {
 export function planText(plan: StackPlan, isPruned: boolean): string {
   const lines = [
     ...plan.networks.map(({ annotations }) => `create network ${annotations?.name}`),
+    ...(plan.attachable ?? []).map(({ name }) => `update network ${name}: it becomes attachable`),
     ...plan.payloads.flatMap(({ kind, name, fileName, action, earlier }) => {
       if (action === "keep" || isArchiveSecret({ kind, name })) return [];
       if (action === "label") return [`update ${kind} ${name}: its labels`];
@@ -88,6 +91,7 @@ function changeText({ field, before, after }: FieldChange): string {
 export function planJson(plan: StackPlan, isPruned: boolean): Record<string, unknown> {
   const objects = [
     ...plan.networks.map(({ annotations }) => ({ kind: "network", name: annotations?.name, action: "create" })),
+    ...(plan.attachable ?? []).map(({ kind, name }) => ({ kind, name, action: "update" })),
     ...plan.payloads.map(({ kind, name, action }) => ({ kind, name, action: action === "label" ? "update" : action })),
     ...plan.services.map((one) => ({
       kind: "service",

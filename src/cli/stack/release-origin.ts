@@ -55,6 +55,8 @@ export function originOf(
   // If the deployment ends halfway, a rollback has to give the stopped services their replicas again.
   scaled.push(...handovers.map(({ predecessor }) => nameOf(predecessor)));
   const written = services.flatMap(({ name, action }) => (action === "keep" ? [] : name));
-  const unbuilt = services.flatMap(({ name, wanted }) => (wanted.buildKey && !isBuilt ? name : []));
+  const unbuilt = services.flatMap(({ name, wanted }) =>
+    wanted.buildKey && (!isBuilt || wanted.source === "pull") ? name : [],
+  );
   return ReleaseOrigin.fromPartial({ ...source, dependencies, scaled, written, unbuilt });
 }

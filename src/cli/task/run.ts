@@ -152,7 +152,7 @@ export const RUN_COMMAND: CommandDefinition = {
       )
       .option("--no-deps", "Do not start the services that it depends on, nor wait for them")
       .option("--write-volumes", "Write to a project's volumes although other tasks do, except to a database's")
-      .option("--build", "Build the service if it has build:, as without this flag")
+      .option("--build", "Build the service if it has build:, also if it would be pulled")
       .option("--no-build", "Use the image that is deployed, or was built before")
       .option("--accept-defaults", "Run although a variable that was set is missing now")
       .option("--allow-privileges", "Allow privileged, devices, gpus or a looser security_opt in an existing stack")

@@ -37,19 +37,21 @@ export interface DefaultsStage {
 /**
  * Changes nothing in the cluster.
  * @param invocation one whose warnings --strict does not count
- * @param given with its final mounts
+ * @param unplaced with its final mounts
  * @param deployed the stack's services
+ * @param place adds the constraints that depend on the defaults, by which the room for an overlap is counted
  */
 export async function withDefaults(
   { terminal, flags }: Invocation,
   connection: Connection,
-  given: Stack,
+  unplaced: Stack,
   deployed: readonly Service[],
   { plan, stored }: Takeover,
+  place: (stack: Stack, isNew: boolean) => Promise<Stack> = async (stack) => stack,
 ): Promise<DefaultsStage> {
   const recorded =
-    recordedDefaults(await findPathsConfig(connection, given.name), deployed) ?? (stored && FIRST_DEFAULTS);
-  const chosen = given.options?.defaults ?? recorded;
+    recordedDefaults(await findPathsConfig(connection, unplaced.name), deployed) ?? (stored && FIRST_DEFAULTS);
+  const chosen = unplaced.options?.defaults ?? recorded;
   const older = chosen ? undefined : await olderManager(connection);
   if (older) {
     printWarnings(terminal, [
@@ -58,6 +60,7 @@ export async function withDefaults(
   }
   const defaults = chosen ?? (older ? FIRST_DEFAULTS : NEW_DEFAULTS);
   const isNew = defaults === NEW_DEFAULTS;
+  const given = await place(unplaced, isNew);
   // A project of 0.6.0 needs no record while it has services.
   const remember = async (): Promise<void> => {
     if (isNew || defaults !== (recorded ?? defaults)) await recordDefaults(connection, given.name, defaults);

@@ -4,7 +4,7 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { Connection } from "../../operations/connection.js";
 import { listServices } from "../../operations/objects.js";
 import { STACK_LABEL, type Stack } from "../../rollout/stack.js";
-import { loadStack } from "../../stacks/compose/load.js";
+import { loadStack, type StackRequest } from "../../stacks/compose/load.js";
 import { lostInImages } from "../../stacks/deploy/image-variables.js";
 import { checkMeaning } from "../../stacks/deploy/preconditions.js";
 import { changeTexts } from "../../stacks/deploy/unset-variables.js";
@@ -22,6 +22,7 @@ export interface ImageProject {
   /** The services that the command is about. */
   readonly chosen: Stack;
   readonly live: readonly Service[];
+  readonly request: StackRequest;
 }
 
 export function addImageProjectFlags(command: Command): Command {
@@ -43,5 +44,5 @@ export async function readImageProject(
   const chosen = selectServices(whole, invocation.args, new FlagReader({ deps }));
   const lost = changeTexts(lostInImages(request, chosen, live), "is no longer set, which changes");
   printWarnings(invocation.terminal, lost);
-  return { connection, whole, chosen, live };
+  return { connection, whole, chosen, live, request };
 }

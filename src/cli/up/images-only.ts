@@ -23,6 +23,7 @@ import { refuseBesideImagesOnly } from "../stack/load.js";
 import { dryRun } from "./dry-run.js";
 import { refuseReplacement, replacedBy } from "./image-volumes.js";
 import type { ComposeProject } from "./project.js";
+import { withPullOrBuild } from "./pull-or-build.js";
 import { withPulls } from "./pull-policy.js";
 import { planRelease } from "./release.js";
 import { selectServices } from "./selection.js";
@@ -51,17 +52,14 @@ export async function upImagesOnly(run: DeploymentCommand, project: ComposeProje
   const named = selectServices(images.withMeaning!(withNewImages(images, services)), given.args, flags);
   const idle = named.services.flatMap(({ name, spec }) => (isScaledToZero(spec) || isStoppedByUser(spec) ? name : []));
   if (idle.length > 0) printWarnings(given.terminal, [`--images-only does not start ${shortList(idle)}`]);
-  const { stack, remember } = await withPulls(invocation, connection, named, services, undefined);
+  const isNew = services.some(({ spec }) => hasNewDefaults(spec));
+  const sourced = isNew ? await withPullOrBuild(invocation, connection, named, services) : named;
+  const { stack, remember } = await withPulls(invocation, connection, sourced, services, undefined);
   const lost = flags.isSet("--accept-defaults") ? [] : lostTexts(lostInImages(request, stack, services));
   const obstacles = [...(stack.obstacles ?? []), ...lost];
   if (obstacles.length > 0) throw new Refusal(obstacles);
   if (flags.isSet("--dry-run")) return dryRun(run, connection, stack);
-  const release = await planRelease(
-    run,
-    connection,
-    stack,
-    services.some(({ spec }) => hasNewDefaults(spec)),
-  );
+  const release = await planRelease(run, connection, stack, isNew);
   const status = await deployLoaded(release.command, connection, stack, {
     adjust: release.adjust,
     builds: stack.services.some(({ build }) => build),

@@ -32,13 +32,15 @@ import { copyImages } from "../stack/keep-images.js";
 import { oneOf } from "../values/amount.js";
 import { findImages, type ImageAnswer, SERVICES_AT_ONCE, specToPull } from "./find-images.js";
 import { addImageProjectFlags, readImageProject } from "./image-project.js";
+import { imagesThatUpPulls } from "./pull-or-build.js";
 
 const pull: Action = async (invocation) => {
   const { terminal } = invocation;
   const flags = new FlagReader(invocation.flags);
   const policy = flags.value("--policy", oneOf("always", "missing"));
   const deps = flags.isSet("--include-deps");
-  const { connection, whole, chosen, live } = await readImageProject(invocation, { readsBuilds: false, deps });
+  const project = await readImageProject(invocation, { readsBuilds: false, deps });
+  const { connection, whole, chosen, live } = project;
   const tell = ({ service }: ImageUse, text: string) => {
     if (!flags.isSet("--quiet")) terminal.writeError(`${visible(`${service.name}: ${text}`)}\n`);
   };
@@ -84,7 +86,9 @@ const pull: Action = async (invocation) => {
   });
   await changePulls(connection, whole.name, records);
   const names = (some: readonly ImageUse[]) => shortList(some.map(({ service }) => service.name).sort());
-  const [built, others] = [newer.filter(({ builder }) => builder), newer.filter(({ builder }) => !builder)];
+  const pulledByUp = newer.some(({ builder }) => builder) ? imagesThatUpPulls(project) : [];
+  const built = newer.filter(({ builder, text }) => builder && !pulledByUp.includes(text));
+  const others = newer.filter((one) => !built.includes(one));
   if (others.length > 0 && !flags.isSet("--quiet"))
     terminal.writeError(`"tsctl up" deploys the new images of ${visible(names(others))}\n`);
   if (built.length > 0) printWarnings(terminal, [`up builds ${names(built)} instead, unless you add --no-build`]);

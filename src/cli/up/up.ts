@@ -20,15 +20,18 @@ import { addDeploymentFlags, beginDeployment, deployLoaded } from "../stack/depl
 import { checkStackFeatures } from "../stack/features.js";
 import { readOrRefuse } from "../stack/files.js";
 import type { LoadedStack } from "../stack/load.js";
+import { withAttachableNetworks } from "./attachable.js";
 import { withDefaults } from "./defaults.js";
 import { dryRun } from "./dry-run.js";
 import { addFolderFlags, withProjectFolder } from "./folder.js";
+import { HostServices } from "./host-services.js";
 import { refuseReplacement, replacedBy } from "./image-volumes.js";
 import { upImagesOnly } from "./images-only.js";
 import { withMissingFiles } from "./missing-files.js";
 import { refuseObstacles } from "./obstacles.js";
 import { onOneNode } from "./one-node.js";
 import { addServicesFlags, readProject } from "./project-flags.js";
+import { withPullOrBuild } from "./pull-or-build.js";
 import { readPull, withPulls } from "./pull-policy.js";
 import { planRelease } from "./release.js";
 import { selectServices, withProfilesOf, withScaledToZero } from "./selection.js";
@@ -75,15 +78,19 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
     directory: project.projectDirectory,
     stackServices,
   });
-  const placed = await onOneNode(given, connection, folder.stack);
-  const defaults = await withDefaults(given, connection, placed, stackServices, takeover);
+  const placed = await onOneNode(given, connection, await withAttachableNetworks(given, connection, folder.stack));
+  const hosts = new HostServices(given, connection, takeover);
+  const defaults = await withDefaults(given, connection, placed, stackServices, takeover, hosts.place);
   const whole: Stack = await withTakeoverObstacles(invocation, connection, takeover, defaults.stack);
 
   const named = own ? await own.select(connection, whole, takeover) : selectServices(whole, given.args, flags);
   const live = await readLiveObjects(connection, named);
   await checkStackFeatures(connection, named, live);
   const scaled = withScaledToZero(given, named, live);
-  const pulls = await withPulls(invocation, connection, scaled, live.services, takeover.plan?.nodeId);
+  const sourced = defaults.isNew
+    ? await withPullOrBuild(invocation, connection, scaled, live.services, takeover)
+    : scaled;
+  const pulls = await withPulls(invocation, connection, sourced, live.services, takeover.plan?.nodeId);
   const chosen = await withMissingFiles(invocation, connection, pulls.stack, live);
   const lost = flags.isSet("--accept-defaults") ? [] : await lostVariables(connection, chosen, live);
   const unread = [live];
@@ -96,6 +103,7 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   };
   const plan = await refuseObstacles(invocation, connection, stack, live);
   folder.show();
+  if (!own) hosts.warn(stack);
   await offerTakeover(invocation, takeover, chosen);
   const release = await planRelease(
     withTakeoverSettings(run, takeover),
@@ -104,6 +112,7 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
     defaults.isNew,
     own !== undefined || takeover.plan !== undefined,
   );
+  if (flags.isSet("--dry-run")) await hosts.show(stack);
   if (flags.isSet("--dry-run")) return dryRun(release.command, connection, stack, defaults.show);
   warnOfOrphans(invocation, plan);
   const status = await (own?.deploy ?? deployLoaded)(release.command, connection, stack, {
@@ -123,6 +132,7 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   });
   // `run` does not deploy its service, so what was pulled for that is left for the next `up`.
   if (status === ExitCode.success && !own) await pulls.remember();
+  if (status === ExitCode.success && !own) await hosts.show(stack);
   return status;
 };
 
@@ -144,7 +154,7 @@ export const UP_COMMAND: CommandDefinition = {
   configure(command) {
     addServicesFlags(command)
       .option("--dry-run", "Show the plan; build and change nothing")
-      .option("--build", "Build the services that have build: with your Docker, as without this flag")
+      .option("--build", "Build the services that have build: with your Docker, also those that would be pulled")
       .option("--no-build", "Use the images that were built before")
       .option("--images-only", "Change only the images of the deployed services, as a limited certificate may")
       .option("--pull <policy>", "Look for newer images: always, missing or never (default: by pull_policy)")

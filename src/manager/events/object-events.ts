@@ -1,4 +1,4 @@
-/** Derives the events of networks, secrets and configs, of which only the labels can change. The module is pure. */
+/** Derives the events of networks, secrets and configs, of which only the labels and `attachable` can change. The module is pure. */
 import type { NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Fields } from "../../model/history/field-changes.js";
 import type { NewEvent } from "../../store/cause.js";
@@ -15,16 +15,17 @@ export function objectEvent(change: ObjectChange): NewEvent | undefined {
   const name = object.spec?.annotations?.name ?? "";
   const event = { type, id: object.id, action, attributes: { name }, message: `${type} ${name} ${DONE[action]}` };
   if (action === "remove") return event;
-  const fields = labelsOf(object);
+  const fields = changeableOf(object);
   if (action === "create" && change.kind === "network" && change.object.spec) addNetwork(fields, change.object.spec);
-  const changes = clippedChanges(fields.since(previous && labelsOf(previous)));
+  const changes = clippedChanges(fields.since(previous && changeableOf(previous)));
   if (action === "create") return { ...event, changes };
   return changes.length > 0 ? { ...event, message: event.message + changesText(changes), changes } : undefined;
 }
 
-function labelsOf({ spec }: ObjectChange["object"]): Fields {
+function changeableOf({ spec }: ObjectChange["object"]): Fields {
   const fields = new Fields();
   fields.setLabels("label", spec?.annotations?.labels);
+  if (spec && "attachable" in spec) fields.set("attachable", spec.attachable);
   return fields;
 }
 
@@ -34,6 +35,5 @@ function addNetwork(fields: Fields, spec: NetworkSpec): void {
   fields.setList("subnet", spec.ipam?.configs.map(({ subnet }) => subnet) ?? []);
   fields.set("ipv6", spec.ipv6Enabled);
   fields.set("internal", spec.internal);
-  fields.set("attachable", spec.attachable);
   fields.set("ingress", spec.ingress);
 }

@@ -1,4 +1,4 @@
-/** Detects drift between the networks of a file and of the cluster. Networks are immutable, so drift is only reported. The module is pure. */
+/** Detects drift between the networks of a file and of the cluster. Only `attachable` can be added to a network; other drift is reported. The module is pure. */
 
 import type { NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Driver } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -15,6 +15,8 @@ export interface NetworkDrift {
   readonly option: string;
   readonly inCluster: string;
   readonly inFile: string;
+  /** Set if newer managers could make the change. */
+  readonly needsUpgrade?: true;
 }
 
 const NOTHING = "none";

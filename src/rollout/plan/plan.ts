@@ -4,6 +4,7 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { NetworkSpec, ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { isPausedByPreStop } from "../../model/hooks/early-pre-stop.js";
 import { isPausedByStep } from "../../model/hooks/pre-start.js";
+import { canBeAttachable } from "../../model/network/attachable.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
 import { containerOf } from "../../model/workload.js";
@@ -30,6 +31,8 @@ export interface StackPlan {
   readonly stack: string;
   /** The networks to create. */
   readonly networks: readonly NetworkSpec[];
+  /** The existing networks that become attachable. */
+  readonly attachable?: readonly StackObject[];
   readonly drift: readonly NetworkDrift[];
   readonly payloads: readonly PayloadPlan[];
   /** All services of the file, each after those that it depends on. */
@@ -101,13 +104,15 @@ export function planDeployment(stack: Stack, live: LiveObjects, specs: ReadonlyM
       isPausedByPreStop(present);
     return { wanted, name, live: present, action: isChanged ? "update" : "keep", changes };
   });
-  const networks = stack.networks.map((spec) => ({
-    spec,
-    present: live.networks.find((one) => nameOf(one) === spec.annotations?.name)?.spec,
-  }));
+  const networks = stack.networks.map((spec) => {
+    const { id = "", spec: present } = live.networks.find((one) => nameOf(one) === spec.annotations?.name) ?? {};
+    const opens = present && spec.attachable && !present.attachable && canBeAttachable(present);
+    return { id, spec, opens, present: opens ? { ...present, attachable: true } : present };
+  });
   return {
     stack: stack.name,
     networks: networks.filter(({ present }) => !present).map(({ spec }) => spec),
+    attachable: networks.flatMap((one) => (one.opens ? { kind: "network", id: one.id, name: nameOf(one) } : [])),
     drift: networks.flatMap(({ spec, present }) => (present ? networkDrift(present, spec) : [])),
     payloads,
     services,
@@ -116,9 +121,10 @@ export function planDeployment(stack: Stack, live: LiveObjects, specs: ReadonlyM
 }
 
 /** Tells whether a deployment by this plan would change anything. */
-export function changesAnything({ networks, payloads, services }: StackPlan): boolean {
+export function changesAnything({ networks, attachable = [], payloads, services }: StackPlan): boolean {
   return (
     networks.length > 0 ||
+    attachable.length > 0 ||
     payloads.some(({ action }) => action !== "keep") ||
     services.some(({ action }) => action !== "keep")
   );

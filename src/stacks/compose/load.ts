@@ -104,6 +104,7 @@ function stackOf(request: StackRequest, files: StackFiles, notes: ComposeWarning
     ...withImageKeys(stack, root, context),
     meaning: request.meaning,
     fixedAddresses,
+    closedNetworks: networks.closed,
     payloadSources,
     obstacles: [...notes.obstacles],
   };

@@ -80,6 +80,15 @@ export class Networks {
       .map(([key, field]) => Network.fromPartial({ id: this.#nameOf(key, field), spec: { internal: true } }));
   }
 
+  /** The names of the stack's own networks that must not become attachable. */
+  get closed(): readonly string[] {
+    const refused = (this.#section?.entries() ?? []).filter(
+      ([key, field]) => this.#used.has(key) && field.get("attachable")?.flag() === false,
+    );
+    const isolated = this.#isolated.map((key) => this.#nameOf(key, undefined));
+    return [...refused.map(([key, field]) => this.#nameOf(key, field)), ...isolated];
+  }
+
   /** Returns the stack's own networks that services use, in the order of the files. */
   readUsed(): NetworkSpec[] {
     const described = (this.#section?.entries() ?? []).filter(([key]) => this.#used.has(key));

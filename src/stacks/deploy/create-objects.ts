@@ -2,6 +2,7 @@
 
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { ConfigSpec, SecretSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { makeAttachable } from "../../operations/attachable-networks.js";
 import type { Connection } from "../../operations/connection.js";
 import { type PollOptions, pollOrFail } from "../../operations/poll.js";
 import { retryOnConflict } from "../../operations/retry-on-conflict.js";
@@ -18,7 +19,10 @@ export interface AppliedChange {
   readonly action: "created" | "updated" | "stopped" | "started" | "restarted" | "removed";
 }
 
-/** Creates networks, secrets and configs. @throws ClientError, after which what was reported stays as it is */
+/**
+ * Creates networks, secrets and configs, and makes networks attachable.
+ * @throws ClientError, after which what was reported stays as it is
+ */
 export async function createObjects(
   connection: Connection,
   plan: StackPlan,
@@ -28,6 +32,10 @@ export async function createObjects(
     const name = spec.annotations?.name ?? "";
     const { network } = await withSubject(`network ${name}`, connection.call(ControlService.createNetwork, { spec }));
     report({ kind: "network", id: network?.id ?? "", name, action: "created" });
+  }
+  for (const { id, name } of plan.attachable ?? []) {
+    await withSubject(`network ${name}`, makeAttachable(connection, [id]));
+    report({ kind: "network", id, name, action: "updated" });
   }
   for (const payload of plan.payloads) {
     if (payload.action === "create") {

@@ -58,6 +58,10 @@ function binds(spec: ServiceSpec, path: RegExp): boolean {
   return mountsOf(spec).some(({ type, source }) => type === MountType.BIND && path.test(cleanPath(source)));
 }
 
+export function mountsSocket(spec: ServiceSpec): boolean {
+  return binds(spec, SOCKET);
+}
+
 /**
  * Finds the project's service with the socket, or else that of another project with which it shares a network, or else
  * the project's service that measures its host.
@@ -124,24 +128,27 @@ export function planOneNode(stack: Stack, watcher: NodeWatcher, facts: OneNodeFa
 }
 
 /** Whether the `deploy` keys ask for several nodes. */
-function isSpread(spec: ServiceSpec): boolean {
+export function isSpread(spec: ServiceSpec): boolean {
   const { preferences = [], maxReplicas = 0 } = spec.task?.placement ?? {};
   return (tasksAtOnce(spec) ?? Infinity) > 1 || preferences.length > 0 || maxReplicas > 0;
 }
 
-function fits(spec: ServiceSpec, node: Node, { copies }: OneNodeFacts): boolean {
+export function fits(spec: ServiceSpec, node: Node, { copies }: OneNodeFacts): boolean {
   const hasData = pinnedVolumes([{ spec }]).every((name) => copies.get(name)?.includes(node.id) ?? true);
   return hasData && allowedNodes(spec, [node]).length > 0 && lackOfNodes(spec, [node]) === undefined;
 }
 
-function takesTasks({ status, spec, description }: Node): boolean {
+export function takesTasks({ status, spec, description }: Node): boolean {
   const runsContainers = description?.engine?.labels[ENGINE_PROBLEM_LABEL] === undefined;
   const isOpen = status?.state === NodeState.READY && spec?.availability === Availability.ACTIVE;
   return isOpen && runsContainers && !lacksFeature(description, "compose-meaning");
 }
 
 /** Returns the node with the highest scores, of which an earlier one outweighs all later ones; then the first name. */
-function bestNode(nodes: readonly Node[], scoresOf: (node: Node) => readonly (number | boolean)[]): Node | undefined {
+export function bestNode(
+  nodes: readonly Node[],
+  scoresOf: (node: Node) => readonly (number | boolean)[],
+): Node | undefined {
   const scored = nodes.map((node) => ({ node, scores: scoresOf(node).map(Number) }));
   const lead = (a: readonly number[], b: readonly number[]) => a.map((score, at) => score - b[at]!).find(Boolean) ?? 0;
   return scored.sort((a, b) => lead(b.scores, a.scores) || nodeName(a.node).localeCompare(nodeName(b.node)))[0]?.node;

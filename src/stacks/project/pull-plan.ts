@@ -41,15 +41,17 @@ export function planPull(stack: Stack, use: ImageUse, facts: PullFacts): PullSte
   });
   // COMPAT(0.5.0): it looked for Compose's name of a build in registries, so rejected tasks get the build now.
   if (builder?.buildKey === "alone") return { change: isRejected && !service.buildKey ? AGAIN : change };
+  if (service.source === "build") return { change };
   if (stack.services.some((one) => one.build && pushedName(imageOf(one)) === pushedName(text)))
     return without(`since up builds ${text}: add --no-build`);
-  // For an image that can be built too, --pull chooses the registry's.
-  if (isOfCluster && !(builder && pull === "always")) return { change: change ?? (isDue ? AGAIN : undefined) };
+  // For an image that can be built too, --pull chooses the registry's. In a new project, a policy does so too.
+  const prefersRegistry = pull === "always" || (service.source === "pull" && isDue);
+  if (isOfCluster && !(builder && prefersRegistry)) return { change: change ?? (isDue ? AGAIN : undefined) };
   if (policy === "never") return without("since it has pull_policy: never");
   if (keepsImages) return { change: change ?? (isDue ? AGAIN : undefined) };
   if (copied) return without(`since it runs the cluster's copy of ${text}: add --keep-images`);
   // Whether such a task has the newest image is unknown, and an unchanged `up` must not replace it.
-  if (isDue && !pull && running && !running.image.includes("@"))
+  if (isDue && !prefersRegistry && running && !running.image.includes("@"))
     return without("since its image has no digest: run once with --pull always");
   if (pull === "never") return { change, find: running ? undefined : "nodes" };
   // Unless it gets a digest now, the leader leaves a tag with a policy as it is.

@@ -6,6 +6,7 @@ import { ResourceAllocatorService } from "../../../src/api/generated/docker/swar
 import { NodeSpec_Availability } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NetworkAttachmentConfig, NodeRole, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ContainerNetworksService } from "../../../src/api/generated/tswarm/v1/attachment.js";
+import { NetworkChangesService } from "../../../src/api/generated/tswarm/v1/network_changes.js";
 import { MAX_ATTACHMENTS_PER_NODE } from "../../../src/manager/resource-allocator/resource-allocator.js";
 import { callUnary, openChannel, type UnaryMethod } from "../../../src/rpc/client-call.js";
 import { outcomeOf } from "../../rpc/call-outcome.js";
@@ -101,6 +102,26 @@ test("one attachment has all networks of a container, or none of them", async (t
   const refused = "PERMISSION_DENIED: network services not manually attachable";
   t.is(await outcomeOf(attachAll("shop", "services")), refused);
   t.is(await outcomeOf(attachAll()), "INVALID_ARGUMENT: invalid argument: no network specified");
+});
+
+test("an existing network becomes attachable, unless only services can be on it", async (t) => {
+  const cluster = await TestCluster.start(t, 1);
+  const node = await dockerNode(t, cluster, 2);
+  const { id } = await cluster.createNetwork("services");
+  const change = (...networkIds: string[]) => cluster.call(NetworkChangesService.makeAttachable, { networkIds });
+  const { networks } = await cluster.call(ControlService.listNetworks, { filters: undefined });
+  for (const name of ["ingress", "host"]) {
+    const other = networks.find(({ spec }) => spec?.annotations?.name === name)!;
+    t.regex(
+      await outcomeOf(change(id, other.id)),
+      new RegExp(`^INVALID_ARGUMENT: network ${name} cannot be attachable`),
+    );
+  }
+  t.is(await outcomeOf(change(id, "gone")), "NOT_FOUND: network gone not found");
+  t.regex(await outcomeOf(attach(node, "services")), /not manually attachable/);
+  await change(id);
+  const { attachmentId } = await attach(node, "services");
+  await cluster.until("it runs", () => taskOf(cluster, attachmentId)?.status?.state === TaskState.RUNNING);
 });
 
 test("containers on a node that is drained are attached, too", async (t) => {

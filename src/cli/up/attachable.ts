@@ -1,0 +1,34 @@
+/** The stage of `tsctl up` that gives attachable networks to a project with Docker's socket. */
+import { canMakeAttachable } from "../../operations/attachable-networks.js";
+import type { Connection } from "../../operations/connection.js";
+import { listNetworks } from "../../operations/objects.js";
+import type { Stack } from "../../rollout/stack.js";
+import { shortList } from "../../stacks/compose/warnings.js";
+import { planAttachable } from "../../stacks/project/attachable.js";
+import type { Invocation } from "../invocation.js";
+import { visible } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
+
+/**
+ * Changes nothing in the cluster.
+ * @param invocation one whose warnings --strict does not count: most tools on the socket start no container
+ */
+export async function withAttachableNetworks(
+  { terminal, flags }: Invocation,
+  connection: Connection,
+  given: Stack,
+): Promise<Stack> {
+  const live = await listNetworks(connection);
+  const { stack, holder, changed } = planAttachable(given, live);
+  if (changed.length === 0) return stack;
+  const names = shortList(changed);
+  if (await canMakeAttachable(connection)) {
+    if (!flags.quiet)
+      terminal.writeError(`${visible(`${holder} has Docker's socket, so containers may now join ${names}`)}\n`);
+    return stack;
+  }
+  printWarnings(terminal, [
+    `containers that ${holder} starts cannot join ${names}, since a manager runs an older tswarm: run "tsctl up" again after the upgrade`,
+  ]);
+  return planAttachable(given, live, false).stack;
+}

@@ -1,0 +1,40 @@
+/** Tests whether a service with `image` and `build` is pulled or built. test/deployments has real registries. */
+import test from "ava";
+import { chooseSources, type SourceFacts, withSources } from "../../src/stacks/project/pull-or-build.js";
+import { loadText } from "../stacks/load-text.js";
+
+const ABSENT = { withoutDockerfile: ["web"] };
+const ALWAYS = "image: me/app, pull_policy: always";
+
+const CASES: readonly (readonly [keys: string, Partial<SourceFacts>, expected: RegExp, other?: string])[] = [
+  ["image: me/app", {}, /^$/],
+  ["image: me/app", { pull: "missing" }, /^$/],
+  ["image: me/app", { pull: "always" }, /^pull: you gave --pull always/],
+  ["image: me/app", ABSENT, /^pull: its Dockerfile/],
+  ["pull_policy: always", ABSENT, /^$/],
+  [ALWAYS, {}, /^pull: its pull_policy/],
+  ["image: me/app, pull_policy: if_not_present", {}, /^pull/],
+  ["image: 'localhost:5000/app', pull_policy: daily", {}, /^pull/],
+  ["image: docker.io/library/app, pull_policy: always", {}, /^pull/],
+  ["image: app, pull_policy: always", {}, /^build: .*stranger/],
+  ["image: app", ABSENT, /^build: .*stranger/],
+  ["image: me/app, pull_policy: never", {}, /^$/],
+  ["image: me/app, pull_policy: never", ABSENT, /^build: .*forbids/],
+  ["image: me/app, pull_policy: build", { pull: "always" }, /^build: .*forbids/],
+  [ALWAYS, { forcesBuild: true }, /^build: you gave --build/],
+  [ALWAYS, { pull: "never" }, /^build: you gave --pull never/],
+  [ALWAYS, {}, /^build: other has it/, "build: { additional_contexts: ['a=service:web'] }"],
+  [ALWAYS, {}, /^pull/, "image: me/app, build: ."],
+  [ALWAYS, {}, /^build: .*forbids/, "image: me/app, build: ., pull_policy: build"],
+];
+
+test("an image is pulled if its policy says so or its Dockerfile is absent, and its name is not a short one", (t) => {
+  for (const [keys, facts, expected, other = "image: other"] of CASES) {
+    const text = `services: { web: { build: ., ${keys} }, other: { ${other} } }`;
+    const stack = loadText(text, { meaning: "compose", readsBuilds: true });
+    const choices = chooseSources(stack, { pull: undefined, forcesBuild: false, withoutDockerfile: [], ...facts });
+    t.regex(choices.map(({ source, reason }) => `${source}: ${reason}`).join(), expected, text);
+    const isBuilt = withSources(stack, choices).services.some(({ build }) => build);
+    t.is(isBuilt, choices[0]?.source !== "pull", text);
+  }
+});
