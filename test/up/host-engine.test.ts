@@ -43,7 +43,9 @@ test.serial("after a takeover, services stay with their host, and containers can
     await cluster.engines.load(makeImage({ tags: [IMAGE] }));
     const shop = projectOf(t, cluster, "shop");
     const caller = { ...IDLE, extra_hosts: ["host.docker.internal:host-gateway"] };
-    const services = { dns: { ...IDLE, network_mode: "host" }, caller, hub: IDLE };
+    // Without a Dockerfile it keeps the image of its container, which only that node has.
+    const vendor = { ...IDLE, build: "./source" };
+    const services = { dns: { ...IDLE, network_mode: "host" }, caller, hub: IDLE, vendor };
     shop.write({ services });
     const env = cluster.engines.clientEnvironment("host2");
     mkdirSync(env.DOCKER_CONFIG!, { recursive: true });
@@ -56,7 +58,8 @@ test.serial("after a takeover, services stay with their host, and containers can
     t.regex(await shop.up("--take-over"), staysOnHost2);
     t.regex(cluster.control(["exec", "shop_hub", "ip", "route"]), /^default .* dev eth1/m);
     t.regex(await shop.up("--force-recreate"), staysOnHost2);
-    for (const name of ["shop_dns", "shop_caller"]) t.notRegex(cluster.control(["service", "ps", name]), /host1/);
+    for (const name of ["shop_dns", "shop_caller", "shop_vendor"])
+      t.notRegex(cluster.control(["service", "ps", name]), /host1/);
     t.notRegex(cluster.control(["service", "inspect", "shop_hub"]), /node\.id/);
 
     const tasks = shop.tasks();

@@ -2,11 +2,13 @@
 import type { AttachedContainer, KnownNetwork } from "../../../api/generated/tswarm/v1/attachment.js";
 import { LocalContainersService } from "../../../api/generated/tswarm/v1/attachment.js";
 import { LocalNodeState } from "../../../api/generated/tswarm/v1/node.js";
+import { STACK_LABEL } from "../../../model/labels/stack-labels.js";
 import { type Connection, RpcError } from "../../../operations/connection.js";
 import { ApiError } from "../../route.js";
 import { toApiError } from "../../swarm/api-errors.js";
 import { type Backends, jsonOf, routeOf } from "../backends.js";
 import type { ServerCall } from "../server-call.js";
+import { NodeNetworks } from "../views/node-networks.js";
 import { ENGINE_NETWORK, type RequestedNetworks } from "./create-request.js";
 
 /** The fields of an inspected network that are needed here. */
@@ -84,7 +86,8 @@ export class AttachedNetworks {
     if (ENGINE_NETWORK.test(name)) return undefined;
     const found = await this.#find(call, name);
     if (found === "unknown") {
-      const isOfCluster = (await this.#isMember()) && !(await this.#isOfEngine(call, name));
+      const isOfCluster =
+        (await this.#isMember()) && (!(await this.#isOfEngine(call, name)) || (await this.#isOfLocalStack(name)));
       return isOfCluster ? { target: name, id: "", name } : undefined;
     }
     // The name of a network of the engine counts for more than the beginning of an id.
@@ -117,6 +120,12 @@ export class AttachedNetworks {
   async #isMember(): Promise<boolean> {
     const info = await this.#backends.facts.info().catch(() => undefined);
     return info !== undefined && info.nodeId !== "" && info.state !== LocalNodeState.NODE_INACTIVE;
+  }
+
+  /** After a takeover, Compose's bridge of that name is still there. As on a manager, the stack's network counts. */
+  async #isOfLocalStack(name: string): Promise<boolean> {
+    const networks = await new NodeNetworks(this.#backends.engine, this.#node).list();
+    return networks.some(({ spec }) => spec?.annotations?.name === name && STACK_LABEL in spec.annotations.labels);
   }
 
   async #isOfEngine(call: ServerCall, name: string): Promise<boolean> {
