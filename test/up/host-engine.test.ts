@@ -68,7 +68,10 @@ test.serial("after a takeover, services stay with their host, and containers can
     t.regex(await shop.up("--strict"), /network shop_default updated/);
     for (const host of HOSTS.hosts) await callHub(t, cluster, host, "shop_default");
     shop.write({ services, "x-tswarm-defaults": "0.6" });
-    t.regex(await shop.up("--strict"), /warning: dns .* may leave node host2.*runs on node host2 at present\n$/s);
+    t.regex(
+      await shop.up("--strict", "--no-build"),
+      /warning: dns .* may leave node host2.*runs on node host2 at present\n$/s,
+    );
     shop.write({ services, "x-tswarm-defaults": "0.7" });
     t.regex(await shop.up(), staysOnHost2);
     t.regex(await shop.up("--strict"), /nothing to change/);

@@ -109,7 +109,7 @@ test("an existing network becomes attachable, unless only services can be on it"
   const node = await dockerNode(t, cluster, 2);
   const { id } = await cluster.createNetwork("services");
   const change = (...networkIds: string[]) => cluster.call(NetworkChangesService.makeAttachable, { networkIds });
-  const { networks } = await cluster.call(ControlService.listNetworks, { filters: undefined });
+  const networks = cluster.manager.store.view((read) => read.all("network"));
   for (const name of ["ingress", "host"]) {
     const other = networks.find(({ spec }) => spec?.annotations?.name === name)!;
     t.regex(
