@@ -53,11 +53,12 @@ export async function upImagesOnly(run: DeploymentCommand, project: ComposeProje
   const idle = named.services.flatMap(({ name, spec }) => (isScaledToZero(spec) || isStoppedByUser(spec) ? name : []));
   if (idle.length > 0) printWarnings(given.terminal, [`--images-only does not start ${shortList(idle)}`]);
   const isNew = services.some(({ spec }) => hasNewDefaults(spec));
-  const sourced = isNew ? await withPullOrBuild(invocation, connection, named, services) : named;
-  const { stack, remember } = await withPulls(invocation, connection, sourced, services, undefined);
+  const sources = await withPullOrBuild(invocation, connection, named, services, isNew);
+  const { stack, remember } = await withPulls(invocation, connection, sources.stack, services, undefined);
   const lost = flags.isSet("--accept-defaults") ? [] : lostTexts(lostInImages(request, stack, services));
   const obstacles = [...(stack.obstacles ?? []), ...lost];
   if (obstacles.length > 0) throw new Refusal(obstacles);
+  sources.show();
   if (flags.isSet("--dry-run")) return dryRun(run, connection, stack);
   const release = await planRelease(run, connection, stack, isNew);
   const status = await deployLoaded(release.command, connection, stack, {

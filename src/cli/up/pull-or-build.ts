@@ -58,26 +58,34 @@ function isAbsent(path: string): boolean {
   }
 }
 
-/** Says for each image that has a reason to be pulled whether it is. @throws ClientError */
+export interface ImageSources {
+  readonly stack: Stack;
+  /** Says for each image that has a reason to be pulled whether it is. */
+  show(): void;
+}
+
+/** @param isNew whether the project has the new defaults @throws ClientError */
 export async function withPullOrBuild(
   invocation: Invocation,
   connection: Connection,
   stack: Stack,
   live: readonly Service[],
+  isNew: boolean,
   takeover?: Takeover,
-): Promise<Stack> {
+): Promise<ImageSources> {
   const { terminal } = invocation;
   const flags = new FlagReader(invocation.flags);
   const pull = readPull(flags);
   const forcesBuild = flags.isSet("--build");
-  const wished = chooseSources(stack, { pull, forcesBuild, withoutDockerfile: withoutDockerfile(stack) });
-  if (wished.length === 0) return stack;
+  const wished = isNew ? chooseSources(stack, { pull, forcesBuild, withoutDockerfile: withoutDockerfile(stack) }) : [];
+  if (wished.length === 0) return { stack, show() {} };
   const pulling = withSources(stack, wished);
   const images = wished.map(({ image }) => image);
   const [kept, records] = await Promise.all([findByNames(connection, images), readPulls(connection, stack.name)]);
   const uses = imageUses(pulling, live, kept);
   const facts = { pull, resolve: readResolve(flags), keepsImages: false, isRejected: false, nowMs: terminal.now() };
   const choices: SourceChoice[] = [];
+  const lines: string[] = [];
   for (const wish of wished) {
     const use = uses.find(({ service }) => service.name === wish.services[0]!.name)!;
     const { find, change } = planPull(pulling, use, { ...facts, record: records[nameOf(use.service)] });
@@ -88,13 +96,15 @@ export async function withPullOrBuild(
     const failure = mayFail ? await pullFailure(invocation, connection, use) : undefined;
     const choice: SourceChoice = failure ? { ...wish, source: "build", reason: failure } : wish;
     choices.push(choice);
-    const line = visible(choiceText(choice, isPulled, use.isOfCluster));
-    if (!flags.isSet("--quiet"))
-      terminal.writeError(`${wrap(line, terminal.isScreen ? terminal.columns() : Infinity).join("\n")}\n`);
+    lines.push(visible(choiceText(choice, isPulled, use.isOfCluster)));
   }
+  const show = (): void => {
+    const width = terminal.isScreen ? terminal.columns() : Infinity;
+    if (!flags.isSet("--quiet")) for (const line of lines) terminal.writeError(`${wrap(line, width).join("\n")}\n`);
+  };
   const chosen = withSources(stack, choices);
   // A service that is not built may keep the image of its takeover, which only that node has.
-  return takeover?.stored ? afterTakeover(chosen, takeover.stored.record, live) : chosen;
+  return { show, stack: takeover?.stored ? afterTakeover(chosen, takeover.stored.record, live) : chosen };
 }
 
 /** @returns why the image cannot be pulled; undefined if it can */

@@ -87,10 +87,8 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   const live = await readLiveObjects(connection, named);
   await checkStackFeatures(connection, named, live);
   const scaled = withScaledToZero(given, named, live);
-  const sourced = defaults.isNew
-    ? await withPullOrBuild(invocation, connection, scaled, live.services, takeover)
-    : scaled;
-  const pulls = await withPulls(invocation, connection, sourced, live.services, takeover.plan?.nodeId);
+  const sources = await withPullOrBuild(invocation, connection, scaled, live.services, defaults.isNew, takeover);
+  const pulls = await withPulls(invocation, connection, sources.stack, live.services, takeover.plan?.nodeId);
   const chosen = await withMissingFiles(invocation, connection, pulls.stack, live);
   const lost = flags.isSet("--accept-defaults") ? [] : await lostVariables(connection, chosen, live);
   const unread = [live];
@@ -103,6 +101,7 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   };
   const plan = await refuseObstacles(invocation, connection, stack, live);
   folder.show();
+  sources.show();
   if (!own) hosts.warn(stack);
   await offerTakeover(invocation, takeover, chosen);
   const release = await planRelease(
