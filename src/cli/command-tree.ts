@@ -28,7 +28,7 @@ import { NET_GROUP } from "./net/commands.js";
 import { NETWORK_GROUP } from "./network/commands.js";
 import { NODE_GROUP } from "./node/commands.js";
 import { NOTIFY_GROUP, SILENCE_GROUP } from "./notify/commands.js";
-import { CONFIG_GROUP, SECRET_GROUP } from "./payload/commands.js";
+import { CONFIG_ENTRY, SECRET_GROUP } from "./payload/commands.js";
 import { SERVICE_GROUP } from "./service/commands.js";
 import { STACK_GROUP } from "./stack/commands.js";
 import { SWARM_ENTRIES } from "./swarm/commands.js";
@@ -57,7 +57,7 @@ const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
     BACKUP_TARGET_GROUP,
     IMAGE_GROUP,
     SECRET_GROUP,
-    CONFIG_GROUP,
+    CONFIG_ENTRY,
     CLUSTER_GROUP,
     {
       usage: "events",

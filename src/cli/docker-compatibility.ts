@@ -1,7 +1,9 @@
 /** Handles what users of `docker` type by habit: commands that are the same here are run, and for others the message says what to type instead. */
+
 import type { Command } from "commander";
 import { GLOBAL_FLAGS } from "./settings.js";
 import { PROJECT_ENTRIES } from "./up/commands.js";
+import { answerToComposeFlag } from "./up/compose-flags.js";
 
 /** The commands of `docker swarm`, which are top-level commands of tsctl. */
 const SWARM_COMMANDS: ReadonlySet<string> = new Set([
@@ -18,17 +20,19 @@ const SWARM_COMMANDS: ReadonlySet<string> = new Set([
 /** The commands of `docker compose` that work on a project's folder. */
 const PROJECT_COMMANDS: readonly string[] = PROJECT_ENTRIES.map(({ usage }) => usage.split(" ", 1)[0]!);
 
+/** The commands of Compose that tsctl has too, but without the flags that name a project. */
+const CLUSTER_WIDE: readonly string[] = ["exec", "cp", "events", "top", "version"];
+const CONFIG_SUBCOMMANDS: readonly string[] = ["create", "ls", "list", "inspect", "rm", "remove", "help"];
+
 const ALTERNATIVES: Readonly<Record<string, string>> = {
   attach: 'use "tsctl service logs -f SERVICE" for the output, or "tsctl exec TASK sh" for a shell',
-  compose: `leave out "compose": tsctl itself has ${PROJECT_COMMANDS.join(", ")}, exec, run and cp`,
+  compose: `leave out "compose": tsctl itself has ${PROJECT_COMMANDS.join(", ")}, config, exec, run and cp`,
   create: 'use "tsctl up" for a project, or "tsctl service create"',
   container: 'use "tsctl task ls" for the containers of all services, or "tsctl node ps" for those on this node',
   images: 'use "tsctl image ls" for the images of all nodes',
   inspect: 'specify the object type: "tsctl service inspect NAME", or node, task, network, secret, config, volume',
-  kill: 'use "tsctl stop SERVICE" in the folder of a project, or "tsctl service rm NAME" to remove a service',
   ls: 'use "tsctl stack ls" for all projects and stacks, or "tsctl service ls"',
   pause: 'use "tsctl stop SERVICE" in the folder of a project, or "tsctl job pause JOB" for a schedule',
-  port: 'use "tsctl ps" in the folder of a project, or "tsctl service ls"',
   push: 'use "tsctl image push IMAGE" to send an image to the cluster',
   rm: 'specify the object type: "tsctl service rm NAME", or node, network, secret, config, volume',
   rmi: 'use "tsctl image prune" for unused images, or "docker rmi" on a node for any image',
@@ -36,50 +40,21 @@ const ALTERNATIVES: Readonly<Record<string, string>> = {
   stats: 'use "tsctl task stats"',
   swarm: 'the "docker swarm" commands are top-level commands: "tsctl init", "tsctl join", "tsctl join-token worker" …',
   system: 'use "tsctl info" or "tsctl doctor"',
+  unpause: 'use "tsctl start SERVICE" in the folder of a project, or "tsctl job resume JOB" for a schedule',
+  wait: 'use "tsctl run SERVICE", which ends with the exit status of its command',
+  watch: 'run "tsctl up" after each edit: it replaces only the services that have changed',
 };
 
-const ATTACHES = 'up never attaches: use "tsctl logs -f", or "tsctl run SERVICE" for an exit status';
-const KEEPS_DATA = 'data is always kept: "tsctl down" names the volumes, and "tsctl volume rm" then deletes them';
-
-/** The flags of Compose's `up` and `down` that tsctl lacks. */
-const COMPOSE_FLAGS: Readonly<Record<string, string>> = {
-  "-v": KEEPS_DATA,
-  "--volumes": KEEPS_DATA,
-  "--rmi": 'use "tsctl image prune" afterwards',
-  "--profile": "down removes the services of all profiles: leave this flag out",
-  "--scale": 'use "tsctl service scale SERVICE=REPLICAS" afterwards',
-  "--wait-timeout": "use --timeout, such as --timeout 60s",
-  "-t": "set stop_grace_period in the file",
-  "--attach": ATTACHES,
-  "--abort-on-container-exit": ATTACHES,
-  "--exit-code-from": ATTACHES,
-};
-const NO_PORTS = 'a one-off task publishes no port: use "tsctl up SERVICE", or "tsctl port-forward"';
-const NO_MOUNTS = 'add the mount to the service in an override file, or use "tsctl cp"';
-const ATTACHED = 'a one-off task ends with tsctl: for work in the background, use "tsctl up SERVICE"';
-
-/** The same for `run`. */
-const RUN_FLAGS: Readonly<Record<string, string>> = {
-  "-d": ATTACHED,
-  "--detach": ATTACHED,
-  "-v": NO_MOUNTS,
-  "--volume": NO_MOUNTS,
-  "-P": NO_PORTS,
-  "--publish": NO_PORTS,
-  "--service-ports": NO_PORTS,
-  "--use-aliases": 'a one-off task gets no traffic: use "tsctl up SERVICE"',
-  "--name": "a one-off task is named SERVICE.run.ID: leave this flag out",
-  "--remove-orphans": 'use "tsctl up --remove-orphans"',
-  "--quiet-pull": "use --quiet",
-  "--pull": 'run "tsctl pull SERVICE" first',
-};
 /** Compose takes these before its command. */
 const PROJECT_FLAG = /^(?:-[fp]|--(?:file|project-name|project-directory|env-file|profile))$/;
 
 /** The flags with a value that may come before the command. */
-const FLAGS_WITH_VALUE: ReadonlySet<string | undefined> = new Set(
-  GLOBAL_FLAGS.filter(({ required }) => required).flatMap(({ short, long }) => [short, long]),
-);
+const FLAGS_WITH_VALUE: ReadonlySet<string | undefined> = new Set([
+  ...GLOBAL_FLAGS.filter(({ required }) => required).flatMap(({ short, long }) => [short, long]),
+  "--ansi",
+  "--parallel",
+  "--progress",
+]);
 
 /** Returns the position of the command's first word. */
 function commandAt(args: readonly string[]): number {
@@ -104,12 +79,13 @@ export function translateDockerArguments(args: readonly string[]): readonly stri
 }
 
 function isOfProject(args: readonly string[]): boolean {
-  return [...PROJECT_COMMANDS, "run"].includes(args[commandAt(args)] ?? "");
+  const [command = "", next = ""] = args.slice(commandAt(args));
+  return command === "config" ? !CONFIG_SUBCOMMANDS.includes(next) : [...PROJECT_COMMANDS, "run"].includes(command);
 }
 
-/** Puts the flags behind the command. There, -f and -n may mean something else, and --timeout 30 is Compose's own. */
+/** Puts the flags behind the command. There, -f, -n and -s may mean something else, and --timeout 30 is Compose's own. */
 function asProjectCommand(command: string, before: readonly string[], after: readonly string[]): readonly string[] {
-  const stops = command === "stop" || command === "restart";
+  const stops = ["stop", "restart", "up", "down"].includes(command);
   const isSeconds = (word: string, at: number) =>
     stops && /^--timeout=\d+$/.test(word === "--timeout" ? `${word}=${after[at + 1]}` : word);
   return [
@@ -117,18 +93,27 @@ function asProjectCommand(command: string, before: readonly string[], after: rea
     ...before.map((word) =>
       word
         .replace(/^-f(?:=?(.+))?$/, (_, path) => (path ? `--file=${path}` : "--file"))
-        .replace(/^-n$/, "--no-resolve"),
+        .replace(/^-n$/, "--no-resolve")
+        .replace(/^-s(.*)$/, (all, address) =>
+          command !== "kill" ? all : address ? `--socket=${address}` : "--socket",
+        ),
     ),
     ...after.map((word, at) => (isSeconds(word, at) ? word.replace("--", "--stop-") : word)),
   ];
 }
 
 export function alternativeToComposeFlag(args: readonly string[], option: string): string | undefined {
-  const command = args[commandAt(args)] ?? "";
-  if (command === "run") return RUN_FLAGS[option];
-  if ((command === "exec" || command === "cp") && PROJECT_FLAG.test(option))
-    return "use the service's full name, such as shop_web, or set COMPOSE_PROJECT_NAME or COMPOSE_FILE";
-  return command === "up" || command === "down" ? COMPOSE_FLAGS[option] : undefined;
+  const [command = "", next = ""] = args.slice(commandAt(args));
+  // An unknown short flag is reported together with those behind it, as in -tv.
+  const flag = option.startsWith("--") ? option : option.slice(0, 2);
+  if (command === "config" && CONFIG_SUBCOMMANDS.includes(next)) return undefined;
+  if (Object.hasOwn(ALTERNATIVES, command)) return `tsctl has no command ${command}: ${ALTERNATIVES[command]}`;
+  if (CLUSTER_WIDE.includes(command) && PROJECT_FLAG.test(flag) && !(command === "version" && args[0] === command))
+    return command === "exec" || command === "cp"
+      ? "use the service's full name, such as shop_web, or set COMPOSE_PROJECT_NAME or COMPOSE_FILE"
+      : `${command} reads no Compose file: leave this flag out`;
+  const isOfCompose = [...PROJECT_COMMANDS, ...CLUSTER_WIDE, "run", "config"].includes(command);
+  return isOfCompose ? answerToComposeFlag(command, flag) : undefined;
 }
 
 /** Returns what to type instead of an unknown command; undefined for a command that docker does not know either. */

@@ -46,10 +46,12 @@ const DEFAULT_LONG_TIMEOUT_MS = 120_000;
 export function addGlobalFlags(command: Command): Command {
   // The log commands have Docker's `-n`, which means something else.
   const hasOther = command.options.some(({ short }) => short === "-n");
+  // To kill, `-s` is the signal.
+  const hasSignal = command.options.some(({ short }) => short === "-s");
   return command
     .optionsGroup("Global options:")
     .option(
-      "-s, --socket <address>",
+      hasSignal ? "--socket <address>" : "-s, --socket <address>",
       `Manager to connect to: a socket, ssh://USER@HOST or HOST:PORT; separate several with commas (env: TSWARM_HOST; default: ${DEFAULT_CONTROL_SOCKET})`,
     )
     .option("--certificate <file>", "Client certificate for HOST:PORT (env: TSWARM_CERTIFICATE)")
@@ -77,7 +79,9 @@ export function readSettings(command: Command, env: Readonly<Record<string, stri
     }
     return undefined;
   };
-  const format = given("format") ?? "table";
+  const asked = given("format") ?? "table";
+  // The plain output of `tsctl config` is YAML.
+  const format = asked === "yaml" && command.name() === "config" ? "table" : asked;
   const template = format.includes("{{") ? format : undefined;
   if (template !== undefined && !(command instanceof LeafCommand && command.takesTemplates)) {
     throw new UsageError(

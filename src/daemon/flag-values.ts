@@ -85,3 +85,10 @@ export function privileges(text: string): readonly Privilege[] {
     return found;
   });
 }
+
+/** Lets a flag that takes a list be repeated: each use adds its entries to those of the earlier ones. */
+export function joined<Entry>(
+  parse: (text: string) => readonly Entry[],
+): (text: string, earlier?: readonly Entry[]) => readonly Entry[] {
+  return (text, earlier = []) => [...new Set([...earlier, ...parse(text)])];
+}

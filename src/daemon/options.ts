@@ -22,6 +22,7 @@ import {
   hostNames,
   hostPort,
   integerInRange,
+  joined,
   managerAddresses,
   PRIVILEGES,
   privileges,
@@ -152,8 +153,8 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
     .option("--init", "Initialize a cluster with this node as its first manager, unless it is already in one")
     .option(
       "--join-addr <host:port,...>",
-      "Join a cluster through any of these managers, unless the node is already in one",
-      managerAddresses,
+      "Join a cluster through any of these managers, unless the node is already in one (repeatable)",
+      joined(managerAddresses),
     )
     .option("--join-token-file <file>", "File with the join token for --join-addr, which determines the node's role")
     .option(
@@ -181,8 +182,8 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
     )
     .option(
       "--default-addr-pool <subnet,...>",
-      "Address pools for the subnets of networks; with --init (default: 10.0.0.0/8)",
-      (text: string) => text.split(","),
+      "Address pools for the subnets of networks; with --init (repeatable; default: 10.0.0.0/8)",
+      joined((text) => text.split(",")),
     )
     .option(
       "--default-addr-pool-mask-length <bits>",
@@ -220,8 +221,8 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
     .option("--engine-socket <path>", 'Docker Engine socket, or "off" to run no containers', DEFAULT_ENGINE_SOCKET)
     .option(
       "--allow <privilege,...>",
-      `Privileges that containers may request beyond Docker's defaults: ${PRIVILEGES.join(", ")}`,
-      privileges,
+      `Privileges that containers may request beyond Docker's defaults: ${PRIVILEGES.join(", ")} (repeatable)`,
+      joined(privileges),
     )
     .option("--no-gossip", "Leave port 7946 to another program; tunnels are still probed")
     .option("--no-host-access", "Refuse processes, bind mounts and other task settings that give access to this host")
@@ -261,8 +262,8 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
     .option("--dashboard-key <file>", "Private key for --dashboard-cert")
     .option(
       "--dashboard-name <name,...>",
-      "Host names under which the dashboard is reached, beside those of its certificate",
-      hostNames,
+      "Host names under which the dashboard is reached, beside those of its certificate (repeatable)",
+      joined(hostNames),
     )
     .option("--heartbeat-period <seconds>", "Interval between the heartbeats of nodes", heartbeatSeconds, 5)
     .option(

@@ -50,6 +50,7 @@ import { RESTORE_PAUSES, RUN_TIMEOUTS, SCHEDULED_JOBS } from "./features/tasks/s
 import { SECRET_VARIABLES } from "./features/tasks/secret-variables/feature.js";
 import { SIDECARS } from "./features/tasks/sidecars/feature.js";
 import { SOCKETS } from "./features/tasks/sockets/feature.js";
+import { SYSTEM_PATHS } from "./features/tasks/system-paths/feature.js";
 import { TMPFS_OWNERS } from "./features/tasks/tmpfs-owners/feature.js";
 
 export const FEATURES: Features = combineFeatures([
@@ -104,6 +105,7 @@ export const FEATURES: Features = combineFeatures([
   SOCKETS,
   HOST_GATEWAY,
   TMPFS_OWNERS,
+  SYSTEM_PATHS,
   SECRET_VARIABLES,
   PROJECT_FILES,
   NOTIFICATIONS,

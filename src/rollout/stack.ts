@@ -82,6 +82,8 @@ export interface StackService {
   readonly mountOwners?: Readonly<Record<string, string>>;
   /** Whether its tasks are replaced even if nothing has changed. */
   readonly isForced?: boolean;
+  /** Whether `spec` is the deployed one and not that of the files, so that what it uses is no orphan. */
+  readonly isKept?: boolean;
   /** The keys by which the file asks for rights; absent when it has none of them. */
   readonly rightsKeys?: readonly RightsKey[];
   /** The keys that an existing service may have ignored so far; absent when the file has none of them. */

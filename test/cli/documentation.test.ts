@@ -47,7 +47,9 @@ test("every command knows the global flags", (t) => {
     const flags = command.options.map((option) => option.flags);
     for (const { flags: flag } of TSCTL.options) {
       // In the log commands, -n has Docker's meaning instead of the global one.
-      const wanted = command.name() === "logs" ? flag.replace(/^-n, /, "") : flag;
+      // So has -s in kill.
+      const short = { logs: /^-n, /, kill: /^-s, / }[command.name()];
+      const wanted = short ? flag.replace(short, "") : flag;
       t.true(flags.includes(wanted), `${pathOf(command)} has no ${flag}`);
     }
   }

@@ -32,6 +32,8 @@ const SAMPLES: Readonly<Record<Feature, ServiceSpec | null>> = {
   "image-look-up": null,
   "refused-gateways": null,
   "shared-addresses": null,
+  "system-paths": null,
+  "raw-file-names": null,
   "image-access": null,
   "file-owners": null,
   "task-sockets": specOf({

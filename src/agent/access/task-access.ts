@@ -2,7 +2,7 @@
 import { TASK_ACCESS } from "../../api/access-services.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { TaskProcessesResponse, TaskUsageRow } from "../../api/generated/tswarm/v1/access.js";
-import { failedPrecondition, notFound, unimplemented } from "../../rpc/status-error.js";
+import { failedPrecondition, invalidArgument, notFound, unimplemented } from "../../rpc/status-error.js";
 import { type CallHandler, streamHandler, unaryHandler } from "../calls/call-handler.js";
 import { type TaskController, TaskError } from "../runtime/contract.js";
 import { findPath, serveCopy } from "./copy-call.js";
@@ -31,6 +31,22 @@ export function taskAccess(
       isBulk: true,
     },
     { ...streamHandler(TASK_ACCESS.copy, (stream) => withStatusErrors(serveCopy(stream, taskOf))), isBulk: true },
+    unaryHandler(TASK_ACCESS.execDetached, async ({ begin }) => {
+      if (!begin?.command.length) throw invalidArgument("the request must specify the command");
+      const { taskId, command, env, dir, user } = begin;
+      const task = taskOf(taskId);
+      if (!task.execDetached) throw failedPrecondition("only the container of a service can run a detached command");
+      await withStatusErrors(task.execDetached({ command, env, dir, user, stdin: false }));
+      return {};
+    }),
+    unaryHandler(TASK_ACCESS.signal, async ({ taskId, signal }) => {
+      if (!/^[\w+-]{1,16}$/.test(signal))
+        throw invalidArgument("the signal must be a name such as SIGHUP, or a number");
+      const task = taskOf(taskId);
+      if (!task.signal) throw failedPrecondition("this task takes no signals");
+      await withStatusErrors(task.signal(signal));
+      return {};
+    }),
     oneOffAccess(find),
     unaryHandler(TASK_ACCESS.findPath, ({ taskId, path }) => withStatusErrors(findPath(taskOf(taskId), path))),
     unaryHandler(TASK_ACCESS.usage, async ({ taskIds }) => ({

@@ -2,10 +2,12 @@
  * Reads and writes below a folder in which an application may swap any entry for a link at any time. Each name is
  * opened by itself, from the descriptor of its folder, and no link is followed.
  */
+
 import * as fs from "node:fs";
 import { basename } from "node:path";
 import { unlessMissing } from "../../host/missing-file.js";
 import { fileDigest, MAX_PROJECT_BYTES, type ProjectFile, parentOf } from "../../model/stacks/project-files-archive.js";
+import { bytesOfPath } from "../../model/text/file-names.js";
 import type { RootIds } from "../engine/engine-types.js";
 
 /** Opens an entry itself, without the effects that opening a device or a pipe has. */
@@ -85,7 +87,7 @@ export class SafeFolder implements Disposable {
     if (!this.ensure(parentOf(path), "folder")?.isDirectory()) return false;
     this.#changed.add(parentOf(path));
     return this.at(parentOf(path), (fdPath, folder) => {
-      const [temporary, name] = [`${fdPath}/${TEMPORARY}`, `${fdPath}/${basename(path)}`];
+      const [temporary, name] = [`${fdPath}/${TEMPORARY}`, bytesOfPath(`${fdPath}/${basename(path)}`)];
       const { uid, gid } = this.stats(path) ?? owner ?? folder;
       const finish = (fd: number): void => {
         if (kind === "file") fs.writeFileSync(fd, data);
@@ -151,8 +153,8 @@ export class SafeFolder implements Disposable {
     this.#changed.clear();
   }
 
-  #named<Result>(path: string, use: (name: string) => Result): Result {
-    return this.at(parentOf(path), (fdPath) => use(`${fdPath}/${basename(path)}`));
+  #named<Result>(path: string, use: (name: Buffer) => Result): Result {
+    return this.at(parentOf(path), (fdPath) => use(bytesOfPath(`${fdPath}/${basename(path)}`)));
   }
 }
 
@@ -167,7 +169,7 @@ function descend(from: string, path: string): number {
     const folder = fd;
     try {
       if (name === "..") throw new RangeError(`${path} leads out of its folder`);
-      fd = fs.openSync(`${pathOfFd(folder)}/${name}`, O_PATH | fs.constants.O_NOFOLLOW);
+      fd = fs.openSync(bytesOfPath(`${pathOfFd(folder)}/${name}`), O_PATH | fs.constants.O_NOFOLLOW);
     } finally {
       fs.closeSync(folder);
     }
@@ -184,7 +186,7 @@ function withOpen<Result>(path: string, flags: string | number, use: (fd: number
   }
 }
 
-function removeEntry(name: string): void {
+function removeEntry(name: string | Buffer): void {
   const found = fs.lstatSync(name, { throwIfNoEntry: false });
   if (found) unlessMissing(() => (found.isDirectory() ? fs.rmdirSync(name) : fs.unlinkSync(name)), "ENOTEMPTY");
 }

@@ -218,6 +218,10 @@ export interface TaskController {
    * @throws TaskError when the task is not running
    */
   exec?(spec: ExecSpec): Promise<ExecSession>;
+  /** Starts another command without input and output, which outlives the agent. @throws TaskError when it cannot be started */
+  execDetached?(spec: ExecSpec): Promise<void>;
+  /** Sends a signal to the task's main process. @throws TaskError when the task is not running */
+  signal?(name: string): Promise<void>;
   /** Gives access to the task's files. @throws TaskError when the task is not running */
   archives?(): Promise<TaskArchives>;
   /** Returns the file of a network namespace that the runtime itself has made for the task. @throws TaskError when the task is not running */

@@ -135,7 +135,8 @@ export class TaskChecks {
   }
 
   /** Returns a status with what the checks say of a running task. */
-  noted(step: StepStatus): StepStatus {
+  noted(given: StepStatus): StepStatus {
+    const step: StepStatus = this.isWatched ? { ...given, hasHealthCheck: true } : given;
     if (!this.#isUsed) return step;
     if (step.state !== TaskState.RUNNING) return { ...step, readiness: "ready" };
     const failure = withoutReadiness(step).failure ?? (this.#isUnhealthy ? this.#illness : this.#fault);

@@ -10,7 +10,7 @@ import { DEFAULT_CONTEXT, type Environment, readContexts } from "./contexts.js";
 /** The last words of the commands that change nothing. Any other counts as a change, so a new command cannot be forgotten. */
 const READING = new Set(
   `ls ps inspect logs history plan runs diff config services stats top why events info version status check members files backups fetch
-  convert cronjob-labels doctor names raft wal port-forward capture docker-context`.split(/\s+/),
+  convert cronjob-labels doctor names raft wal port port-forward capture docker-context`.split(/\s+/),
 );
 /** These commands only show something, unless they get a flag or an argument of their own. */
 const SHOWING = new Set(["join-token", "unlock-key", "ca", "policy"]);

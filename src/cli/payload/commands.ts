@@ -1,4 +1,4 @@
-import type { GroupEntry } from "../command-maker.js";
+import type { GroupEntry, LeafEntry } from "../command-maker.js";
 
 /** The subcommands of `tsctl secret`. */
 export const SECRET_GROUP = payloadGroup(
@@ -21,6 +21,18 @@ Example:
   tsctl config create site site.conf
   tsctl service create --name web --config source=site,target=/etc/nginx/nginx.conf -- nginx`,
 );
+
+/** `tsctl config` is Compose's command too, unless one of the subcommands follows. */
+export const CONFIG_ENTRY: LeafEntry = {
+  usage: "config [name...]",
+  summary: "Print this folder's project, or manage swarm configs",
+  details: "Without a subcommand, it prints the Compose files as one, with their variables filled in",
+  load: async () => {
+    const { CONFIG_COMMAND } = await import("../up/config-flags.js");
+    return { ...CONFIG_COMMAND, helpText: `${CONFIG_GROUP.helpText}\n  tsctl config --services` };
+  },
+  subcommands: CONFIG_GROUP.commands,
+};
 
 function payloadGroup(name: "secret" | "config", helpText: string): GroupEntry {
   return {

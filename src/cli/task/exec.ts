@@ -1,31 +1,59 @@
 /** Implements `tsctl exec TASK COMMAND…`. */
+
 import { TASK_ACCESS } from "../../api/access-services.js";
+import { taskName } from "../../operations/objects.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
-import type { Action } from "../invocation.js";
+import type { Action, Invocation } from "../invocation.js";
 import { fullName } from "../up/short-name.js";
+import { parseWhole } from "../values/amount.js";
+import { explainOlder } from "./older-access.js";
 import { addCommandFlags, followCommand, readCommand } from "./remote-command.js";
 import { findAnyTask } from "./running.js";
 
 export { readStdioMode } from "./remote-command.js";
 
-const execInTask: Action = async (invocation) => {
+const execInTask: Action = async (given) => {
+  const invocation = asCompose(given);
   const flags = new FlagReader(invocation.flags);
+  if (flags.has("--image")) flags.refuse(["--detach"], "a toolbox ends with tsctl: leave out --detach or --image");
   if (flags.has("--image")) return (await import("./toolbox.js")).runToolbox(invocation);
   if (flags.isSet("--with-registry-auth")) throw new UsageError("--with-registry-auth needs --image");
   const command = readCommand(invocation, "tsctl exec TASK COMMAND [ARG…]");
   const connection = await invocation.connect();
   const argument = await fullName(invocation, invocation.args[0] ?? "");
-  const { id: taskId, nodeId } = await findAnyTask(connection, argument, invocation.terminal.writeError);
+  const task = await findAnyTask(connection, argument, invocation.terminal.writeError);
+  const { id: taskId, nodeId } = task;
+  if (flags.isSet("--detach")) {
+    await connection
+      .call(TASK_ACCESS.execDetached, { nodeId, begin: { ...command, taskId } })
+      .catch((error: unknown) => {
+        throw explainOlder(error, "exec --detach", taskName(task));
+      });
+    return undefined;
+  }
   const call = await connection.exchange(TASK_ACCESS.exec);
   return await followCommand(call, nodeId, { ...command, taskId }, invocation.terminal);
 };
+
+/** Compose's `--index 2 web` is `web.2`, and its --no-TTY is --no-tty. @throws UsageError */
+function asCompose({ args, flags, ...invocation }: Invocation): Invocation {
+  const index = new FlagReader(flags).value("--index", (text, flag) => parseWhole(text, flag, 1));
+  return {
+    ...invocation,
+    args: index ? args.with(0, `${args[0]}.${index}`) : args,
+    flags: flags.TTY === false ? { ...flags, tty: false } : flags,
+  };
+}
 
 /** Defines `tsctl exec` and its flags. */
 export const EXEC_COMMAND: CommandDefinition = {
   configure(command) {
     addCommandFlags(command)
+      .option("--no-TTY", "The same as --no-tty")
+      .option("-d, --detach", "Run the command in the background, and drop its output")
+      .option("--index <replica>", "Use this replica of the service, as SERVICE.SLOT does")
       .option("--image <image>", "Run a toolbox of this image in the task's network and process namespaces")
       .option("--with-registry-auth", "Send the credentials from docker login for --image to the node");
   },

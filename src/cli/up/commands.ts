@@ -43,6 +43,17 @@ export const PROJECT_ENTRIES: readonly LeafEntry[] = [
     load: async () => (await import("./start.js")).START_COMMAND,
   },
   {
+    usage: "kill [name...]",
+    summary: "Send a signal to the services of this folder's project",
+    details: 'A task that ends of it is replaced: "tsctl stop" keeps a service down',
+    load: async () => (await import("./kill.js")).KILL_COMMAND,
+  },
+  {
+    usage: "port <name> <port>",
+    summary: "Print where a port of this folder's project is published",
+    load: async () => (await import("./port.js")).PORT_COMMAND,
+  },
+  {
     usage: "pull [name...]",
     summary: "Pull the images of this folder's project to the nodes",
     details: 'It replaces no task: the next "tsctl up" deploys them',

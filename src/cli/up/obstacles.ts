@@ -1,4 +1,5 @@
 /** Collects all reasons why `tsctl up` cannot work, and reports them together before anything is built. */
+
 import type { Connection } from "../../operations/connection.js";
 import { listNodes } from "../../operations/objects.js";
 import { checkChanges } from "../../rollout/checks/check-changes.js";
@@ -16,6 +17,7 @@ import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
 import { wrap } from "../render/wrap.js";
+import { dataApartFromDevices } from "./data-and-devices.js";
 
 /** @returns the plan, without resolved images @throws ClientError */
 export async function refuseObstacles(
@@ -29,11 +31,13 @@ export async function refuseObstacles(
   const isGranted = flags.isSet("--allow-privileges") || flags.isSet("--dry-run");
   const gains = isGranted ? [] : newRights(plan, live).filter(({ isPrivilege }) => isPrivilege);
   const conflicts = await reasonsOf(() => checkConflicts(stack, live));
+  const nodes = await listNodes(connection);
   const found = [
     ...(stack.obstacles ?? []),
     ...(flags.isSet(OVERRIDES_FLAG) ? [] : await readCorrections(connection, stack)),
     ...conflicts,
-    ...privilegeObstacles(plan, await listNodes(connection)),
+    ...privilegeObstacles(plan, nodes),
+    ...(await dataApartFromDevices(connection, plan, nodes)),
     ...rightsTexts(gains).map((text) => `${text}: add --allow-privileges to grant that`),
     ...(await missingBinds(connection, plan)),
   ];

@@ -39,7 +39,7 @@ export async function onOneNode(
 }
 
 /** A volume without a pin is on the nodes that have one of its name. */
-async function findCopies(
+export async function findCopies(
   connection: Connection,
   nodes: readonly Node[],
   names: readonly string[],

@@ -1,11 +1,13 @@
 /** Implements `tsctl ps`. */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { groupBy } from "../../async/get-or-add.js";
 import { readinessOf } from "../../model/readiness/readiness.js";
 import { isStoppedByUser } from "../../model/stacks/user-stop.js";
+import { readReport } from "../../model/status/task-report.js";
 import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
-import { containerOf } from "../../model/workload.js";
+import { containerOf, readWorkload } from "../../model/workload.js";
 import { type Matchers, oneOfWords } from "../../operations/filters.js";
 import { listTasks, taskName } from "../../operations/objects.js";
 import { STACK_LABEL } from "../../rollout/stack.js";
@@ -50,6 +52,16 @@ function state(task: Task, followsFailure: boolean): Replica["state"] {
   if (hasEnded(task)) return stateOf(task) === TaskState.ORPHANED ? "dead" : "exited";
   if (stateOf(task) === TaskState.RUNNING || task.status?.runtimeStatus?.value.pid) return "running";
   return !isWanted(task) ? "exited" : followsFailure ? "restarting" : "created";
+}
+
+/** Returns Docker's word for the health of a container; empty if it has no check, or does not run. */
+export function healthOf({ task, state }: Replica): "" | "starting" | "healthy" | "unhealthy" {
+  if (state !== "running") return "";
+  if (readinessOf(task) === "unhealthy") return "unhealthy";
+  // COMPAT(0.6.0): its nodes do not report a check, so only one in the specification is known.
+  const [test = "NONE"] = readWorkload(task.spec).settings.healthcheck?.test ?? [];
+  if (!readReport(task.status).hasHealthCheck && test === "NONE") return "";
+  return stateOf(task) === TaskState.RUNNING ? "healthy" : "starting";
 }
 
 const ps: Action = async (invocation) => {
@@ -97,6 +109,7 @@ const ps: Action = async (invocation) => {
       { title: "NODE", value: ({ task }) => nodeOf(task.nodeId) },
       { title: "STATUS", value: statusOf },
       { title: "PORTS", value: (row) => portsOf(row).join(", ") },
+      { title: "HEALTH", value: healthOf },
     ],
     fields: {
       ID: ({ task }) => shortId(invocation, task.id),
@@ -110,6 +123,7 @@ const ps: Action = async (invocation) => {
       state: row.state,
       exitCode: exitCodeOf(row),
       ports: portsOf(row),
+      health: healthOf(row),
     }),
   });
   const stopped = [...byId.values()].filter(({ live }) => isStoppedByUser(live.spec)).map(({ name }) => name);

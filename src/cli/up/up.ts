@@ -10,7 +10,7 @@ import { shortList } from "../../stacks/compose/warnings.js";
 import { checkMeaning } from "../../stacks/deploy/preconditions.js";
 import { skippedStepsWarnings } from "../../stacks/project/defaults/shared-code.js";
 import { findPathsConfig } from "../../stacks/project/paths-record.js";
-import type { CommandDefinition } from "../command-maker.js";
+import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
@@ -26,11 +26,13 @@ import { addFolderFlags, withProjectFolder } from "./folder.js";
 import { refuseReplacement, replacedBy } from "./image-volumes.js";
 import { upImagesOnly } from "./images-only.js";
 import { withMissingFiles } from "./missing-files.js";
+import { keepExisting, refuseBesideKept } from "./no-recreate.js";
 import { refuseObstacles } from "./obstacles.js";
 import { onOneNode } from "./one-node.js";
 import { addServicesFlags, readProject } from "./project-flags.js";
 import { readPull, withPulls } from "./pull-policy.js";
 import { planRelease } from "./release.js";
+import { withScales } from "./scale.js";
 import { selectServices, withProfilesOf, withScaledToZero } from "./selection.js";
 import { findTakeover, folderOnNode, offerTakeover, type Takeover, withTakeoverObstacles } from "./takeover.js";
 import { aroundTakeover, withTakeoverSettings } from "./takeover-run.js";
@@ -46,6 +48,7 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   const flags = new FlagReader(given.flags);
   if (flags.has("--no-wait")) flags.refuse(["--rollback-on-failure"], "cannot be combined with --no-wait");
   if (readPull(flags)) flags.refuse(["--resolve-image"], "cannot be combined with --pull");
+  refuseBesideKept(flags);
   const found = { ...(await readProject(given)), imagesOnly: flags.isSet("--images-only") };
   const project = readOrRefuse(() => withProfilesOf(given.args, found));
   const run = await beginDeployment(asDeployment(given), project.projectDirectory);
@@ -82,19 +85,21 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   const named = own ? await own.select(connection, whole, takeover) : selectServices(whole, given.args, flags);
   const live = await readLiveObjects(connection, named);
   await checkStackFeatures(connection, named, live);
-  const scaled = withScaledToZero(given, named, live);
-  const pulls = await withPulls(invocation, connection, scaled, live.services, takeover.plan?.nodeId);
+  const scaled = withScaledToZero(given, withScales(named, flags), live);
+  const kept = keepExisting(scaled, live, flags);
+  const pulls = await withPulls(invocation, connection, kept.others, live.services, takeover.plan?.nodeId);
   const chosen = await withMissingFiles(invocation, connection, pulls.stack, live);
   const lost = flags.isSet("--accept-defaults") ? [] : await lostVariables(connection, chosen, live);
   const unread = [live];
   const stack: LoadedStack = {
-    ...chosen,
+    ...kept.addTo(chosen),
     // A takeover shows them before it asks.
     ...(takeover.plan && { warnings: [] }),
     obstacles: [...(chosen.obstacles ?? []), ...lost],
     takeLive: () => unread.pop(),
   };
   const plan = await refuseObstacles(invocation, connection, stack, live);
+  kept.check(plan);
   folder.show();
   await offerTakeover(invocation, takeover, chosen);
   const release = await planRelease(
@@ -150,6 +155,9 @@ export const UP_COMMAND: CommandDefinition = {
       .option("--pull <policy>", "Look for newer images: always, missing or never (default: by pull_policy)")
       .option("--no-deps", "Leave out the services that the named ones depend on")
       .option("--force-recreate", "Replace the tasks even if nothing has changed")
+      .option("--no-recreate", "Only start and scale the services that exist, and create the others")
+      .option("--scale <name=replicas>", "Set the number of replicas of a service (repeatable)", repeated)
+      .option("--quiet-pull", "Print no progress for the layers of images, as without this flag")
       .option("--remove-orphans", "Remove services, networks, secrets and configs that are no longer in the files")
       .option("--prune", "The same as --remove-orphans")
       .option("--take-over", "Replace the project's containers of docker compose without asking")

@@ -1,9 +1,12 @@
 /** Which calls to nodes the history records, and in which words. An event holds no command, argument or path. The module is pure. */
+
 import {
   type CopyInput,
+  type ExecDetachedRequest,
   type ExecInput,
   type ForwardInput,
   TaskAccessService,
+  type TaskSignalRequest,
 } from "../../api/generated/tswarm/v1/access.js";
 import { type ChangeProjectRequest, ComposeProjectsService } from "../../api/generated/tswarm/v1/compose_projects.js";
 import { ConnectionCheckService } from "../../api/generated/tswarm/v1/connection_check.js";
@@ -17,6 +20,7 @@ import {
 } from "../../api/generated/tswarm/v1/volumes.js";
 import { ONE_OFF_LABEL, taskLabel, toolboxTargetId } from "../../model/labels/task-label.js";
 import { contains, parseAddress, rangeAround } from "../../model/network/address.js";
+import { isSignal } from "../../model/process/process-rules.js";
 import { directoryOf } from "../../model/volumes/volume-directories.js";
 import { containerOf } from "../../model/workload.js";
 import type { NewEvent } from "../../store/cause.js";
@@ -38,6 +42,16 @@ export const RECORDED_CALLS: Readonly<Record<string, RecordedCall>> = {
     when: "before",
     describe: ({ part }: ExecInput, read) =>
       part?.$case === "begin" ? taskAccess(read, part.value.taskId, "exec", "exec opened in") : undefined,
+  },
+  [TaskAccessService.execDetached.path]: {
+    when: "before",
+    describe: ({ begin }: ExecDetachedRequest, read) =>
+      taskAccess(read, begin?.taskId ?? "", "exec", "detached exec opened in"),
+  },
+  [TaskAccessService.signal.path]: {
+    when: "before",
+    describe: ({ taskId, signal }: TaskSignalRequest, read) =>
+      taskAccess(read, taskId, "kill", `signal ${isSignal(signal) ? `${signal} ` : ""}sent to`),
   },
   [TaskAccessService.forward.path]: {
     when: "before",

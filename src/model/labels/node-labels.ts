@@ -82,6 +82,8 @@ export const FEATURES = [
   "secret-env",
   "project-files",
   "file-owners",
+  "system-paths",
+  "raw-file-names",
   "cluster-images",
   "default-encryption",
   "node-reports",

@@ -7,6 +7,7 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 export const PRIVILEGED_LABEL = "com.tswarm.privileged";
 export const DEVICES_LABEL = "com.tswarm.devices";
 export const GPUS_LABEL = "com.tswarm.gpus";
+export const SYSTEM_PATHS_LABEL = "com.tswarm.systempaths";
 export const PULL_LABEL = "com.tswarm.pull";
 
 /**

@@ -19,6 +19,7 @@ import { networkOfNode } from "../network/node-local-networks.js";
 import { assignedPorts } from "../ports/publish-rows.js";
 import { containerOf, runtimeName } from "../workload.js";
 import { readHostPrivileges, wantedPrivileges } from "./host-privileges.js";
+import { unmasksSystemPaths } from "./system-paths.js";
 
 /** The plugin that such a node lists. */
 export const NO_HOST_ACCESS = { type: "Restriction", name: "no-host-access" } as const;
@@ -81,6 +82,7 @@ function* accesses(task: Task, spec: ContainerSpec): Iterable<string> {
   if (seccomp && seccomp.mode !== SeccompMode.DEFAULT) yield "seccomp options";
   if (apparmor && apparmor.mode !== AppArmorMode.DEFAULT) yield "AppArmor options";
   if (Object.values(selinuxContext ?? {}).some(Boolean)) yield "SELinux options";
+  if (unmasksSystemPaths(spec.labels)) yield "unconfined system paths";
   for (const name of Object.keys(spec.sysctls)) if (!SAFE_SYSCTLS.includes(name)) yield `the sysctl ${name}`;
   for (const { name } of spec.ulimits) if (PRIORITY_ULIMIT.test(name)) yield `the ulimit ${name}`;
   if (spec.oomScoreAdj < 0) yield "a negative OOM score adjustment";

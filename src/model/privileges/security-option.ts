@@ -1,10 +1,12 @@
 /** Reads the security options of `docker run`, which tell the host's security modules how to treat a container. */
+
 import {
   Privileges_AppArmorOpts_AppArmorMode as AppArmor,
   type Privileges,
   Privileges_SeccompOpts_SeccompMode as Seccomp,
   Privileges_SELinuxContext as SeLinux,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { SYSTEM_PATHS_LABEL } from "../labels/spec-labels.js";
 
 /** Changes the one setting that an option names. */
 export type SecurityChange = (before: Privileges) => Privileges;
@@ -45,6 +47,10 @@ export function readSecurityOption(text: string, source: OptionSource): Security
           : { mode: Seccomp.CUSTOM, profile: value === "builtin" ? Buffer.from(value) : compactProfile(value, source) };
       return (before) => ({ ...before, seccomp });
     }
+    case "systempaths":
+      throw source.error(
+        `"${text}": use systempaths=unconfined in a Compose file, or the container label ${SYSTEM_PATHS_LABEL}=unconfined`,
+      );
     case "label":
       if (isDefault) return (before) => ({ ...before, selinuxContext: undefined });
       return labelChange(text, value, source);

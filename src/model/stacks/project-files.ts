@@ -17,6 +17,7 @@ import { OUTDATED_LABEL } from "../labels/task-label.js";
 import { readReport } from "../status/task-report.js";
 import { isWanted } from "../task-states.js";
 import { jsonOf } from "../text/decode.js";
+import { bytesOfPath } from "../text/file-names.js";
 import { cleanPath, directoryVolumeName } from "../volumes/volume-directories.js";
 import { containerOf } from "../workload.js";
 
@@ -116,7 +117,7 @@ export function placeOf({ subpath = "" }: ProjectMount, { type, source, volumeOp
 
 /** Whether a path is relative, in its shortest form, and stays in its folder. The empty path is the folder itself. */
 export function isInnerPath(path: string): boolean {
-  const isName = (name: string): boolean => !/^\.{0,2}$|\0/.test(name) && Buffer.byteLength(name) <= 255;
+  const isName = (name: string): boolean => !/^\.{0,2}$|\0/.test(name) && bytesOfPath(name).length <= 255;
   return path === "" || (path.length <= 1024 && path.split("/").every(isName));
 }
 

@@ -34,7 +34,7 @@ export function plainStep(text: string): TaskStep {
 
 /** @param err takes the place of the failure's sentence */
 export function writeReport(report: Partial<TaskReport>, err = writeFailure(report.failure)): StatusFields {
-  const { step = plainStep(""), readiness = "ready", lacksFiles, failure, refusal } = report;
+  const { step = plainStep(""), readiness = "ready", lacksFiles, hasHealthCheck, failure, refusal } = report;
   const conflicts = report.conflicts || undefined;
   const engineWarning = report.engineWarning?.slice(0, MAX_WARNING_LENGTH) || undefined;
   const first = (list: keyof PortNote) => report.ports?.[list].slice(0, MAX_PORTS) ?? [];
@@ -48,7 +48,11 @@ export function writeReport(report: Partial<TaskReport>, err = writeFailure(repo
     note("; listens on ", ports?.listening.join(", ")) +
     note("; only on loopback: ", ports?.loopback.join(", "));
   const sent = { step, readiness, lacksFiles, conflicts, engineWarning, ports, failure: err ? failure : undefined };
-  return { message, err, report: ReportMessage.fromPartial({ ...sent, refusal, checksum: checksumOf(message, err) }) };
+  return {
+    message,
+    err,
+    report: ReportMessage.fromPartial({ ...sent, hasHealthCheck, refusal, checksum: checksumOf(message, err) }),
+  };
 }
 
 /** Returns the report of any status. That of an older or a Docker node has only sentences, which are read instead. */

@@ -25,6 +25,13 @@ export function readDuration(text: string): Duration | undefined {
   return { seconds: Number(total / NANOS_PER_SECOND), nanos: Number(total % NANOS_PER_SECOND) };
 }
 
+/** Reads a duration as Compose does, which also has days and weeks: `1d`, `1w2d12h`. */
+export function readLongDuration(text: string): Duration | undefined {
+  const inHours = (_: string, number: string, unit: string): string =>
+    `${(Number(number) * (unit === "w" ? 168 : 24)).toFixed(6)}h`;
+  return readDuration(text.replace(/(?<![\d.])(\d{1,9}(?:\.\d{0,6})?|\.\d{1,6})([dw])/g, inHours));
+}
+
 function sumParts(text: string): bigint | undefined {
   if (!/^(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|\u00b5s|\u03bcs|ms|s|m|h))+$/u.test(text)) return undefined;
   let total = 0n;

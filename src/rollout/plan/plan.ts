@@ -129,7 +129,8 @@ export function specsByKind({ services, networks, secrets, configs }: Stack) {
 }
 
 function findOrphans(stack: Stack, live: LiveObjects): readonly StackObject[] {
-  const inactive = live.services.filter((one) => stack.inactive?.includes(nameOf(one)));
+  const untouched = [...(stack.inactive ?? []), ...stack.services.filter(({ isKept }) => isKept).map(nameOf)];
+  const inactive = live.services.filter((one) => untouched.includes(nameOf(one)));
   const spared = new Set([
     ...inactive.flatMap(({ id, spec }) => [id, ...(spec?.task?.networks ?? []).map(({ target }) => target)]),
     ...payloadsInUse(inactive.map(({ spec }) => spec)),

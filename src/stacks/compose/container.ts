@@ -14,6 +14,7 @@ import { readEnvironment, readVariableFile } from "./environment.js";
 import { readRightsLabels, readSecurityOptions } from "./extra-rights.js";
 import type { Field } from "./field.js";
 import { CREDENTIAL_SPEC, checkKeys, HEALTH } from "./keys.js";
+import { FolderPayloads } from "./meaning/folder-payloads.js";
 import { type MountContext, readMounts, withSharedMemory } from "./mounts.js";
 import type { Networks } from "./networks.js";
 import type { Payloads } from "./payloads.js";
@@ -50,7 +51,8 @@ export function readContainer(service: Field, name: string, context: StackContex
   );
   const hasDns = [dns, search, dnsOptions].some((list) => list!.length > 0);
   const pids = get("deploy")?.get("resources")?.get("limits")?.get("pids") ?? get("pids_limit");
-  return ContainerSpecCodec.fromPartial({
+  const folders = context.meaning && new FolderPayloads(reader, { ...context, service: name });
+  const container = ContainerSpecCodec.fromPartial({
     labels: names.labels({ ...readLabels(service, context), ...readRightsLabels(service, name, notes) }),
     command: get("entrypoint")?.words(),
     args: get("command")?.words(),
@@ -76,9 +78,9 @@ export function readContainer(service: Field, name: string, context: StackContex
       notes,
     ),
     secrets: secrets
-      .readReferences(get("secrets"), name)
+      .readReferences(get("secrets"), name, folders)
       .map((one) => ({ secretId: "", secretName: one.name, target: one.target })),
-    configs: readConfigs(service, name, context),
+    configs: readConfigs(service, name, context, folders),
     hosts: readHosts(get("extra_hosts")),
     dnsConfig: hasDns ? { nameservers: dns!, search: search!, options: dnsOptions! } : undefined,
     healthcheck: readHealth(get("healthcheck"), name, notes),
@@ -90,12 +92,18 @@ export function readContainer(service: Field, name: string, context: StackContex
     ulimits: readUlimits(get("ulimits")),
     oomScoreAdj: get("oom_score_adj")?.whole(-MAX_OOM_SCORE, MAX_OOM_SCORE),
   });
+  return folders ? { ...container, mounts: folders.addTo(container.mounts) } : container;
 }
 
 /** Reads the configs of a service: its files, and the one that holds its Windows credential spec. */
-function readConfigs(service: Field, name: string, { configs }: StackContext): ConfigReference[] {
+function readConfigs(
+  service: Field,
+  name: string,
+  { configs }: StackContext,
+  folders?: FolderPayloads,
+): ConfigReference[] {
   const files: ConfigReference[] = configs
-    .readReferences(service.get("configs"), name)
+    .readReferences(service.get("configs"), name, folders)
     .map((one) => ({ configId: "", configName: one.name, target: one.target }));
   const credentials = service.get("credential_spec")?.get("config");
   if (!credentials) return files;

@@ -15,6 +15,7 @@ interface Line {
 const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t" };
 /** The maximum number of lines of a quoted value: enough for a chain of certificates. */
 const MAX_QUOTATION = 1000;
+const MAX_FILE_GROWTH = 16 * 2 ** 20;
 const QUOTED = /^(?:'([^']*)'|"((?:\\[\s\S]|[^"\\])*)")[ \t]*(?:#.*)?$/;
 
 /**
@@ -30,11 +31,21 @@ export function readDotenv(
 ): Record<string, string> {
   const found: Record<string, string> = {};
   const all = variables.meaning ? assignmentsOf(textOf(bytes, file), file) : linesOf(bytes, file).map(withoutQuotes);
+  const known: Record<string, string> = { ...earlier };
+  const withKnown = variables.withDefaults(known);
+  let length = 0;
   for (const { number, name, value } of all) {
     try {
-      const filled = value?.includes("$") ? variables.withDefaults({ ...earlier, ...found }).fill(value) : value;
+      const filled = value?.includes("$") ? withKnown.fill(value) : value;
       const own = filled ?? (variables.meaning && variables.ofBareName(name));
-      if (own !== undefined) found[name] = own;
+      if (own === undefined) continue;
+      found[name] = own;
+      known[name] = own;
+      length += own.length;
+      if (length > bytes.length + MAX_FILE_GROWTH)
+        throw new VariableError(
+          "makes the file grow by more than 16 MiB when variables are filled in: shorten their values",
+        );
     } catch (error) {
       if (error instanceof VariableError) throw new StackFileError(`${file}:${number}: ${name} ${error.message}`);
       throw error;

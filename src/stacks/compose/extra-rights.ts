@@ -3,7 +3,13 @@
  * labels of the container.
  */
 import { Privileges } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL, PULL_LABEL } from "../../model/labels/spec-labels.js";
+import {
+  DEVICES_LABEL,
+  GPUS_LABEL,
+  PRIVILEGED_LABEL,
+  PULL_LABEL,
+  SYSTEM_PATHS_LABEL,
+} from "../../model/labels/spec-labels.js";
 import { isCdiName, readHostPrivileges } from "../../model/privileges/host-privileges.js";
 import { readSecurityOption } from "../../model/privileges/security-option.js";
 import type { RightsKey } from "../../rollout/stack.js";
@@ -33,6 +39,7 @@ export function readRightsLabels(service: Field, name: string, notes: ComposeWar
     ...(isSet(service.get("privileged")) && { [PRIVILEGED_LABEL]: "true" }),
     ...(devices.length > 0 && { [DEVICES_LABEL]: devices.join(",") }),
     ...(request && { [GPUS_LABEL]: request }),
+    ...(securityOptionsOf(service.get("security_opt")).some(isOfSystemPaths) && { [SYSTEM_PATHS_LABEL]: "unconfined" }),
     ...(policy && { [PULL_LABEL]: policy }),
   };
 }
@@ -50,16 +57,31 @@ export function rightsKeysOf(service: Field, hasPrivilegedHook = false): RightsK
 
 /** Reads `security_opt`. */
 export function readSecurityOptions(field: Field | undefined, reader: ProjectReader): Privileges {
-  return withoutEmpty(field?.list("orOne") ?? []).reduce((before, one) => {
-    // YAML reads `- no-new-privileges: true`, with a space, as an object.
-    const [entry, ...more] = one.isMapping ? one.entries() : [];
-    const text = entry && more.length === 0 ? `${entry[0]}=${entry[1].text()}` : one.text().trim();
+  const options = securityOptionsOf(field).filter((option) => !isOfSystemPaths(option));
+  return options.reduce((before, { text, field: one }) => {
     const change = readSecurityOption(text, {
       readProfile: (path) => reader.readNamed(one, path),
       error: (reason) => one.error(reason),
     });
     return change(before);
   }, Privileges.fromPartial({}));
+}
+
+interface SecurityOption {
+  readonly text: string;
+  readonly field: Field;
+}
+
+function securityOptionsOf(list: Field | undefined): readonly SecurityOption[] {
+  return withoutEmpty(list?.list("orOne") ?? []).map((field) => {
+    // YAML reads `- no-new-privileges: true`, with a space, as an object.
+    const [entry, ...more] = field.isMapping ? field.entries() : [];
+    return { field, text: entry && more.length === 0 ? `${entry[0]}=${entry[1].text()}` : field.text().trim() };
+  });
+}
+
+function isOfSystemPaths({ text }: SecurityOption): boolean {
+  return /^systempaths[=:]unconfined$/.test(text);
 }
 
 /** Reads a boolean that a variable without a value may have left empty. */

@@ -2,7 +2,7 @@
 import type { Duration } from "../../api/generated/google/protobuf/duration.js";
 import { attempt } from "../../async/attempt.js";
 import { readCpus, readSize } from "../../model/text/amount.js";
-import { readDuration } from "../../model/text/duration.js";
+import { readLongDuration } from "../../model/text/duration.js";
 import { splitWords } from "../../model/text/split-words.js";
 import { plainValue } from "./meaning/plain-value.js";
 import { splitAsCompose } from "./meaning/words.js";
@@ -174,7 +174,7 @@ export class Field {
   }
 
   duration(): Duration {
-    const duration = readDuration(this.text().trim());
+    const duration = readLongDuration(this.text().trim());
     if (!duration) throw this.wrong("is not a duration: use a number with a unit, such as 500ms, 10s or 1m30s");
     return duration;
   }

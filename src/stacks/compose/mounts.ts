@@ -333,7 +333,7 @@ function isPath(source: string): boolean {
 }
 
 /** `$PWD` and `$HOME` differ between teammates, so a path that begins with them is no more the host's than `.` and `~`. */
-function pathOf(source: string, field: Field, context: MountContext): string {
+export function pathOf(source: string, field: Field, context: MountContext): string {
   const path = resolvedPath(source, field, context);
   const raw = field.node.kind === "scalar" ? field.node.raw : undefined;
   const variable = /^(?:\$\{\w+:?-)?\$\{?(PWD|HOME)\b/.exec(raw ?? "")?.[1];

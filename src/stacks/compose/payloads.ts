@@ -1,4 +1,5 @@
 /** Reads secrets and configs: the objects themselves, and the files that services have of them. */
+
 import { posix } from "node:path";
 import { type SecretSpec, SecretSpec as SecretSpecCodec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { FileTarget } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -7,6 +8,7 @@ import { compareBytes } from "../../model/text/format.js";
 import type { PayloadSource } from "../../rollout/stack.js";
 import type { Field } from "./field.js";
 import { CONFIG, checkKeys, FILE_REFERENCE, SECRET } from "./keys.js";
+import type { FolderPayloads } from "./meaning/folder-payloads.js";
 import { externalName, type StackNames } from "./names.js";
 import { StackFileError } from "./node.js";
 import { namedPath, type ProjectReader } from "./project.js";
@@ -81,7 +83,7 @@ export class Payloads {
   }
 
   /** Reads the files of a service, sorted as Docker sends them: by name. A later reference to the same file replaces an earlier one. */
-  readReferences(field: Field | undefined, service: string): FileReference[] {
+  readReferences(field: Field | undefined, service: string, folders?: FolderPayloads): FileReference[] {
     const references = new Map<string, FileReference>();
     for (const one of field?.list() ?? []) {
       if (one.isMapping) checkKeys(one, FILE_REFERENCE, this.#notes, service, `${this.#kind}s.`);
@@ -93,14 +95,21 @@ export class Payloads {
         uid: get("uid")?.text() ?? "0",
         gid: get("gid")?.text() ?? "0",
       };
-      const name = this.nameOfUsed(source, one);
       const path = this.#section?.get(source)?.get("file");
+      const target = posix.resolve(this.#kind === "secret" ? SECRETS_FOLDER : "/", file.name);
+      if (path && folders?.takes(path, target)) {
+        for (const key of ["uid", "gid", "mode"].filter(get))
+          this.#notes.ignore(`${this.#kind}s.${key} of a folder`, service);
+        references.delete(target);
+        continue;
+      }
+      const name = this.nameOfUsed(source, one);
       if (path) {
         const own = ["uid", "gid", "mode"].some(get) ? [service] : [];
         const exceptions = [...(this.mounted.get(name)?.exceptions ?? []), ...own];
         this.mounted.set(name, { kind: this.#kind, name, path: namedPath(path.text(), path), exceptions });
       }
-      references.set(posix.resolve(this.#kind === "secret" ? SECRETS_FOLDER : "/", file.name), {
+      references.set(target, {
         name,
         target: { $case: "file", value: { ...file, mode: this.#modeOf(get("mode"), service) } },
       });

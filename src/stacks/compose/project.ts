@@ -99,6 +99,15 @@ export class ProjectReader {
     }
   }
 
+  namesFolder(field: Field): boolean {
+    try {
+      this.#readFile(namedPath(field.text(), field));
+      return false;
+    } catch (error) {
+      return field.text() !== "" && (error as NodeJS.ErrnoException).code === "EISDIR";
+    }
+  }
+
   /** Reads a file that a value names; undefined when it does not exist. @throws StackFileError when it exists and cannot be read */
   readNamedOptional(field: Field): Uint8Array | undefined {
     const path = field.text();

@@ -19,12 +19,15 @@ export type WhenUsed = (name: string, isSet: boolean) => void;
 
 /** The maximum nesting depth of default values, so that a text cannot exhaust the stack. */
 const MAX_DEPTH = 50;
+/** Values that double on each line would exhaust the memory. Neither a variable nor a config can be this long. */
+const MAX_GROWTH = 2 ** 20;
 const OPERATORS = [":-", ":?", ":+", "-", "?", "+"] as const;
 
 export class Variables {
   /** By whose rules the texts that use these variables are read. */
   readonly meaning: Meaning | undefined;
-  readonly #values: Values;
+  /** The first of these that has a value for a name counts. */
+  #layers: readonly Values[];
   readonly #unset: Set<string>;
   readonly #whenUnset: WhenUnset | undefined;
   readonly #whenUsed: WhenUsed | undefined;
@@ -34,12 +37,12 @@ export class Variables {
     this.meaning = meaning;
     this.#whenUnset = whenUnset;
     this.#whenUsed = whenUsed;
-    this.#values = values;
+    this.#layers = [values];
     this.#unset = unset;
   }
 
   get(name: string): string | undefined {
-    return Object.hasOwn(this.#values, name) ? this.#values[name] : undefined;
+    return this.#layers.find((values) => Object.hasOwn(values, name) && values[name] !== undefined)?.[name];
   }
 
   /** Returns the value for a name that is listed without one, as in `environment: [NAME]`. */
@@ -48,16 +51,11 @@ export class Variables {
     return this.get(name) ?? this.#whenUnset?.(name, true);
   }
 
-  /** Returns the same variables, with others for the names that have no value here. */
+  /** Returns the same variables, with others for the names that have no value here. Later changes of `defaults` count. */
   withDefaults(defaults: Values): Variables {
-    const own = Object.entries(this.#values).filter(([, value]) => value !== undefined);
-    return new Variables(
-      { ...defaults, ...Object.fromEntries(own) },
-      this.#unset,
-      this.#whenUnset,
-      this.meaning,
-      this.#whenUsed,
-    );
+    const variables = new Variables({}, this.#unset, this.#whenUnset, this.meaning, this.#whenUsed);
+    variables.#layers = [...this.#layers, defaults];
+    return variables;
   }
 
   /** Interpolates the variables in a text. @throws VariableError */
@@ -84,6 +82,8 @@ export class Variables {
         filled += isText ? `$${name ?? ""}` : this.#valueOf(name);
         from = at + 1 + (name?.length ?? 0);
       }
+      if (filled.length > text.length + MAX_GROWTH)
+        throw new VariableError("grows by more than 1 MiB when its variables are filled in: shorten their values");
     }
     return filled + text.slice(from);
   }

@@ -2,6 +2,7 @@
  * Finds the privileges that a deployment adds to an existing stack. Docker and older versions of tswarm ignore these
  * keys, so a file may have had them for years without effect. The module is pure.
  */
+
 import { isDeepStrictEqual } from "node:util";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -10,6 +11,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { groupBy } from "../../async/get-or-add.js";
 import { readHostPrivileges } from "../../model/privileges/host-privileges.js";
+import { unmasksSystemPaths } from "../../model/privileges/system-paths.js";
 import { containerOf } from "../../model/workload.js";
 import { type LiveObjects, stackOf } from "../../rollout/plan/live-stack.js";
 import type { StackPlan } from "../../rollout/plan/plan.js";
@@ -72,6 +74,7 @@ function rightsOf(spec: ServiceSpec | undefined): readonly Right[] {
   for (const part of ["user", "role", "type", "level"] as const) {
     if (selinuxContext?.[part]) add("security_opt", `label=${part}:${selinuxContext[part]}`);
   }
+  if (unmasksSystemPaths(container.labels)) add("security_opt", "systempaths=unconfined");
   if (noNewPrivileges) add("security_opt", "no-new-privileges", "", false);
   return rights;
 }

@@ -1,10 +1,12 @@
 /** Packs the files that a project sends to the nodes into archives, which are stored as secrets, within size limits. */
+
 import { posix } from "node:path";
 import { SecretSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { SecretReference } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { attempt } from "../../async/attempt.js";
 import { partsOf, partTarget } from "../../model/stacks/project-files.js";
 import { ArchiveError, checkLimits, type ProjectFile, packFiles } from "../../model/stacks/project-files-archive.js";
+import { hasRawBytes, shownPath } from "../../model/text/file-names.js";
 import { containerOf } from "../../model/workload.js";
 import { STACK_LABEL } from "../../rollout/stack.js";
 import type { CheckoutEntry } from "./checkout.js";
@@ -122,8 +124,13 @@ export class Archives {
     const path = posix.relative(root.path, entry.path);
     const data = kind === "folder" ? Buffer.alloc(0) : checkout.read(entry);
     if (!data || kind === "unreadable" || kind === "special") {
-      throw new ArchiveError(`include ${path || root.name}, which you may not read`);
+      throw new ArchiveError(`include ${shownPath(path) || root.name}, which you may not read`);
     }
+    const [older] = this.#project.facts.utf8OnlyNodes ?? [];
+    if (older && hasRawBytes(path))
+      throw new ArchiveError(
+        `include ${shownPath(path)}, whose name is not UTF-8, so node ${older} needs "tsctl upgrade" first`,
+      );
     // Git leaves this bit to each user's umask. It is dropped, so that all checkouts give the same archive.
     const isOfUmask =
       (mode & (GROUP_WRITES | ALL_WRITE)) === GROUP_WRITES && trackedIn(root.path, checkout)?.(entry.path);

@@ -1,4 +1,5 @@
 /** Reads the checkout, which is the project's folder on the client's machine, and asks git which files it tracks. */
+
 import { spawnSync } from "node:child_process";
 import { lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
 import { posix } from "node:path";
@@ -6,6 +7,7 @@ import { attempt } from "../../async/attempt.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { SKIPPED_NAMES } from "../../model/stacks/project-files.js";
 import { type ProjectFile, parentOf } from "../../model/stacks/project-files-archive.js";
+import { bytesOfPath, pathFromBytes } from "../../model/text/file-names.js";
 import type { PathRoots } from "./names.js";
 
 export interface CheckoutEntry {
@@ -46,7 +48,8 @@ export function openCheckout(directory: string, env: Environment): Checkout {
     entry,
     walk,
     tracked: (folder) => getOrAdd(answers, folder, () => ({ tracks: askGit(folder, env) })).tracks,
-    read: ({ path, kind }) => attempt(() => (kind === "link" ? readlinkSync(path, "buffer") : readFileSync(path))),
+    read: ({ path, kind }) =>
+      attempt(() => (kind === "link" ? readlinkSync(bytesOfPath(path), "buffer") : readFileSync(bytesOfPath(path)))),
   };
 }
 
@@ -57,7 +60,7 @@ function real(path: string): string {
 
 function entry(path: string): CheckoutEntry | undefined {
   try {
-    const stats = lstatSync(path, { throwIfNoEntry: false });
+    const stats = lstatSync(bytesOfPath(path), { throwIfNoEntry: false });
     if (!stats) return undefined;
     const kind = stats.isFile() ? "file" : stats.isDirectory() ? "folder" : stats.isSymbolicLink() ? "link" : "special";
     const { uid, gid } = stats;
@@ -72,10 +75,12 @@ function unreadable(path: string): CheckoutEntry {
 }
 
 function* walk(path: string, enters: (folder: string) => boolean): Generator<CheckoutEntry> {
-  // A name that is not UTF-8 is listed, and then not found.
-  const found = entry(path) ?? (path.includes("\ufffd") ? unreadable(path) : undefined);
+  const found = entry(path);
   if (!found || found.kind === "special") return;
-  const names = found.kind === "folder" && enters(path) ? attempt(() => readdirSync(path)) : [];
+  const names =
+    found.kind === "folder" && enters(path)
+      ? attempt(() => readdirSync(bytesOfPath(path), "buffer").map(pathFromBytes))
+      : [];
   yield names ? found : unreadable(path);
   for (const name of names?.sort() ?? []) {
     // macOS finds a name in both of its Unicode forms, and git has the composed one.
@@ -88,9 +93,15 @@ function askGit(folder: string, env: Environment): ReturnType<Checkout["tracked"
   // In a hook of git, these would make each folder the top of the work tree.
   const { GIT_DIR: _, GIT_INDEX_FILE: __, ...own } = env;
   const args = ["-C", folder, "-c", "core.fsmonitor=false", "ls-files", "-z", "--recurse-submodules"];
-  const { status, stdout } = spawnSync("git", args, { env: own, encoding: "utf8", ...GIT_LIMITS });
+  const { status, stdout } = spawnSync("git", args, { env: own, ...GIT_LIMITS });
   if (status !== 0) return undefined;
-  const paths = new Set(stdout.split("\0").filter(Boolean));
+  const paths = new Set(
+    stdout
+      .toString("latin1")
+      .split("\0")
+      .filter(Boolean)
+      .map((path) => pathFromBytes(Buffer.from(path, "latin1"))),
+  );
   for (const path of paths) paths.add(parentOf(path));
   return (path) => paths.has(posix.relative(folder, path));
 }

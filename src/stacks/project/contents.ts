@@ -1,6 +1,8 @@
 /** Chooses the files to send for a mounted path: read-only ones, followed ones (sent each time), or a single copy. */
+
 import { posix } from "node:path";
 import type { ProjectFile } from "../../model/stacks/project-files-archive.js";
+import { hasRawBytes, shownPath } from "../../model/text/file-names.js";
 import { counted } from "../../model/text/format.js";
 import { isWithin, systemPathReason } from "../../model/volumes/volume-directories.js";
 import { nameOf } from "../../rollout/plan/live-stack.js";
@@ -83,6 +85,9 @@ function comparedFiles(
   if (lacksGitFor(root, store, layout) && named.length === 0) return {};
   if (!nodeMayRead(store)) return { note: "not compared with your files: the node does not read that folder" };
   const files = archives.read(root, () => ownEntries(root.path, layout, isCompared));
+  // COMPAT(0.6.0): it did not compare such a path, so its files would all count as edited, and restart the tasks.
+  const raw = files?.find(({ path }) => hasRawBytes(path));
+  if (raw) return { note: `not compared with your files: the name ${shownPath(raw.path)} is not UTF-8` };
   return files ? { files } : { note: "not compared with your files: too large or unreadable" };
 }
 

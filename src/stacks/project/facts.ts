@@ -46,6 +46,8 @@ export interface PathFacts {
   readonly nodeNames: ReadonlyMap<string, string>;
   /** COMPAT(0.5.0): the names of its nodes, which ignore the owners of files. */
   readonly olderNodes?: readonly string[];
+  /** COMPAT(0.6.0): the names of its nodes, which misspell a file name that is not UTF-8. */
+  readonly utf8OnlyNodes?: readonly string[];
   /** The answers of the nodes that were asked, by their ids; undefined for a node that gave none. */
   readonly onNodes: ReadonlyMap<string, ReadonlyMap<string, PathState> | undefined>;
 }

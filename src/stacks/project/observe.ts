@@ -59,6 +59,9 @@ export async function observeCluster(
     pins,
     mounted,
     nodeNames: new Map(nodes.map((node) => [node.id, nodeName(node)])),
+    utf8OnlyNodes: nodes
+      .filter(({ description: one }) => hasFeature(one, "project-files") && !hasFeature(one, "raw-file-names"))
+      .map(nodeName),
     olderNodes: nodes
       .filter(({ description: one }) => hasFeature(one, "project-files") && !hasFeature(one, "file-owners"))
       .map(nodeName),

@@ -17,6 +17,7 @@ import { lanNetworksOf } from "../../../model/network/lan-networks.js";
 import { SANDBOX_SYSCTLS, sysctlPath } from "../../../model/network/sandbox-sysctls.js";
 import { OCI_RUNTIME } from "../../../model/nodes/oci-runtime.js";
 import { type HostPrivileges, readHostPrivileges } from "../../../model/privileges/host-privileges.js";
+import { unmasksSystemPaths } from "../../../model/privileges/system-paths.js";
 import { containerVariables } from "../../../model/secrets/secret-variables.js";
 import { hasComposeMeaning } from "../../../model/stacks/compose-meaning.js";
 import { stopGraceMs } from "../../../model/task-limits.js";
@@ -119,6 +120,7 @@ export function containerConfig(plan: ContainerPlan): object {
       SecurityOpt: securityOptions(spec.privileges),
       // Options without a driver are for the engine's default driver.
       LogConfig: withoutEmpty({ Type: logDriver?.name, Config: logDriver?.options }),
+      ...(unmasksSystemPaths(spec.labels) && { MaskedPaths: [], ReadonlyPaths: [] }),
       ...extraRights(readHostPrivileges(spec.labels)),
     }),
   });
@@ -239,8 +241,15 @@ function extraRights({ privileged, devices, cdiDevices, gpus }: HostPrivileges):
   };
 }
 
-/** These settings are pointers in the Engine API: 0 and false override a default of the host or the engine. */
-const NULLABLE_SETTINGS: ReadonlySet<string> = new Set(["MemorySwappiness", "Init", "StopTimeout", "Entrypoint"]);
+/** These settings are pointers in the Engine API: 0, false and [] override a default of the host or the engine. */
+const NULLABLE_SETTINGS: ReadonlySet<string> = new Set([
+  "MemorySwappiness",
+  "Init",
+  "StopTimeout",
+  "Entrypoint",
+  "MaskedPaths",
+  "ReadonlyPaths",
+]);
 
 /** Leaves out empty strings, lists and objects, 0 and false, so that the engine's defaults apply. */
 function withoutEmpty(values: Readonly<Record<string, unknown>>): object {

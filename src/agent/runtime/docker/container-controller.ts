@@ -49,7 +49,7 @@ import { containerArchives } from "./container-archives.js";
 import { attachToContainer } from "./container-attach.js";
 import { hostPorts } from "./container-config.js";
 import { ContainerCreation, type CreationDependencies } from "./container-creation.js";
-import { execInContainer } from "./container-exec.js";
+import { execDetached, execInContainer } from "./container-exec.js";
 import { containerExit, startFailure } from "./container-exit.js";
 import { ContainerHealthMonitor } from "./container-health.js";
 import { ContainerProcess } from "./container-process.js";
@@ -266,6 +266,14 @@ export class ContainerController implements TaskController {
     return this.#whileRunning((id, firstPid) =>
       execInContainer(this.#deps.client, id, spec, (root) => listedCommand(this.#files.commandsFolder, root, firstPid)),
     );
+  }
+
+  async execDetached(spec: ExecSpec): Promise<void> {
+    await this.#whileRunning((id) => execDetached(this.#deps.client, id, spec));
+  }
+
+  async signal(name: string): Promise<void> {
+    await this.#whileRunning((id) => this.#deps.containers.kill(id, name));
   }
 
   async archives(): Promise<TaskArchives> {

@@ -87,6 +87,14 @@ export async function execInContainer(
   };
 }
 
+/** Starts a command that the engine keeps running, and whose output it drops. @throws EngineError */
+export async function execDetached(client: EngineClient, containerId: string, spec: ExecSpec): Promise<void> {
+  const body = { Cmd: spec.command, Env: spec.env, WorkingDir: spec.dir, User: spec.user };
+  const path = `/containers/${containerId}/exec`;
+  const { Id: id } = await client.json<{ readonly Id: string }>({ method: "POST", path, body });
+  await client.json({ method: "POST", path: `/exec/${id}/start`, body: { Detach: true } });
+}
+
 /** Waits until the engine, which answers first, has started the command. @returns undefined when it has ended already */
 async function processOf(
   details: () => Promise<ExecDetails>,

@@ -25,7 +25,7 @@ import {
   type TaskSandbox,
   type TaskUsage,
 } from "../contract.js";
-import { describeExit, describeStop, LOST_SUPERVISOR_STATUS } from "../exit-status.js";
+import { describeExit, describeStop, LOST_SUPERVISOR_STATUS, parseSignal } from "../exit-status.js";
 import { secretValues } from "../secret-values.js";
 import { type CgroupPlan, planCgroups } from "./cgroup-plan.js";
 import { taskEnvironment } from "./environment.js";
@@ -228,6 +228,13 @@ export class ProcessController implements TaskController {
   async usage(): Promise<TaskUsage> {
     this.#checkRunning();
     return readUsage(this.#cgroups, this.#task.limits.memoryBytes);
+  }
+
+  async signal(name: string): Promise<void> {
+    this.#checkRunning();
+    const [command, signal] = [this.#supervision.command(), parseSignal(name)];
+    if (!command || !signal || !signalProcess(command, signal))
+      throw new TaskError(`${this.#task.label}: cannot send ${name} to its process`, true);
   }
 
   async processes(): Promise<ProcessTable> {

@@ -35,6 +35,7 @@ export const CORE_LABELS: readonly Label[] = [
     "a list such as /dev/fuse,/dev/sda:/dev/xvda:r",
   ),
   containerLabel(names.GPUS_LABEL, "the GPUs that it gets", "all, a number, or device=ID,ID"),
+  containerLabel(names.SYSTEM_PATHS_LABEL, "lifts the masks from its /proc and /sys", oneOf("unconfined")),
   GRACE_PERIOD,
   ...[names.PLATFORMS_LABEL, HOLD_LABEL, STOPPED_LABEL, "com.tswarm.wide-integers"].map((name) =>
     internalLabel(name, "service"),

@@ -245,7 +245,7 @@ export class VolumePlacement {
     const entry = this.#state.entry(nodeId);
     const nodeName = pin.nodeName || (pin.copies.find((copy) => copy.nodeId === nodeId)?.nodeName ?? nodeId);
     const refusal = entry?.node && this.refusalOn(task, entry);
-    return strandedReason(pin.name, nodeName, entry?.node, refusal, TARGETS.all(this.#read).length > 0);
+    return strandedReason(pin.name, nodeName, entry?.node, refusal, TARGETS.all(this.#read).length > 0, task);
   }
 
   #waits(task: Task, hold: Hold | "", nodeIds: readonly string[]): VolumeDecision {

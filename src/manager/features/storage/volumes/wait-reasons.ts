@@ -13,11 +13,13 @@ import { timestampMs, utcText } from "../../../../api/time.js";
 import { PRE_START_OF_LABEL } from "../../../../model/hooks/pre-start.js";
 import { ENGINE_PROBLEM_LABEL } from "../../../../model/labels/node-labels.js";
 import { projectRunOf } from "../../../../model/labels/task-label.js";
+import { lackOfNode } from "../../../../model/privileges/node-lack.js";
 import { engineProblemKind } from "../../../../model/status/older-peers.js";
 import { type Hold, type Objection, writeHold, writeObjection } from "../../../../model/status/refusal.js";
 import { formatBytes } from "../../../../model/text/format.js";
 import { directoryOf } from "../../../../model/volumes/volume-directories.js";
 import { AT_MOST_ONE_LABEL } from "../../../../model/volumes/volume-use.js";
+import { containerOf } from "../../../../model/workload.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { hostnameOf, nodeNameOf } from "../../../calls/names.js";
 import { isWanted } from "../../../task-rules/task-life.js";
@@ -51,6 +53,7 @@ export function strandedReason(
   node: Node | undefined,
   refusal: Objection | undefined,
   hasTarget = false,
+  task?: Task,
 ): Hold {
   const restoring = hasTarget ? `"tsctl backup restore ${name}" restores a backup; ` : "";
   const ifLost = `if the host is lost for good, ${restoring}${unpinning(name)}`;
@@ -72,6 +75,8 @@ export function strandedReason(
   // A move needs the engine too.
   if (engine && engineProblemKind(node) !== "unproven" && refusal?.kind === "plugins")
     return which(`runs no containers: ${engine}`);
+  const lack = refusal?.kind === "plugins" && lackOfNode(containerOf(task?.spec), node.description);
+  if (lack) return which(`${lack.fact}: ${lack.remedy}, or ${moves}`);
   return which(
     `cannot run the task (${refusal ? writeObjection(refusal) : ""}): the task starts once that is fixed, or ${moves}`,
   );

@@ -1,0 +1,23 @@
+/** Defines `tsctl config`. Its subcommands load this module too, so the parser of Compose files is loaded only to run it. */
+import type { CommandDefinition } from "../command-maker.js";
+import { GLOBAL_FLAGS } from "../settings.js";
+import { addServicesFlags } from "./file-flags.js";
+
+export const CONFIG_COMMAND: CommandDefinition = {
+  configure(command) {
+    addServicesFlags(command)
+      .option("-q, --quiet", "Only check the files, and print nothing")
+      .option("-o, --output <file>", "Write to a file, which only you can read if it is new")
+      .option("--services", "Print the names of the services")
+      .option("--images", "Print the names of the images")
+      .option("--volumes", "Print the names of the volumes")
+      .option("--networks", "Print the names of the networks")
+      .option("--profiles", "Print the names of the profiles")
+      .hook("preSubcommand", (self, subcommand) => {
+        const own = self.options.filter(({ long }) => !GLOBAL_FLAGS.some((one) => one.long === long));
+        const given = own.find((one) => self.getOptionValueSource(one.attributeName()) === "cli");
+        if (given) self.error(`${given.long}: put the flags of ${subcommand.name()} behind it`);
+      });
+  },
+  run: async (invocation) => (await import("./config.js")).showConfig(invocation),
+};

@@ -1,0 +1,66 @@
+/** Applies `up --no-recreate`: a service that exists keeps its specification. It is only started, scaled and awaited. */
+import { withoutStop } from "../../model/stacks/user-stop.js";
+import { Refusal } from "../../rollout/checks/refusal.js";
+import { type LiveObjects, nameOf } from "../../rollout/plan/live-stack.js";
+import type { StackPlan } from "../../rollout/plan/plan.js";
+import type { Stack, StackService } from "../../rollout/stack.js";
+import type { FlagReader } from "../flag-reader.js";
+import { replacedBy } from "./image-volumes.js";
+import { payloadsOf } from "./selection.js";
+
+export interface KeptServices {
+  /** The stack without them, for the stages that choose images and files. */
+  readonly others: Stack;
+  /** Adds them again, as they are deployed. */
+  addTo(others: Stack): Stack;
+  /** @throws ClientError if the plan replaces their tasks all the same */
+  check(plan: StackPlan): void;
+}
+
+export function keepExisting(stack: Stack, live: LiveObjects, flags: FlagReader): KeptServices {
+  if (!flags.has("--no-recreate")) return { others: stack, addTo: (others) => others, check: () => {} };
+  const kept = stack.services.flatMap((service): StackService | [] => {
+    const deployed = live.services.find((one) => nameOf(one) === nameOf(service))?.spec;
+    if (!deployed) return [];
+    const {
+      name,
+      dependsOn,
+      spec: { mode },
+    } = service;
+    const started = withoutStop(deployed);
+    const hasReplicas = service.hasReplicas && mode?.$case === "replicated" && started.mode?.$case === "replicated";
+    return { name, dependsOn, hasReplicas, isKept: true, spec: hasReplicas ? { ...started, mode } : started };
+  });
+  const services = stack.services.filter(({ name }) => !kept.some((one) => one.name === name));
+  const needed = services.flatMap(payloadsOf);
+  const ofKept = stack.services.filter((one) => !services.includes(one)).flatMap(payloadsOf);
+  const isWanted = (name: string): boolean => needed.includes(name) || !ofKept.includes(name);
+  return {
+    others: {
+      ...stack,
+      services,
+      secrets: stack.secrets.filter((spec) => isWanted(nameOf({ spec }))),
+      configs: stack.configs.filter((spec) => isWanted(nameOf({ spec }))),
+    },
+    addTo: (others) => ({ ...others, services: [...kept, ...others.services] }),
+    check(plan) {
+      const texts = replacedBy(plan).flatMap(({ name, live: present }) =>
+        present
+          ? `--no-recreate: service ${name} would be replaced, because of what it shares with a new service: leave the flag out, or name the new service and add --no-deps`
+          : [],
+      );
+      if (texts.length > 0) throw new Refusal(texts);
+    },
+  };
+}
+
+/** Refuses the flags that contradict --no-recreate or --scale. @throws UsageError */
+export function refuseBesideKept(flags: FlagReader): void {
+  if (flags.isSet("--images-only")) flags.refuse(["--scale", "--no-recreate"], "cannot be combined with --images-only");
+  if (!flags.has("--no-recreate")) return;
+  const resolves = flags.value("--resolve-image", String) === "always" ? ["--resolve-image"] : [];
+  flags.refuse(
+    ["--force-recreate", "--renew-anon-volumes", "--keep-images", ...resolves],
+    "cannot be combined with --no-recreate",
+  );
+}

@@ -1,0 +1,34 @@
+/** Applies `up --scale`, which does what `service scale` does: it changes the number of replicas, and nothing else. */
+import { ownerName } from "../../model/sidecars.js";
+import { nameOf } from "../../rollout/plan/live-stack.js";
+import type { Stack } from "../../rollout/stack.js";
+import { shortList } from "../../stacks/compose/warnings.js";
+import { UsageError } from "../failure.js";
+import type { FlagReader } from "../flag-reader.js";
+import { readScales } from "../service/scale.js";
+
+/** @param stack the services that are deployed @throws UsageError */
+export function withScales(stack: Stack, flags: FlagReader): Stack {
+  // A sidecar has as many replicas as its owner.
+  const sandboxOf = (one: Stack["services"][number]): string => ownerName(one.spec.task) ?? nameOf(one);
+  const wanted = new Map<string, number>();
+  for (const { service: name, replicas, argument } of readScales(flags.texts("--scale"))) {
+    const service = stack.services.find((one) => one.name === name);
+    const error = (reason: string) => new UsageError(`--scale ${argument}: ${reason}`);
+    if (!service) throw error(`this command deploys only ${shortList(stack.services.map((one) => one.name))}`);
+    if (service.spec.mode?.$case !== "replicated") throw error(`${name} is global or a job: change deploy in the file`);
+    if ((wanted.get(sandboxOf(service)) ?? replicas) !== replicas)
+      throw error("services that share a network by network_mode need the same number of replicas");
+    wanted.set(sandboxOf(service), replicas);
+  }
+  const services = stack.services.map((one) => {
+    const replicas = wanted.get(sandboxOf(one));
+    if (replicas === undefined) return one;
+    return {
+      ...one,
+      hasReplicas: true,
+      spec: { ...one.spec, mode: { $case: "replicated", value: { replicas } } as const },
+    };
+  });
+  return { ...stack, services };
+}
