@@ -10,6 +10,7 @@ import {
   alternativeToCommand,
   alternativeToComposeFlag,
   alternativeToOption,
+  commandAt,
   translateDockerArguments,
 } from "./docker-compatibility.js";
 import { CommandError, DetailedError, ExitCode } from "./failure.js";
@@ -51,10 +52,10 @@ export async function runCommandLine(args: readonly string[], terminal: Terminal
 async function dockerHint(error: unknown, program: Command, args: readonly string[]): Promise<string | undefined> {
   if (!(error instanceof CommanderError)) return undefined;
   const [, what, word = ""] = /unknown (command|option) '([^']+)'/.exec(error.message) ?? [];
-  if (what === "command") {
-    const instead = alternativeToCommand(word, args);
-    return instead && `tsctl: unknown command ${word}: ${instead}\n`;
-  }
+  // The flags of a command that tsctl does not have may fail before its name does, as in `rm -s`.
+  const command = args[commandAt(args)] ?? "";
+  const otherCommand = error.exitCode === 0 ? undefined : alternativeToCommand(command, args);
+  if (otherCommand) return `tsctl: unknown command ${command}: ${otherCommand}\n`;
   if (what !== "option") return undefined;
   const option = word.split("=", 1)[0]!;
   const instead = alternativeToOption(program, args, option);

@@ -57,7 +57,7 @@ const FLAGS_WITH_VALUE: ReadonlySet<string | undefined> = new Set([
 ]);
 
 /** Returns the position of the command's first word. */
-function commandAt(args: readonly string[]): number {
+export function commandAt(args: readonly string[]): number {
   let at = 0;
   while (args[at]?.startsWith("-")) at += FLAGS_WITH_VALUE.has(args[at]) || PROJECT_FLAG.test(args[at]!) ? 2 : 1;
   return at;
@@ -107,7 +107,6 @@ export function alternativeToComposeFlag(args: readonly string[], option: string
   // An unknown short flag is reported together with those behind it, as in -tv.
   const flag = option.startsWith("--") ? option : option.slice(0, 2);
   if (command === "config" && CONFIG_SUBCOMMANDS.includes(next)) return undefined;
-  if (Object.hasOwn(ALTERNATIVES, command)) return `tsctl has no command ${command}: ${ALTERNATIVES[command]}`;
   if (CLUSTER_WIDE.includes(command) && PROJECT_FLAG.test(flag) && !(command === "version" && args[0] === command))
     return command === "exec" || command === "cp"
       ? "use the service's full name, such as shop_web, or set COMPOSE_PROJECT_NAME or COMPOSE_FILE"

@@ -11,9 +11,10 @@ export const LABEL_NAMES: readonly Label[] = [
     tswarm.ports.ipv6 tswarm.volume.pin tswarm.at-most-one tswarm.max-unavailable tswarm.group tswarm.pre-start
     tswarm.update.on-pre-stop-failure tswarm.may-drop tswarm.rehearsal.allow`),
   ...named({ places: ["service", "cluster"] }, `tswarm.placement.strategy`),
-  ...named({ places: ["container"] }, `com.tswarm.privileged com.tswarm.devices com.tswarm.gpus com.tswarm.post-start
-    com.tswarm.pre-stop com.tswarm.on-unhealthy com.tswarm.primary-check com.tswarm.primary-check.interval
-    com.tswarm.primary-check.timeout com.tswarm.primary-check.retries com.tswarm.primary-check.single com.tswarm.pull`),
+  ...named({ places: ["container"] }, `com.tswarm.privileged com.tswarm.devices com.tswarm.gpus com.tswarm.systempaths
+    com.tswarm.post-start com.tswarm.pre-stop com.tswarm.on-unhealthy com.tswarm.primary-check
+    com.tswarm.primary-check.interval com.tswarm.primary-check.timeout com.tswarm.primary-check.retries
+    com.tswarm.primary-check.single com.tswarm.pull`),
   ...named({ places: ["cluster"] }, `tswarm.cert-grace-period tswarm.load-balancer tswarm.default-ipv6-egress
     tswarm.internal-dns tswarm.network-encryption`),
   ...named({ places: ["service"], isInternal: true }, `tswarm.placement.platforms tswarm.migration.hold
