@@ -109,6 +109,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "up/folder-engine",
     "up/as-before",
     "up/prune-engine",
+    "up/device-engine",
     "up/differential",
     "up/merges",
     "up/neighbours",

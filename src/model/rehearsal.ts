@@ -13,6 +13,7 @@ import { isOneOff, TASK_REHEARSAL_LABEL } from "./labels/task-label.js";
 import { lanNetworksOf } from "./network/lan-networks.js";
 import { networkOfNode } from "./network/node-local-networks.js";
 import { mayAdministerNetwork, readHostPrivileges } from "./privileges/host-privileges.js";
+import { unmasksSystemPaths } from "./privileges/system-paths.js";
 import { volumeKind } from "./volumes/volume-use.js";
 import { containerOf, readWorkload } from "./workload.js";
 
@@ -93,6 +94,7 @@ function* obstacles(task: Task): Iterable<string> {
   const { mounts, capabilityAdd } = readWorkload(task.spec).settings;
   const { privileged, privilegedHook } = readHostPrivileges(containerOf(task.spec)?.labels ?? {});
   if (privileged || privilegedHook) yield "privileged containers";
+  if (unmasksSystemPaths(containerOf(task.spec)?.labels)) yield "unconfined system paths";
   if (mayAdministerNetwork(false, capabilityAdd)) yield "the capability NET_ADMIN";
   for (const mount of mounts) {
     if (isSocketMount(mount) && readsSocketOnly(task.spec)) continue;
