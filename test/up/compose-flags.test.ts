@@ -6,9 +6,8 @@ import { BUILD } from "../../scripts/fabric/programs.js";
 import { translateDockerArguments } from "../../src/cli/docker-compatibility.js";
 import { buildProgram } from "../../src/cli/program.js";
 import { execute } from "../cli/run.js";
-import { IS_SOAK } from "../soak.js";
 
-const COMPOSE = join(BUILD, IS_SOAK ? "docker-tools/cli-plugins" : "compose", "docker-compose");
+const COMPOSE = join(BUILD, "compose/docker-compose");
 const helpOf = (...words: string[]): string => execFileSync(COMPOSE, [...words, "--help"], { encoding: "utf8" });
 
 /** Returns each spelling of each flag, with a value if it takes one. */

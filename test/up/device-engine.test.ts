@@ -30,9 +30,9 @@ test.serial("up names the node of the data and what it does not allow, and its a
       /tswarm\.devices=/.test(await run(["node", "inspect", "host2"])),
     );
 
-    const needs = { privileged: true, devices: ["/dev/full:/dev/stick"] };
+    const needs = { devices: ["/dev/full:/dev/stick"] };
     const refusal = await up(needs, 1);
-    t.regex(refusal, /on node host1, which does not allow privileged and devices: .*--allow privileged,devices/);
+    t.regex(refusal, /on node host1, which does not allow devices: .*--allow devices/);
     await run(/"tsctl (volume move [^"]+)"/.exec(refusal)![1]!.split(" "));
     await up(needs);
     t.is(await run(["exec", "db", "sh", "-c", "test -c /dev/stick && cat /data/caf$(printf '\\351')"]), "seed");
