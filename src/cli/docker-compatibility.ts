@@ -83,7 +83,7 @@ function isOfProject(args: readonly string[]): boolean {
   return command === "config" ? !CONFIG_SUBCOMMANDS.includes(next) : [...PROJECT_COMMANDS, "run"].includes(command);
 }
 
-/** Puts the flags behind the command. There, -f, -n and -s may mean something else, and --timeout 30 is Compose's own. */
+/** Puts the flags behind the command. There, -f, -n and -s may mean something else, and --timeout 30 is Compose's. */
 function asProjectCommand(command: string, before: readonly string[], after: readonly string[]): readonly string[] {
   const stops = ["stop", "restart", "up", "down"].includes(command);
   const isSeconds = (word: string, at: number) =>

@@ -1,4 +1,4 @@
-/** Every command and flag that the real `docker compose --help` lists is accepted, or answered with what to do instead. */
+/** Every command and flag that the real `docker compose --help` lists is accepted, or answered with an alternative. */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import test from "ava";

@@ -245,7 +245,7 @@ test("names, profiles and restart: true choose the services", async (t) => {
   t.regex((await run("-p shop start --verify 0s worker")).stderr, /depends_on has no effect/);
   t.regex(
     (await compose("ps")).stdout,
-    /^NAME +IMAGE +SERVICE +NODE +STATUS +PORTS\nshop_worker.1 +worker:1 +worker +host1 +Running[^\n]*\n$/,
+    /^NAME +IMAGE +SERVICE +NODE +STATUS +PORTS +HEALTH\nshop_worker.1 +worker:1 +worker +host1 +Running[^\n]*\n$/,
   );
 });
 

@@ -218,7 +218,7 @@ export interface TaskController {
    * @throws TaskError when the task is not running
    */
   exec?(spec: ExecSpec): Promise<ExecSession>;
-  /** Starts another command without input and output, which outlives the agent. @throws TaskError when it cannot be started */
+  /** Starts another command without input and output, which outlives the agent. @throws TaskError */
   execDetached?(spec: ExecSpec): Promise<void>;
   /** Sends a signal to the task's main process. @throws TaskError when the task is not running */
   signal?(name: string): Promise<void>;

@@ -1,4 +1,4 @@
-/** Defines `tsctl config`. Its subcommands load this module too, so the parser of Compose files is loaded only to run it. */
+/** Defines `tsctl config`. Its subcommands load this module too, so the parser is loaded only to run it. */
 import type { CommandDefinition } from "../command-maker.js";
 import { GLOBAL_FLAGS } from "../settings.js";
 import { addServicesFlags } from "./file-flags.js";

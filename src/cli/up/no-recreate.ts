@@ -1,4 +1,4 @@
-/** Applies `up --no-recreate`: a service that exists keeps its specification. It is only started, scaled and awaited. */
+/** Applies `up --no-recreate`: a service that exists keeps its specification. It is only started and scaled. */
 import { withoutStop } from "../../model/stacks/user-stop.js";
 import { Refusal } from "../../rollout/checks/refusal.js";
 import { type LiveObjects, nameOf } from "../../rollout/plan/live-stack.js";

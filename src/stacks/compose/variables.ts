@@ -51,7 +51,7 @@ export class Variables {
     return this.get(name) ?? this.#whenUnset?.(name, true);
   }
 
-  /** Returns the same variables, with others for the names that have no value here. Later changes of `defaults` count. */
+  /** Returns these variables, with others for the names that have no value here. Later changes of those count. */
   withDefaults(defaults: Values): Variables {
     const variables = new Variables({}, this.#unset, this.#whenUnset, this.meaning, this.#whenUsed);
     variables.#layers = [...this.#layers, defaults];

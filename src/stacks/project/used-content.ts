@@ -1,4 +1,4 @@
-/** Cuts a project's merged file down to some services and what they use, as `docker compose config` does. It is pure. */
+/** Cuts a project's merged file down to some services and what they use, as `docker compose config` does. */
 
 type Section = Readonly<Record<string, unknown>>;
 
