@@ -110,6 +110,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "up/as-before",
     "up/host-engine",
     "up/prune-engine",
+    "up/device-engine",
     "up/differential",
     "up/merges",
     "up/neighbours",
