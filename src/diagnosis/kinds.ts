@@ -38,6 +38,7 @@ import { missingServices, releaseProblems } from "./stacks/release-problems.js";
 import { anonymousProblem } from "./volumes/anonymous-volumes.js";
 import { backupProblems } from "./volumes/backup-problems.js";
 import { emptyVolumeProblems } from "./volumes/empty-volumes.js";
+import { keptVolumeProblem } from "./volumes/kept-volumes.js";
 import { moveProblems } from "./volumes/move-problems.js";
 import { writerProblem } from "./volumes/two-writers.js";
 import { leftVolumeProblems } from "./volumes/unused-copies.js";
@@ -94,6 +95,7 @@ export const KINDS = table({
   rehearsal: { inCluster: rehearsalProblem },
   "ignored-label": { inCluster: objectLabelProblems, inService: serviceLabelProblems },
   "anonymous-data": { inService: anonymousProblem },
+  "replica-started-empty": { inService: keptVolumeProblem },
   "files-missing": { inService: missingFileProblem },
   "handover-unfinished": { inService: handoverProblem },
   "release-unfinished": { inCluster: releaseProblems },

@@ -14,7 +14,7 @@ export interface EngineAnonymousVolume extends AnonymousVolume {
   readonly name: string;
 }
 
-interface MountedContainer {
+export interface MountedContainer {
   readonly Image?: string;
   readonly Config: { readonly Labels?: Readonly<Record<string, string>> | null };
   readonly HostConfig?: { readonly Mounts?: readonly { readonly Source?: string }[] | null };

@@ -79,9 +79,9 @@ export class EngineContainers {
     await this.#requestIgnoring([404, 409], { method: "POST", path: `/containers/${id}/kill`, query: { signal } });
   }
 
-  /** Removes a container and its anonymous volumes. Resolves when the container no longer exists. */
-  async remove(id: string): Promise<void> {
-    const query = { v: "1", force: "1" };
+  /** Removes a container, by default with its anonymous volumes. Resolves when the container no longer exists. */
+  async remove(id: string, keepsVolumes = false): Promise<void> {
+    const query = { v: keepsVolumes ? "0" : "1", force: "1" };
     const request = { method: "DELETE", path: `/containers/${id}`, query, timeoutMs: SLOW_TIMEOUT_MS } as const;
     if (await this.#requestIgnoring([404, 409], request)) return;
     // Somebody else is removing the container now, or has removed it already.

@@ -26,6 +26,7 @@ import {
 import { DirectoryVolumes } from "./directory-volumes.js";
 import { EngineVolumes, hasEntries } from "./engine-volumes.js";
 import { FolderVolumes } from "./folder-volumes.js";
+import { KeptVolumes } from "./kept-volumes.js";
 import { isVolume, volumeDraft, withOwnVolumes } from "./mounted-volume.js";
 import { MoveClaims } from "./move-claims.js";
 import { directoryUsers } from "./plain-volume.js";
@@ -60,6 +61,7 @@ export const TASK_VOLUMES = "task-volumes";
 /** This file records that there has been an engine: while the engine is unreachable, it still has its volumes. */
 const ENGINE_SEEN = ".engine";
 const DIRECTORIES = ".directories";
+const KEPT = ".kept";
 
 export class NodeVolumes {
   readonly claims: MoveClaims;
@@ -68,6 +70,8 @@ export class NodeVolumes {
   readonly directories: DirectoryVolumes;
   /** Undefined without an engine. */
   readonly projects: ComposeProjects | undefined;
+  /** Undefined without an engine. */
+  readonly kept: KeptVolumes | undefined;
   readonly #tasks: () => readonly Task[];
   readonly #stateDir: string;
   readonly #folder: FolderVolumes;
@@ -96,6 +100,12 @@ export class NodeVolumes {
     if (engineSocket === undefined) return;
     this.#client = new EngineClient(engineSocket);
     this.projects = new ComposeProjects(this.#client, assigned);
+    this.kept = new KeptVolumes({
+      client: this.#client,
+      nodeId,
+      folder: join(stateDir, VOLUMES, KEPT),
+      tasks: assigned,
+    });
     this.#engine = new EngineVolumes(this.#client, nodeId, join(tasks, "engine"));
   }
 

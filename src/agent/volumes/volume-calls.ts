@@ -45,11 +45,14 @@ export function volumeAccess(volumes: NodeVolumes, noHostAccess = false, listene
       const found = [...listed.volumes.filter((one) => !names.includes(one.name)), ...searched.volumes];
       const usage = withUsage ? await measureVolumes(found, USAGE_LIMIT_MS) : undefined;
       const ids = withCopyIds ? await copyIds(found) : undefined;
-      const filled = withFiles ? await lookForFiles(found, FILES_LIMIT_MS) : undefined;
+      const [filled, kept] = withFiles
+        ? await Promise.all([lookForFiles(found, FILES_LIMIT_MS), volumes.kept?.among(found, FILES_LIMIT_MS)])
+        : [];
       const answer = found.map((one) => ({
         ...toNodeVolume(one, usage?.get(one.name)),
         copyId: ids?.get(one.name),
         hasFiles: filled?.get(one.name),
+        kept: kept?.get(one.name),
       }));
       return { volumes: answer, problem, ...(question && { directories: { vacant, refusals } }) };
     }),

@@ -20,6 +20,7 @@ import type { Action, Invocation } from "../invocation.js";
 import { warnOfDeployment } from "../member-warnings.js";
 import { printWarnings } from "../render/warnings.js";
 import { addWaitFlags } from "../service/progress/wait.js";
+import { watchLeftFiles } from "../up/left-files.js";
 import { reportAddresses } from "./addresses/report.js";
 import { composeWarnings } from "./compose-warnings.js";
 import { StackDisplay } from "./display.js";
@@ -129,6 +130,10 @@ export async function deployLoaded(
     const origin = originOf(plan, source, built !== undefined);
     const ofFiles = deploymentOfFiles(plan, live, [...display.changes], { ...own, origin });
     const deployment = (await adjust?.(ofFiles, plan, display)) ?? ofFiles;
+    const leftFiles = await watchLeftFiles(
+      connection,
+      deployment.services.map(({ spec, before }) => spec && before),
+    );
     const outcome = await aroundRollout(
       () => carryOut(invocation, connection, deployment, display),
       display,
@@ -143,6 +148,7 @@ export async function deployLoaded(
     display.conclude(summary(plan.stack, display, deployment.detach, isImagesOnly, lost.length > 0));
     // --strict does not count this: the schema migration may concern other data, or may have been repeated by hand.
     printWarnings(given.terminal, lost);
+    printWarnings(given.terminal, await leftFiles());
     await reportAddresses(given, connection, plan.stack, beganMs);
     checkStrict("the stack was deployed");
     return outcome;

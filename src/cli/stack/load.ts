@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { ClusterImage } from "../../api/generated/tswarm/v1/cluster_images.js";
 import { APPLY_FLAG } from "../../model/stacks/ignored-by-docker.js";
 import type { Connection } from "../../operations/connection.js";
@@ -49,6 +50,8 @@ export interface LoadedStack extends Stack {
   readonly takeLive?: () => LiveObjects | undefined;
   /** With --images-only, makes the services from those of the cluster. Until then, the stack has none. */
   readonly basedOn?: (services: readonly Service[]) => Stack;
+  /** Changes the services once their images are known. @returns the specifications by the names in the file */
+  readonly afterImages?: (draft: StackPlan) => Promise<ReadonlyMap<string, ServiceSpec>>;
 }
 
 /** Reads the files of --compose-file. Its warnings depend on the cluster, so {@link planStack} prints them. @throws UsageError with one line */
@@ -207,7 +210,10 @@ export async function planStack(
     warn: (text) => printWarnings(terminal, [text]),
     preview: (writes) => previewImages(connection, writes, settings.longTimeoutMs),
   });
-  const changes = withRebuilds(planDeployment(stack, live, images.specs), images);
+  const planWith = (specs: typeof images.specs): StackPlan => withRebuilds(planDeployment(stack, live, specs), images);
+  const draft = planWith(images.specs);
+  const amended = await given.afterImages?.(draft);
+  const changes = amended?.size ? planWith(new Map([...images.specs, ...amended])) : draft;
   const { plan, warnings: ofClashes } = withHandovers(changes, live, flags.isSet("--prune"));
   const checked = await runPlanChecks(connection, plan, live, {
     ...checkOptions(invocation),

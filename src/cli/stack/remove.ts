@@ -10,6 +10,7 @@ import { ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import { forEachArgument } from "../inspect.js";
 import type { Action } from "../invocation.js";
+import { watchLeftFiles } from "../up/left-files.js";
 import { StackDisplay } from "./display.js";
 import { stayingVolumes } from "./volumes.js";
 
@@ -27,6 +28,7 @@ const removeStacks: Action = async (invocation) => {
       const services = await listServices(connection, { labels: { [STACK_LABEL]: stack } });
       const staying = await stayingVolumes(connection, services);
       for (const line of await removalWarnings(connection, services)) display.warn(line);
+      const leftFiles = await watchLeftFiles(connection, services);
       await beforeRemoval(connection, stack, services);
       const left = await removeStack(connection, stack, {
         now: terminal.now,
@@ -37,6 +39,7 @@ const removeStacks: Action = async (invocation) => {
         tell: (text) => display.tell(text),
       });
       for (const line of staying) display.tell(line);
+      for (const line of await leftFiles()) display.warn(line);
       const explanation = detach
         ? `is in use until the tasks have stopped: "tsctl stack rm ${stack}" removes it then`
         : "is still in use and was not removed";

@@ -118,7 +118,11 @@ async function findByNodes(
 }
 
 /** Returns a service of one replica that has only the image and the placement. Without a policy, its tag is resolved. */
-export function specToPull({ service }: ImageUse, image: PinnedImage, auth: string | undefined): ServiceSpec {
+export function specToPull(
+  { service }: Pick<ImageUse, "service">,
+  image: PinnedImage,
+  auth: string | undefined,
+): ServiceSpec {
   const { annotations, task } = service.spec;
   const spec = ServiceSpec.fromPartial({
     annotations: { name: annotations!.name },
@@ -132,7 +136,7 @@ export function specToPull({ service }: ImageUse, image: PinnedImage, auth: stri
 export async function checkPull(
   { settings }: Invocation,
   connection: Connection,
-  { service, present }: ImageUse,
+  { service, present }: Pick<ImageUse, "service" | "present">,
   image: PinnedImage,
   isLocalOnly = false,
 ): Promise<CheckPullResponse | undefined> {

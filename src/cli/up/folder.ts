@@ -39,8 +39,8 @@ export interface FolderContext {
 
 export interface ProjectFolder {
   readonly stack: Stack;
-  /** Prints what becomes of each path. */
-  show(): void;
+  /** Prints what becomes of each path. @param later lines of later stages, which replace those of the same path */
+  show(later?: readonly PathLine[]): void;
   /** Stores the decisions, and replaces the files that --follow names. It has to come before the services are written. */
   remember(): Promise<void>;
 }
@@ -92,9 +92,10 @@ export async function withProjectFolder(loaded: Stack, context: FolderContext): 
   const { stack, lines, recorded, updates } = withComparisons(plan, comparisons);
   return {
     stack: { ...stack, obstacles: [...(stack.obstacles ?? []), ...plan.questions.map(refusalOf)] },
-    show() {
-      if (flags.dryRun === true && settings.format !== "json") terminal.write(pathsText(lines));
-      else if (flags.quiet !== true) terminal.writeError(pathsText(lines));
+    show(later = []) {
+      const text = pathsText([...lines.filter(([path]) => !later.some(([other]) => other === path)), ...later]);
+      if (flags.dryRun === true && settings.format !== "json") terminal.write(text);
+      else if (flags.quiet !== true) terminal.writeError(text);
     },
     async remember() {
       for (const name of flags.allowEmptyVolumes ? goneVolumes(found) : []) {

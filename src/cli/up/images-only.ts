@@ -31,7 +31,7 @@ import { lostTexts } from "./variables.js";
 /** The flags of `up` that are about other things than images. */
 const OTHER_FLAGS = [
   ...["--remove-orphans", "--take-over", "--accept-overrides", "--allow-empty-volumes"],
-  ...["--follow", "--keep", "--copy-once", "--start-empty", "--take-owners"],
+  ...["--follow", "--keep", "--copy-once", "--start-empty", "--take-owners", "--renew-anon-volumes"],
 ];
 
 export async function upImagesOnly(run: DeploymentCommand, project: ComposeProject): Promise<number> {

@@ -48,7 +48,7 @@ export function selectServices(stack: Stack, names: readonly string[], flags: Fl
       dependsOn: one.dependsOn.filter(({ service }) => kept.has(service)),
       // Whether it runs once depends on services that may be left out.
       spec: others.length > 0 ? asOneShot(one, stack.services) : one.spec,
-      isForced: flags.isSet("--force-recreate") && named.includes(one),
+      isForced: (flags.isSet("--force-recreate") || flags.isSet("--renew-anon-volumes")) && named.includes(one),
     })),
     secrets: stack.secrets.filter((spec) => isWanted(nameOf({ spec }))),
     configs: stack.configs.filter((spec) => isWanted(nameOf({ spec }))),

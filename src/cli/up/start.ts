@@ -33,6 +33,7 @@ import { explainFailure } from "../stack/failure/cause.js";
 import { readOrRefuse } from "../stack/files.js";
 import { readSettings } from "../stack/run-deployment.js";
 import { parseWhole } from "../values/amount.js";
+import { watchLeftFiles } from "./left-files.js";
 import { addServicesFlags } from "./project-flags.js";
 import {
   notDeployedText,
@@ -146,6 +147,10 @@ async function rollOut(
   const { now, onInterrupt } = invocation.terminal;
   const display = new StackDisplay(invocation, invocation.flags.quiet === true);
   const did = (change: object) => display.did({ ...(change as AppliedChange), action: `${verb}ed` });
+  const leftFiles = await watchLeftFiles(
+    connection,
+    plan.services.map(({ spec, before }) => spec && before),
+  );
   const rollout = new StackRollout(connection, plan, { ...display.reports(), did, now });
   const interrupt = new AbortController();
   const restore = onInterrupt(() => interrupt.abort());
@@ -161,6 +166,7 @@ async function rollOut(
   };
   try {
     await poll({ now, signal: interrupt.signal }, round, () => dueMs);
+    for (const line of await leftFiles()) display.warn(line);
     if (display.changes.length === 0) display.conclude(`nothing to ${verb}`);
     return ExitCode.success;
   } catch (error) {

@@ -31,6 +31,7 @@ import { onOneNode } from "./one-node.js";
 import { addServicesFlags, readProject } from "./project-flags.js";
 import { readPull, withPulls } from "./pull-policy.js";
 import { planRelease } from "./release.js";
+import { withReplicaVolumes } from "./replica-volumes.js";
 import { selectServices, withProfilesOf, withScaledToZero } from "./selection.js";
 import { findTakeover, folderOnNode, offerTakeover, type Takeover, withTakeoverObstacles } from "./takeover.js";
 import { aroundTakeover, withTakeoverSettings } from "./takeover-run.js";
@@ -75,7 +76,8 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
     directory: project.projectDirectory,
     stackServices,
   });
-  const placed = await onOneNode(given, connection, folder.stack);
+  const volumes = await withReplicaVolumes(given, connection, folder.stack, stackServices, takeover);
+  const placed = await onOneNode(given, connection, volumes.stack);
   const defaults = await withDefaults(given, connection, placed, stackServices, takeover);
   const whole: Stack = await withTakeoverObstacles(invocation, connection, takeover, defaults.stack);
 
@@ -93,9 +95,10 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
     ...(takeover.plan && { warnings: [] }),
     obstacles: [...(chosen.obstacles ?? []), ...lost],
     takeLive: () => unread.pop(),
+    ...(defaults.isNew && { afterImages: volumes.afterImages }),
   };
   const plan = await refuseObstacles(invocation, connection, stack, live);
-  folder.show();
+  folder.show(volumes.lines);
   await offerTakeover(invocation, takeover, chosen);
   const release = await planRelease(
     withTakeoverSettings(run, takeover),
@@ -123,6 +126,7 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   });
   // `run` does not deploy its service, so what was pulled for that is left for the next `up`.
   if (status === ExitCode.success && !own) await pulls.remember();
+  if (status === ExitCode.success) await volumes.remember();
   return status;
 };
 
@@ -154,6 +158,7 @@ export const UP_COMMAND: CommandDefinition = {
       .option("--prune", "The same as --remove-orphans")
       .option("--take-over", "Replace the project's containers of docker compose without asking")
       .option("--drop-image-volumes", "Replace tasks although they have files in a VOLUME that is not mounted")
+      .option("-V, --renew-anon-volumes", "Replace the tasks, and give them new volumes in place of the anonymous ones")
       .option("--accept-defaults", "Deploy although a variable that was set is missing now")
       .option("--resolve-image <when>", "Resolve image digests: always, changed or never (default: changed)")
       .option("--with-registry-auth", "Send registry credentials to the nodes");

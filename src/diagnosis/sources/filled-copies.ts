@@ -1,14 +1,17 @@
 /** Adds to a snapshot the copies of volumes that hold files. */
+import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import { unlessFailed } from "../../operations/failure.js";
 import { type FilledCopies, findFilledCopies, NO_COPIES } from "../../operations/volumes/filled-copies.js";
 import { askForPins } from "./pins.js";
 import { LEADER_TIMEOUT_MS, POLLED, type Source, whole } from "./source.js";
 
-/** The nodes are asked only once a service has had a volume. */
+/** The nodes are asked only once a service has had a volume, or while there is a Compose project. */
 export const FILLED_COPIES: Source<FilledCopies> = {
-  async ask({ connection, nodes, timeoutMs = LEADER_TIMEOUT_MS }) {
+  async ask({ connection, nodes, services, timeoutMs = LEADER_TIMEOUT_MS }) {
     const pins = await askForPins(connection, timeoutMs);
-    if (!pins?.pins.length) return pins && NO_COPIES;
+    if (!pins) return undefined;
+    const hasProject = (await services).some(({ spec }) => hasComposeMeaning(spec?.annotations?.labels));
+    if (pins.pins.length === 0 && !hasProject) return NO_COPIES;
     return unlessFailed(findFilledCopies(connection, await nodes, timeoutMs));
   },
   forViewer: whole,

@@ -14,13 +14,18 @@ export interface ImageSources {
   credentials(domain: string): Promise<RegistryCredentials | undefined>;
 }
 
-/** The time limit of each source. It is short, because the answer leads only to a warning. */
+/** The time limit of each source. It is short, because no command depends on an answer. */
 const TIMEOUT_MS = 5000;
 
 /** Returns the paths of an image's volumes; none when no source knows the image. */
 export async function declaredVolumes(text: string, sources: ImageSources): Promise<readonly string[]> {
+  return (await readDeclaredVolumes(text, sources)) ?? [];
+}
+
+/** @returns undefined when no source knows the image */
+export async function readDeclaredVolumes(text: string, sources: ImageSources): Promise<readonly string[] | undefined> {
   const parsed = parseImage(text);
-  if (!parsed) return [];
+  if (!parsed) return undefined;
   const image = withDefaultTag(parsed);
   const readers = [...new Set(sources.engineSockets)].map((socket) => () => readEngineConfig(image, socket));
   if (sources.asksRegistry && image.digest !== undefined && image.domain !== CLUSTER_DOMAIN) {
@@ -34,7 +39,7 @@ export async function declaredVolumes(text: string, sources: ImageSources): Prom
     if (config !== undefined)
       return Object.keys((config as { readonly Volumes?: object | null } | null)?.Volumes ?? {});
   }
-  return [];
+  return undefined;
 }
 
 async function readEngineConfig(image: ImageReference, socketPath: string): Promise<unknown> {

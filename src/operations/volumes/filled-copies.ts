@@ -1,6 +1,6 @@
 /** Asks the nodes which copies of volumes hold files. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
+import { type KeptVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { volumeKind } from "../../model/volumes/volume-use.js";
@@ -15,7 +15,14 @@ export interface FilledCopy extends NodeLocation {
   readonly stack: string | undefined;
 }
 
+/** An anonymous volume that a node keeps after the end of its task. */
+export interface KeptCopy extends NodeLocation, KeptVolume {
+  readonly name: string;
+}
+
 export interface FilledCopies {
+  /** Absent when there are none. */
+  readonly kept?: readonly KeptCopy[];
   readonly copies: readonly FilledCopy[];
   /** The nodes that may have more, because they or their engines have not answered. */
   readonly unsureNodeIds: readonly string[];
@@ -38,7 +45,9 @@ export async function findFilledCopies(
   const volumes = replies
     .toSorted((a, b) => a.location.nodeId.localeCompare(b.location.nodeId))
     .flatMap((reply) => ("answer" in reply ? reply.answer.volumes.map((one) => ({ ...one, ...reply.location })) : []));
+  const kept = volumes.flatMap(({ name, nodeId, node, kept }) => (kept ? { ...kept, name, nodeId, node } : []));
   return {
+    ...(kept.length > 0 && { kept }),
     copies: volumes
       .filter((volume) => volume.hasFiles && volumeKind(volume) === "local")
       .map(({ name, nodeId, node, labels }) => ({ name, nodeId, node, stack: labels[STACK_LABEL] })),

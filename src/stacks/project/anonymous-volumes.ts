@@ -11,12 +11,12 @@ export function planAnonymous(stack: Stack): MountEdit[] {
   return stack.services.flatMap((service) =>
     (containerOf(service.spec.task)?.mounts ?? [])
       .filter(({ type, source }) => type === MountType.VOLUME && source === "")
-      .map((mount) => ({ service, target: mount.target, mount: named(mount, service, stack) })),
+      .map((mount) => ({ service, target: mount.target, mount: replicaVolume(mount, service, stack) })),
   );
 }
 
 /** Each replica has its own, and the first one keeps its volume when the file adds others. */
-function named(mount: Mount, service: StackService, stack: Stack): Mount {
+export function replicaVolume(mount: Mount, service: StackService, stack: Stack): Mount {
   // With `volumes_from` it is that of the other service's first replica.
   const owner = stack.services.find(({ name }) => name === service.mountOwners?.[mount.target]);
   const slot = !owner && (tasksAtOnce(service.spec) ?? 1) > 1 ? "{{.Task.Slot}}" : "1";

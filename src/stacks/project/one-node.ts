@@ -124,7 +124,7 @@ export function planOneNode(stack: Stack, watcher: NodeWatcher, facts: OneNodeFa
 }
 
 /** Whether the `deploy` keys ask for several nodes. */
-function isSpread(spec: ServiceSpec): boolean {
+export function isSpread(spec: ServiceSpec): boolean {
   const { preferences = [], maxReplicas = 0 } = spec.task?.placement ?? {};
   return (tasksAtOnce(spec) ?? Infinity) > 1 || preferences.length > 0 || maxReplicas > 0;
 }

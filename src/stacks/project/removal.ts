@@ -8,6 +8,7 @@ import { ClientError } from "../../operations/failure.js";
 import { listPins } from "../../operations/volumes/pins.js";
 import { recordDefaults, recordedDefaults } from "./defaults/record.js";
 import { findPathsConfig, pathsIn, writePaths } from "./paths-record.js";
+import { rememberMounts } from "./replica-record.js";
 import { rememberVariableNames } from "./variable-names.js";
 
 /** @throws ClientError */
@@ -19,6 +20,7 @@ export async function beforeRemoval(
   if (!deployed.some(({ spec }) => hasComposeMeaning(spec?.annotations?.labels))) return;
   await recordDefaults(connection, stack, recordedDefaults(await findPathsConfig(connection, stack), deployed)!);
   await rememberVariableNames(connection, stack, deployed);
+  await rememberMounts(connection, stack, deployed);
   const [config, { pins }] = await Promise.all([findPathsConfig(connection, stack), listPins(connection)]);
   // A damaged config is for the next `up` to report.
   const recorded = attempt(() => pathsIn(config), ClientError);

@@ -14,12 +14,7 @@ import { type KnownReason, OUTSIDE_ENDS } from "../../../model/status/failure-re
 import type { OnProgress } from "../../../model/status/task-report.js";
 import { servedVolumes } from "../../../model/volumes/standalone-containers.js";
 import { SingleFlight } from "../../concurrency.js";
-import {
-  anonymousVolumes,
-  anonymousVolumesOf,
-  type EngineAnonymousVolume,
-  removeUnused,
-} from "../../engine/anonymous-volumes.js";
+import { anonymousVolumes, anonymousVolumesOf, type EngineAnonymousVolume } from "../../engine/anonymous-volumes.js";
 import type { ContainerFiles } from "../../engine/container-files.js";
 import type { ContainerCondition, EngineContainers } from "../../engine/engine-containers.js";
 import { EngineError, ignoreGone, isStatus, NO_ANSWER } from "../../engine/engine-error.js";
@@ -54,6 +49,7 @@ import { containerExit, startFailure } from "./container-exit.js";
 import { ContainerHealthMonitor } from "./container-health.js";
 import { ContainerProcess } from "./container-process.js";
 import { ContainerProject } from "./container-project.js";
+import { removeContainer } from "./container-removal.js";
 import { killStrays } from "./container-strays.js";
 import { type ContainerTask, runsOnce } from "./container-task.js";
 import { ToolboxProcesses } from "./container-toolbox.js";
@@ -227,7 +223,8 @@ export class ContainerController implements TaskController {
     await killStrays(id, this.#task.label);
     if (!isOver) await this.#releaseNetworks();
     // An engine also starts a container that has exited. In a sandbox the OCI runtime refuses that, so such a container keeps its logs.
-    if (this.#mayStartLate && this.#task.network !== "sandbox") await this.#deps.containers.remove(id);
+    if (this.#mayStartLate && this.#task.network !== "sandbox")
+      await removeContainer(this.#deps, id, await this.anonymousVolumes(), this.#task.task);
   }
 
   async terminate(): Promise<void> {
@@ -246,11 +243,9 @@ export class ContainerController implements TaskController {
 
   async remove(): Promise<void> {
     const id = await this.#find();
-    // The engine removes only the anonymous volumes that it created for this container.
     const volumes = await this.anonymousVolumes();
-    if (id !== undefined) await this.#deps.containers.remove(id);
+    if (id !== undefined) await removeContainer(this.#deps, id, volumes, this.#task.task);
     if (id !== undefined && this.#mayStartLate) await killStrays(id, this.#task.label);
-    await removeUnused(this.#deps.client, volumes);
     await this.#releaseNetworks();
     await removeStage(this.#task.task.id);
     await this.#deps.volumes.release(this.#task.task.id);

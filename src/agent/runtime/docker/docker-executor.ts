@@ -24,7 +24,7 @@ import type { TaskSockets } from "../../../model/nodes/local-sockets.js";
 import { containerOf } from "../../../model/workload.js";
 import type { CallHandler } from "../../calls/call-handler.js";
 import { Semaphore } from "../../concurrency.js";
-import { anonymousVolumesOf, removeUnused } from "../../engine/anonymous-volumes.js";
+import { anonymousVolumesOf } from "../../engine/anonymous-volumes.js";
 import { ContainerFiles, sandboxesFolder } from "../../engine/container-files.js";
 import { EngineClient } from "../../engine/engine-client.js";
 import { EngineContainers, tasksOf } from "../../engine/engine-containers.js";
@@ -43,6 +43,7 @@ import { type Executor, NO_PAYLOADS, type Payloads, type RuntimeDescription } fr
 import type { TaskLogs } from "../task-logs.js";
 import { ContainerController, type ContainerDependencies } from "./container-controller.js";
 import { ContainerLogs } from "./container-logs.js";
+import { removeContainer } from "./container-removal.js";
 import { imagesOf, readContainerTask } from "./container-task.js";
 import { DeclaredFacts } from "./declared-facts.js";
 import { defaultRuntime, followDefaultRuntime } from "./default-runtime.js";
@@ -280,9 +281,7 @@ export class DockerExecutor implements Executor {
   async purge(taskId: string): Promise<void> {
     const { containers } = this.#deps;
     for (const id of await containers.of(taskId)) {
-      const volumes = await anonymousVolumesOf(this.#client, id);
-      await containers.remove(id);
-      await removeUnused(this.#client, volumes);
+      await removeContainer(this.#deps, id, await anonymousVolumesOf(this.#client, id));
       await this.#deps.networks?.removeUnused();
     }
     await removeStage(taskId);

@@ -101,7 +101,9 @@ async function findLocal(
     if (!found) return undefined;
     const digests = (found.RepoDigests ?? []).flatMap((one) => parseImage(one) ?? []);
     const hasDigest = digests.some((one) => normalizedName(one) === repository);
-    return { reference, id: found.Id, createdMs: Math.max(0, Date.parse(found.Created ?? "") || 0), hasDigest };
+    const createdMs = Math.max(0, Date.parse(found.Created ?? "") || 0);
+    const volumes = { paths: Object.keys(found.Config?.Volumes ?? {}) };
+    return { reference, id: found.Id, createdMs, hasDigest, volumes };
   };
   const tagged = await describe(image, image);
   const reference = pinnedImage || (await images.lastPinned(image));

@@ -8,6 +8,7 @@ export interface InspectedImage {
   readonly Id: string;
   readonly Created?: string;
   readonly RepoDigests?: readonly string[] | null;
+  readonly Config?: { readonly Volumes?: object | null } | null;
 }
 
 /** @returns undefined when the engine has no image of this name or id @throws EngineError */

@@ -7,10 +7,11 @@ import { volumeAccess } from "../../../agent/volumes/volume-calls.js";
 import type { Part, PartContext } from "../part.js";
 import { assignedTasks } from "./tasks.js";
 
-export function volumes({ options: { nodeId, settings }, parts }: PartContext): Part<NodeVolumes> {
+export function volumes({ options: { nodeId, settings, log }, parts }: PartContext): Part<NodeVolumes> {
   const { engineSocket, noHostAccess = false } = settings.containers;
   const { tasks } = assignedTasks(parts);
   const offers = new NodeVolumes({ stateDir: settings.stateDir, nodeId, engineSocket, noHostAccess, tasks });
+  const stopped = new AbortController();
   return {
     offers,
     handlers: [
@@ -18,7 +19,11 @@ export function volumes({ options: { nodeId, settings }, parts }: PartContext): 
       ...volumeAccess(offers, noHostAccess, () => parts.ports.hostListeners),
       ...projectAccess(offers.projects, noHostAccess),
     ],
-    stop: () => offers.close(),
+    start: () => void offers.kept?.sweepUntil(stopped.signal, log),
+    stop() {
+      stopped.abort();
+      offers.close();
+    },
   };
 }
 

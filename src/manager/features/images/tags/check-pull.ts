@@ -49,7 +49,10 @@ export async function checkPull(
       return isDenied || isLoginRefusal(problem) ? group : [];
     }),
   );
+  // A tag may stand for another image on each node.
+  const declared = found.flatMap(({ tagged, pinned }) => (digest ? pinned : (tagged ?? pinned))?.volumes ?? []);
   return {
+    ...(declared.length > 0 && { volumes: { paths: [...new Set(declared.flatMap(({ paths }) => paths))] } }),
     lacking: lacking.map(hostnameOf).sort(),
     refused: refused.flat().map(hostnameOf).sort(),
     heldAs: [...held.values()].find(Boolean) ?? "",

@@ -77,7 +77,8 @@ function lacksSource(snapshot: ClusterSnapshot, { id, kind, subject, unchecked }
   if (subject.kind === "stack") return !snapshot.deployments || isBeingDeployed(snapshot, subject.id);
   if (kind === "client-certificate") return !snapshot.expiringClients;
   if (kind === "image-unavailable") return snapshot.pullObstacles?.uncheckedServiceIds.includes(subject.id) ?? true;
-  if (kind === "volume-left-behind" && snapshot.filledCopies?.unsureNodeIds.length !== 0) return true;
+  const isOfCopies = kind === "volume-left-behind" || kind === "replica-started-empty";
+  if (isOfCopies && snapshot.filledCopies?.unsureNodeIds.length !== 0) return true;
   if (kind === "notification-failed") return !snapshot.notifications;
   const tasks = subject.kind === "service" ? (tasksByService.get(subject.id) ?? []).filter(isWanted) : undefined;
   return (tasks?.map(({ nodeId }) => nodeId) ?? [...nodes.keys()]).some(isSilent) || leaderGaps(snapshot).length > 0;

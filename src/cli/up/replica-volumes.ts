@@ -1,0 +1,128 @@
+/** The stage of `tsctl up` that gives replicas volumes for the VOLUMEs of their images, and implements `up -V`. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { Mount } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { mapConcurrently } from "../../async/map-concurrently.js";
+import { shortReference } from "../../model/images/image-reference.js";
+import { ownerName } from "../../model/sidecars.js";
+import { containerOf, mountsOf } from "../../model/workload.js";
+import type { Connection } from "../../operations/connection.js";
+import { listServices } from "../../operations/objects.js";
+import type { ServicePlan, StackPlan } from "../../rollout/plan/plan.js";
+import { replacesTasks } from "../../rollout/plan/service-change.js";
+import { STACK_LABEL, type Stack } from "../../rollout/stack.js";
+import type { PathLine } from "../../stacks/project/mount-edits.js";
+import { findPathsConfig } from "../../stacks/project/paths-record.js";
+import { earlierMounts, rememberMounts } from "../../stacks/project/replica-record.js";
+import {
+  lastingMounts,
+  takesImageVolumes,
+  withEarlierVolumes,
+  withImageVolumes,
+} from "../../stacks/project/replica-volumes.js";
+import { CommandError } from "../failure.js";
+import type { Invocation } from "../invocation.js";
+import { visible } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
+import { findDeclaredVolumes, type Unknown } from "./declared-volumes.js";
+import { SERVICES_AT_ONCE } from "./find-images.js";
+import type { Takeover } from "./takeover.js";
+
+export interface ReplicaVolumes {
+  /** With the volumes that the services have had so far. */
+  readonly stack: Stack;
+  /** Names these volumes in the plan. */
+  readonly lines: readonly PathLine[];
+  /** For a new project: returns the specifications whose volumes change with their images. */
+  afterImages(draft: StackPlan): Promise<ReadonlyMap<string, ServiceSpec>>;
+  /** Stores the volumes of the services as they are deployed now. */
+  remember(): Promise<void>;
+}
+
+/**
+ * Changes nothing in the cluster.
+ * @param invocation one whose warnings --strict does not count
+ * @param given with the final mounts of its files
+ * @throws ClientError
+ */
+export async function withReplicaVolumes(
+  invocation: Invocation,
+  connection: Connection,
+  given: Stack,
+  deployed: readonly Service[],
+  takeover: Takeover,
+): Promise<ReplicaVolumes> {
+  const { terminal, flags, args } = invocation;
+  if (flags.renewAnonVolumes && takeover.plan)
+    throw new CommandError("nothing was changed: a takeover keeps the volumes of the containers, so leave out -V");
+  const chosen = args.length > 0 ? args : given.services.map(({ name }) => name);
+  const earlier = earlierMounts(await findPathsConfig(connection, given.name), deployed);
+  const facts = { stack: given, earlier, renewed: flags.renewAnonVolumes ? chosen : [], nowMs: Date.now() };
+  const services = given.services.map((one) => withEarlierVolumes(one, facts));
+  const lines = services.flatMap(({ name, spec }) =>
+    lastingMounts(spec).map(({ target, source }): PathLine => [`${name}:${target}`, `volume ${source}`]),
+  );
+  let hasAny = lines.length > 0 || [...earlier.values()].some((mounts) => mounts.length > 0);
+  // The plan is made again if another deployment comes between.
+  const told = new Set<string>();
+  const isNews = (text: string): boolean => !told.has(text) && Boolean(told.add(text));
+
+  async function afterImages({ services: planned }: StackPlan): Promise<ReadonlyMap<string, ServiceSpec>> {
+    // A task that is not replaced anyway keeps running, with the files that it has.
+    const open = planned.filter((one) => takesImageVolumes(one, given) && (!one.live || replacesTasks(one.changes)));
+    const asked = open.filter(({ wanted }) => !(flags.dryRun && wanted.build));
+    const answers = await mapConcurrently(asked, SERVICES_AT_ONCE, (one) =>
+      findDeclaredVolumes(invocation, connection, one),
+    );
+    const specs = new Map<string, ServiceSpec>();
+    const tied = new Set<string | undefined>();
+    for (const [at, plan] of asked.entries()) {
+      const declared = answers[at]!;
+      if (typeof declared === "string") {
+        printWarnings(terminal, unknownTexts(plan, declared, flags.dryRun === true).filter(isNews));
+        continue;
+      }
+      const { service, added } = withImageVolumes(plan.wanted, declared, facts);
+      if (added.length > 0 || mountsOf(service.spec).length < mountsOf(plan.wanted.spec).length)
+        specs.set(service.name, service.spec);
+      if (added.length === 0) continue;
+      hasAny = true;
+      tied.add(plan.name).add(ownerName(service.spec.task));
+      const text = addedText(service.name, added);
+      if (!flags.quiet && isNews(text)) terminal.writeError(text);
+    }
+    // A service that writes to a volume does not start its new task first, unless its file says so.
+    for (const { wanted } of planned.filter(({ name }) => tied.has(name))) {
+      const { update } = given.services.find(({ name }) => name === wanted.name)!.spec;
+      if (wanted.spec.update?.order !== update?.order)
+        specs.set(wanted.name, { ...(specs.get(wanted.name) ?? wanted.spec), update });
+    }
+    return specs;
+  }
+
+  async function remember(): Promise<void> {
+    if (!hasAny) return;
+    const now = await listServices(connection, { labels: { [STACK_LABEL]: given.name } });
+    await rememberMounts(connection, given.name, [...deployed, ...now]);
+  }
+  return { stack: { ...given, services }, lines, afterImages, remember };
+}
+
+function addedText(name: string, added: readonly Mount[]): string {
+  const paths = added.map(({ target }) => target).join(", ");
+  const lines = [
+    ...added.map(({ target, source }) => `${name}: the image's VOLUME ${target} becomes the volume ${source}`),
+    `  That keeps ${name} on one node. If the files do not matter, avoid it with`,
+    `  "tmpfs: [${paths}]".`,
+  ];
+  return lines.map((line) => `${visible(line)}\n`).join("");
+}
+
+function unknownTexts({ wanted }: ServicePlan, why: Unknown, isDryRun: boolean): readonly string[] {
+  const image = shortReference(containerOf(wanted.spec.task)!.image);
+  const fact = `service ${wanted.name}: cannot tell whether ${image} has a VOLUME`;
+  if (why === "no-engine") return [];
+  if (why === "unpulled" && isDryRun) return [`${fact} until a node has pulled it`];
+  const reason = why === "older" ? "its nodes run an older tswarm" : "no node has the image";
+  return [`${fact}, because ${reason}: list the paths with its data under volumes:`];
+}
