@@ -1,0 +1,146 @@
+/** What becomes of the files in an image's VOLUME, with real engines on two hosts and a registry that only they reach. */
+import { execFileSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test, { type ExecutionContext } from "ava";
+import { RegistryCluster } from "../../scripts/fabric/registry-cluster.js";
+import { splitWords } from "../../src/model/text/split-words.js";
+import { start } from "../cli/run.js";
+import { temporaryDirectory } from "../temporary-directory.js";
+
+let started: Promise<RegistryCluster> | undefined;
+test.after.always(async () => (await started?.catch(() => undefined))?.remove());
+
+/** As Redis does, it writes a file when it is stopped. */
+const Cmd = ["sh", "-c", "trap 'echo bye >>/var/db/data/dump; exit 0' TERM; sleep 100000 & wait"];
+const ROWS = "/var/db/data/rows";
+
+async function startBed(): Promise<RegistryCluster> {
+  const tag = `iv${process.pid % 10000}`;
+  const bed = await RegistryCluster.start({ tag, hosts: ["host1", "host2"], timeoutMs: 400_000 });
+  const declaring = (...paths: string[]) => ({
+    config: { Cmd, Volumes: Object.fromEntries(paths.map((path) => [path, {}])) },
+  });
+  await bed.registry.push("new:1", declaring("/var/db/data/", "/tmp"));
+  await bed.registry.push("new:2", declaring("/var/db/data", "/more"));
+  await bed.registry.push("old:1", declaring("/var/db/data"));
+  return bed;
+}
+
+async function project(t: ExecutionContext, name: string, top: object = {}) {
+  t.timeout(1_200_000);
+  started ??= startBed();
+  const { cluster, registry } = await started;
+  const cwd = temporaryDirectory(t);
+  const { PATH = "", DOCKER_HOST = "", DOCKER_CONFIG = "" } = cluster.engines.clientEnvironment("host1");
+  const run = (line: string) =>
+    start(["-s", cluster.socket, ...splitWords(line)!], { PATH, DOCKER_HOST, DOCKER_CONFIG }, { cwd }).outcome;
+  const tsctl = async (line: string) => {
+    const { status, stdout, stderr } = await run(line);
+    t.is(status, 0, `${line}: ${stderr}`);
+    return stdout + stderr;
+  };
+  const problem = async () => {
+    const { problems } = JSON.parse((await run(`why --format json ${name}_db`)).stdout);
+    return (problems as { kind: string; cause: string; command: string }[]).find(
+      ({ kind }) => kind === "replica-started-empty",
+    );
+  };
+  return {
+    cluster,
+    run,
+    tsctl,
+    problem,
+    write(image: string, keys: object = {}) {
+      const db = { image: `${registry.address}/${image}`, restart: "always", ...keys };
+      writeFileSync(join(cwd, "compose.yaml"), JSON.stringify({ name, services: { db }, ...top }));
+    },
+    up: (flags = "") => tsctl(`up --resolve-image never --verify 0s ${flags}`),
+    rows: async (task = "db") => (await run(`exec ${task} cat ${ROWS}`)).stdout,
+    bringBack: async () => tsctl((await problem())!.command.replace(/^tsctl /, "")),
+  };
+}
+
+const OLD = { "x-tswarm-defaults": "0.6" };
+
+test.serial("after a power cut, why brings the files back, and up keeps them", async (t) => {
+  const { cluster, tsctl, write, up, rows, problem, bringBack } = await project(t, "cut", OLD);
+  write("old:1", { deploy: { placement: { constraints: ["node.hostname==host2"] } } });
+  await up();
+  await tsctl(`exec db sh -c 'seq 100 >${ROWS}'`);
+  const before = await rows();
+  t.is(await problem(), undefined);
+
+  await cluster.powerOff("host2");
+  cluster.heal("host2");
+  await cluster.engines.of("host2").restart();
+  await cluster.startDaemon("host2");
+  await cluster.until("why names the volume", async () => (await problem()) !== undefined);
+  await tsctl("start --wait");
+  t.is(await rows(), "");
+
+  // The volumes in between are deleted with their containers.
+  t.regex(await tsctl("restart --drop-image-volumes"), /cut_db had files in \/var\/db\/data.* Node host2 keeps them/);
+  t.regex(await tsctl("service restart db"), /cut_db had files in/);
+  t.regex(await tsctl("down"), /cut_db had files in/);
+  const env = cluster.engines.clientEnvironment("host2");
+  const volumes = () => execFileSync("docker", ["volume", "ls", "-q"], { env, encoding: "utf8" }).trim().split("\n");
+  await cluster.until("two volumes are left", () => volumes().length === 2);
+  const kept = volumes();
+  await up();
+  const { cause } = (await problem())!;
+  t.log(await cluster.outcome(["why", "cut_db"]).stdout);
+  for (const name of kept) t.true(cause.includes(name), cause);
+
+  await bringBack();
+  t.is(await rows(), before);
+  t.is(await problem(), undefined);
+  t.regex(await up(), /up to date/);
+  await tsctl("down");
+  await up();
+  t.is(await rows(), before);
+  await tsctl("down");
+});
+
+test("in a new project, a VOLUME keeps its files until up -V", async (t) => {
+  const { tsctl, write, up, rows, problem } = await project(t, "new", { volumes: { high: null } });
+  write("new:1", { volumes: ["high:/var/db"] });
+  t.regex(await up("--dry-run"), /cannot tell whether .*new:1 has a VOLUME until a node has pulled it/);
+  const first = await up();
+  t.log(first);
+  t.regex(first, /db: the image's VOLUME \/var\/db\/data becomes the volume new_db.1--var--db--data\n.* on one node/);
+  t.notRegex(first, /\/tmp becomes/);
+  await tsctl(`exec db sh -c 'echo row >${ROWS}'`);
+  t.regex(await up(), /up to date/);
+  await tsctl("restart");
+  t.is(await tsctl("exec db cat /var/db/data/dump"), "bye\n");
+  write("new:2", { volumes: ["high:/var/db"] });
+  t.regex(await up(), /VOLUME \/more becomes/);
+  await tsctl("stack rollback --yes new");
+  t.regex(await tsctl("down"), /volume new_db.1--var--db--data stays/);
+  await up();
+  t.is(await rows(), "row\n");
+  t.is(await problem(), undefined);
+
+  t.log(await up("-V"));
+  t.is(await rows(), "");
+  await tsctl(`exec db sh -c 'echo renewed >${ROWS}'`);
+  t.regex(await up(), /up to date/);
+  await tsctl("down");
+  await up();
+  t.is(await rows(), "renewed\n");
+  await tsctl("down");
+});
+
+test("each replica of a spread service gets back its own files", async (t) => {
+  const { tsctl, write, up, rows, bringBack } = await project(t, "spread");
+  write("old:1", { deploy: { replicas: 2 } });
+  t.notRegex(await up(), /becomes the volume/);
+  for (const slot of [1, 2]) await tsctl(`exec db.${slot} sh -c 'echo row ${slot} >${ROWS}'`);
+  await tsctl("service restart db");
+  t.is(await rows("db.2"), "");
+  await bringBack();
+  t.regex(await up(), /up to date/);
+  t.deepEqual([await rows("db.1"), await rows("db.2")], ["row 1\n", "row 2\n"]);
+  await tsctl("down");
+});
