@@ -79,7 +79,7 @@ test.serial("after a power cut, why brings the files back, and up keeps them", a
   await tsctl("start --wait");
   t.is(await rows(), "");
 
-  // The volumes in between are deleted with their containers.
+  // Each of these tasks leaves a volume, of which only the last one stays.
   t.regex(await tsctl("restart --drop-image-volumes"), /cut_db had files in \/var\/db\/data.* Node host2 keeps them/);
   t.regex(await tsctl("service restart db"), /cut_db had files in/);
   t.regex(await tsctl("down"), /cut_db had files in/);
@@ -89,7 +89,7 @@ test.serial("after a power cut, why brings the files back, and up keeps them", a
   const kept = volumes();
   await up();
   const { cause } = (await problem())!;
-  t.log(await cluster.outcome(["why", "cut_db"]).stdout);
+  t.notRegex(cause, /undoes the command/);
   for (const name of kept) t.true(cause.includes(name), cause);
 
   await bringBack();
@@ -107,7 +107,6 @@ test("in a new project, a VOLUME keeps its files until up -V", async (t) => {
   write("new:1", { volumes: ["high:/var/db"] });
   t.regex(await up("--dry-run"), /cannot tell whether .*new:1 has a VOLUME until a node has pulled it/);
   const first = await up();
-  t.log(first);
   t.regex(first, /db: the image's VOLUME \/var\/db\/data becomes the volume new_db.1--var--db--data\n.* on one node/);
   t.notRegex(first, /\/tmp becomes/);
   await tsctl(`exec db sh -c 'echo row >${ROWS}'`);
@@ -122,7 +121,7 @@ test("in a new project, a VOLUME keeps its files until up -V", async (t) => {
   t.is(await rows(), "row\n");
   t.is(await problem(), undefined);
 
-  t.log(await up("-V"));
+  await up("-V");
   t.is(await rows(), "");
   await tsctl(`exec db sh -c 'echo renewed >${ROWS}'`);
   t.regex(await up(), /up to date/);

@@ -126,7 +126,9 @@ for (const [what, mounts, taskFacts, isNamed] of [
 test("no two replicas get the same volume back", (t) => {
   const mode = { $case: "replicated", value: { replicas: 3 } } as const;
   const copies = [kept("a", 1, 5), kept("b", 1, 5, { replica: "3" })];
-  const [, source = ""] = /^source=([^,]*)/.exec(mountToBringBack(service("db", {}, { spec: { mode } }), "/data", copies))!;
+  const [, source = ""] = /^source=([^,]*)/.exec(
+    mountToBringBack(service("db", {}, { spec: { mode } }), "/data", copies),
+  )!;
   const { spec } = service("db", { runtime: { $case: "container", value: { mounts: [volume(source)] } } });
   const names = [1, 2, 3].map((slot) => volumeUses(slotUser("id", spec, slot))[0]?.name);
   t.deepEqual(names, [hex("a"), "db.2--data", hex("b")]);

@@ -1,7 +1,7 @@
 /** The stage of `tsctl up` that gives replicas volumes for the VOLUMEs of their images, and implements `up -V`. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import type { Mount } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { type Mount, UpdateConfig_UpdateOrder as Order } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { mapConcurrently } from "../../async/map-concurrently.js";
 import { shortReference } from "../../model/images/image-reference.js";
 import { ownerName } from "../../model/sidecars.js";
@@ -94,7 +94,7 @@ export async function withReplicaVolumes(
     // A service that writes to a volume does not start its new task first, unless its file says so.
     for (const { wanted } of planned.filter(({ name }) => tied.has(name))) {
       const { update } = given.services.find(({ name }) => name === wanted.name)!.spec;
-      if (wanted.spec.update?.order !== update?.order)
+      if (wanted.spec.update?.order === Order.START_FIRST && update?.order !== Order.START_FIRST)
         specs.set(wanted.name, { ...(specs.get(wanted.name) ?? wanted.spec), update });
     }
     return specs;

@@ -8,6 +8,7 @@ import { HTTP_CERTIFICATE_LABEL, HTTP_PORT_LABEL, HTTP_WEIGHT_LABEL } from "../.
 import { stackOf } from "../../model/labels/stack-labels.js";
 import { DNS_STARTING_TASKS_LABEL } from "../../model/network/service-traffic.js";
 import { ALLOW_LABEL } from "../../model/rehearsal.js";
+import { IMAGE_VOLUME_LABEL } from "../../model/volumes/image-volumes.js";
 import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { commandLine } from "../next-step.js";
@@ -75,6 +76,8 @@ function stackAdvice(snapshot: ClusterSnapshot, stack: string, step: ServiceComm
   const [flag = "", value = ""] = step.flags;
   // These belong in no file. Without a flag, the command resumes a paused update.
   if (["", "--force", "--with-registry-auth"].includes(flag) || value.startsWith(`${ALLOW_LABEL}=`)) return {};
+  // `tsctl up` keeps a mount with this label.
+  if (flag === "--mount-add" && value.endsWith(`=${IMAGE_VOLUME_LABEL}`)) return {};
   const edit = LABEL_EDITS[flag]?.(value);
   if (edit) return { notes: [`${edit} deploy.labels ${place}`], command: deployCommand(snapshot, stack) };
   const key = COMPOSE_KEYS[flag] ?? "that setting";
