@@ -35,6 +35,7 @@ import { addServicesFlags, readProject } from "./project-flags.js";
 import { withPullOrBuild } from "./pull-or-build.js";
 import { readPull, withPulls } from "./pull-policy.js";
 import { planRelease } from "./release.js";
+import { withReplicaVolumes } from "./replica-volumes.js";
 import { withScales } from "./scale.js";
 import { selectServices, withProfilesOf, withScaledToZero } from "./selection.js";
 import { findTakeover, folderOnNode, offerTakeover, type Takeover, withTakeoverObstacles } from "./takeover.js";
@@ -81,7 +82,8 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
     directory: project.projectDirectory,
     stackServices,
   });
-  const placed = await onOneNode(given, connection, await withAttachableNetworks(given, connection, folder.stack));
+  const volumes = await withReplicaVolumes(given, connection, folder.stack, stackServices, takeover);
+  const placed = await onOneNode(given, connection, await withAttachableNetworks(given, connection, volumes.stack));
   const hosts = new HostServices(given, connection, takeover);
   const defaults = await withDefaults(given, connection, placed, stackServices, takeover, hosts.place);
   const whole: Stack = await withTakeoverObstacles(invocation, connection, takeover, defaults.stack);
@@ -102,10 +104,11 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
     ...(takeover.plan && { warnings: [] }),
     obstacles: [...(chosen.obstacles ?? []), ...lost],
     takeLive: () => unread.pop(),
+    ...(defaults.isNew && { afterImages: volumes.afterImages }),
   };
   const plan = await refuseObstacles(invocation, connection, stack, live);
   kept.check(plan);
-  folder.show();
+  folder.show(volumes.lines);
   sources.show();
   if (!own) hosts.warn(stack);
   await offerTakeover(invocation, takeover, chosen);
@@ -136,6 +139,7 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   });
   // `run` does not deploy its service, so what was pulled for that is left for the next `up`.
   if (status === ExitCode.success && !own) await pulls.remember();
+  if (status === ExitCode.success) await volumes.remember();
   if (status === ExitCode.success && !own) await hosts.show(stack);
   return status;
 };
@@ -171,6 +175,7 @@ export const UP_COMMAND: CommandDefinition = {
       .option("--prune", "The same as --remove-orphans")
       .option("--take-over", "Replace the project's containers of docker compose without asking")
       .option("--drop-image-volumes", "Replace tasks although they have files in a VOLUME that is not mounted")
+      .option("-V, --renew-anon-volumes", "Replace the tasks, and give them new volumes in place of the anonymous ones")
       .option("--accept-defaults", "Deploy although a variable that was set is missing now")
       .option("--resolve-image <when>", "Resolve image digests: always, changed or never (default: changed)")
       .option("--with-registry-auth", "Send registry credentials to the nodes");
