@@ -4,6 +4,7 @@ import { LinkClient } from "../../../agent/link/link-client.js";
 import { RelayDirectory } from "../../../agent/link/relay-directory.js";
 import { type AnswersByName, dnsItems } from "../../../agent/network/inspect/dns-items.js";
 import { withItems } from "../../../agent/network/inspect/item-summary.js";
+import { ObserveResult } from "../../../api/generated/tswarm/v1/link.js";
 import { rowOwnerOf } from "../agent-description.js";
 import type { Part, PartContext } from "../part.js";
 
@@ -11,6 +12,8 @@ export function relay({ options, dataPlane, facts, parts }: PartContext): Part<R
   const identity = { ...rowOwnerOf(options, facts()), hostname: options.settings.hostname };
   const { balancesIpv6 } = facts();
   const offers = new RelayDirectory(identity, async (request) => {
+    // This is how a leader asks for a sign of life. Reading the kernel for each would delay the real questions.
+    if (request.requestId === 0 && request.networkId === "none") return ObserveResult.create();
     const result = await dataPlane.observe(request);
     if (result.nextSandboxId !== undefined) return result;
     const answers: AnswersByName["answers"] = (...question) => parts.names.answers(...question);
