@@ -23,6 +23,7 @@ import type { LoadedStack } from "../stack/load.js";
 import { withDefaults } from "./defaults.js";
 import { dryRun } from "./dry-run.js";
 import { addFolderFlags, withProjectFolder } from "./folder.js";
+import { refuseForgottenFiles } from "./forgotten-files.js";
 import { refuseReplacement, replacedBy } from "./image-volumes.js";
 import { upImagesOnly } from "./images-only.js";
 import { withMissingFiles } from "./missing-files.js";
@@ -85,6 +86,11 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   const scaled = withScaledToZero(given, named, live);
   const pulls = await withPulls(invocation, connection, scaled, live.services, takeover.plan?.nodeId);
   const chosen = await withMissingFiles(invocation, connection, pulls.stack, live);
+  const files = await refuseForgottenFiles(given, connection, project, {
+    stack: chosen,
+    live,
+    verb: own ? "run" : "up",
+  });
   const lost = flags.isSet("--accept-defaults") ? [] : await lostVariables(connection, chosen, live);
   const unread = [live];
   const stack: LoadedStack = {
@@ -116,6 +122,7 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
         printWarnings(given.terminal, skippedStepsWarnings(planned, whole.services, stackServices));
       await defaults.remember();
       await folder.remember();
+      await files.remember();
       await rememberVariables(connection, live, flags.isSet("--accept-defaults") && given.args.length === 0);
     },
     adjust: release.adjust,
@@ -123,6 +130,7 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   });
   // `run` does not deploy its service, so what was pulled for that is left for the next `up`.
   if (status === ExitCode.success && !own) await pulls.remember();
+  if (status === ExitCode.success) await files.settle();
   return status;
 };
 
@@ -154,7 +162,7 @@ export const UP_COMMAND: CommandDefinition = {
       .option("--prune", "The same as --remove-orphans")
       .option("--take-over", "Replace the project's containers of docker compose without asking")
       .option("--drop-image-volumes", "Replace tasks although they have files in a VOLUME that is not mounted")
-      .option("--accept-defaults", "Deploy although a variable that was set is missing now")
+      .option("--accept-defaults", "Deploy although a variable or a file of the last up is missing now")
       .option("--resolve-image <when>", "Resolve image digests: always, changed or never (default: changed)")
       .option("--with-registry-auth", "Send registry credentials to the nodes");
     addFolderFlags(command);

@@ -6,6 +6,8 @@ import { directoryVolumeName } from "../volumes/volume-directories.js";
 export const PATHS_LABEL = "com.tswarm.project-paths";
 /** On the same config: the names of the variables that the project was deployed with. */
 export const VARIABLE_NAMES_LABEL = "com.tswarm.project-variables";
+/** On the same config: the Compose files of the last `up`, as JSON. */
+export const COMPOSE_FILES_LABEL = "com.tswarm.project-compose-files";
 export const PATHS_CONFIG_SUFFIX = ".project-paths";
 
 export function pathsConfigName(stack: string): string {

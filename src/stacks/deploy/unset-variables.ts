@@ -164,7 +164,7 @@ function dependentFields(
 }
 
 /** Describes the services as the files have them, with the contents of their secrets and configs. */
-function fieldsOfStack({ name, services, secrets, configs }: Stack): ReadonlyMap<string, SpecFields> {
+export function fieldsOfStack({ name, services, secrets, configs }: Stack): ReadonlyMap<string, SpecFields> {
   const payloads = groupBy([...secrets, ...configs], (spec) => nameOf({ spec }));
   const content = (one: string) => [one, ...(payloads.get(one) ?? []).map(({ data }) => data.toString("hex"))].join();
   const naming: ObjectNaming = { network: (one) => one, payload: (_, one) => content(one) };

@@ -11,7 +11,7 @@ import {
   VARIABLES_LABEL,
 } from "../../../../model/stacks/compose-meaning.js";
 import { RECORDED_DEFAULTS_LABEL } from "../../../../model/stacks/project-defaults.js";
-import { PATHS_LABEL, VARIABLE_NAMES_LABEL } from "../../../../model/stacks/project-volumes.js";
+import { COMPOSE_FILES_LABEL, PATHS_LABEL, VARIABLE_NAMES_LABEL } from "../../../../model/stacks/project-volumes.js";
 import { TAKEOVER_LABEL } from "../../../../model/stacks/takeover-record.js";
 import { isStoppedByUser, USER_STOP_LABEL, withoutStop } from "../../../../model/stacks/user-stop.js";
 import { CHOSEN } from "../../../control/hooks.js";
@@ -28,6 +28,7 @@ export const COMPOSE_MEANING: Feature = {
     internalLabel(USER_STOP_LABEL, "service"),
     internalLabel(PATHS_LABEL, "config"),
     internalLabel(VARIABLE_NAMES_LABEL, "config"),
+    internalLabel(COMPOSE_FILES_LABEL, "config"),
     internalLabel(RECORDED_DEFAULTS_LABEL, "config"),
     internalLabel(TAKEOVER_LABEL, "config"),
   ],
