@@ -1,9 +1,12 @@
 /** Implements `tsctl exec TASK COMMAND…`. */
 import { TASK_ACCESS } from "../../api/access-services.js";
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { STACK_LABEL } from "../../model/labels/stack-labels.js";
+import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
-import type { Action } from "../invocation.js";
+import type { Action, Invocation } from "../invocation.js";
 import { fullName } from "../up/short-name.js";
 import { addCommandFlags, followCommand, readCommand } from "./remote-command.js";
 import { findAnyTask } from "./running.js";
@@ -17,10 +20,20 @@ const execInTask: Action = async (invocation) => {
   const command = readCommand(invocation, "tsctl exec TASK COMMAND [ARG…]");
   const connection = await invocation.connect();
   const argument = await fullName(invocation, invocation.args[0] ?? "");
-  const { id: taskId, nodeId } = await findAnyTask(connection, argument, invocation.terminal.writeError);
+  const task = await findAnyTask(connection, argument, invocation.terminal.writeError);
+  const { id: taskId, nodeId } = task;
+  if (invocation.terminal.isScreen) await tellOfEdits(invocation, task);
   const call = await connection.exchange(TASK_ACCESS.exec);
   return await followCommand(call, nodeId, { ...command, taskId }, invocation.terminal);
 };
+
+/** Under Compose, a command such as `nginx -s reload` would read the edited files. */
+async function tellOfEdits(invocation: Invocation, { serviceAnnotations, spec }: Task): Promise<void> {
+  const { name = "", labels = {} } = serviceAnnotations ?? {};
+  if (!hasComposeMeaning(labels)) return;
+  const { tellOfEditedFiles } = await import("../up/edited-files.js");
+  await tellOfEditedFiles({ ...invocation, flags: {} }, labels[STACK_LABEL] ?? "", new Map([[name, spec]]));
+}
 
 /** Defines `tsctl exec` and its flags. */
 export const EXEC_COMMAND: CommandDefinition = {

@@ -33,6 +33,7 @@ import { explainFailure } from "../stack/failure/cause.js";
 import { readOrRefuse } from "../stack/files.js";
 import { readSettings } from "../stack/run-deployment.js";
 import { parseWhole } from "../values/amount.js";
+import { tellOfEditedFiles } from "./edited-files.js";
 import { addServicesFlags } from "./project-flags.js";
 import {
   notDeployedText,
@@ -131,10 +132,18 @@ async function startServices(invocation: Invocation, verb: Verb): Promise<number
     const own = { name: serviceName(live!), key: name, before: live, spec, dependsOn, runsOnce };
     return { ...own, hasReplicas: spec?.mode !== live!.spec!.mode, resolve: ResolveImages.WHEN_NEW, isResized: false };
   });
-  return rollOut(invocation, project, verb, {
+  const tellOfEdits = () =>
+    tellOfEditedFiles(invocation, stack, new Map(services.map(({ name, before }) => [name, before?.spec?.task])));
+  const status = await rollOut(invocation, project, verb, {
     ...DeploymentPlan.fromPartial({ ...settings, timeoutMs, stack }),
     services,
+  }).catch(async (error: unknown) => {
+    // The edit may be the repair of what has failed.
+    if (error instanceof CommandError && error.exitCode === ExitCode.failure) await tellOfEdits();
+    throw error;
   });
+  await tellOfEdits();
+  return status;
 }
 
 async function rollOut(

@@ -1,0 +1,49 @@
+/** Finds the mounted files of a checkout that differ from those that tasks were given. The module is pure. */
+import { isDeepStrictEqual } from "node:util";
+import type { ContainerSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { ConfigReference, SecretReference } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { partsOf, pathOfArchive, projectMounts } from "../../model/stacks/project-files.js";
+import type { LiveObjects } from "../../rollout/plan/live-stack.js";
+import type { Stack } from "../../rollout/stack.js";
+import { type PathRoots, pathName } from "./names.js";
+
+type Reference = SecretReference | ConfigReference;
+
+/**
+ * Lists the mounted paths, and the files of secrets and configs. What only one of the two mounts is an edit of the
+ * Compose file, and is left out.
+ * @param wanted a service of `stack`, whose folder has been planned
+ */
+export function differingFiles(
+  wanted: ContainerSpec,
+  running: ContainerSpec,
+  stack: Stack,
+  live: LiveObjects,
+  roots: PathRoots,
+): readonly string[] {
+  const targetOf = ({ target }: Reference) => (target?.$case === "file" ? target.value.name : undefined);
+  const isAt = (one: Reference) => (other: Reference) => targetOf(one) === targetOf(other);
+  const hasSecret = (one: SecretReference): boolean => {
+    const own = running.secrets.find(isAt(one));
+    // A secret that the checkout has not made stays as it is deployed.
+    const isOfCheckout = stack.secrets.some(({ annotations }) => annotations?.name === one.secretName);
+    return own !== undefined && (!isOfCheckout || live.currentSecrets.has(own.secretId));
+  };
+  const hasConfig = (one: ConfigReference): boolean => {
+    const id = running.configs.find(isAt(one))?.configId;
+    const data = stack.configs.find(({ annotations }) => annotations?.name === one.configName)?.data;
+    return isDeepStrictEqual(live.configs.find((config) => config.id === id)?.spec?.data, data);
+  };
+  const archives = projectMounts(wanted).flatMap(({ readOnly, follow }) => readOnly ?? follow ?? []);
+  const ofMounts = archives.flatMap((id) => {
+    const [parts, present] = [partsOf(id, wanted.secrets), partsOf(id, running.secrets)];
+    if (present.length === 0 || (parts.length === present.length && parts.every(hasSecret))) return [];
+    return pathOfArchive(present[0]!.target!.value.name) ?? [];
+  });
+  const ofPayloads = (stack.payloadSources ?? []).filter(({ kind, name }) =>
+    kind === "secret"
+      ? wanted.secrets.some((one) => one.secretName === name && running.secrets.some(isAt(one)) && !hasSecret(one))
+      : wanted.configs.some((one) => one.configName === name && running.configs.some(isAt(one)) && !hasConfig(one)),
+  );
+  return [...ofMounts, ...ofPayloads.map(({ path }) => pathName(path, roots))];
+}
