@@ -81,11 +81,15 @@ test.serial("a README's first command runs before the service, which then finds 
 
     build("2");
     write(".env", "ROW=other\n");
-    const beside = await tsctl(1, "run web", "echo $VERSION; wget -qO- db; touch /state/new");
+    const beside = await tsctl(0, "run web", "echo $VERSION; wget -qO- db; touch /state/new");
     t.is(beside.stdout, "2\nrow\n");
-    t.regex(beside.stderr, /\/state is read-only while shop_web\.1 writes there: --write-volumes/);
-    await tsctl(0, "run --no-build --write-volumes web touch /state/new");
-    t.is((await tsctl(0, "exec web", "echo $VERSION /state/*")).stdout, "1 /state/new /state/setup\n");
+    t.notRegex(beside.stderr, /read-only/);
+    const twin = begin("run --no-build web");
+    await twin.untilError("/state is read-only while shop_web.1 writes there: --write-volumes");
+    twin.signal("SIGINT");
+    await twin.outcome;
+    await tsctl(0, "run --no-build --write-volumes web touch /state/other");
+    t.is((await tsctl(0, "exec web", "echo $VERSION /state/*")).stdout, "1 /state/new /state/other /state/setup\n");
 
     const last = begin("run shop_web", "echo up >&2; exec sleep 1000000");
     await last.untilError("up\n");

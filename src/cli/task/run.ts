@@ -65,6 +65,7 @@ const runInService: Action = async (invocation) => {
     ...target,
     skipsEntrypoint: entrypoint !== undefined,
     sharesVolumes: flags.isSet("--write-volumes"),
+    hasCommand: command.length > 0,
   };
   const kind: OneOffKind = {
     hold: (done) =>
@@ -154,14 +155,14 @@ export const RUN_COMMAND: CommandDefinition = {
       .option("--write-volumes", "Write to a project's volumes although other tasks do, except to a database's")
       .option("--build", "Build the service if it has build:, as without this flag")
       .option("--no-build", "Use the image that is deployed, or was built before")
-      .option("--accept-defaults", "Run although a variable that was set is missing now")
+      .option("--accept-defaults", "Run although a variable or a file of the last up is missing now")
       .option("--allow-privileges", "Allow privileged, devices, gpus or a looser security_opt in an existing stack")
       .option("--with-registry-auth", "Send registry credentials to the nodes")
       .option("-q, --quiet", "Suppress progress output");
     addFolderFlags(command);
   },
   helpText: `
-The task has the service's image, variables, secrets, configs and networks, and COMMAND is passed to its entrypoint. It gets no traffic, and is removed when the command or tsctl ends. Named volumes are read-only, except in a project while no other task writes there. Flags must come before SERVICE.
+The task has the service's image, variables, secrets, configs and networks, and COMMAND is passed to its entrypoint. It gets no traffic, and is removed when the command or tsctl ends. Named volumes are read-only, except in a project. There COMMAND can write where the service can, but not beside a database server. Flags must come before SERVICE.
 
 The exit status is that of the command: 126 if it cannot be executed, 127 if it is not found, 128+N if signal N killed it.
 

@@ -3,6 +3,7 @@ import test from "ava";
 import { Service, type Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { oneOffTask } from "../../../src/manager/features/tasks/one-off/one-off-task.js";
+import { OUTDATED_LABEL } from "../../../src/model/labels/task-label.js";
 import { JOINED_LABEL } from "../../../src/model/volumes/joined-volumes.js";
 import { containerOf } from "../../../src/model/workload.js";
 import { on, type SpecDraft, specOf, VolumeWorld } from "../volumes/volume-world.js";
@@ -11,9 +12,9 @@ const DATABASE: SpecDraft = { image: "postgres:17", volumes: [{ source: "data", 
 const part = (subpath: string): SpecDraft => ({ volumes: [{ source: "data", volumeOptions: { subpath } }] });
 
 /** Starts a one-off task of a service that is not deployed. */
-async function run(world: VolumeWorld, id: string, draft: SpecDraft = {}, sharesVolumes = false) {
+async function run(world: VolumeWorld, id: string, draft: SpecDraft = {}, sharesVolumes = false, hasCommand = false) {
   const spec = specOf(id, draft);
-  const options = { id, skipsEntrypoint: false, nowMs: world.clock.now(), inProject: { sharesVolumes } };
+  const options = { id, skipsEntrypoint: false, nowMs: world.clock.now(), inProject: { sharesVolumes, hasCommand } };
   const { task, notes } = world.store.view((read) =>
     oneOffTask(read, { ...Service.fromPartial({ id: `of ${id}` }), spec }, options),
   );
@@ -62,6 +63,26 @@ for (const [title, own, shares, service, waits] of [
     await world.report(task(), TaskState.COMPLETE);
     await world.pass(1000);
     t.deepEqual([world.nodesOf("next"), world.copies()], [["c"], ["c"]]);
+  });
+}
+
+const SOLE: SpecDraft = { labels: { "tswarm.at-most-one": "true" } };
+
+for (const [title, name, other, own, isWritable] of [
+  ["beside its service", "web", {}, {}, true],
+  ["beside another service with at-most-one", "other", SOLE, {}, true],
+  ["with at-most-one", "web", SOLE, SOLE, false],
+  ["whose deployed service has at-most-one", "web", SOLE, {}, false],
+  ["of a database", "web", DATABASE, DATABASE, false],
+  ["beside a database", "other", DATABASE, {}, false],
+] as const) {
+  test(`a command ${title} ${isWritable ? "writes" : "only reads"}, and brings no newer files`, async (t) => {
+    const world = await VolumeWorld.of(t);
+    await world.deploy(name, other);
+    await world.pass(1000);
+    const found = await run(world, "web", own, false, true);
+    t.deepEqual([found.isWritable, found.notes.length], [isWritable, isWritable ? 0 : 1]);
+    t.like(found.task(), { status: { state: TaskState.RUNNING }, annotations: { labels: { [OUTDATED_LABEL]: "" } } });
   });
 }
 

@@ -6,6 +6,7 @@ import { type Mount, Mount_Type as MountType } from "../../../../api/generated/d
 import { projectRunOf, type RunAccess } from "../../../../model/labels/task-label.js";
 import { placeOf, projectMounts } from "../../../../model/stacks/project-files.js";
 import { serverVolumes } from "../../../../model/volumes/database-servers.js";
+import { serverMounts } from "../../../../model/volumes/server-mounts.js";
 import { cleanPath, directoryOf, overlaps } from "../../../../model/volumes/volume-directories.js";
 import { type VolumeUser, volumeUses } from "../../../../model/volumes/volume-use.js";
 import { containerOf, readWorkload } from "../../../../model/workload.js";
@@ -20,6 +21,9 @@ export interface DataMount {
   readonly path: string;
   readonly isServer: boolean;
   readonly isShared: boolean;
+  /** For a server that only `tswarm.at-most-one` makes one: its service. It shares with the commands of others. */
+  readonly soleOf?: string | undefined;
+  readonly service?: string | undefined;
 }
 
 /** Another task that writes where a task wants to. */
@@ -49,13 +53,18 @@ export function dataMounts(user: VolumeUser, access: RunAccess | undefined, serv
     const part = mount.type === MountType.BIND ? parts.find(isHere) : undefined;
     const subpath = part ? placeOf(part, mount).subpath : (mount.volumeOptions?.subpath ?? "");
     const path = cleanPath(posix.join(directoryOf(volume) ?? volume, subpath));
-    return { mount, volume, path, isServer: access === "server" || served.some(isHere), isShared: access === "shared" };
+    const isServer = access === "server" || served.some(isHere);
+    const name = user.serviceAnnotations?.name;
+    const soleOf = access === undefined && serverMounts(user.spec, undefined).length === 0 ? name : undefined;
+    return { mount, volume, path, isServer, isShared: access === "shared", soleOf, service: name };
   });
 }
 
 /** Lists those of some tasks that write the files of a mount, and beside which it must not be written. */
 export function writersOf(read: StoreReader, own: DataMount, tasks: readonly Task[]): readonly DataWriter[] {
-  const excludes = (other: DataMount): boolean => own.isServer || other.isServer || !(own.isShared || other.isShared);
+  const admits = (one: DataMount, run: DataMount): boolean =>
+    run.isShared && !run.isServer && (!one.isServer || (one.soleOf !== undefined && one.soleOf !== run.service));
+  const excludes = (other: DataMount): boolean => !admits(own, other) && !admits(other, own);
   return tasks.flatMap((task) =>
     writtenBy(read, task)
       .filter((data) => overlaps(data.path, own.path) && excludes(data))

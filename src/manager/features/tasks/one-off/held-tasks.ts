@@ -61,7 +61,7 @@ export class HeldTasks {
 
   async holdInProject(request: HoldInProjectRequest, stream: Stream): Promise<void> {
     const { store, random, control } = this.#options;
-    const { spec, resolve, skipsEntrypoint, sharesVolumes } = request;
+    const { spec, resolve, skipsEntrypoint, sharesVolumes, hasCommand } = request;
     const isNew = spec && request.serviceId === "";
     const stored = isNew ? undefined : store.view((read) => existing(read, "service", request.serviceId));
     const serviceId = stored?.id ?? newObjectId(random);
@@ -71,7 +71,7 @@ export class HeldTasks {
       const service = write
         ? { ...Service.fromPartial({ id: serviceId }), spec: resolveWrite(write, read).spec }
         : stored!;
-      return oneOffTask(read, service, { id, skipsEntrypoint, nowMs, inProject: { sharesVolumes } });
+      return oneOffTask(read, service, { id, skipsEntrypoint, nowMs, inProject: { sharesVolumes, hasCommand } });
     });
     stream.onClose(store.watch([{ kind: "node" }], () => this.#obeyDrain(id)));
   }

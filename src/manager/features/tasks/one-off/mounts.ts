@@ -4,6 +4,7 @@ import type { Service, Task } from "../../../../api/generated/docker/swarmkit/v1
 import { Mount, Mount_Type as MountType } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { IMAGE_VOLUME_DRIVER } from "../../../../model/labels/spec-labels.js";
 import { OUTDATED_LABEL, PROJECT_RUN_LABEL, type RunAccess, taskLabel } from "../../../../model/labels/task-label.js";
+import { partsOf, projectMounts } from "../../../../model/stacks/project-files.js";
 import { serverVolumes } from "../../../../model/volumes/database-servers.js";
 import { serverMounts } from "../../../../model/volumes/server-mounts.js";
 import { directoryOf, hostPathOf } from "../../../../model/volumes/volume-directories.js";
@@ -15,7 +16,7 @@ import {
   volumeBinding,
   volumeUses,
 } from "../../../../model/volumes/volume-use.js";
-import { readWorkload } from "../../../../model/workload.js";
+import { containerOf, readWorkload } from "../../../../model/workload.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { nodeNameOf } from "../../../calls/names.js";
 import { createdMs } from "../../../orchestrator/slot.js";
@@ -58,8 +59,37 @@ export function oneOffMounts(read: StoreReader, service: Service): OneOffMounts 
   return plan;
 }
 
-/** In a project, a volume is writable unless another task writes there. The scheduler finds the node that has it. */
-export function projectRunMounts(read: StoreReader, service: Service, sharesVolumes: boolean): OneOffMounts {
+/**
+ * In a project, a volume is writable unless another task writes there. The scheduler finds the node that has it.
+ * @param hasCommand whether the task is no second copy of the service's program, so that it may write beside it
+ */
+export function projectRunMounts(
+  read: StoreReader,
+  service: Service,
+  sharesVolumes: boolean,
+  hasCommand = false,
+): OneOffMounts {
+  const plan = planProjectRun(read, service, sharesVolumes);
+  if (sharesVolumes || !hasCommand || plan.labels[OUTDATED_LABEL] === undefined) return plan;
+  const shared = planProjectRun(read, service, true);
+  // Only --write-volumes lets the project's newer files reach a service that runs.
+  shared.labels[OUTDATED_LABEL] = "";
+  shared.notes.push(...outdatedNotes(read, service));
+  return shared;
+}
+
+/** Names the mounts in which the command does not find the files that it was sent with. */
+function outdatedNotes(read: StoreReader, { id, spec }: Service): readonly string[] {
+  const [own, deployed] = [containerOf(spec?.task), containerOf(read.get("service", id)?.spec?.task)];
+  if (!own || !deployed) return [];
+  return projectMounts(own).flatMap(({ target, follow }) => {
+    const idsIn = ({ secrets }: typeof own): string => String(partsOf(follow!, secrets).map((one) => one.secretId));
+    if (follow === undefined || idsIn(own) === idsIn(deployed)) return [];
+    return `${target} has the deployed files, and yours differ: "tsctl up" or --write-volumes applies them`;
+  });
+}
+
+function planProjectRun(read: StoreReader, service: Service, sharesVolumes: boolean): OneOffMounts {
   const user = slotUser(service.id, service.spec, 1);
   const uses = volumeUses(user);
   const access: RunAccess = serverVolumes(user).length > 0 ? "server" : sharesVolumes ? "shared" : "alone";
@@ -82,8 +112,8 @@ export function projectRunMounts(read: StoreReader, service: Service, sharesVolu
     if (writers.length === 0) continue;
     // The project's newer files must not reach a service that runs.
     plan.labels[OUTDATED_LABEL] = "";
-    const server = writers.find((one) => one.data.isServer);
-    const remedy = server || own!.isServer ? "a database takes one writer" : "--write-volumes lets both write";
+    const [server] = writersOf(read, { ...own!, isShared: !own!.isServer }, others);
+    const remedy = server ? "a database takes one writer" : "--write-volumes lets both write";
     if (!mount.readonly)
       plan.notes.push(
         `${mount.target} is read-only while ${taskLabel((server ?? writers[0]!).task)} writes there: ${remedy}`,

@@ -38,7 +38,7 @@ export interface OneOffOptions {
   readonly skipsEntrypoint: boolean;
   readonly nowMs: number;
   /** Set for a service of a Compose project. */
-  readonly inProject?: { readonly sharesVolumes: boolean };
+  readonly inProject?: { readonly sharesVolumes: boolean; readonly hasCommand?: boolean | undefined };
 }
 
 /** Of tswarm's service labels, only these apply. The others give a task routes, ports, backups or a group. */
@@ -55,7 +55,9 @@ export function oneOffTask(
   { id, skipsEntrypoint, nowMs, inProject }: OneOffOptions,
 ): { readonly task: Task; readonly notes: readonly string[] } {
   const name = serviceName(service);
-  const plan = inProject ? projectRunMounts(read, service, inProject.sharesVolumes) : oneOffMounts(read, service);
+  const plan = inProject
+    ? projectRunMounts(read, service, inProject.sharesVolumes, inProject.hasCommand)
+    : oneOffMounts(read, service);
   const { mounts, nodeId, existing, notes } = plan;
   checkNodes(read, nodeId);
   const spec = specOf(service);
