@@ -107,6 +107,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "stacks/traefik/differential",
     "up/applications/*",
     "up/folder-engine",
+    "up/habits-engine",
     "up/as-before",
     "up/prune-engine",
     "up/differential",

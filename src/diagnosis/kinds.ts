@@ -39,6 +39,7 @@ import { anonymousProblem } from "./volumes/anonymous-volumes.js";
 import { backupProblems } from "./volumes/backup-problems.js";
 import { emptyVolumeProblems } from "./volumes/empty-volumes.js";
 import { moveProblems } from "./volumes/move-problems.js";
+import { secondServerProblems } from "./volumes/second-servers.js";
 import { writerProblem } from "./volumes/two-writers.js";
 import { leftVolumeProblems } from "./volumes/unused-copies.js";
 
@@ -140,6 +141,8 @@ export const KINDS = table({
   "node-memory": { inReports: hostResourceProblems },
   "node-cpu": {},
   "task-limit": { inReports: taskLimitProblems },
+  // Each second loses data, so it is sent at once, and not again when only the warning is left.
+  "second-server": { inReports: secondServerProblems, state: "error", leastAgeMs: 60_000 },
   "engine-warning": { inReports: discardedSettingProblems },
   "pre-stop-failed": { inReports: failedHookProblems },
   "missed-name": { inReports: missedNameProblems },

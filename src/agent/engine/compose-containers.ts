@@ -1,6 +1,7 @@
 /** Reads the containers that `docker compose` has made. All functions throw EngineError. */
 import type { BridgeNetwork, ProjectContainer } from "../../api/generated/tswarm/v1/compose_projects.js";
 import { TASK_LABEL } from "../../model/labels/spec-labels.js";
+import { PLACEHOLDER_LABEL } from "../../model/stacks/compose-labels.js";
 import type { EngineClient } from "./engine-client.js";
 import { ignoreGone } from "./engine-error.js";
 
@@ -52,7 +53,7 @@ export interface ContainerDetails {
 export async function listContainers(client: EngineClient, project: string): Promise<readonly ListedContainer[]> {
   const filters = JSON.stringify({ label: [`${COMPOSE}.project=${project}`, `${COMPOSE}.oneoff`] });
   const listed = await client.json<readonly Listed[]>({ path: "/containers/json", query: { all: "1", filters } });
-  return listed.filter(({ Labels }) => !Labels?.[TASK_LABEL]).map(containerOf);
+  return listed.filter(({ Labels }) => !Labels?.[TASK_LABEL] && !Labels?.[PLACEHOLDER_LABEL]).map(containerOf);
 }
 
 export function inspectContainer(client: EngineClient, id: string): Promise<ContainerDetails | undefined> {

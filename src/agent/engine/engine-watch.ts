@@ -27,6 +27,8 @@ export interface EngineWatchOptions {
   readonly onContainers: (containers: readonly ContainerSummary[]) => void;
   /** Called with the id of each container that is removed, whatever its labels. */
   readonly onRemoved?: (containerId: string) => void;
+  /** Called when a container without the label has started, ended or was removed. */
+  readonly onOther?: () => void;
   readonly log: Log;
 }
 
@@ -234,6 +236,8 @@ export class EngineWatch {
       if (action === "create") return;
       this.#changed(actor.ID);
       if (action === "destroy") this.#options.onRemoved?.(actor.ID);
+      const [label = ""] = this.#options.label.split("=", 1);
+      if (!actor.Attributes?.[label] && ["start", "die", "destroy"].includes(action)) this.#options.onOther?.();
     }
     // An error is noticed when the containers are listed next.
     else this.#refresh().catch(() => {});

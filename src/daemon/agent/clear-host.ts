@@ -10,6 +10,7 @@ import { DataPlaneClient } from "../../agent/network/data-plane/data-plane-clien
 import { BRIDGE_SUBNETS, gatewayAddressesFile, savedGatewaySubnet } from "../../agent/network/gateway-addresses.js";
 import { DockerExecutor } from "../../agent/runtime/docker/docker-executor.js";
 import { ProcessExecutor } from "../../agent/runtime/process/process-executor.js";
+import { removePlaceholders } from "../../agent/takeover/placeholders.js";
 import { NodeVolumes } from "../../agent/volumes/node-volumes.js";
 import type { Log } from "../../log/log.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../model/network/data-path.js";
@@ -66,6 +67,7 @@ async function clearContainers(stateDir: string, nodeId: string, log: Log): Prom
   try {
     await containers.clear(ENGINE_TIMEOUT_MS);
     await volumes.releaseAll();
+    await removePlaceholders(volumes.projects!.client, nodeId);
   } catch (error) {
     log((error as Error).message, "warning");
   } finally {

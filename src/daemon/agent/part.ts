@@ -16,6 +16,7 @@ import type { DockerExecutor } from "../../agent/runtime/docker/docker-executor.
 import type { ProcessExecutor } from "../../agent/runtime/process/process-executor.js";
 import type { DispatcherSession } from "../../agent/session/dispatcher-session.js";
 import type { Managers } from "../../agent/session/managers.js";
+import type { ServerGuard } from "../../agent/takeover/server-guard.js";
 import type { NodeTraffic } from "../../agent/traffic/node-traffic.js";
 import type { AnonymousData } from "../../agent/volumes/anonymous-data.js";
 import type { NodeVolumes } from "../../agent/volumes/node-volumes.js";
@@ -65,6 +66,7 @@ export interface Offers {
   readonly localTasks: LocalTasks;
   readonly gossip: AgentGossip;
   readonly anonymousData: AnonymousData;
+  readonly serverGuard: ServerGuard | undefined;
   readonly host: HostWatch;
   readonly ipv6Clients: Ipv6Clients;
   readonly link: LinkClient;

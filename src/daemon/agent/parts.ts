@@ -13,7 +13,7 @@ import { attachments, clusterImages, containers, processes } from "./parts/runti
 import { managers, session } from "./parts/session.js";
 import { captures, localTasks, worker } from "./parts/tasks.js";
 import { backups, restores, transfers } from "./parts/volume-steps.js";
-import { anonymousData, volumes } from "./parts/volumes.js";
+import { anonymousData, serverGuard, volumes } from "./parts/volumes.js";
 
 export const PARTS: PartList = {
   managers,
@@ -41,6 +41,7 @@ export const PARTS: PartList = {
   restores,
   backups,
   anonymousData,
+  serverGuard,
   host,
   networkReporter,
   usage,

@@ -34,7 +34,7 @@ export function servedVolumes(user: VolumeUser): readonly WrittenVolume[] {
   });
 }
 
-function writtenVolumes(user: VolumeUser): readonly WrittenVolume[] {
+export function writtenVolumes(user: VolumeUser): readonly WrittenVolume[] {
   const served = servedVolumes(user);
   const others = volumeUses(user).filter((one) => one.isWritable && !served.some(({ use }) => use.name === one.name));
   return [...served, ...others.map((use) => ({ use, names: [use.name] }))];

@@ -70,6 +70,8 @@ export interface DockerExecutorOptions {
   readonly apiSockets?: TaskSockets | undefined;
   /** Called with the id of each container that is removed from the engine. */
   readonly onRemoved?: (containerId: string) => void;
+  /** Called when a container that is no task has started, ended or was removed. */
+  readonly onOther?: () => void;
   /** The timeout after which an engine that does not answer counts as hung. Default: 10,000. */
   readonly engineTimeoutMs?: number;
   /** The time without data from the registry after which a pull fails. Default: 60,000. */
@@ -152,6 +154,7 @@ export class DockerExecutor implements Executor {
       },
       onContainers: (containers) => this.#reportTasks(tasksOf(containers)),
       onRemoved: (id) => options.onRemoved?.(id),
+      onOther: () => options.onOther?.(),
       log,
     });
     const helpers = new CredentialHelpers(options.credentialHelpers ?? [], join(runDir, "credential-helpers"));

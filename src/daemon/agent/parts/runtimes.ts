@@ -50,6 +50,7 @@ export function containers({ options, parts }: PartContext): Part<DockerExecutor
       return flags && (() => runEngineSetup(flags, runDir));
     },
     onRemoved: (id) => parts.attachments?.removed(id),
+    onOther: () => parts.serverGuard?.onContainer(),
     imageCleanUp: {
       thresholds: imageThresholds ?? DEFAULT_IMAGE_THRESHOLDS,
       tasks: () => parts.worker.tasks(),

@@ -1,6 +1,7 @@
 /** The parts that keep the node's volumes, and look for data that is in none. */
 import { fileCalls } from "../../../agent/project-files/file-calls.js";
 import { projectAccess } from "../../../agent/takeover/project-calls.js";
+import { ServerGuard } from "../../../agent/takeover/server-guard.js";
 import { AnonymousData } from "../../../agent/volumes/anonymous-data.js";
 import { NodeVolumes } from "../../../agent/volumes/node-volumes.js";
 import { volumeAccess } from "../../../agent/volumes/volume-calls.js";
@@ -19,6 +20,20 @@ export function volumes({ options: { nodeId, settings }, parts }: PartContext): 
       ...projectAccess(offers.projects, noHostAccess),
     ],
     stop: () => offers.close(),
+  };
+}
+
+export function serverGuard({ options: { nodeId, settings, log }, parts }: PartContext): Part<ServerGuard | undefined> {
+  const { volumes } = parts;
+  const client = volumes.projects?.client;
+  const { tasks } = assignedTasks(parts);
+  const offers = client && new ServerGuard({ client, volumes, nodeId, stateDir: settings.stateDir, tasks, log });
+  return {
+    offers,
+    start: () => offers?.start(),
+    stop: () => offers?.stop(),
+    report: () => offers?.report() ?? {},
+    onTaskStatus: () => offers?.onTasks(),
   };
 }
 

@@ -1,0 +1,113 @@
+/** Plays habits from Compose on a project that was taken over, with a real engine and two versions of Compose. Needs root. */
+import { execFile } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test, { type ExecutionContext } from "ava";
+import type { Cluster } from "../../scripts/fabric/cluster.js";
+import { dockerToolsEnvironment } from "../../scripts/fabric/docker-tools.js";
+import { makeImage } from "../../scripts/fabric/image.js";
+import { BUILD } from "../../scripts/fabric/programs.js";
+import { sharedCluster } from "../cluster/shared-cluster.js";
+import { receive } from "../monitoring/receiver.js";
+
+const withCluster = sharedCluster("uh", { hosts: ["host1"], clients: ["client"], engines: {}, timeoutMs: 120_000 });
+
+const FILE = `
+services:
+  db: { image: "redis:7", volumes: ["rows:/data"], stop_signal: SIGKILL }
+  web:
+    image: app:1
+    container_name: NAME-front
+    stop_signal: SIGKILL
+    volumes: ["static:/static", "./users:/users:ro"]
+volumes: { rows: , static: }
+`;
+const config = { Cmd: ["sleep", "1000000"] };
+
+/** @param plugins the folder with Compose; by default that of the current one */
+async function openProject(t: ExecutionContext, cluster: Cluster, name: string, plugins?: string) {
+  await cluster.engines.load(makeImage({ tags: ["redis:7", "app:1"], config }));
+  const [cwd, home] = [join(cluster.directory, name), join(cluster.directory, `${name}-home`)];
+  mkdirSync(cwd);
+  const write = (file: string, text: string) => writeFileSync(join(cwd, file), text);
+  write("compose.yaml", FILE.replace("NAME", name));
+  write("users", "ann\nbob\n");
+  const env = dockerToolsEnvironment(cluster.engines.of("host1").socket, home);
+  if (plugins) writeFileSync(join(home, "config.json"), JSON.stringify({ cliPluginsExtraDirs: [plugins] }));
+  const tsctl = `${process.execPath} ${BUILD}/src/cli/tsctl.cjs -s ${cluster.socket}`;
+  const run = (script: string) =>
+    new Promise<{ readonly hasFailed: boolean; readonly text: string }>((resolve) => {
+      const args = ["-ec", `exec 2>&1 </dev/null; ${script.replaceAll("tsctl", tsctl)}`];
+      execFile("bash", args, { cwd, env }, (error, text) => resolve({ hasFailed: error !== null, text }));
+    });
+  const expect = (fails: boolean) => async (script: string) => {
+    const { hasFailed, text } = await run(script);
+    t.log(`$ ${script}\n${text}`);
+    t.is(hasFailed, fails, script);
+    return text;
+  };
+  const until = (script: string, wanted: RegExp, timeoutMs?: number) =>
+    cluster.until(`${script} prints ${wanted}`, async () => wanted.test((await run(script)).text), timeoutMs);
+  const [works, fails] = [expect(false), expect(true)];
+  await works("docker compose version; docker compose up -d; tsctl up --take-over --verify 0s");
+  await until(`docker ps -aq -f label=com.tswarm.placeholder -f name=${name} | wc -l`, /^2/);
+  return { write, works, fails, until };
+}
+
+for (const [name, plugins] of [
+  ["debian", join(BUILD, "compose")],
+  ["current", undefined],
+] as const) {
+  test.serial(`the ${name} Compose starts no service beside its task, and works again after down`, async (t) => {
+    await withCluster(t, async (cluster) => {
+      const { works, fails, until } = await openProject(t, cluster, name, plugins);
+      const old = () => works(`docker inspect -f '{{.Id}} {{.State.StartedAt}}' ${name}-db-1 ${name}-front`);
+      const before = await old();
+      t.regex(await fails("docker compose up -d db"), /tswarm runs \w+ now, so use tsctl/);
+      for (const words of ["up -d", "start web", "up -d --force-recreate db"]) await fails(`docker compose ${words}`);
+      t.is(await old(), before);
+
+      t.regex(await fails("docker compose down; docker compose up -d db"), /Removed.*is already in use/s);
+      t.is(await works("docker compose ps -aq"), "");
+      await works(`docker rm ${name}-front`);
+      await until(`docker ps -aq -f name=^${name}-front$`, /\w/);
+      await cluster.stopDaemon("host1");
+      await fails("docker compose up -d web");
+      await cluster.startDaemon("host1");
+      await until("tsctl exec db echo yes", /^yes/);
+      await fails("docker compose up -d db");
+
+      await works("tsctl down; docker compose up -d");
+      t.is(await works("docker ps -aq -f label=com.tswarm.placeholder"), "");
+      await works("docker compose down -v");
+    });
+  });
+}
+
+test.serial("a second server is an error and is notified, and edits and commands behave as expected", async (t) => {
+  await withCluster(t, async (cluster) => {
+    const { write, works, fails, until } = await openProject(t, cluster, "shop");
+    const { messages } = await receive(cluster);
+    await works("docker run -d --name backup -v shop_rows:/data app:1");
+    await works("docker compose restart web");
+    await until("tsctl why", /second server runs on volume shop_static/, 10_000);
+    t.notRegex(await works("tsctl why"), /shop_rows/);
+    await works("docker kill shop-front; docker start shop-db-1");
+    await until("tsctl why", /second server runs on volume shop_rows/, 10_000);
+    t.regex(await works("tsctl why"), /docker stop shop-db-1/);
+    await cluster.until("it is sent", () => messages().some(({ message }) => message.includes("shop-db-1")));
+    await works("docker kill shop-db-1; docker rm -f backup");
+    await until("tsctl why", /second server has run on volume shop_rows/, 10_000);
+
+    await works("tsctl run web touch /static/new; tsctl exec web ls /static/new");
+    t.regex(await fails("tsctl run db touch /data/new"), /a database takes one writer/);
+
+    write("users", "ann\n");
+    const note = /web still has the deployed \.\/users, and yours differs\s+To apply your files: {2}tsctl up\s/;
+    t.regex(await works("tsctl restart web"), note);
+    t.regex(await works("script -qec 'tsctl exec web true' /dev/null"), note);
+    t.is(await works("tsctl exec web cat /users"), "ann\nbob\n");
+    await works("tsctl up --verify 0s");
+    t.notRegex(await works("tsctl restart web"), /differs/);
+  });
+});
