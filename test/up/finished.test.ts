@@ -6,7 +6,10 @@ import { app, startShop } from "../manager/deployments/shop.js";
 async function startProject(t: ExecutionContext) {
   const shop = await startShop(t);
   const up = (services: object, flags = "", status = 0) =>
-    shop.run(shop.deploy(services, flags).replace(/^stack deploy(.*) -c (\S+) shop/, "up$1 -f $2 -p shop"), status);
+    shop.run(
+      shop.deploy(services, flags, {}, "compose.yaml").replace(/^stack deploy(.*) -c (\S+) shop/, "up$1 -f $2 -p shop"),
+      status,
+    );
   return { ...shop, up };
 }
 

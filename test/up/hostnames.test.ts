@@ -33,7 +33,7 @@ async function startProject(t: ExecutionContext) {
   return {
     ...shop,
     async up(services: object) {
-      const line = shop.deploy(services, "", { volumes: { data: {} } });
+      const line = shop.deploy(services, "", { volumes: { data: {} } }, "compose.yaml");
       return shop.run(line.replace(/^stack deploy(.*) -c (\S+) shop/, "up$1 -f $2 -p shop"));
     },
     async names(): Promise<readonly string[]> {

@@ -1,11 +1,12 @@
 /** Reads the containers that `docker compose` has made. All functions throw EngineError. */
 import type { BridgeNetwork, ProjectContainer } from "../../api/generated/tswarm/v1/compose_projects.js";
 import { TASK_LABEL } from "../../model/labels/spec-labels.js";
-import { PLACEHOLDER_LABEL } from "../../model/stacks/compose-labels.js";
 import type { EngineClient } from "./engine-client.js";
 import { ignoreGone } from "./engine-error.js";
 
 const COMPOSE = "com.docker.compose";
+/** Marks a container that only keeps Compose from starting a service. Its value is the id of the node. */
+export const PLACEHOLDER_LABEL = "com.tswarm.placeholder";
 
 export type ListedContainer = Pick<
   ProjectContainer,

@@ -1,6 +1,7 @@
 /** Lists, creates and removes the placeholders of placeholder-plan.ts. All functions throw EngineError. */
 import { TASK_LABEL } from "../../model/labels/spec-labels.js";
-import { PLACEHOLDER_LABEL, PROJECT_LABEL, SERVICE_LABEL } from "../../model/stacks/compose-labels.js";
+import { PROJECT_LABEL, SERVICE_LABEL } from "../../model/stacks/compose-labels.js";
+import { PLACEHOLDER_LABEL } from "../engine/compose-containers.js";
 import { importEmptyImage } from "../engine/empty-image.js";
 import type { EngineClient } from "../engine/engine-client.js";
 import { isStatus } from "../engine/engine-error.js";

@@ -122,7 +122,8 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
         printWarnings(given.terminal, skippedStepsWarnings(planned, whole.services, stackServices));
       await defaults.remember();
       await folder.remember();
-      await files.remember();
+      // A takeover that fails leaves nothing of its files behind.
+      if (!takeover.plan) await files.remember();
       await rememberVariables(connection, live, flags.isSet("--accept-defaults") && given.args.length === 0);
     },
     adjust: release.adjust,

@@ -9,7 +9,5 @@ export const SERVICE_LABEL = "com.docker.compose.service";
 export const CONTAINER_NAME_LABEL = "tswarm.stack.container-name";
 /** The ports of `expose` and the targets of `ports`: "80/tcp,53/udp". A range is given by its first port. */
 export const EXPOSED_LABEL = "tswarm.stack.exposed";
-/** Marks a container that only keeps Compose from starting a service. Its value is the id of the node. */
-export const PLACEHOLDER_LABEL = "com.tswarm.placeholder";
 
 export const COMPOSE_LABELS: readonly string[] = [PROJECT_LABEL, SERVICE_LABEL, CONTAINER_NAME_LABEL, EXPOSED_LABEL];

@@ -124,7 +124,7 @@ export const BACKUP: Walkthrough = {
       at: "/srv/db",
       file: "bind.yaml",
       complete: below("services.db"),
-      after: `tsctl up -f compose.yaml -f bind.yaml
+      after: `tsctl up -f compose.yaml -f bind.yaml --accept-defaults
         tsctl backup create hostdir--srv--db`,
     },
     {

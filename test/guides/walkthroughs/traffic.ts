@@ -67,7 +67,7 @@ export const NETWORKING: Walkthrough = {
       before: {
         host2: END_VPN,
         host1: `${END_VPN}; tsctl init --advertise-addr eth0; tsctl join-token -q worker >token
-          until tsctl node ls | grep 'Ready.*docker'; do sleep 1; done; echo '${DEAF_SHOP}' | tsctl up -f -`,
+          until tsctl node ls | grep 'Ready.*docker'; do sleep 1; done; echo '${DEAF_SHOP}' | tsctl up --accept-defaults -f -`,
       },
       status: 1,
       repeat: true,

@@ -59,8 +59,9 @@ export async function startShop(t: ExecutionContext, options: Partial<ManagerOpt
     living,
     states,
     untilBegun,
-    deploy(services: object, flags = "", more: object = {}) {
-      const file = join(cluster.dir, `compose${files++}.yaml`);
+    /** @param name for `up`, which refuses another file than that of its last run */
+    deploy(services: object, flags = "", more: object = {}, name = `compose${files++}.yaml`) {
+      const file = join(cluster.dir, name);
       writeFileSync(file, JSON.stringify({ services, ...more }));
       return `stack deploy --resolve-image never --verify 0s -c ${file} shop ${flags}`;
     },
