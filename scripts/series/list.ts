@@ -108,6 +108,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "up/applications/*",
     "up/folder-engine",
     "up/image-volumes-engine",
+    "up/habits-engine",
     "up/as-before",
     "up/host-engine",
     "up/prune-engine",

@@ -5,6 +5,8 @@ import type { EngineClient } from "./engine-client.js";
 import { ignoreGone } from "./engine-error.js";
 
 const COMPOSE = "com.docker.compose";
+/** Marks a container that only keeps Compose from starting a service. Its value is the id of the node. */
+export const PLACEHOLDER_LABEL = "com.tswarm.placeholder";
 
 export type ListedContainer = Pick<
   ProjectContainer,
@@ -52,7 +54,7 @@ export interface ContainerDetails {
 export async function listContainers(client: EngineClient, project: string): Promise<readonly ListedContainer[]> {
   const filters = JSON.stringify({ label: [`${COMPOSE}.project=${project}`, `${COMPOSE}.oneoff`] });
   const listed = await client.json<readonly Listed[]>({ path: "/containers/json", query: { all: "1", filters } });
-  return listed.filter(({ Labels }) => !Labels?.[TASK_LABEL]).map(containerOf);
+  return listed.filter(({ Labels }) => !Labels?.[TASK_LABEL] && !Labels?.[PLACEHOLDER_LABEL]).map(containerOf);
 }
 
 export function inspectContainer(client: EngineClient, id: string): Promise<ContainerDetails | undefined> {

@@ -1,6 +1,9 @@
 /** Implements `tsctl exec TASK COMMAND…`. */
 
 import { TASK_ACCESS } from "../../api/access-services.js";
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { STACK_LABEL } from "../../model/labels/stack-labels.js";
+import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import { taskName } from "../../operations/objects.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { UsageError } from "../failure.js";
@@ -33,6 +36,7 @@ const execInTask: Action = async (given) => {
       });
     return undefined;
   }
+  if (invocation.terminal.isScreen) await tellOfEdits(invocation, task);
   const call = await connection.exchange(TASK_ACCESS.exec);
   return await followCommand(call, nodeId, { ...command, taskId }, invocation.terminal);
 };
@@ -45,6 +49,14 @@ function asCompose({ args, flags, ...invocation }: Invocation): Invocation {
     args: index ? args.with(0, `${args[0]}.${index}`) : args,
     flags: flags.TTY === false ? { ...flags, tty: false } : flags,
   };
+}
+
+/** Under Compose, a command such as `nginx -s reload` would read the edited files. */
+async function tellOfEdits(invocation: Invocation, { serviceAnnotations, spec }: Task): Promise<void> {
+  const { name = "", labels = {} } = serviceAnnotations ?? {};
+  if (!hasComposeMeaning(labels)) return;
+  const { tellOfEditedFiles } = await import("../up/edited-files.js");
+  await tellOfEditedFiles({ ...invocation, flags: {} }, labels[STACK_LABEL] ?? "", new Map([[name, spec]]));
 }
 
 /** Defines `tsctl exec` and its flags. */

@@ -24,6 +24,7 @@ import { withAttachableNetworks } from "./attachable.js";
 import { withDefaults } from "./defaults.js";
 import { dryRun } from "./dry-run.js";
 import { addFolderFlags, withProjectFolder } from "./folder.js";
+import { refuseForgottenFiles } from "./forgotten-files.js";
 import { HostServices } from "./host-services.js";
 import { refuseReplacement, replacedBy } from "./image-volumes.js";
 import { upImagesOnly } from "./images-only.js";
@@ -96,6 +97,11 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   const sources = await withPullOrBuild(invocation, connection, kept.others, live.services, defaults.isNew, takeover);
   const pulls = await withPulls(invocation, connection, sources.stack, live.services, takeover.plan?.nodeId);
   const chosen = await withMissingFiles(invocation, connection, pulls.stack, live);
+  const files = await refuseForgottenFiles(given, connection, project, {
+    stack: chosen,
+    live,
+    verb: own ? "run" : "up",
+  });
   const lost = flags.isSet("--accept-defaults") ? [] : await lostVariables(connection, chosen, live);
   const unread = [live];
   const stack: LoadedStack = {
@@ -132,6 +138,8 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
         printWarnings(given.terminal, skippedStepsWarnings(planned, whole.services, stackServices));
       await defaults.remember();
       await folder.remember();
+      // A takeover that fails leaves nothing of its files behind.
+      if (!takeover.plan) await files.remember();
       await rememberVariables(connection, live, flags.isSet("--accept-defaults") && given.args.length === 0);
     },
     adjust: release.adjust,
@@ -139,6 +147,7 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   });
   // `run` does not deploy its service, so what was pulled for that is left for the next `up`.
   if (status === ExitCode.success && !own) await pulls.remember();
+  if (status === ExitCode.success) await files.settle();
   if (status === ExitCode.success) await volumes.remember();
   if (status === ExitCode.success && !own) await hosts.show(stack);
   return status;
@@ -176,7 +185,7 @@ export const UP_COMMAND: CommandDefinition = {
       .option("--take-over", "Replace the project's containers of docker compose without asking")
       .option("--drop-image-volumes", "Replace tasks although they have files in a VOLUME that is not mounted")
       .option("-V, --renew-anon-volumes", "Replace the tasks, and give them new volumes in place of the anonymous ones")
-      .option("--accept-defaults", "Deploy although a variable that was set is missing now")
+      .option("--accept-defaults", "Deploy although a variable or a file of the last up is missing now")
       .option("--resolve-image <when>", "Resolve image digests: always, changed or never (default: changed)")
       .option("--with-registry-auth", "Send registry credentials to the nodes");
     addFolderFlags(command);
