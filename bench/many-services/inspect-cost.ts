@@ -59,7 +59,7 @@ export async function networkCost(cluster: Cluster): Promise<readonly Figure[]> 
     {
       what: "the longest pause of its data plane, ms",
       value: most(pauses.map(({ wallMs }) => wallMs)),
-      beside: `${most(pauses.map(({ cpuMs }) => cpuMs))} in CPU time; target ≤ 100`,
+      beside: `${most(pauses.map(({ ownMs }) => ownMs))} without its waits for a core; target ≤ 100`,
     },
   ];
 }

@@ -23,6 +23,13 @@ export const EXCLUSIVE_LABEL = "tswarm.exclusive";
 export const OWN_COPY_LABEL = "tswarm.own-copy";
 /** The label of a task that takes over the anonymous volumes of an earlier task on its node; its value is that task's id. */
 export const VOLUMES_FROM_LABEL = "tswarm.volumes-from";
+/** The label of a task that was given an address which another task of its slot held. */
+export const SHARES_ADDRESS_LABEL = "tswarm.shares-address";
+/**
+ * The label of a task that has lost its networks to another task of its slot. It lists the addresses that the task had,
+ * as in "NETWORK_ID=10.0.1.4/24,…", because no other slot may have them while the task may still run.
+ */
+export const FORMER_ADDRESSES_LABEL = "tswarm.former-addresses";
 /** The host name that a task has from its slot. It is empty for one that stands in while another may have that name. */
 export const HOSTNAME_LABEL = "tswarm.hostname";
 /** The label of a task that may be stopped beyond its budget. Its value names the one operation that may. */

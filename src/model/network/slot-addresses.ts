@@ -1,16 +1,9 @@
 /**
- * The labels of tasks that have passed an address within their slot, because their network was full. The module is
- * pure; docs/design/address-quarantine.md has the reasons.
+ * Reads and writes the labels of tasks that have passed an address within their slot, because their network was full.
+ * The module is pure; docs/design/address-quarantine.md has the reasons.
  */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-
-/** Marks a task that was given an address which another task of its slot held. */
-export const SHARES_ADDRESS_LABEL = "tswarm.shares-address";
-/**
- * Marks a task that has lost its networks to another task of its slot. It lists the addresses that the task had, as in
- * "NETWORK_ID=10.0.1.4/24,…", because no other slot may have them while the task may still run.
- */
-export const FORMER_ADDRESSES_LABEL = "tswarm.former-addresses";
+import { FORMER_ADDRESSES_LABEL, SHARES_ADDRESS_LABEL } from "../labels/task-label.js";
 
 export interface TaskAddress {
   readonly networkId: string;
