@@ -8,5 +8,6 @@ export const SYSTEM_PATHS: Feature = {
     capability: "system-paths",
     // An older agent would leave the masks on /proc and /sys.
     byTask: ({ spec }) => unmasksSystemPaths(containerOf(spec)?.labels),
+    ofTask: { what: "systempaths=unconfined", remedy: "remove it from security_opt" },
   },
 };
