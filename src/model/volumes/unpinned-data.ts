@@ -7,8 +7,10 @@ import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/
 import { type Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ANONYMOUS_DATA_LABEL } from "../labels/node-labels.js";
 import { VOLUMES_FROM_LABEL } from "../labels/task-label.js";
+import { hasNewDefaults } from "../stacks/project-defaults.js";
 import { jsonOf } from "../text/decode.js";
 import { readWorkload } from "../workload.js";
+import { isDisposable } from "./image-volumes.js";
 import { cleanPath, isPinnedDirectory } from "./volume-directories.js";
 import { PER_NODE, VOLUME_SCOPE_LABEL } from "./volume-use.js";
 
@@ -19,7 +21,10 @@ export const NO_DATA = /^\/(?:dev|proc|sys|run|var\/run)(?:\/|$)|\.sock(?:et)?$/
 
 const reports = new WeakMap<Node, unknown>();
 
-/** Returns the targets of a task's anonymous volumes that hold files, as its node last reported them, unless its service has declared them a cache. */
+/**
+ * Returns the targets of a task's anonymous volumes that hold files, as its node last reported them. It leaves out what
+ * the service has declared a cache, and in a new project the paths that are disposable by convention.
+ */
 export function anonymousData(task: Task, node: Node | undefined, service: Service | undefined): readonly string[] {
   const text = node?.description?.engine?.labels[ANONYMOUS_DATA_LABEL];
   if (!node || text === undefined || isCache(service?.spec?.annotations?.labels)) return [];
@@ -31,7 +36,9 @@ export function anonymousData(task: Task, node: Node | undefined, service: Servi
   const caches = readWorkload(task.spec)
     .settings.mounts.filter(({ volumeOptions }) => isCache(volumeOptions?.labels))
     .map(({ target }) => cleanPath(target));
-  return targets.filter((target) => typeof target === "string" && !caches.includes(target));
+  const isData = (target: string) =>
+    !caches.includes(target) && !(hasNewDefaults(service?.spec) && isDisposable(target));
+  return targets.filter((target) => typeof target === "string" && isData(target));
 }
 
 /** Names anonymous volumes in a sentence. */
