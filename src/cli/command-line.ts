@@ -64,7 +64,8 @@ async function dockerHint(error: unknown, program: Command, args: readonly strin
   const reason = isOfService
     ? (await import("./service/refused-flags.js")).whyRefused(option)
     : alternativeToComposeFlag(args, option);
-  return reason && `tsctl: ${option}: ${reason}\n`;
+  // Compose's --timeout 30 has been rewritten for the parser.
+  return reason && `tsctl: ${option.replace(/^--stop-timeout$/, "--timeout")}: ${reason}\n`;
 }
 
 async function perform(

@@ -45,6 +45,7 @@ const EXTENSIONS = paths("(?:*.*.)?x-*(?:.*)+", "(?:*.*.)?x-*");
 const COMMANDS = paths(
   "services.*.(?:command|entrypoint|healthcheck.test|(?:pre_start|post_start|pre_stop)(?:.*.command)?)",
 );
+const ENVIRONMENT = paths("services.*.environment");
 const MOUNTS = paths("services.*.volumes");
 const DEPENDENCIES = paths("services.*.depends_on");
 /** The keys that Docker refuses without a value, and that then mean nothing. */
@@ -88,6 +89,10 @@ class Writer {
   valueOf(field: Field, path: string): Value {
     if (++this.#count > MAX_VALUES) {
       throw field.error(`after expanding aliases, the file has more than ${MAX_VALUES} values`);
+    }
+    const isOfProject = field.node.source.variables.meaning !== undefined;
+    if (isOfProject && ENVIRONMENT.test(path) && (field.isMapping || field.isList)) {
+      return orText(() => deployedEnvironment(field)) ?? null;
     }
     if (field.isMapping) return this.#mapping(field, path);
     if (field.isList) return this.#list(field, path);
@@ -136,6 +141,15 @@ class Writer {
     // A context in a list follows its name, and one with a colon is not a folder.
     return CONTEXTS.test(path) ? text.replace(/(?<=^|^[^:]*=)[^/~:=][^:=]*$/, moved) : text;
   }
+}
+
+/** Returns the values that `up` deploys: it reads an unquoted 1.10 as a number, and fills in a name without a value. */
+function deployedEnvironment(environment: Field): Value {
+  const values = [...environment.pairs()].map(([name, { value, field }]) => {
+    const deployed = value ?? field.node.source.variables.ofBareName(name);
+    return [name, deployed?.replaceAll("$", "$$$$") ?? null] as const;
+  });
+  return Object.fromEntries(values);
 }
 
 function targetOf(mount: Field): string {

@@ -352,7 +352,7 @@ services:
   t.deepEqual(stack.services[0]!.dependsOn, [{ service: "db", condition: "started", isOptional: false }]);
   t.deepEqual(stack.services[1]!.dependsOn, []);
   t.deepEqual(stack.warnings, [
-    "service web depends on debug, which is not part of the stack",
+    "service web depends on debug, which is not part of the stack: to deploy it, add --profile debug",
     "service web depends on nowhere, which is not part of the stack",
   ]);
 });

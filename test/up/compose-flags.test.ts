@@ -85,7 +85,7 @@ test("the daily flags are among the accepted ones", async (t) => {
 
 test("a flag that tsctl has with another meaning is answered too", async (t) => {
   for (const [line, answer] of [
-    ["up --timeout 30", /set stop_grace_period in the file/],
+    ["up --timeout 30", /^tsctl: --timeout: set stop_grace_period in the file/],
     ["down --timeout=30", /set stop_grace_period in the file/],
     ["run -p 8080:80 web", /publishes no port/],
     ["config -q ls", /--quiet: put the flags of ls behind it/],

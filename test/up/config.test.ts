@@ -69,3 +69,26 @@ test("config -o writes a private file that is the same project", async (t) => {
   t.is(statSync(output).mode & 0o777, 0o600);
   t.is((await execute(["config", "-f", output])).stdout, readFileSync(output, "utf8"));
 });
+
+test("config prints the variables that up deploys, as Compose does", async (t) => {
+  const { ours, theirs, folder } = project(t);
+  const services = ["{ V: 1.10, O: 010, Q: '1.10', TAG: , NONE: }", "[TAG, V=1.10]"].map(
+    (environment, at) => `  s${at}: { image: x, environment: ${environment} }`,
+  );
+  writeFileSync(join(folder, "compose.yaml"), ["services:", ...services].join("\n"));
+  const environments = (text: string) => ["s0", "s1"].map((name) => JSON.parse(text).services[name].environment);
+  t.deepEqual(environments(await ours("-p a config --format json")), environments(theirs("-p a config --format json")));
+});
+
+test("config -q fails for what up refuses, and names a mistyped policy and a missing profile", async (t) => {
+  const { ours, folder } = project(t);
+  for (const [keys, other, status, message] of [
+    ["ports: ['80:80']", "ports: ['80:80']", 2, /port 80/],
+    ["depends_on: [b]", "depends_on: [a]", 2, /cycle: a → b → a/],
+    ["pull_policy: allways", "tty: true", 0, /"allways" is unknown/],
+    ["depends_on: [b]", "profiles: [admin]", 0, /add --profile admin/],
+  ] as const) {
+    writeFileSync(join(folder, "compose.yaml"), `services: { a: { image: x, ${keys} }, b: { image: x, ${other} } }`);
+    t.regex(await ours("-p a config -q", status), message);
+  }
+});

@@ -1,5 +1,7 @@
 /** Implements `tsctl config`, which asks no cluster. */
 import { writeFileSync } from "node:fs";
+import { Refusal } from "../../rollout/checks/refusal.js";
+import { inStartOrder } from "../../rollout/plan/plan.js";
 import { IMAGE_LABEL, type Stack } from "../../rollout/stack.js";
 import { loadStack } from "../../stacks/compose/load.js";
 import { readStackFiles } from "../../stacks/compose/request.js";
@@ -48,6 +50,9 @@ export const showConfig: Action = async (invocation) => {
   const text = readOrRefuse(() => {
     const project = withProfilesOf(args, found);
     const stack = selectServices(loadStack({ ...project, readsBuilds: true }), args, new FlagReader({}));
+    inStartOrder(stack.services);
+    // Whoever only checks the files goes by the exit status.
+    if (flags.isSet("--quiet") && stack.obstacles?.length) throw new Refusal(stack.obstacles);
     const refusals = (stack.obstacles ?? []).map((obstacle) => `"tsctl up" would refuse this: ${obstacle}`);
     printWarnings(terminal, [...project.warnings, ...stack.warnings, ...refusals]);
     const content = usedContent(

@@ -70,7 +70,7 @@ function stackOf(request: StackRequest, files: StackFiles, notes: ComposeWarning
     return { ...read, build: readBuild(service.get("build")!, key, root.get("secrets"), notes) };
   });
   const meant = request.meaning ? withComposeMeaning(services, section, context) : services;
-  const ordered = withKnownDependencies(withSidecars(meant, section), notes);
+  const ordered = withKnownDependencies(withSidecars(meant, section), section, notes);
   const own = {
     network: networks.readUsed(),
     secret: secrets.readAll(reader, secretsOnlyOfBuilds(root.get("services"))),
@@ -139,14 +139,22 @@ export function isWanted(service: Field, profiles: readonly string[]): boolean {
 }
 
 /** Leaves out dependencies on services that are not part of the stack, such as those of another profile. Docker ignores all of them. */
-function withKnownDependencies(services: readonly StackService[], notes: ComposeWarnings): StackService[] {
+function withKnownDependencies(
+  services: readonly StackService[],
+  section: Field,
+  notes: ComposeWarnings,
+): StackService[] {
   const names = new Set(services.map(({ name }) => name));
   return services.map((service) => {
     const [known, unknown] = [true, false].map((is) =>
       service.dependsOn.filter((one) => names.has(one.service) === is),
     );
     for (const { service: other, isOptional } of unknown!) {
-      if (!isOptional) notes.warn(`service ${service.name} depends on ${other}, which is not part of the stack`);
+      if (isOptional) continue;
+      const written = section.child(other);
+      const [profile] = written?.isMapping ? (written.get("profiles")?.texts("orOne") ?? []) : [];
+      const advice = profile === undefined ? "" : `: to deploy it, add --profile ${profile}`;
+      notes.warn(`service ${service.name} depends on ${other}, which is not part of the stack${advice}`);
     }
     return { ...service, dependsOn: known! };
   });

@@ -23,13 +23,20 @@ const READ_LATER = ["container_name", "expose", "links", "volumes_from"];
 const WITHOUT_EFFECT = ["attach", "develop"];
 /** A variable without a value may leave these empty, which is the same as no key. */
 const OPTIONAL = ["platform", "image", "pull_policy", "domainname", "runtime", "pid", "ipc", "userns_mode"];
+const PLAIN_POLICIES = ["", "always", "missing", "if_not_present", "never", "build", "refresh"];
 
 /** Returns a service without the keys that its reader must not see, and refuses those that cannot work. */
 export function keysToRead(service: Field, name: string, { notes, networks }: StackContext): Field {
   if (!service.isMapping) return service;
   const left = [...READ_LATER, ...WITHOUT_EFFECT, ...OPTIONAL.filter((key) => service.textOf(key) === "")];
   if (/^(?:no|false)$/.test(service.textOf("restart"))) left.push("restart");
+  const policy = service.textOf("pull_policy");
   if (readUpPolicy(service)) left.push("pull_policy");
+  else if (!PLAIN_POLICIES.includes(policy)) {
+    const valid = "always, missing, never, build, daily, weekly, or a period such as every_12h";
+    notes.warn(`service ${name}: the pull_policy "${policy}" is unknown and has no effect: use ${valid}`);
+    left.push("pull_policy");
+  }
   if (service.get("ports") && !service.get("network_mode") && networks.areInternal(service.get("networks"))) {
     notes.warn(`service ${name}: as with Compose, no port is published, because all of its networks are internal`);
     left.push("ports");
