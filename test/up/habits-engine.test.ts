@@ -1,4 +1,7 @@
-/** Plays habits from Compose on a project that was taken over, with a real engine and two versions of Compose. Needs root. */
+/**
+ * Plays habits from Compose on a project that was taken over, with a real engine and two versions of Compose. Needs
+ * root.
+ */
 import { execFile } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

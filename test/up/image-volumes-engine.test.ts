@@ -1,4 +1,6 @@
-/** What becomes of the files in an image's VOLUME, with real engines on two hosts and a registry that only they reach. */
+/**
+ * What becomes of the files in an image's VOLUME, with real engines on two hosts and a registry that only they reach.
+ */
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -24,7 +24,9 @@ export interface ServerGuardOptions {
 /** Events say when to ask the engine. The slow look covers those that were lost. */
 const LOOK_MS = 30_000;
 const RETRY_MS = 3000;
-/** No event tells of an ended task that is removed, so the tasks are compared this often while there are placeholders. */
+/**
+ * No event tells of an ended task that is removed, so the tasks are compared this often while there are placeholders.
+ */
 const COMPARE_MS = 250;
 /** Joins the changes of many tasks into one comparison. */
 const SETTLE_MS = 20;

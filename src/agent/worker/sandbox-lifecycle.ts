@@ -147,7 +147,9 @@ export class SandboxLifecycle {
     return this.#current;
   }
 
-  /** Takes an update of the task. Only its allow lists change a sandbox that exists, unless it has lost its networks. */
+  /**
+   * Takes an update of the task. Only its allow lists change a sandbox that exists, unless it has lost its networks.
+   */
   update(task: Task): void {
     this.#updated = task;
     if (hasLostNetworks(task)) {

@@ -1,4 +1,6 @@
-/** Settles the addresses that two tasks of a slot share: the task that loses one is stopped, and leaves its networks. */
+/**
+ * Settles the addresses that two tasks of a slot share: the task that loses one is stopped, and leaves its networks.
+ */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { sharesAddress, withoutNetworks } from "../../model/network/slot-addresses.js";

@@ -1,4 +1,6 @@
-/** Remembers, for one network, which slot has released an address last. Such a slot need not wait for the quarantine. */
+/**
+ * Remembers, for one network, which slot has released an address last. Such a slot need not wait for the quarantine.
+ */
 import type { IpFamily } from "../../model/network/address.js";
 
 /** Bounds the memory for a large network with ever new services. A slot that is forgotten waits like any other. */

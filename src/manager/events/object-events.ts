@@ -1,4 +1,7 @@
-/** Derives the events of networks, secrets and configs, of which only the labels and `attachable` can change. The module is pure. */
+/**
+ * Derives the events of networks, secrets and configs, of which only the labels and `attachable` can change. The module
+ * is pure.
+ */
 import type { NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Fields } from "../../model/history/field-changes.js";
 import type { NewEvent } from "../../store/cause.js";

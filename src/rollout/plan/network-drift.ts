@@ -1,4 +1,7 @@
-/** Detects drift between the networks of a file and of the cluster. Only `attachable` can be added to a network; other drift is reported. The module is pure. */
+/**
+ * Detects drift between the networks of a file and of the cluster. Only `attachable` can be added to a network; other
+ * drift is reported. The module is pure.
+ */
 
 import type { NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Driver } from "../../api/generated/docker/swarmkit/v1/types.js";
