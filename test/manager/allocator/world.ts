@@ -129,10 +129,13 @@ export const service = (id: string, networks: readonly string[], spec: ServiceFi
     id,
     spec: { annotations: { name: id }, task: { networks: networks.map((target) => ({ target })) }, ...spec },
   });
+let lastSlot = 0;
+/** Returns a task in a slot of its own, since an address may pass between the tasks of one slot. */
 export const task = (id: string, serviceId: string, networks: readonly string[] = []) =>
   Task.fromPartial({
     id,
     serviceId,
+    slot: ++lastSlot,
     spec: { networks: networks.map((target) => ({ target })) },
     desiredState: TaskState.RUNNING,
     status: { state: TaskState.NEW },
