@@ -109,6 +109,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "up/folder-engine",
     "up/image-volumes-engine",
     "up/habits-engine",
+    "up/twins",
     "up/as-before",
     "up/host-engine",
     "up/prune-engine",
