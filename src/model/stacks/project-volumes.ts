@@ -8,6 +8,8 @@ export const PATHS_LABEL = "com.tswarm.project-paths";
 export const VARIABLE_NAMES_LABEL = "com.tswarm.project-variables";
 /** On the same config: the Compose files of the last `up`, as JSON. */
 export const COMPOSE_FILES_LABEL = "com.tswarm.project-compose-files";
+/** On the same config: the mounts of replicas' volumes by the full names of their services, as JSON. */
+export const REPLICA_VOLUMES_LABEL = "com.tswarm.project-replica-volumes";
 export const PATHS_CONFIG_SUFFIX = ".project-paths";
 
 export function pathsConfigName(stack: string): string {

@@ -3,14 +3,12 @@ import type { Config, Service } from "../../api/generated/docker/swarmkit/v1/obj
 import { Mount } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { attempt } from "../../async/attempt.js";
 import { PRE_START_OF_LABEL } from "../../model/hooks/pre-start.js";
+import { REPLICA_VOLUMES_LABEL } from "../../model/stacks/project-volumes.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
 import { nameOf } from "../../rollout/plan/live-stack.js";
 import { labelIn, writeLabel } from "./paths-record.js";
 import { lastingMounts } from "./replica-volumes.js";
-
-/** On the project's record of paths: the mounts by the full names of their services, as JSON. */
-const REPLICA_VOLUMES_LABEL = "com.tswarm.project-replica-volumes";
 
 type Recorded = readonly (readonly [service: string, mounts: readonly Mount[]])[];
 

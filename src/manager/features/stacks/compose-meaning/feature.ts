@@ -11,9 +11,15 @@ import {
   VARIABLES_LABEL,
 } from "../../../../model/stacks/compose-meaning.js";
 import { RECORDED_DEFAULTS_LABEL } from "../../../../model/stacks/project-defaults.js";
-import { COMPOSE_FILES_LABEL, PATHS_LABEL, VARIABLE_NAMES_LABEL } from "../../../../model/stacks/project-volumes.js";
+import {
+  COMPOSE_FILES_LABEL,
+  PATHS_LABEL,
+  REPLICA_VOLUMES_LABEL,
+  VARIABLE_NAMES_LABEL,
+} from "../../../../model/stacks/project-volumes.js";
 import { TAKEOVER_LABEL } from "../../../../model/stacks/takeover-record.js";
 import { isStoppedByUser, USER_STOP_LABEL, withoutStop } from "../../../../model/stacks/user-stop.js";
+import { IMAGE_VOLUME_LABEL } from "../../../../model/volumes/image-volumes.js";
 import { CHOSEN } from "../../../control/hooks.js";
 import type { Feature } from "../../../feature.js";
 import { keepMeaning } from "./guard.js";
@@ -29,6 +35,8 @@ export const COMPOSE_MEANING: Feature = {
     internalLabel(PATHS_LABEL, "config"),
     internalLabel(VARIABLE_NAMES_LABEL, "config"),
     internalLabel(COMPOSE_FILES_LABEL, "config"),
+    internalLabel(REPLICA_VOLUMES_LABEL, "config"),
+    internalLabel(IMAGE_VOLUME_LABEL, "mount", "volume"),
     internalLabel(RECORDED_DEFAULTS_LABEL, "config"),
     internalLabel(TAKEOVER_LABEL, "config"),
   ],
