@@ -227,6 +227,7 @@ test | promises | soak | engines)
   bash scripts/setup/fetch-package.sh ufw usr/sbin/ufw 9>&-
   bash scripts/setup/fetch-package.sh postfix usr/sbin/postfix 9>&-
   bash scripts/setup/fetch-docker-cli.sh 9>&-
+  bash scripts/setup/fetch-compose.sh 9>&-
   bash scripts/setup/fetch-coreutils.sh trixie 9>&-
   ;;
 replication)
@@ -245,7 +246,6 @@ if [ "$mode" = promises ] || [ "$mode" = soak ]; then
   imaging=$!
   [ "$mode" != promises ] || bash scripts/setup/fetch-engine.sh trixie 9>&-
   bash scripts/setup/fetch-miniflux.sh trixie 9>&-
-  bash scripts/setup/fetch-compose.sh 9>&-
   bash scripts/setup/fetch-haproxy.sh 9>&-
   bash scripts/setup/fetch-package.sh libfaketime usr/lib 9>&-
   bash scripts/setup/fetch-node.sh >/dev/null 9>&-
