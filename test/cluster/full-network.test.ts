@@ -54,7 +54,8 @@ test("a replacement takes over the address of its slot, and the returning host d
     t.is(tasks(cluster, "web").find(({ id }) => id === lost.id)?.currentState, "running", "it has yet to stop");
     const published = `curl --silent --max-time 15 -w '\\n' "http://${cluster.host("h2").address}:8080/?[1-12]"`;
     const answers = new Set(cluster.run("client", ["sh", "-c", published]).trimEnd().split("\n"));
-    t.deepEqual(answers, new Set(running(cluster, "web").map(({ id }) => id)));
+    const serving = running(cluster, "web").map(({ id }) => id);
+    t.deepEqual([...answers].sort(), serving.sort());
     t.deepEqual(
       running(cluster, "db").map(({ id }) => id),
       [db.id],

@@ -24,7 +24,7 @@ export function driftLines({ drift, stack }: StackPlan): readonly string[] {
   return drift.map(({ network, option, inCluster, inFile, needsUpgrade }) => {
     const remedy = needsUpgrade
       ? "deploy again once all managers are upgraded"
-      : `only "tsctl stack rm ${stack}" and a new deployment change a network`;
+      : `to change it, give the network another "name:" too, as in docs/larger-networks.md, or run "tsctl stack rm ${stack}" and deploy again`;
     return `network ${network} is not changed: ${option} is ${inCluster}, and the file says ${inFile}; ${remedy}`;
   });
 }

@@ -10,6 +10,7 @@ import { isSurplus } from "../../model/volumes/surplus-replicas.js";
 import { networkName, nodeName, serviceName } from "../../operations/objects.js";
 import { holdOf, whyHeldBack } from "../../operations/volumes/waiting-task.js";
 import { type Cause, engineProblem, isDown, type ServiceCase } from "../facts.js";
+import { hasReleasedAddresses, heldOnDownNodesText } from "../network/withheld-addresses.js";
 import { scaleService } from "../next-step.js";
 import { agentCommand } from "../nodes/node-problems.js";
 import { restoreAdvice } from "../volumes/backup-problems.js";
@@ -60,13 +61,21 @@ export function heldCause({ snapshot, service }: ServiceCase, task: Task): Cause
 /** Explains a task that gets no address, or whose service gets no port. */
 export function allocationCause({ snapshot, service }: ServiceCase, task: Task): Cause {
   const reason = readable(snapshot, task.status?.err ?? "");
-  const { kind, network: named } = taskRefusal(task.status);
+  const refusal = taskRefusal(task.status);
+  const { kind, network: named } = refusal;
   const network = [...snapshot.networks.values()].find((one) => one.id === named || networkName(one) === named);
   if (network) {
     const blames = { kind: "network", id: network.id, effect: "waits for an address" } as const;
     // The leader's sentence about a task with routes has the advice already.
     const hasAdvice = network.spec?.ingress && askedTarget(task);
-    const text = kind === "no-address" && !hasAdvice ? `${reason}; ${adviceFor(network)}` : reason;
+    const isQuarantineUntold =
+      refusal.kind === "no-address" && !refusal.remedy && hasReleasedAddresses(snapshot, network);
+    const remarks = [
+      isQuarantineUntold && "released addresses can be reused after a minute",
+      heldOnDownNodesText(snapshot, network),
+      !hasAdvice && adviceFor(network),
+    ];
+    const text = [reason, ...(kind === "no-address" ? remarks.filter(Boolean) : [])].join("; ");
     return { text, command: tsctl("network inspect", networkName(network)), blames };
   }
   const text = `its network or port cannot be allocated: ${reason}`;

@@ -3,6 +3,7 @@ import type { Service, Task } from "../../../api/generated/docker/swarmkit/v1/ob
 import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { groupBy } from "../../../async/get-or-add.js";
 import { working } from "../../../diagnosis/connections/calls.js";
+import { isDown } from "../../../diagnosis/facts.js";
 import { shownTaskName } from "../../../diagnosis/wording.js";
 import { balancedAs, runsWithTraffic } from "../../../model/readiness/readiness.js";
 import { hasEnded, isWanted, stateOf } from "../../../model/task-states.js";
@@ -44,6 +45,8 @@ export function backendsOf(evidence: Evidence, service: Service): readonly Backe
       own.length > 0
         ? own.map(({ connections }) => connections)
         : sample?.flows.filter(({ isIncoming }) => isIncoming).map(working);
+    const node = snapshot.nodes.get(task.nodeId);
+    const isOnDownNode = node !== undefined && isDown(node);
     return {
       service: serviceName(service),
       task: shownTaskName(snapshot, task),
@@ -51,7 +54,7 @@ export function backendsOf(evidence: Evidence, service: Service): readonly Backe
       nodeId: task.nodeId,
       share,
       connections: counts?.reduce((sum, count) => sum + count, 0),
-      idle: share ? undefined : whyIdle(task, own, share !== undefined),
+      idle: share ? undefined : isOnDownNode ? "node is down" : whyIdle(task, own, share !== undefined),
       unreachableFrom: [...new Set(own.flatMap(({ found, nodeId }) => (found === "unreachable" ? nodeId : [])))],
     };
   });
