@@ -116,3 +116,22 @@ configs: { site: { file: site } }`;
   await tsctl(`up ${BOTH}`);
   t.notRegex(await tsctl("start -d"), /warning/);
 });
+
+test("files in another order are refused if that changes a service", async (t) => {
+  const { tsctl } = await start(t, { "prod.yaml": PROD, "more.yaml": "services: {}" });
+  await tsctl(`up ${BOTH} -f ./more.yaml`);
+  await tsctl("up -f ./more.yaml -f ./compose.yaml -f ./prod.yaml");
+  const swapped = "-f ./more.yaml -f ./prod.yaml -f ./compose.yaml";
+  t.regex(await tsctl(`up ${swapped}`, 1), /in another order\n.*env PW.*compose.yaml -f \S+prod.yaml --no-wait\n$/s);
+  await tsctl(`up --accept-defaults ${swapped}`);
+  t.regex(await tsctl(`up ${swapped}`), /nothing to change/);
+});
+
+test("up --scale refuses replicas that would share the first one's anonymous volume", async (t) => {
+  const fileWith = (keys: string) => `name: shop\nservices: { db: { ${IMAGE}, volumes: [/data], ${keys} } }`;
+  const { tsctl, write } = await start(t, { "compose.yaml": fileWith("") });
+  await tsctl("up --scale db=1");
+  t.regex(await tsctl("up --scale db=2", 2), /share the volume at \/data.*"scale: 2"/);
+  write("compose.yaml", fileWith("scale: 2"));
+  await tsctl("up --scale db=3");
+});

@@ -4,11 +4,13 @@ import { DeploymentsService } from "../../api/generated/tswarm/v1/deployments.js
 import { lostMigrationsText } from "../../model/backups/lost-schema-migrations.js";
 import { hasComposeMeaning } from "../../model/stacks/compose-meaning.js";
 import { refusalOf } from "../../model/status/older-peers.js";
+import { ANONYMOUS_NAME } from "../../model/volumes/unpinned-data.js";
 import { namesVolumes, slotUser, volumeUses } from "../../model/volumes/volume-use.js";
+import { mountsOf } from "../../model/workload.js";
 import { findBackups } from "../../operations/backups/calls.js";
 import type { Connection } from "../../operations/connection.js";
 import { unlessFailed } from "../../operations/failure.js";
-import { listNodes } from "../../operations/objects.js";
+import { listNodes, serviceName } from "../../operations/objects.js";
 import { findVolumes } from "../../operations/volumes/find-volumes.js";
 import { listPins } from "../../operations/volumes/pins.js";
 import type { LiveObjects } from "../../rollout/plan/live-stack.js";
@@ -92,7 +94,17 @@ export async function stayingVolumes(connection: Connection, services: readonly 
   const { pins, uses } = await listPins(connection);
   const nodeNames = new Map(pins.map(({ name, nodeName, nodeId }) => [name, nodeId === "" ? "" : nodeName]));
   const names = new Set(uses.filter(({ serviceId }) => ids.has(serviceId)).map(({ volume }) => volume));
-  return [...names].map((name) =>
-    nodeNames.get(name) ? `volume ${name} stays on node ${nodeNames.get(name)}` : `volume ${name} is kept`,
-  );
+  return [...names].map((name) => {
+    const place = nodeNames.get(name) ? `stays on node ${nodeNames.get(name)}` : "is kept";
+    return `volume ${name} ${place}${anonymousUse(name, services)}`;
+  });
+}
+
+/** Says whose an anonymous volume is. After a takeover, only the next `tsctl up` mounts it again. */
+function anonymousUse(name: string, services: readonly Service[]): string {
+  const mounts = services.flatMap((service) => mountsOf(service.spec).map((mount) => ({ service, ...mount })));
+  const used = ANONYMOUS_NAME.test(name) && mounts.find(({ source }) => source === name);
+  return used
+    ? `: ${serviceName(used.service)} has its ${used.target} there, which a new container of Compose lacks`
+    : "";
 }

@@ -49,7 +49,8 @@ export async function refuseForgottenFiles(
     return attempt(() => fileEffects(load(whole), load(project)), ClientError);
   };
 
-  if (lacking.length > 0 && !isAccepted) {
+  const differs = lacking.length > 0 || former.isReordered;
+  if (differs && !isAccepted) {
     const effects = effectsWith(project.profiles);
     const scope = { isWhole, prunes: flags.isSet("--prune") || flags.isSet("--remove-orphans") };
     const plan = planDeployment(stack, live, new Map());
@@ -60,27 +61,34 @@ export async function refuseForgottenFiles(
     printWarnings(terminal, [`the last "tsctl up" also read ${shortList(absent)}, which this checkout does not have`]);
 
   // A file is remembered for as long as it matters to a service that this command leaves alone.
-  const keeps = lacking.length > 0 && (!isWhole || (!isAccepted && effectsWith(["*"])?.length !== 0));
+  const keeps = differs && (!isWhole || (!isAccepted && effectsWith(["*"])?.length !== 0));
   const write = async (): Promise<void> => {
     if (verb === "up" || !recorded) await rememberFileNames(connection, stack.name, recordOf(keeps ? whole : project));
   };
-  const forgets = absent.length > 0 || (lacking.length > 0 && !keeps);
+  const forgets = absent.length > 0 || (differs && !keeps);
   return { remember: async () => (forgets ? undefined : write()), settle: write };
 }
 
-/** @param effects undefined if the project cannot be read with the files */
+/**
+ * @param lacking empty if only the order of the files differs
+ * @param effects undefined if the project cannot be read with the files
+ */
 function refusal(lacking: readonly string[], effects: readonly FileEffect[] | undefined, command: string): ClientError {
   const [names, them] = [shortList(lacking), lacking.length === 1 ? "that file" : "these files"];
   const lines = effects?.slice(0, MAX_SERVICES).map(effectText) ?? [];
   const more = (effects?.length ?? 0) - lines.length;
+  const [fact, intent, label] =
+    lacking.length > 0
+      ? [`${names}, and this command does not`, `go on without ${them}`, "With all files"]
+      : ["these files in another order", "change the order", "In the former order"];
   return new DetailedError(
-    `nothing was changed: the last "tsctl up" read ${names}, and this command does not`,
+    `nothing was changed: the last "tsctl up" read ${fact}`,
     [
       ...(effects ? lines : [`The project cannot be read with ${them} now, so the changes are unknown.`]),
       ...(more > 0 ? [`Other services that would change: ${more}.`] : []),
-      `If you mean to go on without ${them}, add --accept-defaults.`,
+      `If you mean to ${intent}, add --accept-defaults.`,
     ],
-    [["With all files", command]],
+    [[label, command]],
   );
 }
 

@@ -18,6 +18,8 @@ export interface FormerFiles {
   readonly absent: readonly string[];
   /** The files of this command that the last `up` did not read. */
   readonly added: readonly string[];
+  /** Whether this command reads files of the last `up` in another order, so that others override. */
+  readonly isReordered: boolean;
   readonly projectDirectory: string;
 }
 
@@ -37,8 +39,12 @@ export function formerFiles(project: ComposeProject, recorded: RecordedFiles | u
   const without = (some: readonly string[], others: readonly string[]): readonly string[] =>
     some.filter((file) => !others.map(real).includes(real(file)));
   const files = all.filter((file) => exists(resolve(directory, file)));
+  const [before, now] = [files.map(real), project.files.map(real)];
+  const shared = (some: readonly string[], others: readonly string[]): string =>
+    some.filter((file) => others.includes(file)).join("\0");
   return {
     files,
+    isReordered: shared(before, now) !== shared(now, before),
     lacking: without(files, project.files),
     absent: all.filter((file) => !files.includes(file)),
     added: without(project.files, files),

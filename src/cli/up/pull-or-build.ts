@@ -21,6 +21,7 @@ import { afterTakeover } from "../../stacks/takeover/services.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
 import { wrap } from "../render/wrap.js";
 import { readResolve } from "../stack/load.js";
 import { findImages } from "./find-images.js";
@@ -86,6 +87,7 @@ export async function withPullOrBuild(
   const facts = { pull, resolve: readResolve(flags), keepsImages: false, isRejected: false, nowMs: terminal.now() };
   const choices: SourceChoice[] = [];
   const lines: string[] = [];
+  const warnings: string[] = [];
   for (const wish of wished) {
     const use = uses.find(({ service }) => service.name === wish.services[0]!.name)!;
     const { find, change } = planPull(pulling, use, { ...facts, record: records[nameOf(use.service)] });
@@ -96,9 +98,14 @@ export async function withPullOrBuild(
     const failure = mayFail ? await pullFailure(invocation, connection, use) : undefined;
     const choice: SourceChoice = failure ? { ...wish, source: "build", reason: failure } : wish;
     choices.push(choice);
-    lines.push(visible(choiceText(choice, isPulled, use.isOfCluster)));
+    const line = visible(choiceText(choice, isPulled, use.isOfCluster));
+    // An image that was built before has had a Dockerfile, so the name in the file may be mistyped.
+    const isStale = choice.source === "pull" && !choice.canBeBuilt && !isPulled && use.isOfCluster;
+    if (isStale) warnings.push(`${line}: check "context" and "dockerfile" under "build"`);
+    else lines.push(line);
   }
   const show = (): void => {
+    printWarnings(terminal, warnings);
     const width = terminal.isScreen ? terminal.columns() : Infinity;
     if (!flags.isSet("--quiet")) for (const line of lines) terminal.writeError(`${wrap(line, width).join("\n")}\n`);
   };

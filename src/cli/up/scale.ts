@@ -1,5 +1,6 @@
 /** Applies `up --scale`, which does what `service scale` does: it changes the number of replicas, and nothing else. */
 import { ownerName } from "../../model/sidecars.js";
+import { mountsOf } from "../../model/workload.js";
 import { nameOf } from "../../rollout/plan/live-stack.js";
 import type { Stack } from "../../rollout/stack.js";
 import { shortList } from "../../stacks/compose/warnings.js";
@@ -17,6 +18,12 @@ export function withScales(stack: Stack, flags: FlagReader): Stack {
     const error = (reason: string) => new UsageError(`--scale ${argument}: ${reason}`);
     if (!service) throw error(`this command deploys only ${shortList(stack.services.map((one) => one.name))}`);
     if (service.spec.mode?.$case !== "replicated") throw error(`${name} is global or a job: change deploy in the file`);
+    // The name of such a volume has the slot only if the file asks for several replicas.
+    const ofFirst = mountsOf(service.spec).find(({ source }) => source.startsWith(`${nameOf(service)}.1--`));
+    if (ofFirst && replicas > 1) {
+      const remedy = `to give each its own, put "scale: ${replicas}" into the file`;
+      throw error(`the replicas would share the volume at ${ofFirst.target}: ${remedy}`);
+    }
     if ((wanted.get(sandboxOf(service)) ?? replicas) !== replicas)
       throw error("services that share a network by network_mode need the same number of replicas");
     wanted.set(sandboxOf(service), replicas);

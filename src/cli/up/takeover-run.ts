@@ -87,6 +87,7 @@ export function aroundTakeover(
     } else if (outcome === ExitCode.success) {
       await finish();
       display.tell(`remove the old containers on ${plan.node} with "docker compose down", without -v`);
+      display.tell(`"docker compose up" fails there until "tsctl down", because tswarm holds the containers' names`);
       display.tell(`the services stay on ${plan.node} until the next "tsctl up"`);
     }
     return outcome;

@@ -84,7 +84,7 @@ function leftDataWarnings(old: Service, services: readonly ServicePlan[]): reado
       (one) => !one.live && served(one).some(({ database }) => database === volume.database),
     );
     if (!newService) return [];
-    return `service ${newService.name} does not get the data of ${nameOf(old)}, which stays in ${volumeText(volume.name)}: to rename a database, keep that mount`;
+    return `service ${newService.name} does not get the data of ${nameOf(old)}, which stays in ${volumeText(volume.name)}: to rename a database, keep that mount, or mount the volume as an external one`;
   });
 }
 

@@ -6,6 +6,7 @@ import type { ForeseenWait, VolumePin } from "../../../../api/generated/tswarm/v
 import { isDockerNode } from "../../../../model/labels/node-labels.js";
 import { hostnamesText } from "../../../../model/network/load-balancing.js";
 import { writeHold } from "../../../../model/status/refusal.js";
+import { IMAGE_VOLUME_LABEL } from "../../../../model/volumes/image-volumes.js";
 import { missingAdvice } from "../../../../model/volumes/lost-data-advice.js";
 import {
   PER_NODE,
@@ -123,7 +124,10 @@ function labelWarning({ use, earlier, pin, survey }: TriedVolume): string | unde
   if (earlier?.kind === "per-node" && use.kind === "local" && copy.labels[VOLUME_SCOPE_LABEL] === PER_NODE) {
     return `${kept}: it stays ${PER_NODE} until it is removed`;
   }
-  const labels = missingLabels(use, copy).filter((key) => earlier?.labels[key] !== use.labels[key]);
+  const labels = missingLabels(use, copy).filter(
+    // That label of a project's mount means nothing on the volume.
+    (key) => key !== IMAGE_VOLUME_LABEL && earlier?.labels[key] !== use.labels[key],
+  );
   return labels.length > 0 ? `${kept}: ${labels.join(", ")} will not be set` : undefined;
 }
 
