@@ -63,6 +63,7 @@ const AGENT: readonly Folder[] = [
     reason: "every runtime mounts the same volumes, which move over the ingress network",
   },
   { folder: "project-files", imports: "calls runtime engine volumes", reason: "volumes know nothing of projects" },
+  { folder: "recovery", imports: "calls", reason: "the parts that keep things for it know only ids of services" },
   { folder: "takeover", imports: "calls engine images volumes", reason: "Compose's containers belong to no runtime" },
   { folder: "host", imports: "engine images volumes", reason: "the watch of disks and pauses only observes" },
   {
@@ -233,6 +234,7 @@ const FEATURES: readonly Folder[] = [
     imports: `${CORE} volumes cluster-images`,
     reason: "a one-off task reads a pinned volume on its node, and a toolbox may run an image that the cluster keeps",
   },
+  { folder: "features/cluster/recovery", imports: `${CORE} volumes`, reason: "a pin may name an outdated copy" },
   {
     folder: "features/storage/standalone",
     imports: `${CORE} volumes`,

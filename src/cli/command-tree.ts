@@ -29,6 +29,7 @@ import { NETWORK_GROUP } from "./network/commands.js";
 import { NODE_GROUP } from "./node/commands.js";
 import { NOTIFY_GROUP, SILENCE_GROUP } from "./notify/commands.js";
 import { CONFIG_ENTRY, SECRET_GROUP } from "./payload/commands.js";
+import { RECOVERY_GROUP } from "./recovery/commands.js";
 import { SERVICE_GROUP } from "./service/commands.js";
 import { STACK_GROUP } from "./stack/commands.js";
 import { SWARM_ENTRIES } from "./swarm/commands.js";
@@ -55,6 +56,7 @@ const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
     VOLUME_GROUP,
     BACKUP_ENTRY,
     BACKUP_TARGET_GROUP,
+    RECOVERY_GROUP,
     IMAGE_GROUP,
     SECRET_GROUP,
     CONFIG_ENTRY,

@@ -4,6 +4,7 @@ import { getOrAdd, groupBy } from "../async/get-or-add.js";
 import { nameList } from "../operations/name-list.js";
 import { byName } from "../operations/objects.js";
 import type { ClusterSnapshot } from "../operations/snapshot/cluster-snapshot.js";
+import { isHeld } from "./cluster/recovery-holds.js";
 import { isLeaderless, leaderlessProblems } from "./cluster/without-leader.js";
 import type { ServiceProblem } from "./facts.js";
 import { rulesOf } from "./kinds.js";
@@ -50,6 +51,8 @@ function serviceProblems(rules: RuleRunner, outages: ReadonlySet<string>) {
   for (const service of snapshot.services.values()) {
     // The fault of a pre-start step is that of its service.
     if (service.pendingDelete || stepOwnerId(service) !== undefined) continue;
+    // The managers do not know what runs of it.
+    if (isHeld(snapshot, service.id)) continue;
     const serviceCase = { snapshot, service, nowMs };
     const diagnosis = rules.attempt("service", () => diagnoseService(serviceCase), serviceSubject(service));
     if (!diagnosis) continue;

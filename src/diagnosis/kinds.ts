@@ -5,6 +5,7 @@ import { imageProblems } from "./cluster/image-problems.js";
 import { objectLabelProblems, serviceLabelProblems } from "./cluster/label-problems.js";
 import { notificationProblems } from "./cluster/notification-problems.js";
 import { quorumProblems } from "./cluster/quorum-problems.js";
+import { recoveryProblems } from "./cluster/recovery-holds.js";
 import { rehearsalProblem } from "./cluster/rehearsal-problems.js";
 import { allIngressProblems } from "./ingress/ingress-problems.js";
 import { retryProblem } from "./ingress/retry-problems.js";
@@ -101,6 +102,7 @@ export const KINDS = table({
   "replica-started-empty": { inService: keptVolumeProblem },
   "files-missing": { inService: missingFileProblem },
   "handover-unfinished": { inService: handoverProblem },
+  "held-after-recovery": { inCluster: recoveryProblems },
   "release-unfinished": { inCluster: releaseProblems },
   "service-missing": { inCluster: missingServices },
   "two-writers": { inService: writerProblem },

@@ -127,12 +127,14 @@ export interface Features extends TaskHooks {
 
 /** @param all in the order in which their admission steps run @throws Error when two features answer the same question about tasks */
 export function combineFeatures(all: readonly Feature[]): Features {
-  const hooks = all.flatMap(({ tasks = {} }) => Object.entries(tasks));
+  const hooks = all.flatMap(({ tasks = {} }) => Object.entries(tasks)).filter(([name]) => name !== "ownsTasks");
   const answered = Object.fromEntries(hooks);
   if (Object.keys(answered).length < hooks.length) throw new Error("two features declare the same task hook");
   const needs = all.flatMap(needsOf);
   const neededBy = (task: Task) => needs.map((need) => need(task)).filter((plugin) => plugin !== false);
-  return { ...NO_TASK_HOOKS, ...answered, neededBy, all };
+  const owners = all.flatMap(({ tasks }) => tasks?.ownsTasks ?? []);
+  const ownsTasks = (read: StoreReader, serviceId: string) => owners.some((owns) => owns(read, serviceId));
+  return { ...NO_TASK_HOOKS, ...answered, neededBy, ownsTasks, all };
 }
 
 function needsOf({ use, plugin }: Feature): readonly ((task: Task) => NeededPlugin | false)[] {

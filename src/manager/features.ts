@@ -3,6 +3,7 @@
 import { combineFeatures, type Features } from "./feature.js";
 import { DOWNGRADES } from "./features/cluster/downgrades/feature.js";
 import { PROTECTIONS } from "./features/cluster/protections/feature.js";
+import { RECOVERY } from "./features/cluster/recovery/feature.js";
 import { REHEARSAL } from "./features/cluster/rehearsal/feature.js";
 import { RESTARTS } from "./features/cluster/restarts/feature.js";
 import { CLUSTER_IMAGES } from "./features/images/cluster-images/feature.js";
@@ -113,5 +114,6 @@ export const FEATURES: Features = combineFeatures([
   NOTIFICATIONS,
   SILENCING,
   REHEARSAL,
+  RECOVERY,
   HISTORY,
 ]);

@@ -19,12 +19,16 @@ export interface StateRestore {
 export interface PendingRestore {
   /** Undefined once it is forgotten. */
   readonly restore: StateRestore | undefined;
+  /** The id of this node, if it was started with `--force-new-cluster`. Undefined once that is forgotten. */
+  readonly forcedNodeId?: string | undefined;
   forget(): Promise<void>;
 }
 
 export interface RestoreHook {
   /** Changes what must not go on as it was in the backup. It runs once for each restore, while {@link lastRestore} still returns the one before. */
   afterRestore?(tx: Transaction, restore: StateRestore): void;
+  /** Runs once after `--force-new-cluster` on a manager that was not restored. Its log may lack the last changes. */
+  afterForcedStart?(tx: Transaction, nodeId: string): void;
 }
 
 const KEY = "last";
@@ -48,9 +52,13 @@ export async function recordRestore(
   pending: PendingRestore | undefined,
   hooks: readonly RestoreHook[],
 ): Promise<void> {
-  const restore = pending?.restore;
-  if (!restore) return;
+  const { restore, forcedNodeId } = pending ?? {};
+  if (!pending || (!restore && !forcedNodeId)) return;
   await store.update((tx) => {
+    if (!restore) {
+      for (const hook of hooks) hook.afterForcedStart?.(tx, forcedNodeId!);
+      return;
+    }
     if (lastRestore(tx)?.id === restore.id) return;
     // A rehearsal has production's secrets, so its own backup is restored as a rehearsal too.
     const recorded = { ...restore, isRehearsal: restore.isRehearsal || isRehearsal(tx) };

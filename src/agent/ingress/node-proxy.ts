@@ -2,6 +2,7 @@
  * The ingress proxy of a node: it brings HAProxy to the leader's newest config and to the rows of the ingress network, and reports to the leader.
  * On a node without a proxy it has no timer and reads no row.
  */
+
 import { isDeepStrictEqual } from "node:util";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
@@ -18,6 +19,7 @@ import type { NetworkFacts } from "../network/network-facts.js";
 import { serviceKey } from "../network/rows/row-table.js";
 import type { RowContext } from "../network/wanted/usable-rows.js";
 import type { DeadHosts } from "./dead-hosts.js";
+import { keepingRoutes } from "./kept-routes.js";
 import { ProxyFeed, type ReceivedConfig } from "./proxy-feed.js";
 import type { ProxyRunner } from "./proxy-runner.js";
 import { proxyServers, type Servers } from "./proxy-servers.js";
@@ -78,6 +80,9 @@ export class NodeProxy {
   readonly #options: NodeProxyOptions;
   readonly #rounds = new WriteCoalescer(() => this.#round());
   #feed = new ProxyFeed();
+  /** The newest config as the leader has sent it, and the ids of the services whose routes stay as they are. */
+  #sent: ReceivedConfig | undefined;
+  #kept: ReadonlySet<string> = new Set();
   /** The newest config of the present link, and the newest one that is served. */
   #received: ReceivedConfig | undefined;
   #served: ReceivedConfig | undefined;
@@ -152,6 +157,7 @@ export class NodeProxy {
   /** Must be called when a link begins, since revisions and certificates belong to one link. */
   linkUp(): void {
     this.#feed = new ProxyFeed();
+    this.#sent = undefined;
     this.#received = undefined;
     this.#served = undefined;
     this.#lastReport = undefined;
@@ -160,6 +166,20 @@ export class NodeProxy {
   received(update: ProxyUpdate): void {
     const config = this.#feed.take(update);
     if (!config || this.#isStopped) return;
+    this.#sent = config;
+    this.#take(config);
+  }
+
+  /** Keeps the routes of services that are held after a recovery. */
+  keep(serviceIds: ReadonlySet<string>): void {
+    this.#kept = serviceIds;
+    if (this.#sent && !this.#isStopped) this.#take(this.#sent);
+  }
+
+  #take(sent: ReceivedConfig): void {
+    const served = this.#settings;
+    const keeps = this.#kept.size > 0 && sent.settings && typeof served !== "string";
+    const config = keeps ? { ...sent, settings: keepingRoutes(sent.settings!, served, this.#kept) } : sent;
     this.#received = config;
     this.#settings = config.settings ?? "off";
     this.#failures.retryMs = 0;

@@ -4,6 +4,7 @@
  *
  * A node owns its own rows: they enter the view at once, and nothing that the manager says removes or replaces them.
  */
+
 import type {
   AgentMessage,
   DockerNodes_Node,
@@ -13,6 +14,7 @@ import type {
   RowUpdate,
 } from "../../api/generated/tswarm/v1/link.js";
 import { RowTable } from "../network/rows/row-table.js";
+import { keepingRows } from "./kept-rows.js";
 
 export interface RelayIdentity {
   readonly nodeId: string;
@@ -36,6 +38,8 @@ export class AgentRelayMachine {
   readonly rows = new RowTable();
   readonly #own = new Map<string, Endpoint>();
   #subscription: ReadonlySet<string> = new Set();
+  /** The ids of the services whose rows stay as they are. */
+  #kept: ReadonlySet<string> = new Set();
   #linked = false;
   #isComplete = false;
   /** The newest revision with rows whose owners wait until this node has applied them; undefined when that is reported. */
@@ -99,6 +103,13 @@ export class AgentRelayMachine {
     return this.#linked ? { ...NOTHING, send: [subscriptionMessage(networkIds)] } : NOTHING;
   }
 
+  /** Keeps the rows of these services. A subscription brings all rows again, for those that are no longer kept. */
+  keep(serviceIds: ReadonlySet<string>): AgentRelayOutput {
+    const hasReleased = [...this.#kept].some((id) => !serviceIds.has(id));
+    this.#kept = serviceIds;
+    return hasReleased && this.#linked ? { ...NOTHING, send: [subscriptionMessage(this.#subscription)] } : NOTHING;
+  }
+
   publish(endpoint: Endpoint): AgentRelayOutput {
     this.#own.set(endpoint.id, endpoint);
     return this.#ownChange([endpoint], []);
@@ -119,7 +130,7 @@ export class AgentRelayMachine {
   received(message: ManagerMessage): AgentRelayOutput {
     switch (message.message?.$case) {
       case "rows": {
-        const update = this.#withoutOwn(message.message.value);
+        const update = this.#withoutOwn(keepingRows(message.message.value, this.rows, this.#kept));
         this.rows.apply(update, (endpoint) => this.#own.has(endpoint.id));
         this.#isComplete ||= update.complete;
         // Nobody waits for a removal, or for the row of a service whose ports are open to all.

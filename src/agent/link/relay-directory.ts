@@ -115,6 +115,11 @@ export class RelayDirectory implements EndpointDirectory {
     this.#perform(this.#machine.subscribe(networkIds));
   }
 
+  /** Keeps the rows of services that are held after a recovery. */
+  keep(serviceIds: ReadonlySet<string>): void {
+    this.#perform(this.#machine.keep(serviceIds));
+  }
+
   publish(endpoint: Endpoint, deadlineMs: number): Promise<"applied" | "deadline"> {
     const { id, revision } = endpoint;
     return new Promise((resolve) => {

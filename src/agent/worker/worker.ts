@@ -14,6 +14,7 @@ import { isOneOff, taskLabel } from "../../model/labels/task-label.js";
 import { expandPayload, type PayloadSpecs } from "../../model/template/payload-template.js";
 import { TemplateError } from "../../model/template/syntax.js";
 import { expandTask, type TemplateNode } from "../../model/template/task-template.js";
+import { volumeUses } from "../../model/volumes/volume-use.js";
 import { runtimeName } from "../../model/workload.js";
 import { Semaphore } from "../concurrency.js";
 import { backOffMs } from "../retry-backoff.js";
@@ -66,6 +67,10 @@ export class Worker {
   readonly #purging = new Set<string>();
   /** Ids of the tasks that the node runs for itself. */
   readonly #own = new Set<string>();
+  /** Ids of the services that are held after a recovery. Their tasks stay as they are, whatever is assigned. */
+  #kept: ReadonlySet<string> = new Set();
+  /** Ids of the tasks that the node had at a recovery. The managers may not know them, so none waits for their end. */
+  readonly #inherited = new Set<string>();
   #assigned = new AssignmentSet();
   readonly #payloadSpecs: PayloadSpecs = {
     secret: (id) => this.#assigned.current.secrets.get(id)?.spec,
@@ -153,6 +158,21 @@ export class Worker {
     return result.kind;
   }
 
+  /** Keeps the tasks of these services, and lets the assignments apply to all others. */
+  keep(serviceIds: ReadonlySet<string>): void {
+    const isReleased = ({ serviceId }: Task): boolean => before.has(serviceId) && !serviceIds.has(serviceId);
+    const before = this.#kept;
+    this.#kept = serviceIds;
+    if (before.size === 0) for (const id of this.#managers.keys()) this.#inherited.add(id);
+    // Otherwise the first complete set of assignments is yet to come, and brings these changes.
+    if (!this.#assigned.isComplete) return;
+    const { tasks } = this.#assigned.current;
+    this.#applyChanges({
+      removedIds: this.tasks().flatMap((task) => (isReleased(task) && !tasks.has(task.id) ? task.id : [])),
+      updated: [...tasks.values()].filter(isReleased),
+    });
+  }
+
   /** The tasks, secrets, configs and volumes that are assigned to this node. Secrets and configs are kept in memory only. */
   get assignments(): Assignments {
     return this.#assigned.current;
@@ -195,10 +215,12 @@ export class Worker {
   #applyChanges({ updated, removedIds }: TaskChanges): void {
     const { debug } = this.#deps.log;
     for (const id of removedIds) {
+      if (this.#kept.has(this.#managers.get(id)?.task.serviceId ?? "")) continue;
       debug?.(`assignment removed: task ${id}`);
       this.#remove(id);
     }
     for (const task of updated) {
+      if (this.#kept.has(task.serviceId)) continue;
       debug?.(`assignment received: task ${task.id} (${taskLabel(task)}), desired ${TaskState[task.desiredState]}`);
       const manager = this.#managers.get(task.id);
       if (manager) manager.update(task);
@@ -217,9 +239,24 @@ export class Worker {
       });
       return;
     }
+    // It is accepted when that task is gone.
+    if (this.#hasInheritedRival(task)) return;
     this.#store.save(task);
     // The next agent would take a process that is not on record for an orphan.
     this.#manage(task, this.#store.flush());
+  }
+
+  /** Whether an inherited task that is not assigned may still use the name or the volumes of a task. */
+  #hasInheritedRival(task: Task): boolean {
+    if (this.#inherited.size === 0) return false;
+    const volumes = volumeUses(task).map(({ name }) => name);
+    return [...this.#inherited].some((id) => {
+      const stopping = this.#removing.get(id)?.manager.task;
+      const other = stopping ?? this.#managers.get(id)?.task;
+      if (!other || this.#assigned.current.tasks.has(id)) return false;
+      if (other.serviceAnnotations?.name === task.serviceAnnotations?.name) return true;
+      return stopping !== undefined && volumeUses(other).some(({ name }) => volumes.includes(name));
+    });
   }
 
   #manage(task: Task, recorded?: Promise<void>): void {
@@ -236,7 +273,11 @@ export class Worker {
     const saving = this.#options.failures?.saving(id);
     const gone = (saving ? saving.then(() => manager.remove()) : manager.remove()).then(() => {
       this.#removing.delete(id);
-      if (!this.#stopped) this.#store.delete(id);
+      if (this.#stopped) return;
+      this.#store.delete(id);
+      if (!this.#inherited.delete(id)) return;
+      const waiting = [...this.#assigned.current.tasks.values()].filter((task) => !this.#managers.has(task.id));
+      this.#applyChanges({ removedIds: [], updated: waiting });
     });
     this.#removing.set(id, { manager, gone });
   }

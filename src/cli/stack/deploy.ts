@@ -26,6 +26,7 @@ import { watchLeftFiles } from "../up/left-files.js";
 import { reportAddresses } from "./addresses/report.js";
 import { composeWarnings } from "./compose-warnings.js";
 import { StackDisplay } from "./display.js";
+import { settleHolds } from "./holds.js";
 import { addStackFileFlags, addStackImageFlags, type LoadedStack, planStack, readResolve, readStack } from "./load.js";
 import { driftLines, pauseLines, rightsLines, upToDateText } from "./plan-text.js";
 import { addMessageFlag, originOf, type ReleaseSource, readSource } from "./release-origin.js";
@@ -129,6 +130,8 @@ export async function deployLoaded(
     await warnOfDeployment(given, connection, plan);
     printWarnings(given.terminal, await renamedStackWarnings(connection, plan, live));
     if (!display.hasBegun) await beforeChanges?.(plan);
+    // A change of the images alone says nothing about the other settings.
+    if (!isImagesOnly) await settleHolds(connection, plan, display);
     await prepare(connection, plan, display, settings.rollsBack === true);
     const origin = originOf(plan, source, built !== undefined);
     const ofFiles = deploymentOfFiles(plan, live, [...display.changes], { ...own, origin });

@@ -1,4 +1,5 @@
 /** The one list of the agent's parts. They start in this order, and stop in reverse order. */
+
 import type { PartList } from "./part.js";
 import { departure } from "./parts/departure.js";
 import { doctor } from "./parts/doctor.js";
@@ -8,6 +9,7 @@ import { failures, logListener } from "./parts/logs.js";
 import { names, network, orphanSandboxes, taskTraffic, traffic } from "./parts/network.js";
 import { ipv6Clients, ports } from "./parts/ports.js";
 import { proxy } from "./parts/proxy.js";
+import { recovery } from "./parts/recovery.js";
 import { host, networkReporter, reports, usage } from "./parts/reports.js";
 import { attachments, clusterImages, containers, processes } from "./parts/runtimes.js";
 import { managers, session } from "./parts/session.js";
@@ -50,6 +52,7 @@ export const PARTS: PartList = {
   doctor,
   departure,
   ipv6Clients,
+  recovery,
   // The managers are heard only while everything above runs.
   link,
   session,

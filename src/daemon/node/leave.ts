@@ -6,6 +6,7 @@ import { unlinkNode } from "../../agent/engine/oci-runtime.js";
 import { IMAGE_BLOBS } from "../../agent/images/cluster-images.js";
 import { PINNED_IMAGES } from "../../agent/images/pinned-images.js";
 import { FAILURE_LOGS_FOLDER } from "../../agent/logs/failure-logs.js";
+import { KEPT_FILE } from "../../agent/recovery/survivor.js";
 import { TASK_VOLUMES } from "../../agent/volumes/node-volumes.js";
 import { ManagerState } from "../../api/generated/tswarm/v1/manager.js";
 import type { Log } from "../../log/log.js";
@@ -20,6 +21,7 @@ import type { ClusterNode } from "./node.js";
 /** The parts of the state folder that belong to the membership in a cluster. Volumes do not: they are the users' data. */
 const PARTS = [
   "worker",
+  KEPT_FILE,
   "tasks",
   TASK_VOLUMES,
   "network",

@@ -11,6 +11,7 @@ import { INGRESS } from "./ingress.js";
 import { NOTIFICATIONS } from "./notifications.js";
 import { PINS } from "./pins.js";
 import { PULL_OBSTACLES } from "./pull-obstacles.js";
+import { HOLDS } from "./recovery.js";
 import { REPORTS } from "./reports.js";
 import { SCHEDULES } from "./schedules.js";
 import { SILENCES } from "./silences.js";
@@ -30,6 +31,7 @@ const SOURCES = {
   pullObstacles: PULL_OBSTACLES,
   notifications: NOTIFICATIONS,
   silences: SILENCES,
+  holds: HOLDS,
   strategy: STRATEGY,
   expiringClients: EXPIRING_CLIENTS,
   reports: REPORTS,

@@ -48,6 +48,9 @@ interface UnusedData {
 export function leftVolumeProblems(snapshot: ClusterSnapshot, nowMs: number): readonly Problem[] {
   const { pins, filledCopies } = snapshot;
   if (!pins || !filledCopies?.copies.length) return [];
+  // Held tasks, and nodes that have not reported, may use volumes without the managers knowing.
+  const { services: held = [], awaitedNodeIds = [] } = snapshot.holds?.recovery ?? {};
+  if (held.length + awaitedNodeIds.length > 0) return [];
   const pinOf = new Map(pins.pins.map((pin) => [pin.name, pin]));
   const usesOf = groupBy(pins.uses, ({ volume }) => volume);
   const mounted = new Set(
@@ -60,7 +63,7 @@ export function leftVolumeProblems(snapshot: ClusterSnapshot, nowMs: number): re
   );
   return [...groupBy(unused, ({ name }) => name)].flatMap(([name, copies]): Problem | [] => {
     const pin = pinOf.get(name);
-    if (pin?.moveId || pin?.doubt) return [];
+    if (pin?.moveId || pin?.doubt || pin?.recoveryDoubt) return [];
     const volume = { snapshot, name, pin, copies };
     const users = [...new Set(usesOf.get(name)?.flatMap(({ serviceId }) => snapshot.services.get(serviceId) ?? []))];
     const arePinned = usesOf.get(name)?.every(({ isPinned }) => isPinned) ?? false;

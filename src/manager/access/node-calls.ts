@@ -18,6 +18,7 @@ import { NodeMembersService } from "../../api/generated/tswarm/v1/members.js";
 import { NodeReportsService } from "../../api/generated/tswarm/v1/node_reports.js";
 import { OneOffAccessService } from "../../api/generated/tswarm/v1/one_off.js";
 import { NetworkProbeService } from "../../api/generated/tswarm/v1/probe.js";
+import { SurvivorsService } from "../../api/generated/tswarm/v1/recovery.js";
 import { TaskCaptureService } from "../../api/generated/tswarm/v1/task_capture.js";
 import { TaskTrafficService } from "../../api/generated/tswarm/v1/task_traffic.js";
 import { UsageHistoryService } from "../../api/generated/tswarm/v1/usage.js";
@@ -65,6 +66,7 @@ export const NODE_SERVICES: readonly ServiceDefinition[] = [
   ComposeProjectsService,
   TaskTrafficService,
   AddressCheckService,
+  SurvivorsService,
 ];
 
 /** Their methods that change nothing. */

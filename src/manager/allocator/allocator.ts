@@ -19,10 +19,12 @@ import { type StoreReader, taskSlotKey } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";
 import type { Dependencies } from "../dependencies.js";
 import type { Reconciler } from "../loop/control-loop.js";
+import { changesRecovery, heldAddresses, RECOVERIES } from "../recovery-holds.js";
 import { isOver, isWanted, stateOf, statusAt } from "../task-rules/task-life.js";
 import { AddressAllocations } from "./address-allocations.js";
 import { AllocationError, type Blocker } from "./allocation-error.js";
 import { type AllocationContext, nodeRules, serviceRules, taskRules, wantedNetworkIds } from "./allocation-rules.js";
+import { HeldAddresses } from "./held-addresses.js";
 import { choosesSubnet, NetworkPools } from "./network-pools.js";
 import { AttachedNetworks, isNetworkAllocated, nodeLocalRecord } from "./network-record.js";
 import { NodeNetworks } from "./node-networks.js";
@@ -43,10 +45,12 @@ export class Allocator implements Reconciler {
     { kind: "node" },
     { kind: "service" },
     { kind: "task" },
+    RECOVERIES.selector,
   ];
   readonly #options: AllocatorOptions;
   readonly #context: AllocationContext;
   readonly #pools: NetworkPools;
+  readonly #held: HeldAddresses;
   readonly #ports = new PublishedPorts();
   readonly #attached = new AttachedNetworks();
   readonly #nodeNetworks = new NodeNetworks();
@@ -69,6 +73,7 @@ export class Allocator implements Reconciler {
     const { store, clock, subnetSources } = options;
     this.#options = options;
     this.#pools = new NetworkPools(subnetSources);
+    this.#held = new HeldAddresses(this.#pools);
     this.#context = {
       ingressId: () => this.#ingressId,
       ingressEncryption: () => this.#ingressEncryption,
@@ -112,6 +117,7 @@ export class Allocator implements Reconciler {
       this.#restore("task", task.id, () => this.#tasks.restore(task));
       this.#resyncTask(task);
     }
+    this.#held.resync(heldAddresses(read), nowMs);
     this.#pools.finishRestore();
   }
 
@@ -130,6 +136,9 @@ export class Allocator implements Reconciler {
         else this.#handleService(event.object);
       } else if (event.kind === "task") {
         this.#handleTask(event.object, removed);
+      } else if (changesRecovery(event)) {
+        this.#held.resync(this.#options.store.view(heldAddresses), this.#options.clock.now());
+        this.#hasReleased = true;
       }
     }
     const dirty =

@@ -4,6 +4,7 @@ import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.
 import { withoutRestrictedHostPorts } from "../../model/ports/publish-rows.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
+import { isUnheard } from "../recovery-holds.js";
 import type { TaskAmendment } from "../task-rules/task-amendment.js";
 import { AssignmentFeed, type FeedMessage } from "./assignment-feed.js";
 import type { AssignmentWriter, SharedUpdates, Wrapping } from "./assignment-writer.js";
@@ -32,6 +33,8 @@ export class AgentSession {
   #assignments:
     | { readonly outlet: AgentSink; readonly feed: AssignmentFeed; readonly encode: (message: FeedMessage) => Buffer }
     | undefined;
+  /** The outlet that has asked for assignments while the node had yet to be heard after a recovery. */
+  #deferred: AgentSink | undefined;
   #sentNode: Node | undefined;
   #sentUpdates: SharedUpdates | undefined;
 
@@ -55,7 +58,9 @@ export class AgentSession {
 
   /** Sends the node's assignments over this outlet from now on, starting with a complete message. */
   tellAssignments(outlet: AgentSink): void {
-    const { writer } = this.#options;
+    const { writer, store } = this.#options;
+    this.#deferred = store.view((read) => isUnheard(read, this.nodeId)) ? outlet : undefined;
+    if (this.#deferred) return;
     const feed = new AssignmentFeed(this.nodeId);
     this.#feed(outlet, feed, (message) => writer.assignments(message, outlet.wrapping));
   }
@@ -83,12 +88,14 @@ export class AgentSession {
 
   endAssignments(outlet: AgentSink): void {
     if (this.#assignments?.outlet === outlet) this.#assignments = undefined;
+    if (this.#deferred === outlet) this.#deferred = undefined;
   }
 
   /** Forgets both outlets when the session has ended. */
   close(): void {
     this.#session = undefined;
     this.#assignments = undefined;
+    this.#deferred = undefined;
   }
 
   /** Notes that a task of the node has changed; the task is undefined when it was deleted. @returns whether there is something to send */
@@ -100,6 +107,7 @@ export class AgentSession {
   /** Sends all pending messages, except to an outlet that is blocked. */
   flush(): void {
     this.#sendSession();
+    if (this.#deferred) this.tellAssignments(this.#deferred);
     if (!this.#assignments || this.#assignments.outlet.blocked) return;
     const { outlet, feed, encode } = this.#assignments;
     const message = this.#options.store.view((read) => feed.next(read));

@@ -13,6 +13,7 @@ import type { StoreEvent } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Dependencies } from "../dependencies.js";
 import type { MemberAddress } from "../manager-list.js";
+import { changesRecovery, RECOVERIES } from "../recovery-holds.js";
 import type { TaskAmendment } from "../task-rules/task-amendment.js";
 import { AgentSession } from "./agent-session.js";
 import { AssignmentWriter } from "./assignment-writer.js";
@@ -94,7 +95,13 @@ export class Dispatcher {
         this.#period.resync(read);
         this.#updates.refresh(read);
       },
-      [{ kind: "task" }, { kind: "node" }, { kind: "cluster" }, ...amendments.flatMap(({ selectors }) => selectors)],
+      [
+        { kind: "task" },
+        { kind: "node" },
+        { kind: "cluster" },
+        RECOVERIES.selector,
+        ...amendments.flatMap(({ selectors }) => selectors),
+      ],
       (events) => this.#handleEvents(events),
     );
     this.#endWatch = end;
@@ -307,6 +314,8 @@ export class Dispatcher {
       } else if (event.kind === "cluster") {
         this.#options.store.view((read) => this.#period.resync(read));
         hasChanged = true;
+      } else if (changesRecovery(event)) {
+        for (const agentSession of this.#agentSessions.values()) this.#flusher.note(agentSession);
       }
     }
     if (hasChanged) this.refresh();

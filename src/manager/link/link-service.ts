@@ -27,6 +27,7 @@ import { aborted, invalidArgument, unavailable } from "../../rpc/status-error.js
 import type { StoreEvent } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Dependencies } from "../dependencies.js";
+import { changesRecovery, isHeld, isUnheard, RECOVERIES } from "../recovery-holds.js";
 import { storedRows } from "./absent-rows.js";
 import { Coalescer } from "./coalescer.js";
 import { DockerNodeList } from "./docker-nodes.js";
@@ -89,6 +90,9 @@ interface LinkEntry {
   /** Whether the agent takes calls; undefined until it has said hello. */
   takesCalls?: boolean;
   countsTraffic?: boolean | undefined;
+  runsProxy?: boolean | undefined;
+  /** Whether the node gets neither rows nor routes yet, because it has to be heard after a recovery. */
+  isUnheard: boolean;
   /** When the agent has last reported a repair. */
   driftAtMs?: number;
   /** The list of Docker's nodes that the agent has got last. */
@@ -125,7 +129,7 @@ export class LinkService {
     const { store, clock } = this.#options;
     const { end } = store.viewAndWatch(
       (read) => this.#begin(read),
-      [{ kind: "service" }, { kind: "node" }, { kind: "network" }, CLAIMS.selector],
+      [{ kind: "service" }, { kind: "node" }, { kind: "network" }, CLAIMS.selector, RECOVERIES.selector],
       (events) => {
         for (const event of events) this.#handleEvent(event);
         this.#flush.trigger();
@@ -296,6 +300,8 @@ export class LinkService {
         this.#machine.serviceChanged(event.object.id, []);
         this.#refused?.serviceRemoved(event.object.id);
       } else this.#serviceChanged(event.object);
+    } else if (changesRecovery(event)) {
+      this.#recoveryChanged();
     } else if (event.kind === "resource") {
       this.#refreshService(CLAIMS.of(event.object).serviceId);
     } else if (event.kind === "node") {
@@ -321,6 +327,17 @@ export class LinkService {
     }
   }
 
+  #recoveryChanged(): void {
+    const { store, proxies } = this.#options;
+    for (const service of store.view((read) => read.all("service"))) this.#serviceChanged(service);
+    for (const [nodeId, link] of this.#links) {
+      if (!link.isUnheard || store.view((read) => isUnheard(read, nodeId))) continue;
+      link.isUnheard = false;
+      this.#machine.blocked(nodeId, link.stream.blocked);
+      if (link.runsProxy) proxies?.linked(nodeId, link.stream);
+    }
+  }
+
   #tasksChanged(nodeId: string, events: readonly StoreEvent[]): void {
     const concerns = (event: StoreEvent) =>
       event.kind === "task" && changesScope(event.object, event.action === "update" ? event.previous : undefined);
@@ -338,7 +355,9 @@ export class LinkService {
   #serviceChanged(service: Service): void {
     const { id, spec } = service;
     const claim = hasSinglePrimary(spec?.task) && this.#options.store.view((read) => CLAIMS.get(read, id)?.claim);
-    const plain = serviceRows(service, this.#ingressId, this.#options.routeChecks?.requestsOf(id));
+    const plain = this.#options.store.view((read) => isHeld(read, id))
+      ? []
+      : serviceRows(service, this.#ingressId, this.#options.routeChecks?.requestsOf(id));
     const ofMesh = plain.find(({ networkId }) => networkId === this.#ingressId);
     this.#refused?.serviceChanged(id, ofMesh, this.#machine.revision + 1);
     const rows = plain.map((row) => (row === ofMesh && this.#refused?.amend(row)) || row);
@@ -364,15 +383,17 @@ export class LinkService {
       [{ kind: "task", index: "node", key: nodeId }],
       (events) => this.#tasksChanged(nodeId, events),
     );
-    const link: LinkEntry = { stream, answers: new Map(), endWatch };
+    const waits = this.#options.store.view((read) => isUnheard(read, nodeId));
+    const link: LinkEntry = { stream, answers: new Map(), endWatch, isUnheard: waits };
     this.#links.set(nodeId, link);
     this.#gate.linkUp(nodeId, scope);
+    this.#machine.blocked(nodeId, waits);
     const isCurrent = () => this.#links.get(nodeId) === link;
     stream.onClose(() => {
       if (isCurrent()) this.#drop(nodeId);
     });
     stream.onDrain(() => {
-      if (!isCurrent()) return;
+      if (!isCurrent() || link.isUnheard) return;
       this.#machine.blocked(nodeId, false);
       this.#options.proxies?.drained(nodeId);
       this.#flush.trigger();
@@ -396,7 +417,8 @@ export class LinkService {
         }
         link.takesCalls = message.value.takesCalls;
         link.countsTraffic = message.value.countsTraffic;
-        if (message.value.runsProxy) this.#options.proxies?.linked(nodeId, link.stream);
+        link.runsProxy = message.value.runsProxy;
+        if (link.runsProxy && !link.isUnheard) this.#options.proxies?.linked(nodeId, link.stream);
         for (const notify of [...(this.#helloListeners.get(nodeId) ?? [])]) notify();
         return;
       case "subscription":

@@ -149,7 +149,7 @@ export class MemberStarter {
       ...this.#options,
       store: replicated.store,
       raft,
-      pendingRestore: new RestoreNote(stateDir),
+      pendingRestore: new RestoreNote(stateDir, this.#options.forceNewCluster ? nodeId : undefined),
       keys: sealedKeys(keys, storage, certificate),
       channelTo: (address, isBulk) =>
         openChannel(grpcTarget(address), tls.channelCredentials(), true, isBulk ? BULK_FORWARDING : {}),

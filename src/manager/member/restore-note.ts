@@ -16,7 +16,10 @@ export class RestoreNote implements PendingRestore {
   readonly #stateDir: string;
   #restore: StateRestore | undefined;
 
-  constructor(stateDir: string) {
+  constructor(
+    stateDir: string,
+    public forcedNodeId?: string,
+  ) {
     const path = join(stateDir, NOTE_FILE);
     this.#stateDir = stateDir;
     this.#restore = existsSync(path) ? (JSON.parse(readFileSync(path, "utf8")) as StateRestore) : undefined;
@@ -27,6 +30,7 @@ export class RestoreNote implements PendingRestore {
   }
 
   async forget(): Promise<void> {
+    this.forcedNodeId = undefined;
     if (!this.#restore) return;
     this.#restore = undefined;
     await rm(join(this.#stateDir, NOTE_FILE), { force: true });

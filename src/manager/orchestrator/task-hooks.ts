@@ -1,6 +1,6 @@
 /**
  * What the core asks of features when it creates, places and replaces tasks. At most one feature answers each question,
- * apart from what nodes need.
+ * apart from what nodes need and whose the tasks are.
  */
 
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";

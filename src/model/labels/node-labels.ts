@@ -118,6 +118,7 @@ export const FEATURES = [
   "hostless-checks",
   "refused-gateways",
   "shared-addresses",
+  "recovery-holds",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

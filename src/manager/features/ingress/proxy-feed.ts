@@ -15,6 +15,7 @@ import type { ResponseStream } from "../../../rpc/server-call.js";
 import type { StoreEvent } from "../../../store/change.js";
 import type { Store } from "../../../store/store.js";
 import { Coalescer } from "../../link/coalescer.js";
+import { changesRecovery, RECOVERIES } from "../../recovery-holds.js";
 import { accessDigests } from "./access-digests.js";
 import { accessLogConfig } from "./access-log.js";
 import type { Certificates, Proxies } from "./contract.js";
@@ -79,6 +80,7 @@ export class ProxyFeed implements Proxies {
         { kind: "secret" },
         SETTINGS.selector,
         POLICIES.selector,
+        RECOVERIES.selector,
       ],
       (events) => {
         const ofTasks = new Set<string>();
@@ -208,7 +210,11 @@ export class ProxyFeed implements Proxies {
       if (!changesRoutes(event.object, event.action === "update" ? event.previous : undefined)) return;
       this.#routesChanged();
       this.#contentChanged();
-    } else if (event.kind === "secret" || (event.kind === "resource" && event.object.kind === POLICIES.kind)) {
+    } else if (
+      event.kind === "secret" ||
+      changesRecovery(event) ||
+      (event.kind === "resource" && event.object.kind === POLICIES.kind)
+    ) {
       this.#routesChanged();
       this.#contentChanged();
     } else if (event.kind === "node") {

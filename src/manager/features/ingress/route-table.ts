@@ -4,6 +4,7 @@
  * Writes are checked, but a rollback or an earlier release can store claims that contradict each other. The service that came first then keeps the route,
  * or its choice of a certificate, and the next one takes over when it lets go.
  */
+
 import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ProxyRoute, RouteShare, UnmetRoute } from "../../../api/generated/tswarm/v1/ingress.js";
 import { type PasswordFile, RouteRules } from "../../../api/generated/tswarm/v1/route_rules.js";
@@ -23,6 +24,7 @@ import { ALLOW_LABEL } from "../../../model/rehearsal.js";
 import { isStopped } from "../../../model/stacks/handover-stop.js";
 import { DEFAULTS_LABEL } from "../../../model/stacks/project-defaults.js";
 import type { StoreReader } from "../../../store/tables.js";
+import { isHeld } from "../../recovery-holds.js";
 import { type LeftRoute, leftRoutes } from "./left-routes.js";
 import { ownLoginAdvice } from "./own-login.js";
 import { loopingRoutes } from "./redirect-checks.js";
@@ -38,6 +40,7 @@ export const MAX_CLUSTER_ROUTES = 5000;
 /** The rules of all routes, each counted for every host and path, and the password files. */
 const MAX_RULES_BYTES = 768 * 1024;
 const TOO_LARGE = `the settings of all routes exceed ${MAX_RULES_BYTES / 1024} KiB: shorten some, or use wildcards`;
+const HELD = "its service is held since the cluster was recovered, so only the nodes that have survived serve it";
 
 export interface RouteTable {
   /** Sorted by host, then by path. */
@@ -129,8 +132,8 @@ function claimantsOf(read: StoreReader, routed: readonly RoutedService[], unmet:
       const names = namesOf(route);
       const ofFile = file && !secretIds.has(file.secretId) ? file.text.length : 0;
       const size = rules ? RouteRules.encode(rules).finish().length * names.length + ofFile : 0;
-      const resolved: ResolvedRoute =
-        bytes + size > MAX_RULES_BYTES ? { route, rules: closedRules(TOO_LARGE) } : wanted;
+      const closedBy = isHeld(read, service.id) ? HELD : bytes + size > MAX_RULES_BYTES && TOO_LARGE;
+      const resolved: ResolvedRoute = closedBy ? { route, rules: closedRules(closedBy) } : wanted;
       if (resolved === wanted) bytes += size;
       if (resolved === wanted && file) secretIds.add(file.secretId);
       const cause = resolved.rules?.closedBecause;

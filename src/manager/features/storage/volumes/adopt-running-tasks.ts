@@ -59,7 +59,7 @@ export function adoptTask(tx: RecordWriter, taskId: string): void {
   if (task !== stored) tx.update("task", task);
   for (const use of volumeUses(task)) {
     const before = PINS.get(tx, use.name);
-    if (before?.doubt && before.nodeId === task.nodeId) continue;
+    if (before?.recoveryDoubt || (before?.doubt && before.nodeId === task.nodeId)) continue;
     const known = before ?? newPin(use.name);
     const pin =
       pinAfterDocker(known, use, task, service, tx) ?? (hasRun(task) && adoptedPin(known, use, task, service, tx));

@@ -35,6 +35,7 @@ export interface MoveDependencies extends Dependencies<"store" | "random" | "log
   readonly caller: NodeCaller;
 }
 
+const DOUBT_RETRY_MS = 1000;
 /** How long the record of a failed move stays, so that people can read why it failed. */
 const FAILURE_KEPT_MS = 60 * 60_000;
 /** The pause before an old copy that could not be removed, or is still needed, is looked at again. */
@@ -68,6 +69,9 @@ export class MoveRun {
     const { store } = this.#deps;
     const move = store.view((read) => MOVES.get(read, this.#id));
     if (!move) return undefined;
+    // The move may have gone on after the time of a recovered state, so its clean-up could remove the only current copy.
+    if (store.view((read) => move.volumes.some(({ name }) => PINS.get(read, name)?.recoveryDoubt)))
+      return DOUBT_RETRY_MS;
     if (this.#stage !== `${move.phase} ${move.pass}`) {
       this.#stage = `${move.phase} ${move.pass}`;
       this.#answers = [];

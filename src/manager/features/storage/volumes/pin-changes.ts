@@ -102,7 +102,15 @@ export function unpin(tx: Transaction, change: PinChange): readonly string[] {
   if (copies.length > 0) warnings.push(`the data stays on ${copiesText(copies)}, until you remove it ${removing}`);
   const backup = restorable(tx, name);
   if (backup) warnings.push(`target ${backup.target} has backups of volume ${name}: "${backup.command}" restores one`);
-  PINS.put(tx, { ...pin, nodeId: "", nodeName: "", hasData: false, isReleased: true, copies });
+  PINS.put(tx, {
+    ...pin,
+    nodeId: "",
+    nodeName: "",
+    hasData: false,
+    isReleased: true,
+    copies,
+    recoveryDoubt: undefined,
+  });
   return warnings;
 }
 

@@ -22,7 +22,7 @@ export function newPin(name: string): VolumePin {
 /** Returns the pin with a node as its holder. What it said of the data is dropped if the node changes. */
 export function pinnedTo(pin: VolumePin, read: StoreReader, nodeId: string): VolumePin {
   const ofData = nodeId === pin.nodeId ? {} : { lineage: undefined, hasStartedEmpty: undefined };
-  const ofCopy = { copyId: undefined, doubt: undefined };
+  const ofCopy = { copyId: undefined, doubt: undefined, recoveryDoubt: undefined };
   return { ...pin, nodeId, nodeName: nodeNameOf(read, nodeId), copies: [], isReleased: false, ...ofData, ...ofCopy };
 }
 

@@ -177,6 +177,7 @@ function rivalRemedy(read: StoreReader, waiting: Task, { task, nodeId }: RivalSe
 
 /** Says why a volume must not be used, backed up or moved yet: its manager was restored, and the copy may be another. */
 export function doubtHold(pin: VolumePin | undefined, read: StoreReader): Hold | undefined {
+  if (pin?.recoveryDoubt) return recoveryHold(pin, read);
   const node = pin?.doubt ? read.get("node", pin.nodeId) : undefined;
   if (!pin || !node) return undefined;
   const { name } = pin;
@@ -188,6 +189,13 @@ export function doubtHold(pin: VolumePin | undefined, read: StoreReader): Hold |
   const restoring = TARGETS.all(read).length > 0 ? `"tsctl backup restore ${name}" restores a backup; ` : "";
   const text = `"tsctl volume pin ${name} --node ${host}" uses it as it is; if its data is not wanted, ${restoring}"tsctl volume release ${name}" starts empty`;
   return { kind: "leftover", ...where, text };
+}
+
+function recoveryHold({ name, nodeName, recoveryDoubt }: VolumePin, read: StoreReader): Hold {
+  const text = recoveryDoubt?.nodeId
+    ? `has a newer copy on node ${nodeNameOf(read, recoveryDoubt.nodeId)} than on ${nodeName}: see "tsctl why"`
+    : 'may have a newer copy on a node that has not reported since the cluster was recovered: see "tsctl why"';
+  return { kind: "volume", volume: name, text };
 }
 
 export function doubtReason(pin: VolumePin | undefined, read: StoreReader): string | undefined {

@@ -1,0 +1,108 @@
+/** Lists what is held since the cluster was recovered, with the command that settles each. This module is pure. */
+import type { HeldService, Recovery } from "../../api/generated/tswarm/v1/recovery.js";
+import { groupBy } from "../../async/get-or-add.js";
+import { nameList } from "../../operations/name-list.js";
+import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
+import { agentCommand } from "../nodes/node-problems.js";
+import { type Problem, problemAbout, type Subject } from "../problem.js";
+import { CLUSTER, hostOf, namedSubject, nodeArgument, tsctl } from "../wording.js";
+
+const KIND = "held-after-recovery";
+
+export function isHeld({ holds }: ClusterSnapshot, serviceId: string): boolean {
+  return holds?.recovery?.services.some(({ id }) => id === serviceId) ?? false;
+}
+
+export function recoveryProblems(snapshot: ClusterSnapshot): readonly Problem[] {
+  const recovery = snapshot.holds?.recovery;
+  const held = recovery?.services ?? [];
+  const newer = held.filter(({ newerNodeIds }) => newerNodeIds.length > 0);
+  return [
+    ...(recovery ? awaitedProblem(snapshot, recovery) : []),
+    ...newerCopyProblems(snapshot, recovery),
+    ...[...groupBy(newer, ({ stack, name }) => (stack ? `stack ${stack}` : name)).values()].map((services) =>
+      newerVersionProblem(snapshot, services),
+    ),
+  ];
+}
+
+function subjectOf({ id, name }: HeldService): Subject {
+  return { kind: "service", id, name };
+}
+
+/** The services of the state, since no other has a page or can be asked about. */
+function known(snapshot: ClusterSnapshot, services: readonly HeldService[]): readonly Subject[] {
+  return services.filter(({ id }) => snapshot.services.has(id)).map(subjectOf);
+}
+
+function awaitedProblem(snapshot: ClusterSnapshot, { awaitedNodeIds, services }: Recovery): readonly Problem[] {
+  const nodes = awaitedNodeIds.flatMap((id) => snapshot.nodes.get(id) ?? []);
+  const unconfirmed = services.filter(({ isUnconfirmed }) => isUnconfirmed);
+  const volumes = snapshot.pins?.pins.filter(({ recoveryDoubt }) => recoveryDoubt?.nodeId === "") ?? [];
+  const [first] = nodes;
+  if (!first || unconfirmed.length + volumes.length === 0) return [];
+  const hosts = nameList(nodes.map(({ id }) => hostOf(snapshot, id)));
+  const waiting = nameList([...unconfirmed.map(({ name }) => name), ...volumes.map(({ name }) => `volume ${name}`)]);
+  const removal = tsctl("node rm --force", nodeArgument(snapshot, first));
+  return [
+    {
+      ...problemAbout(KIND, CLUSTER, "recovery"),
+      severity: "error",
+      affected: known(snapshot, unconfirmed),
+      summary: `the recovered cluster waits for ${hosts}`,
+      cause: `${hosts} may have newer tasks or data than the cluster knows, so no task starts for ${waiting}; if a host is lost for good, remove its node, as with "${removal}"; to go on without waiting, run "tsctl recovery release NAME" for a service, and "tsctl volume pin NAME --node NODE" for a volume`,
+      command: agentCommand(first),
+    },
+  ];
+}
+
+function newerCopyProblems(snapshot: ClusterSnapshot, recovery: Recovery | undefined): readonly Problem[] {
+  return (snapshot.pins?.pins ?? []).flatMap(({ name, nodeName, recoveryDoubt }): Problem | [] => {
+    if (!recoveryDoubt?.nodeId) return [];
+    const node = snapshot.nodes.get(recoveryDoubt.nodeId);
+    const isInUse = recovery?.copies.find(({ volume }) => volume === name)?.isInUse ?? false;
+    // The volume may have moved on from a copy that nothing uses.
+    const awaited = isInUse ? undefined : snapshot.nodes.get(recovery?.awaitedNodeIds[0] ?? "");
+    const where = node ? `node ${hostOf(snapshot, node.id)}` : "a node that was removed";
+    const older = `"${tsctl("volume pin", name, "--node", nodeName)}" returns to the older copy`;
+    const doubt = awaited ? `; ${hostOf(snapshot, awaited.id)} has not reported, and may have a still newer one` : "";
+    const pinning = node && tsctl("volume pin", name, "--node", nodeArgument(snapshot, node));
+    return {
+      ...problemAbout(KIND, namedSubject("volume", name), "recovery"),
+      severity: "error",
+      affected: known(snapshot, recovery?.services.filter(({ volumes }) => volumes.includes(name)) ?? []),
+      summary: `its newest copy is on ${where}, but the recovered cluster has it on ${nodeName}`,
+      cause: `the volume was moved or restored after the time of the recovered state${doubt}; until you choose a copy, no new task uses the volume, and it is not backed up; ${older}`,
+      command: awaited ? agentCommand(awaited) : (pinning ?? tsctl("backup ls", name)),
+    };
+  });
+}
+
+function newerVersionProblem(snapshot: ClusterSnapshot, services: readonly HeldService[]): Problem {
+  const { stack, name, isOfProject } = services[0]!;
+  const hosts = nameList(
+    [...new Set(services.flatMap(({ newerNodeIds }) => newerNodeIds))].map((id) => hostOf(snapshot, id)),
+  );
+  const names = nameList(services.map((one) => one.name));
+  const isUnknown = known(snapshot, services).length === 0;
+  const giveUp = isUnknown
+    ? "stops the tasks, and keeps their volumes"
+    : "returns to the recovered settings, which may open ports and routes";
+  const repeat = stack
+    ? "deploy your newest files"
+    : isUnknown
+      ? "create the service again"
+      : "repeat your last changes with one update";
+  return {
+    ...problemAbout(KIND, stack ? namedSubject("stack", stack) : subjectOf(services[0]!), "recovery"),
+    severity: "error",
+    affected: stack ? known(snapshot, services) : [],
+    summary: `it is held as it runs, because it was ${isUnknown ? "created" : "changed"} after the time of the recovered state`,
+    cause: `the tasks of ${names} on ${hosts} run on, but none is replaced if it ends; to settle that, ${repeat}; "${tsctl("recovery release", stack || name)}" ${giveUp}`,
+    command: stack
+      ? tsctl(isOfProject ? "up -p" : "stack deploy -c FILE", stack)
+      : isUnknown
+        ? tsctl("service create --name", name, "OPTIONS")
+        : tsctl("service update OPTIONS", name),
+  };
+}
