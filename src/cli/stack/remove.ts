@@ -2,6 +2,7 @@
 
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { listServices } from "../../operations/objects.js";
+import { refuseHeld } from "../../operations/recovery.js";
 import { removalWarnings } from "../../operations/warnings/route-warnings.js";
 import { removeStack } from "../../stacks/deploy/remove-stack.js";
 import { beforeRemoval } from "../../stacks/project/removal.js";
@@ -25,6 +26,7 @@ const removeStacks: Action = async (invocation) => {
   let isLeft = false;
   try {
     const failed = await forEachArgument(invocation, async (stack) => {
+      await refuseHeld(connection, (held) => held.stack === stack, "nothing was removed");
       const services = await listServices(connection, { labels: { [STACK_LABEL]: stack } });
       const staying = await stayingVolumes(connection, services);
       for (const line of await removalWarnings(connection, services)) display.warn(line);

@@ -2,6 +2,7 @@
 
 import { meaningConflict } from "../../model/stacks/compose-meaning.js";
 import { listServices } from "../../operations/objects.js";
+import { refuseHeld } from "../../operations/recovery.js";
 import { findStack } from "../../rollout/clean-up.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
@@ -21,6 +22,7 @@ const down: Action = async (invocation) => {
   if (service !== undefined)
     throw new UsageError(`down removes the whole stack: for one service, use "tsctl service rm ${name}_${service}"`);
   const connection = await invocation.connect();
+  await refuseHeld(connection, ({ stack }) => stack === name, "nothing was removed");
   // A project is named after its folder, so an unrelated stack may have the same name.
   if (meaningConflict(name, true, await listServices(connection)))
     throw new CommandError(`the stack ${name} was not made by "tsctl up": "tsctl stack rm ${name}" removes it`);

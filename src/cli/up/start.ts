@@ -1,4 +1,5 @@
 /** Implements `tsctl start` and `tsctl restart`. Each is a rollout that makes no release, and applies no edited file. */
+
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { DeploymentPlan, type PlannedService } from "../../api/generated/tswarm/v1/deployments.js";
 import { ResolveImages } from "../../api/generated/tswarm/v1/service_images.js";
@@ -13,6 +14,7 @@ import { ClientError, unlessFailed } from "../../operations/failure.js";
 import { isPaused } from "../../operations/jobs/pause-label.js";
 import { serviceName } from "../../operations/objects.js";
 import { poll } from "../../operations/poll.js";
+import { refuseHeld } from "../../operations/recovery.js";
 import { failureOf } from "../../rollout/deployment-run.js";
 import { isFinished } from "../../rollout/progress/service-progress.js";
 import { readStackView } from "../../rollout/progress/stack-view.js";
@@ -100,6 +102,7 @@ async function startServices(invocation: Invocation, verb: Verb): Promise<number
   const timeoutMs = (flags.value("--wait-timeout", parseWhole) ?? 0) * 1000 || settings.timeoutMs;
   const project = await openOwnProject(invocation, OTHER_COMMANDS[verb]);
   const { stack, connection, named } = project;
+  await refuseHeld(connection, (held) => held.stack === stack, "nothing was changed");
   const { services: views } = await readStackView(connection, stack);
   if (views.size === 0) throw new CommandError(notDeployedText(stack));
   const decided = readOrRefuse(() =>

@@ -1,4 +1,5 @@
 /** Implements `tsctl stop`. */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { ResolveImages } from "../../api/generated/tswarm/v1/service_images.js";
 import { getOrAdd } from "../../async/get-or-add.js";
@@ -12,6 +13,7 @@ import { stopRuns } from "../../operations/jobs/stop-runs.js";
 import { serviceName, taskName } from "../../operations/objects.js";
 import { withFailover } from "../../operations/patient-connection.js";
 import { pollOrFail } from "../../operations/poll.js";
+import { refuseHeld } from "../../operations/recovery.js";
 import { changeService } from "../../operations/services/change-service.js";
 import { isFinished } from "../../rollout/progress/service-progress.js";
 import { readStackView } from "../../rollout/progress/stack-view.js";
@@ -28,6 +30,7 @@ import { addStopFlags, checkTasksMayEnd } from "./stop-flags.js";
 const stop: Action = async (invocation) => {
   const project = await openOwnProject(invocation, 'use "tsctl service scale SERVICE=0"');
   const { stack, connection, services, named } = project;
+  await refuseHeld(connection, (held) => held.stack === stack, "nothing was changed");
   // A sidecar cannot run without its owner.
   const chosen = selectWithRelated(project, (one, other) => other.owner === one.name).filter(({ live }) => live);
   const before = await readStackView(connection, stack);

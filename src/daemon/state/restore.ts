@@ -17,6 +17,9 @@ import { MANAGER_FOLDER } from "./state-directory.js";
 export const WITHOUT_IMAGES =
   'A backup file does not include the images that were pushed to the cluster. If their nodes are lost, "tsctl why" says so: push them again.';
 
+export const AFTER_THE_BACKUP =
+  'What the remaining workers have that is newer than this backup keeps running, and "tsctl why" says how to settle it. A change that no worker remembers is undone: a node, token or certificate that you have revoked since is valid again, so revoke it once more.';
+
 /**
  * Restores the backup into the state folder.
  * @returns the text that is shown to the user
@@ -37,6 +40,7 @@ export async function restore(stateDir: string, { backup, keyFile }: RestoreFlag
       commands.map((command) => `    ${command}`).join("\n"),
       `Add --advertise-addr if the address has changed. Without systemd, start the daemon with "tswarmd -d ${stateDir}".`,
       WITHOUT_IMAGES,
+      AFTER_THE_BACKUP,
       "Never start the original machine with its old state directory again.",
     ];
     return wrapText(paragraphs.join("\n\n"));

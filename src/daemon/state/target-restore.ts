@@ -15,7 +15,7 @@ import { ArchiveError } from "../../security/at-rest/sealed-archive.js";
 import { hostInterfaces } from "../addresses/interfaces.js";
 import { type Membership, writeMembership } from "./membership.js";
 import { makeRehearsal } from "./rehearsal.js";
-import { startCommands, unpackState } from "./restore.js";
+import { AFTER_THE_BACKUP, startCommands, unpackState } from "./restore.js";
 import { restoreImages } from "./restore-images.js";
 import type { TargetRestoreFlags } from "./restore-options.js";
 import { backupAt, checkOneCluster, formerAddress, restoredMembership, storeEnvironment } from "./restore-plan.js";
@@ -145,6 +145,7 @@ async function takeOver(
     "Never start one of the former managers with its old state directory. Next, run:",
     commands,
     'Then remove the lost nodes, join new ones, and restore each volume with "tsctl backup restore". Services wait for their volumes until then. "tsctl backup ls" also lists the volumes that are newer than this backup.',
+    AFTER_THE_BACKUP,
   ];
   return wrapText(paragraphs.join("\n\n"));
 }

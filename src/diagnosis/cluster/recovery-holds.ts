@@ -87,12 +87,12 @@ function newerVersionProblem(snapshot: ClusterSnapshot, services: readonly HeldS
   const isUnknown = known(snapshot, services).length === 0;
   const giveUp = isUnknown
     ? "stops the tasks, and keeps their volumes"
-    : "returns to the recovered settings, which may open ports and routes";
+    : "applies the settings that the cluster has now, which may open ports and routes";
   const repeat = stack
     ? "deploy your newest files"
     : isUnknown
       ? "create the service again"
-      : "repeat your last changes with one update";
+      : "repeat your last changes of it";
   return {
     ...problemAbout(KIND, stack ? namedSubject("stack", stack) : subjectOf(services[0]!), "recovery"),
     severity: "error",

@@ -13,6 +13,7 @@ import { isUpdating } from "../../model/updates/last-converged.js";
 import { NotFoundError } from "../../operations/failure.js";
 import { createdMs } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
+import { isHeld } from "../cluster/recovery-holds.js";
 import { describeLeaderless, isLeaderless } from "../cluster/without-leader.js";
 import { changedMs, isDown } from "../facts.js";
 import { findProblems, joinAlike } from "../find-problems.js";
@@ -96,7 +97,9 @@ function describeService(rules: RuleRunner, service: Service): Description {
   const { id } = service;
   const serviceCase = { snapshot, service, nowMs };
   const diagnosis = diagnoseService(serviceCase);
-  const { slots, summary, isComplete, problems } = diagnosis;
+  const { slots, summary, isComplete } = diagnosis;
+  // The managers do not know what runs of a service that is held.
+  const problems = isHeld(snapshot, id) ? [] : diagnosis.problems;
   const { byService, certificates } = routesOf(snapshot);
   const routes = byService.get(id) ?? [];
   const awaitsCertificate = routes

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import type { Connection } from "../../../operations/connection.js";
 import { type AwaitedService, untilConverged } from "../../../operations/convergence/until-converged.js";
+import { refuseHeld } from "../../../operations/recovery.js";
 import { CommandError, ExitCode } from "../../failure.js";
 import { FlagReader } from "../../flag-reader.js";
 import type { Invocation } from "../../invocation.js";
@@ -54,6 +55,7 @@ export async function waitForService(
 ): Promise<number> {
   const { terminal, settings } = invocation;
   const { waitTimeoutMs } = settings;
+  await refuseHeld(connection, ({ id }) => id === awaited.id, "the change is stored, but has no effect yet");
   const nodeNames = new Map<string, string>();
   const nodeOf = (id: string) => nodeNames.get(id) ?? id;
   const display = flags.quiet ? silentDisplay : progressDisplay(terminal, awaited.name, nodeOf);

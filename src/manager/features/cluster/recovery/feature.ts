@@ -2,24 +2,32 @@
  * After a restore of the state or a forced new cluster, what a surviving node has that is newer is not undone until a
  * person decides. See docs/design/recovery.md.
  */
-import { isDeepStrictEqual } from "node:util";
-import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import { RecoveriesService } from "../../../../api/generated/tswarm/v1/recovery.js";
 import { internalLabel } from "../../../../model/labels/label.js";
 import { SERVICE_DIGEST_LABEL } from "../../../../model/service-digest.js";
-import { withoutStop } from "../../../../model/stacks/user-stop.js";
 import { serviceName } from "../../../calls/names.js";
 import { unaryService } from "../../../calls/unary-service.js";
 import type { Feature, FeatureContext } from "../../../feature.js";
 import { ControlLoop } from "../../../loop/control-loop.js";
 import { isHeld, recoveryOf } from "../../../recovery-holds.js";
 import { beginRecovery } from "./begin.js";
+import { deploysAgain } from "./decisions.js";
 import { RECOVERY_AMENDMENT } from "./service-digest.js";
-import { decide, refuseNewerCopies } from "./settle.js";
+import { decide, giveUp, refuseNewerCopies } from "./settle.js";
 import { SurvivorCalls } from "./survivor-calls.js";
 
 export const RECOVERY: Feature = {
   labels: [internalLabel(SERVICE_DIGEST_LABEL, "service")],
+  use: {
+    capability: "recovery-holds",
+    // An older leader would replace the held tasks, and start services on outdated copies.
+    byCluster: (read) =>
+      (recoveryOf(read)?.services ?? []).slice(0, 1).map(({ name }) => ({
+        what: `the hold of service ${name} since a recovery`,
+        underDocker: `service ${name} is held since a recovery`,
+        remedy: 'settle what "tsctl why" lists',
+      })),
+  },
   amendment: RECOVERY_AMENDMENT,
   tasks: { ownsTasks: isHeld },
   afterRestore: (tx, { nodeId = "", isRehearsal }) => {
@@ -30,12 +38,13 @@ export const RECOVERY: Feature = {
     {
       paths: ["create", "update", "rollback-to"],
       apply(service, { stored }, tx) {
-        if (recoveryOf(tx) && isDecision(stored?.spec, service.spec)) decide(tx, [serviceName(service)]);
+        const held = recoveryOf(tx)?.services.find(({ id }) => id === service.id);
+        if (!stored || (held && deploysAgain(held, stored, service))) decide(tx, [serviceName(service)]);
         return service;
       },
     },
   ],
-  removeService: (tx, service) => decide(tx, [serviceName(service)]),
+  removeService: (tx, service) => giveUp(tx, service),
   leader: ({ store, caller, log }) => new ControlLoop(store, store.clock, [new SurvivorCalls(store, caller)], log),
   rpcs: [
     {
@@ -47,15 +56,6 @@ export const RECOVERY: Feature = {
   ],
 };
 
-/** Scaling, stopping, starting and restarting say nothing about which specification is the right one. */
-function isDecision(before: ServiceSpec | undefined, after: ServiceSpec | undefined): boolean {
-  const essence = (spec: ServiceSpec | undefined) => {
-    const started = spec && withoutStop(spec);
-    return started && { ...started, mode: started.mode?.$case, task: { ...started.task, forceUpdate: 0 } };
-  };
-  return !isDeepStrictEqual(essence(before), essence(after));
-}
-
 function recoveries(context: FeatureContext) {
   const { store } = context;
   return unaryService(RecoveriesService, context, {
@@ -63,7 +63,7 @@ function recoveries(context: FeatureContext) {
     async endHolds({ names, writtenNames }, cause) {
       await store.update((tx) => {
         refuseNewerCopies(tx, [...names, ...writtenNames]);
-        decide(tx, names);
+        decide(tx, names, writtenNames);
       }, cause);
       return {};
     },

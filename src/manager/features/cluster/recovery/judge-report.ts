@@ -15,7 +15,7 @@ import type { StoreReader } from "../../../../store/tables.js";
 import { pinnedUses } from "../../storage/volumes/exclusive-slots.js";
 import { including, PINS } from "../../storage/volumes/records.js";
 import { heldService } from "./begin.js";
-import { digestOf } from "./service-digest.js";
+import { digestOf, readDigest } from "./service-digest.js";
 
 /** These limits keep the record within one entry of the log, whatever a faulty node reports. */
 const MAX_UNKNOWN_SERVICES = 1000;
@@ -54,6 +54,7 @@ export function withReport(recovery: Recovery, nodeId: string, report: SurvivorR
     room -= addresses.length;
     held.set(id, {
       ...before,
+      ...(isNewer && service && newerParts(before, tasks, service)),
       isUnconfirmed: false,
       newerNodeIds: isNewer ? [...including(before.newerNodeIds, nodeId)] : before.newerNodeIds,
       volumes: [...new Set([...before.volumes, ...strays])],
@@ -67,6 +68,17 @@ export function withReport(recovery: Recovery, nodeId: string, report: SurvivorR
     services: [...held.values()],
     unknownServiceIds: [...new Set([...recovery.unknownServiceIds, ...unknown])].slice(0, MAX_UNKNOWN_SERVICES),
     copies: [...copies],
+  };
+}
+
+/** Notes what an update has to repeat, so that it counts as a deployment of what the nodes have. */
+function newerParts(held: HeldService, tasks: readonly SurvivingTask[], service: Service): Partial<HeldService> {
+  const own = readDigest(digestOf(service));
+  const digests = tasks.flatMap(({ serviceDigest }) => (serviceDigest === "" ? [] : readDigest(serviceDigest)));
+  const versions = [...digests.map(({ version }) => version), ...tasks.map(({ specVersion }) => specVersion)];
+  return {
+    newerDigest: digests.find(({ hash }) => hash !== own.hash)?.hash ?? held.newerDigest,
+    hasNewerTasks: held.hasNewerTasks || versions.some((version) => version > own.version),
   };
 }
 

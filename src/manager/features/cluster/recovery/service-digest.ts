@@ -18,7 +18,10 @@ export const RECOVERY_AMENDMENT: TaskAmendment = {
   concerned,
 };
 
-/** It leaves out the number of replicas, so that scaling sends no task again. Releases must agree on it. */
+/**
+ * Returns the version of the service's tasks, a dot, and a hash of its labels and ports. It leaves out the number of
+ * replicas, so that scaling sends no task again. Releases must agree on it.
+ */
 export function digestOf(service: Service): string {
   return getOrAdd(digests, service, () => {
     const { spec, specVersion } = service;
@@ -29,9 +32,14 @@ export function digestOf(service: Service): string {
       one.publishedPort,
       one.publishMode,
     ]);
-    const text = JSON.stringify([specVersion?.index ?? 0, labels, ports ?? []]);
-    return createHash("sha256").update(text).digest("base64url").slice(0, 12);
+    const text = JSON.stringify([labels, ports ?? []]);
+    return `${specVersion?.index ?? 0}.${createHash("sha256").update(text).digest("base64url").slice(0, 12)}`;
   });
+}
+
+export function readDigest(digest: string): { readonly version: number; readonly hash: string } {
+  const [version = "", hash = ""] = digest.split(".");
+  return { version: Number(version), hash: hash.slice(0, 12) };
 }
 
 function amend(task: Task, read: StoreReader, last: Task | undefined): Task {

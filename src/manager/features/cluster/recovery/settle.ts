@@ -1,15 +1,19 @@
 /** Writes the record of a recovery, and ends the holds for which there is no reason any more. */
+import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { HeldService, Recovery, SurvivorReport } from "../../../../api/generated/tswarm/v1/recovery.js";
 import { isUnderWay } from "../../../../model/volumes/volume-needs.js";
 import { failedPrecondition } from "../../../../rpc/status-error.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import type { Transaction } from "../../../../store/transaction.js";
-import { nodeNameOf } from "../../../calls/names.js";
+import { nodeNameOf, serviceName } from "../../../calls/names.js";
 import { RECOVERIES, RECOVERY_KEY, recoveryOf } from "../../../recovery-holds.js";
 import { MOVES, PINS } from "../../storage/volumes/records.js";
 import { unlocked } from "../../storage/volumes/volume-lock.js";
 import { canReport } from "./begin.js";
 import { withReport } from "./judge-report.js";
+
+/** It bounds the record while a node stays away, and services are created and removed. */
+const MAX_DECIDED = 2000;
 
 /** Takes a node's report. A copy that it shows to be newer than the holder's waits for a person. */
 export function takeReport(tx: Transaction, nodeId: string, report: SurvivorReport): void {
@@ -34,19 +38,29 @@ function forgetMove(tx: Transaction, moveId: string): void {
   for (const pin of move.volumes.flatMap(({ name }) => PINS.get(tx, name) ?? [])) PINS.put(tx, unlocked(pin));
 }
 
-/** Notes that a person has decided about services, so that only a newer copy of their data holds them from now on. */
-export function decide(tx: Transaction, names: readonly string[]): void {
+/**
+ * Notes that a person has decided about services, so that only a newer copy of their data holds them from now on.
+ * @param writtenNames further services, whose next write is such a decision
+ */
+export function decide(tx: Transaction, names: readonly string[], writtenNames: readonly string[] = []): void {
   const recovery = recoveryOf(tx);
   if (!recovery) return;
-  const services = recovery.services.map((one) =>
-    names.includes(one.name) ? { ...one, isUnconfirmed: false, newerNodeIds: [] } : one,
-  );
+  const services = recovery.services.map((one) => {
+    if (names.includes(one.name)) return { ...one, isUnconfirmed: false, newerNodeIds: [] };
+    return writtenNames.includes(one.name) ? { ...one, isBeingDeployed: true } : one;
+  });
   // Only a node that has yet to report could hold them again.
   const decidedNames = recovery.unheardNodeIds.length > 0 ? [...new Set([...recovery.decidedNames, ...names])] : [];
   settle(tx, { ...recovery, services, decidedNames: decidedNames.slice(-MAX_DECIDED) });
 }
 
-const MAX_DECIDED = 2000;
+/** Ends the hold of a service that is removed. Its volumes stay in doubt. */
+export function giveUp(tx: Transaction, service: Service): void {
+  const recovery = recoveryOf(tx);
+  if (!recovery) return;
+  RECOVERIES.put(tx, { ...recovery, services: recovery.services.filter(({ id }) => id !== service.id) });
+  decide(tx, [serviceName(service)]);
+}
 
 /** @throws StatusError if one of the services stays held, because a volume has a newer copy */
 export function refuseNewerCopies(read: StoreReader, names: readonly string[]): void {
