@@ -107,6 +107,8 @@ const CASES: readonly (readonly [title: string, reports: readonly Report[], held
   ["a list was set", [["a", [reported(DB), reported(LISTED)]]], "web"],
   ["the service was stopped by a label", [["a", [reported(DB), reported(LISTED, { isWanted: false })]]], "web"],
   ["the image was changed", [["a", [reported(DB), later(service("web", {}, "app:2"))]]], "web"],
+  ["a manager of 0.6.0 has changed the image", [["a", [reported(DB), later(WEB, { serviceDigest: "", specVersion: 900 })]]], "web"],
+  ["the service was scaled or restarted", [["a", [reported(DB), later(WEB, { specVersion: 900 })]]], ""],
   ["a replica was added", [["a", AS_IT_WAS], ["b", [later(WEB, { slot: 2 })]]], "web"],
   ["a service was created", [["a", AS_IT_WAS], ["b", [later(service("api"))]]], "api"],
   ["a node that was down has older things", [["a", AS_IT_WAS], ["down", [reported(service("gone")), reported(LISTED)]]], ""],

@@ -42,7 +42,8 @@ export function beginRecovery(tx: Transaction, self: { readonly id: string; read
   RECOVERIES.put(
     tx,
     Recovery.fromPartial({
-      stateMs: held.length > 0 ? earlier!.stateMs : latest(metas.map((meta) => timestampMs(meta?.updatedAt))),
+      stateMs:
+        held.length > 0 ? earlier!.stateMs : Math.floor(latest(metas.map((meta) => timestampMs(meta?.updatedAt)))),
       stateVersion: latest(metas.map((meta) => meta?.version?.index ?? 0)),
       unheardNodeIds: nodes.map(({ id }) => id),
       awaitedNodeIds: awaited.map(({ id }) => id),

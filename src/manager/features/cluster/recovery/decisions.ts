@@ -1,5 +1,4 @@
 /** Tells the writes that end a hold from those that leave it. The module is pure. */
-import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { HeldService } from "../../../../api/generated/tswarm/v1/recovery.js";
 import { digestOf, readDigest } from "./service-digest.js";
@@ -11,9 +10,8 @@ import { digestOf, readDigest } from "./service-digest.js";
 export function deploysAgain(held: HeldService, stored: Service, written: Service): boolean {
   if (held.isBeingDeployed) return true;
   if (held.isUnconfirmed) return false;
-  const hashOf = (service: Service): string => readDigest(digestOf(service)).hash;
-  const tasksOf = ({ spec }: Service): object => ({ ...spec?.task, forceUpdate: 0 });
-  const repeatsSettings = hashOf(written) === (held.newerDigest || hashOf(stored));
-  const changesTasks = !isDeepStrictEqual(tasksOf(stored), tasksOf(written));
+  const [before, after] = [readDigest(digestOf(stored)), readDigest(digestOf(written))];
+  const repeatsSettings = after.settings === (held.newerDigest || before.settings);
+  const changesTasks = after.tasks !== before.tasks;
   return repeatsSettings && (held.hasNewerTasks ? changesTasks : held.newerDigest !== "");
 }

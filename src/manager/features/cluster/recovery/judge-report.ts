@@ -75,10 +75,9 @@ export function withReport(recovery: Recovery, nodeId: string, report: SurvivorR
 function newerParts(held: HeldService, tasks: readonly SurvivingTask[], service: Service): Partial<HeldService> {
   const own = readDigest(digestOf(service));
   const digests = tasks.flatMap(({ serviceDigest }) => (serviceDigest === "" ? [] : readDigest(serviceDigest)));
-  const versions = [...digests.map(({ version }) => version), ...tasks.map(({ specVersion }) => specVersion)];
   return {
-    newerDigest: digests.find(({ hash }) => hash !== own.hash)?.hash ?? held.newerDigest,
-    hasNewerTasks: held.hasNewerTasks || versions.some((version) => version > own.version),
+    newerDigest: digests.find(({ settings }) => settings !== own.settings)?.settings ?? held.newerDigest,
+    hasNewerTasks: held.hasNewerTasks || digests.some((one) => one.tasks !== own.tasks),
   };
 }
 
@@ -108,7 +107,8 @@ function isNewerTask(
   const { mode } = service.spec!;
   const slots = read.find("task", "service", service.id).map(({ slot }) => slot);
   const isAdded = mode?.$case === "replicated" && task.slot > mode.value.replicas && !slots.includes(task.slot);
-  return isAdded || task.specVersion > (service.specVersion?.index ?? 0);
+  // COMPAT(0.6.0): those managers have sent no digests.
+  return isAdded || (task.serviceDigest === "" && task.specVersion > (service.specVersion?.index ?? 0));
 }
 
 /** Lists the volumes of a task that the state pins to one node. Replicas that spread have a copy on each. */

@@ -1,6 +1,7 @@
 /** Sends each task with the digest of its service, and starts no task of a service that is held. */
 import { createHash } from "node:crypto";
 import type { Service, Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
+import { type ServiceSpec, TaskSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../../../async/get-or-add.js";
 import { SERVICE_DIGEST_LABEL } from "../../../../model/service-digest.js";
@@ -10,7 +11,8 @@ import { changesRecovery, isHeld, RECOVERIES } from "../../../recovery-holds.js"
 import type { TaskAmendment } from "../../../task-rules/task-amendment.js";
 import { stateOf } from "../../../task-rules/task-life.js";
 
-const digests = new WeakMap<Service, string>();
+const HASH_LENGTH = 12;
+const digests = new WeakMap<ServiceSpec, string>();
 
 export const RECOVERY_AMENDMENT: TaskAmendment = {
   selectors: [{ kind: "service" }, RECOVERIES.selector],
@@ -19,27 +21,27 @@ export const RECOVERY_AMENDMENT: TaskAmendment = {
 };
 
 /**
- * Returns the version of the service's tasks, a dot, and a hash of its labels and ports. It leaves out the number of
- * replicas, so that scaling sends no task again. Releases must agree on it.
+ * Returns a hash of the service's tasks, a dot, and a hash of its labels and ports. Restarts and the number of replicas
+ * do not count, unless that is 0, so that scaling sends no task again. Releases must agree on it.
  */
-export function digestOf(service: Service): string {
-  return getOrAdd(digests, service, () => {
-    const { spec, specVersion } = service;
-    const labels = Object.entries(spec?.annotations?.labels ?? {}).sort(([a], [b]) => (a < b ? -1 : 1));
-    const ports = spec?.endpoint?.ports.map((one) => [
-      one.protocol,
-      one.targetPort,
-      one.publishedPort,
-      one.publishMode,
-    ]);
-    const text = JSON.stringify([labels, ports ?? []]);
-    return `${specVersion?.index ?? 0}.${createHash("sha256").update(text).digest("base64url").slice(0, 12)}`;
+export function digestOf({ spec }: Service): string {
+  if (!spec) return "";
+  return getOrAdd(digests, spec, () => {
+    const tasks = TaskSpec.encode({ ...(spec.task ?? TaskSpec.create()), forceUpdate: 0 }).finish();
+    const labels = Object.entries(spec.annotations?.labels ?? {}).sort(([a], [b]) => (a < b ? -1 : 1));
+    const ports = spec.endpoint?.ports.map((one) => [one.protocol, one.targetPort, one.publishedPort, one.publishMode]);
+    const isOff = spec.mode?.$case === "replicated" && spec.mode.value.replicas === 0;
+    return `${hash(tasks)}.${hash(JSON.stringify([labels, ports ?? [], isOff]))}`;
   });
 }
 
-export function readDigest(digest: string): { readonly version: number; readonly hash: string } {
-  const [version = "", hash = ""] = digest.split(".");
-  return { version: Number(version), hash: hash.slice(0, 12) };
+export function readDigest(digest: string): { readonly tasks: string; readonly settings: string } {
+  const [tasks = "", settings = ""] = digest.split(".", 2).map((part) => part.slice(0, HASH_LENGTH));
+  return { tasks, settings };
+}
+
+function hash(content: string | Uint8Array): string {
+  return createHash("sha256").update(content).digest("base64url").slice(0, HASH_LENGTH);
 }
 
 function amend(task: Task, read: StoreReader, last: Task | undefined): Task {
