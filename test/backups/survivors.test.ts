@@ -75,9 +75,9 @@ test("what the workers have that is newer than the backup runs on until a person
     await cluster.startDaemon("host3");
     await cluster.until("host3 has reported", () => held().toSorted().join() === "admin,fresh,rows,trial");
     t.log(cluster.outcome(["why"]).stdout);
-    t.deepEqual(
-      problems().filter(({ kind }) => kind !== "held-after-recovery" && !kind.startsWith("backup-")),
-      [],
+    // The probes of the new manager's tunnels take some seconds.
+    await cluster.until("why names nothing else", () =>
+      problems().every(({ kind }) => kind === "held-after-recovery" || kind === "backup-missing"),
     );
     await cluster.stopDaemon("host3");
     await cluster.startDaemon("host3");
