@@ -164,7 +164,7 @@ const MANAGER: readonly Folder[] = [
 
 const FEATURES: readonly Folder[] = [
   ...independent("cluster", "downgrades restarts protections"),
-  ...independent("monitoring", "failure-logs"),
+  ...independent("monitoring", "failure-logs handshakes"),
   ...independent(
     "networks",
     "attachable default-encryption host-gateway ipv6-egress internal-dns lan-networks load-balancing native-ipv6 publish-addresses shared-addresses",

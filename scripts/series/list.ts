@@ -72,6 +72,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/redis-partitions",
     "cluster/retire",
     "cluster/service-updates",
+    "cluster/rejected-root",
     "cluster/sidecar-move",
     "cluster/slow-init",
     "cluster/standalone-containers",
@@ -202,6 +203,7 @@ export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
     "simulation-deployments/real/cluster",
   ],
   "9a3bfbf0": ["cluster/full-upgrade", "up/older-cluster"],
+  "8e0b8e6f": ["cluster/rejected-root"],
   "088627d5": [
     "agent/mesh/released-mesh",
     "cluster/upgrade-under-load",

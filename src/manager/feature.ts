@@ -9,6 +9,7 @@ import type { Exposition } from "../model/metrics/exposition.js";
 import type { Raft } from "../raft/node/raft.js";
 import type { CallerIdentity } from "../security/identity.js";
 import type { NodeCertificate } from "../security/node-certificate/node-certificate.js";
+import type { HandshakeFailures } from "../security/tls/rejected-nodes.js";
 import type { NewEvent } from "../store/cause.js";
 import type { StoreEvent } from "../store/change.js";
 import type { Store } from "../store/store.js";
@@ -34,6 +35,8 @@ export interface FeatureContext extends Pick<ControlContext, "store" | "clock" |
   readonly nodeId: string;
   readonly features: Features;
   readonly control: ControlContext;
+  /** Absent where the manager has no TLS. */
+  readonly handshakes?: HandshakeFailures | undefined;
 }
 
 export interface MemberContext extends FeatureContext {

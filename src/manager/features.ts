@@ -16,6 +16,7 @@ import { INGRESS } from "./features/ingress/feature.js";
 import { PROXY_PROTOCOL } from "./features/ingress/proxy-protocol-feature.js";
 import { ROUTE_RULES } from "./features/ingress/rules-feature.js";
 import { FAILURE_LOGS } from "./features/monitoring/failure-logs/feature.js";
+import { HANDSHAKES } from "./features/monitoring/handshakes/feature.js";
 import { HISTORY } from "./features/monitoring/history/feature.js";
 import { LOCAL_VIEW } from "./features/monitoring/local-view/feature.js";
 import { NOTIFICATIONS } from "./features/monitoring/notifications/feature.js";
@@ -57,6 +58,7 @@ import { TMPFS_OWNERS } from "./features/tasks/tmpfs-owners/feature.js";
 export const FEATURES: Features = combineFeatures([
   MIGRATION_HOLDS,
   LOCAL_VIEW,
+  HANDSHAKES,
   RESTARTS,
   DOWNGRADES,
   FAILURE_LOGS,

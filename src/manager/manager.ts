@@ -24,6 +24,7 @@ import type { Store } from "../store/store.js";
 import { advertisedAddress, listeningAddress, portOf } from "./address.js";
 import { unlockKeyOf } from "./autolock/cluster-key.js";
 import type { ClusterDefaults } from "./bootstrap.js";
+import { tryFirstRoot } from "./ca/rotation/root-trial.js";
 import { expelFormerPeers } from "./clients/expulsion.js";
 import { KnownClients } from "./clients/known-clients.js";
 import type { Features } from "./feature.js";
@@ -250,6 +251,7 @@ export class Manager implements ServingManager {
       identity: this.identity,
       tls: this.#tls,
       certificate: this.#certificate,
+      handshakes: { ofNode: (id) => this.#remote?.rejectionOf(id), own: () => this.#certificate.fault },
       address: () => this.#advertiseAddress ?? advertisedAddress(remoteAddress, this.#remotePort ?? remotePort),
       remotePort: () => this.#remotePort ?? remotePort,
       defaults: this.#defaults,
@@ -334,7 +336,9 @@ export class Manager implements ServingManager {
     if (await hasLog(stateDir)) {
       throw new ManagerStartError(`${stateDir} already contains a cluster: use another directory for a new one`);
     }
-    return newCluster({ request, defaults: this.#defaults, random, nowMs: clock.now(), features: this.features });
+    const made = newCluster({ request, defaults: this.#defaults, random, nowMs: clock.now(), features: this.features });
+    if (request.spec?.caConfig?.signingCaCert.length) await tryFirstRoot({ clock, log: this.log }, made.cluster);
+    return made;
   }
 
   #removed(): void {

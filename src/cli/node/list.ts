@@ -3,7 +3,7 @@ import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/doc
 import { diskProblem, networkProblems } from "../../diagnosis/nodes/node-remarks.js";
 import { silenceText, silentSinceMs } from "../../diagnosis/nodes/silent-nodes.js";
 import { engineVersionOf } from "../../model/labels/node-labels.js";
-import { pathNotesOf, readNodeNotes } from "../../model/status/node-notes.js";
+import { handshakeFailureOf, pathNotesOf, readNodeNotes } from "../../model/status/node-notes.js";
 import { NODE_FILTERS } from "../../operations/filters.js";
 import {
   byName,
@@ -102,7 +102,7 @@ export const listNodesCommand: Action = async (invocation) => {
   });
   const recovering = new Set(local?.peers.flatMap((peer) => (peer.recovering ? [peer.nodeId] : [])));
   const problemsOf = (node: Node) => [
-    ...(silent.has(node) ? [silenceText(node, invocation.terminal.now())] : []),
+    ...(silent.has(node) ? [handshakeFailureOf(node) ?? silenceText(node, invocation.terminal.now())] : []),
     ...otherNotes(node),
     ...(recovering.has(node.id) ? [RECOVERING] : []),
     ...unfitEngine(node),

@@ -13,6 +13,7 @@ import type { CertificateStore } from "../../security/node-certificate/certifica
 import { CertificateFilesError, type NodeCertificate } from "../../security/node-certificate/node-certificate.js";
 import { roleOfOrganizationalUnit } from "../../security/pki/distinguished-name.js";
 import { type ParsedCertificate, parseCertificatePem } from "../../security/pki/parse-certificate.js";
+import { OwnHandshake, requireHandshake } from "../../security/tls/own-handshake.js";
 import { TlsIdentity } from "../../security/tls/tls-identity.js";
 import { skipVerifyCredentials } from "../../security/transport.js";
 import { type IssuedCertificate, type RenewalEndpoint, renewCertificate, renewExpired } from "./renew-certificate.js";
@@ -32,6 +33,7 @@ export class AgentIdentity {
   readonly tls: TlsIdentity;
   readonly #options: AgentIdentityOptions;
   readonly #renewer: CertificateRenewer;
+  readonly #handshake = new OwnHandshake();
   #lastRotation = "";
   /** The role in the node's object, as it was last received. */
   #role: NodeRole | undefined;
@@ -50,6 +52,7 @@ export class AgentIdentity {
         return { certificate: issued.certificate.toString(), rootCa: issued.rootCa.toString() };
       },
       nextKey: () => options.store.requestedKey(),
+      check: requireHandshake,
       acceptsEitherRole: true,
       clock: options.clock,
       random: options.random,
@@ -78,9 +81,19 @@ export class AgentIdentity {
     this.#renewer.start();
   }
 
-  /** Ends the backoff of an expired certificate, which has grown while no manager could be asked. */
+  /** Ends the backoff of an expired or rejected certificate, which has grown while no manager could be asked. */
   renewIfExpired(): void {
     if (this.problem) void this.#renewer.renewNow();
+  }
+
+  /** Called when a session has failed. Renews the certificate if that is the cause. */
+  async renewIfRejected(): Promise<void> {
+    this.renewIfExpired();
+    const wasKnown = this.problem !== undefined;
+    await this.#handshake.try(this.certificate);
+    if (wasKnown || this.problem === undefined) return;
+    this.#options.log(this.problem, "warning");
+    void this.#renewer.renewNow();
   }
 
   stop(): Promise<void> {
@@ -109,7 +122,10 @@ export class AgentIdentity {
   /** Why the managers reject this node, and what to do about it; undefined when all is well. */
   get problem(): string | undefined {
     const { expiresAtMs } = this;
-    if (expiresAtMs > this.#options.clock.now()) return undefined;
+    if (expiresAtMs > this.#options.clock.now()) {
+      const fault = this.#handshake.faultOf(this.certificate);
+      return fault && `this node's certificate fails TLS handshakes (${fault})`;
+    }
     const since = new Date(expiresAtMs).toISOString();
     return `this node's certificate has expired (${since}): it is renewed as soon as the cluster has a leader. If the log says that the managers refuse that, run "tsctl leave" and join again with a token`;
   }
@@ -148,7 +164,7 @@ export class AgentIdentity {
     return this.#request(NodeRole.MANAGER, csr);
   }
 
-  /** Tries the usual way first even with an expired certificate, because this host's clock may be ahead. */
+  /** Tries the usual way first even with a certificate that seems useless, because this host's clock may be ahead. */
   async #renew(csr: Buffer): Promise<IssuedCertificate> {
     try {
       return await this.#request(NodeRole.WORKER, csr);

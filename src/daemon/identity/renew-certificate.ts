@@ -69,8 +69,8 @@ export function renewCertificate(
 }
 
 /**
- * Renews an agent's certificate that has expired. Managers close a connection that presents it, so the node calls
- * without one, and proves that it has its keys.
+ * Renews an agent's certificate that has expired or fails handshakes. Managers close a connection that presents it, so
+ * the node calls without one, and proves that it has its keys.
  * @param keyPem the key of the request
  * @throws as {@link renewCertificate}
  */

@@ -274,7 +274,7 @@ export class ClusterNode {
     if (isRemoved && !this.isRemoved) this.#context.log(REMOVED);
     if (isRemoved) this.#agent?.proxy.dismiss();
     this.#sessionError = { reason: isRemoved ? REMOVED : reason, isRemoved };
-    this.#identity?.renewIfExpired();
+    void this.#identity?.renewIfRejected();
   }
 
   /** The certificate of this node's manager; undefined while the node has none. */

@@ -16,6 +16,7 @@ import type { Description } from "../explain/description.js";
 import { findingOf, type SourceFinding } from "../explain/explanation.js";
 import { isDown } from "../facts.js";
 import { expiredManagersText } from "../nodes/expired-nodes.js";
+import { rejectedManagerText } from "../nodes/failed-handshakes.js";
 import { agentCommand } from "../nodes/node-problems.js";
 import { type Problem, problemAbout } from "../problem.js";
 import { hasRuns } from "../services/slots.js";
@@ -57,8 +58,12 @@ export function leaderlessProblems(snapshot: LeaderlessSnapshot, preferred: read
     down.length > 0 && `${hostsOf(snapshot, down)} cannot be reached from ${observerOf(snapshot)}`,
     hurt.length > 0 && `${nameList(hurt.map(({ name }) => name))} ${hurt.length === 1 ? "lacks" : "lack"} replicas`,
   ];
+  const silence =
+    snapshot.leaderless.handshakeFault === undefined
+      ? `${down.length === 1 ? "that host is" : "those hosts are"} off or cut off`
+      : "no node can connect to this manager while its TLS handshakes fail";
   const cause = [
-    down.length > 0 && `${down.length === 1 ? "that host is" : "those hosts are"} off or cut off`,
+    down.length > 0 && silence,
     lost.length > 0 && `no task of ${nameList(lost.sort(byName))} can be reached`,
     "without a leader no task is replaced",
   ];
@@ -92,12 +97,14 @@ function leaderProblem(snapshot: LeaderlessSnapshot, preferred: readonly Node[])
     spare >= 0 && snapshot.leaderless.nodeId !== ""
       ? "Enough of them answer, so they should elect a leader soon; if not, look for a slow or full disk in their logs"
       : `Start, unlock or reconnect managers, and the cluster recovers by itself. If only ${observer} is cut off, the others may still have a leader. Only if they are lost for good, run "tsctl init --force-new-cluster" on one remaining manager: changes that it has not received are lost, and the others must never start again with their old state`;
+  const ofCertificates =
+    rejectedManagerText(snapshot, snapshot.leaderless) ?? expiredManagersText(snapshot, snapshot.leaderless);
   return {
     ...problemAbout("no-leader", CLUSTER, "quorum"),
     severity: "error",
     affected: unreachable.map(nodeSubject),
     summary: `the managers have had no leader for at least ${humanDuration(Math.max(1000, snapshot.leaderless.forMs))}`,
-    cause: `${needed}${silent}. Tasks keep running, but nothing can be changed. ${expiredManagersText(snapshot, snapshot.leaderless) ?? wayOut}`,
+    cause: `${needed}${silent}. Tasks keep running, but nothing can be changed. ${ofCertificates ?? wayOut}`,
     command: !first
       ? "tsctl debug raft"
       : isDown(first) || isDockerNode(first.description)

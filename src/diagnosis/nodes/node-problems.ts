@@ -31,6 +31,7 @@ import type { KindAfter, Problem, Subject } from "../problem.js";
 import { LIST_INGRESS, nodeArgument, nodeSubject, onHost, readable, serviceSubject, tsctl } from "../wording.js";
 import { cutOffCause } from "./cut-off-by-mtu.js";
 import { expiryNote } from "./expired-nodes.js";
+import { handshakeCause } from "./failed-handshakes.js";
 import { diskProblem, networkProblems } from "./node-remarks.js";
 import { rejoinedCause } from "./rejoined-host.js";
 
@@ -65,18 +66,26 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     // With several such managers, the quorum is a problem of its own.
     const risk = isUnreachable && quorum.unreachable.length === 1 && quorum.spare === 0 ? `; ${AT_RISK}` : "";
     const isDrained = node.spec?.availability === Availability.DRAIN;
+    const rejected = handshakeCause(node, nowMs);
+    const handshake = { ...rejected, ...(rejected.cause && { cause: rejected.cause + risk }) };
     if (state === NodeState.DOWN) {
       const cause = `its host is off or cut off from the managers, or its agent has stopped${message && ` (${message})`}`;
       const severity = isDrained ? "warning" : "error";
       const summary = `the node is down${isDrained ? " and drained" : ""}`;
-      const more = { severity, sinceMs, ...cutOffCause(snapshot, node), ...rejoinedCause(snapshot, node) } as const;
+      const more = {
+        severity,
+        sinceMs,
+        ...cutOffCause(snapshot, node),
+        ...handshake,
+        ...rejoinedCause(snapshot, node),
+      } as const;
       add("down", summary, cause + risk + expiryNote(node, nowMs), agentCommand(node), more);
       return found;
     }
     if (state !== NodeState.READY) {
       const cause = `its agent has no session with a manager${message && ` (${message})`}${risk}${expiryNote(node, nowMs)}`;
-      if (nowMs - (sinceMs ?? 0) >= SILENCE_GRACE_MS)
-        add("silent", "the node is not responding", cause, agentCommand(node), { sinceMs });
+      if (rejected.cause || nowMs - (sinceMs ?? 0) >= SILENCE_GRACE_MS)
+        add("silent", "the node is not responding", cause, agentCommand(node), { sinceMs, ...handshake });
       return found;
     }
     if (isUnreachable) {

@@ -56,8 +56,14 @@ export function signingRoot({ caCert, caKey, rootRotation }: RootCA): SigningRoo
 
 /** Returns a trusted root whose key the managers have, the next one first; undefined when only external CAs can sign. */
 export function rootWithKey(rootCa: RootCA): CertificateAuthority | undefined {
-  const roots = [signingRoot(rootCa), signingRoot({ ...rootCa, rootRotation: undefined })];
-  return roots.find((root): root is SigningRoot & { keyPem: string } => root.keyPem !== undefined);
+  return rootsWithKey(rootCa)[0];
+}
+
+/** Returns the trusted roots whose keys the managers have, the next one first. */
+export function rootsWithKey(rootCa: RootCA): readonly CertificateAuthority[] {
+  const present = signingRoot({ ...rootCa, rootRotation: undefined });
+  const roots = rootCa.rootRotation ? [signingRoot(rootCa), present] : [present];
+  return roots.filter((root): root is SigningRoot & { keyPem: string } => root.keyPem !== undefined);
 }
 
 /** Returns all roots that a member must trust, as PEM. */

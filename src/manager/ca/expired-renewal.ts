@@ -36,7 +36,8 @@ export function expiredRenewalRefusal(
     return denied(`the cluster was restored from a backup since node ${nodeId} got its key`);
   }
   const periodMs = gracePeriodMs(spec);
-  if (periodMs === 0 || nowMs > latest.notAfterMs + periodMs) {
+  // A certificate that has not expired is renewed in this way when it fails handshakes, and needs no grace.
+  if (nowMs > latest.notAfterMs + periodMs) {
     return denied(
       `the certificate expired at ${utcText(latest.notAfterMs)}, and the cluster's --cert-grace-period is ${gracePeriodOf(spec)}`,
     );

@@ -20,6 +20,7 @@ import { isDown } from "../../model/nodes/node-state.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { type CallContext, unary } from "../../rpc/server-call.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
+import { parseCertificatePem } from "../../security/pki/parse-certificate.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
@@ -149,6 +150,8 @@ export class NodeIdentityRpcs {
     const refusal = store.view(refusalIn);
     if (refusal) throw refusal;
     const { nodeId } = request;
+    const latest = store.view((read) => read.get("node", nodeId))!.certificate!.certificate.toString();
+    const hasExpired = parseCertificatePem(latest).notAfterMs < store.clock.now();
     const subject = { nodeId, role: NodeRole.WORKER };
     const record = (tx: Transaction, chainPem: string) => {
       // Of two copies of a disk that ask at once, only the first still has the latest key.
@@ -158,7 +161,7 @@ export class NodeIdentityRpcs {
       return late;
     };
     const { chainPem, rootsPem } = await queue.issue({ ...subject, csrPem, csr, record });
-    log(`node ${nodeId} has renewed its expired certificate from ${peer}`, "warning");
+    log(`node ${nodeId} has renewed its ${hasExpired ? "expired" : "rejected"} certificate from ${peer}`, "warning");
     return { certificate: Buffer.from(chainPem), rootCa: Buffer.from(rootsPem) };
   }
 }

@@ -24,6 +24,7 @@ import { unlockKeyOf, withNewUnlockKey, withoutUnlockKey } from "../autolock/clu
 import { freshTokens } from "../ca/cluster-root.js";
 import { withoutExpired } from "../ca/removed-nodes.js";
 import { desiredRoot } from "../ca/rotation/desired-root.js";
+import { tryChangedSigners } from "../ca/rotation/root-trial.js";
 import { existing } from "../calls/refusals.js";
 import { checkClusterSpec } from "./cluster-spec.js";
 import { atVersion, type ControlContext, controlMethods, type Methods } from "./context.js";
@@ -77,14 +78,26 @@ async function updateCluster(
  * @throws StoreError out-of-sequence before anybody is asked to sign anything
  */
 async function rootFor(
-  { clock, authorities, log }: ControlContext,
+  context: ControlContext,
   seen: Cluster,
   cluster: Cluster,
-  { caConfig }: ClusterSpec,
+  spec: ClusterSpec,
 ): Promise<RootCA | undefined> {
   if (versionOf(seen) !== versionOf(cluster)) throw new StoreError("out-of-sequence", "cluster", cluster.id);
-  if (!caConfig || !cluster.rootCa) return cluster.rootCa;
-  return desiredRoot({ cluster, config: caConfig, nowMs: clock.now(), authorities, log });
+  return triedRoot(context, cluster, spec);
+}
+
+/** Derives the wanted root, and tries what is new of it in handshakes. @throws StatusError */
+export async function triedRoot(
+  context: ControlContext,
+  cluster: Cluster,
+  spec: ClusterSpec,
+): Promise<RootCA | undefined> {
+  const { clock, authorities, log } = context;
+  if (!spec.caConfig || !cluster.rootCa) return cluster.rootCa;
+  const rootCa = await desiredRoot({ cluster, config: spec.caConfig, nowMs: clock.now(), authorities, log });
+  await tryChangedSigners(context, cluster, { ...cluster, rootCa, spec });
+  return rootCa;
 }
 
 function withTokens(rootCa: RootCA | undefined, rotation: KeyRotation | undefined): RootCA | undefined {

@@ -4,6 +4,7 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import { type CallContext, unary } from "../../rpc/server-call.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
+import type { ExternalSigner } from "../ca/cluster-signer.js";
 import type { Authorities } from "../ca/rotation/desired-root.js";
 import { existing } from "../calls/refusals.js";
 import type { AnswerOf, RequestOf } from "../calls/unary-service.js";
@@ -27,7 +28,7 @@ export interface ControlLog {
 export interface ControlContext extends WriteContext, Dependencies<"random" | "causeOf" | "log"> {
   readonly raft: ControlLog;
   /** The external authorities that hold the root's key. */
-  readonly authorities: Authorities;
+  readonly authorities: Authorities & ExternalSigner;
 }
 
 export type Methods = Readonly<Record<string, UntypedHandleCall>>;

@@ -18,6 +18,7 @@ import {
 } from "../../security/node-certificate/node-certificate.js";
 import { makeCsr } from "../../security/pki/csr.js";
 import { parseCertificatePem } from "../../security/pki/parse-certificate.js";
+import { requireHandshake } from "../../security/tls/own-handshake.js";
 import type { TlsIdentity } from "../../security/tls/tls-identity.js";
 import type { Store } from "../../store/store.js";
 import { trustedRoots } from "../ca/cluster-root.js";
@@ -59,6 +60,11 @@ export class ManagerCertificate {
   /** True when the certificate's key needs the unlock key. */
   get isSealed(): boolean {
     return this.#isSealed;
+  }
+
+  /** Why the certificate that the manager presents fails handshakes. */
+  get fault(): string | undefined {
+    return this.#interim?.fault;
   }
 
   /**
@@ -103,6 +109,7 @@ export class ManagerCertificate {
       },
       certificate: identity.current!,
       request: (csrPem) => this.#renew(csrPem),
+      check: requireHandshake,
       clock,
       random,
       onFailure: (error, retryInMs) => {
@@ -115,6 +122,7 @@ export class ManagerCertificate {
     let loggedPem = identity.current?.certificatePem;
     renewer.onChange((next) => {
       if (next !== identity.current) identity.replace(next);
+      this.#interim?.tryRegular();
       if (next.certificatePem === loggedPem) return;
       loggedPem = next.certificatePem;
       const until = new Date(parseCertificatePem(next.certificatePem).notAfterMs).toISOString();

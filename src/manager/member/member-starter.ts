@@ -18,6 +18,7 @@ import { memberAuthorizer, RaftServices } from "../../raft/transport/raft-servic
 import { callAndClose, openChannel } from "../../rpc/client-call.js";
 import { BULK_FORWARDING } from "../../rpc/transport-options.js";
 import type { KeyFile } from "../../security/at-rest/key-file.js";
+import type { HandshakeFailures } from "../../security/tls/rejected-nodes.js";
 import type { TlsIdentity } from "../../security/tls/tls-identity.js";
 import { grpcTarget } from "../../security/transport.js";
 import type { Proposal } from "../../store/proposer.js";
@@ -48,6 +49,7 @@ export interface MemberStarterOptions
   /** The identity that this manager presents to other members, and that says which ones it trusts. */
   readonly tls: TlsIdentity;
   readonly certificate: ManagerCertificate;
+  readonly handshakes?: HandshakeFailures;
   /** Returns the address at which other nodes reach this manager; it is known once the port is open. */
   readonly address: () => string;
   readonly remotePort: () => number;

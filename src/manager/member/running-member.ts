@@ -11,6 +11,7 @@ import { NOBODY } from "../../raft/core/member-id.js";
 import type { Raft } from "../../raft/node/raft.js";
 import { unavailable } from "../../rpc/status-error.js";
 import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
+import type { HandshakeFailures } from "../../security/tls/rejected-nodes.js";
 import type { Proposal } from "../../store/proposer.js";
 import type { Store } from "../../store/store.js";
 import { type SealedKeys, UnlockKeyWatcher } from "../autolock/unlock-key-watcher.js";
@@ -54,6 +55,7 @@ export interface RunningMemberOptions
   readonly pendingRestore?: PendingRestore | undefined;
   /** Returns the certificate that this manager presents to authorities outside of the cluster. */
   readonly ownCertificate?: (() => NodeCertificate | undefined) | undefined;
+  readonly handshakes?: HandshakeFailures | undefined;
   /** Called when another manager leads, or none, so that streams to the leader must end. */
   readonly onLeaderChange: () => void;
 }

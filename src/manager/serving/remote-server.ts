@@ -3,6 +3,7 @@
  * agent or a user needs for workers and clients, and for a manager enough to forward the calls of others. Every call is authorized before its handler
  * runs.
  */
+
 import {
   type ChannelOptions,
   type ConnectionInjector,
@@ -29,6 +30,7 @@ import { AttemptLimiter, type AttemptLimits } from "../../security/attempt-limit
 import { Authorizer, allowedRoles } from "../../security/authorizer.js";
 import type { CallerIdentity } from "../../security/identity.js";
 import { CLIENT_UNIT, INTERIM_UNIT, LIMITED_UNIT, ORGANIZATIONAL_UNIT } from "../../security/pki/distinguished-name.js";
+import type { Rejection } from "../../security/tls/rejected-nodes.js";
 import { TlsListener, type TlsListenerOptions } from "../../security/tls/tls-listener.js";
 import type { KnownClients } from "../clients/known-clients.js";
 
@@ -177,6 +179,11 @@ export class RemoteServer {
   /** Closes the connections for whose certificate `isOut` returns true. */
   expel(isOut: (certificate: CertificateSubject) => boolean): void {
     this.#listener.expel(isOut);
+  }
+
+  /** Returns when and why the certificate of a node was last rejected. */
+  rejectionOf(nodeId: string): Rejection | undefined {
+    return this.#listener.rejectionOf(nodeId);
   }
 
   /** The number of connections at present, and how many were refused so far, by reason. */

@@ -1,6 +1,7 @@
 /**
- * What the leader says in a node's status: that tunnels to it are broken, that it has a clone, or that it restarts. The
- * status has this as data, and as a message that older versions read, so its words must not change. The module is pure.
+ * What the leader says in a node's status: that tunnels to it are broken, that it has a clone, that it restarts, or
+ * that its handshakes fail. The status has this as data, and as a message that older versions read, so its words must
+ * not change. The module is pure.
  */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -14,7 +15,8 @@ export const RESTARTING_TEXT = "tswarmd is restarting";
 /** A note names this many nodes at most, so that it fits a line. */
 const MAX_NAMES = 3;
 const PATH_NOTE = /^.+ cannot be reached from .+ by (UDP \d+|ESP)$/s;
-const KINDS = ["plain", "clone", "restarting"] as const;
+/** The last kind is for handshakes that fail during a rotation of the root CA. */
+const KINDS = ["plain", "clone", "restarting", "handshake", "rotation-handshake"] as const;
 
 /** `text` is the message without the notes on broken paths, and `kind` says what it is about. */
 export interface NodeNotes {
@@ -43,6 +45,12 @@ export function readNodeNotes({ message = "", report }: Partial<NodeStatus> = {}
   const text = notes.flatMap((note) => (!note.packets && note.text) || []).join(NOTE_SEPARATOR);
   const paths = notes.filter(({ packets }) => packets);
   return { kind: says(text, "clonedNode") ? "clone" : text === RESTARTING_TEXT ? "restarting" : "plain", text, paths };
+}
+
+/** Returns why a node cannot connect to the managers, if its TLS handshakes fail. */
+export function handshakeFailureOf({ status }: Node): string | undefined {
+  const { kind, text } = readNodeNotes(status);
+  return kind === "handshake" || kind === "rotation-handshake" ? text : undefined;
 }
 
 /** Returns the notes on a node's broken paths, one for each kind of tunnel. */

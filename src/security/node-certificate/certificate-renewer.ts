@@ -19,6 +19,8 @@ export interface CertificateRenewerOptions {
   readonly request: (csrPem: string, signal: AbortSignal) => Promise<CertificateAnswer>;
   /** Returns the key to request a certificate for; when absent, each attempt has a new one. */
   readonly nextKey?: () => Promise<string>;
+  /** Checks a new certificate further before it replaces the present one. @throws Error, which fails the attempt */
+  readonly check?: (certificate: NodeCertificate) => Promise<void>;
   /** Accepts a certificate of another role than the present one. */
   readonly acceptsEitherRole?: boolean;
   readonly clock: TimerClock;
@@ -193,7 +195,9 @@ export class CertificateRenewer {
     const csrPem = requestForKey(keyPem);
     const answer = await abortable(this.#options.request(csrPem, signal), signal);
     const nowMs = this.#options.clock.now();
-    return acceptCertificate({ keyPem, answer, expected, nowMs });
+    const certificate = acceptCertificate({ keyPem, answer, expected, nowMs });
+    await this.#options.check?.(certificate);
+    return certificate;
   }
 
   #failed(error: unknown): void {

@@ -1,9 +1,11 @@
 /** Credentials for channels to managers, which verify the manager. Each connection uses the roots and the certificate of that moment. */
+
 import type { Socket } from "node:net";
 import { checkServerIdentity, connect, type PeerCertificate, type SecureContext, type TLSSocket } from "node:tls";
 import { ConnectingCredentials } from "./channel-connector.js";
 import { crossSignedRootOf } from "./cross-signed-peer.js";
 import type { TicketCache } from "./ticket-cache.js";
+import { verifyErrorCode } from "./verify-error.js";
 
 /** The name that every manager's certificate carries, however the manager is reached. */
 export const MANAGER_NAME = "swarm-manager";
@@ -95,7 +97,7 @@ function secure(socket: Socket, settings: ClientTlsSettings, target: string): Pr
 /** Returns why the peer is not a manager of the cluster; undefined when it is. */
 function rejectionOf(socket: TLSSocket, { rootPem, organization }: ClientTlsSettings): Error | undefined {
   if (!socket.authorized && !(rootPem && crossSignedRootOf(socket, { rootPem, nowMs: Date.now() }))) {
-    const code = String(socket.authorizationError);
+    const code = verifyErrorCode(socket);
     return new Error(
       VALIDITY_ERRORS[code] ?? `unable to verify the manager's certificate with this cluster's root CA (${code})`,
     );

@@ -17,6 +17,7 @@ import { type CertificateSubject, subjectOf } from "../../rpc/peer-certificate.j
 import { AdmissionQueue } from "../admission-queue.js";
 import { ORGANIZATIONAL_UNIT } from "../pki/distinguished-name.js";
 import { crossSignedRootOf } from "./cross-signed-peer.js";
+import { RejectedNodes, type Rejection } from "./rejected-nodes.js";
 import {
   type AdmittedConnection,
   type ConnectionLimits,
@@ -25,6 +26,7 @@ import {
   TlsConnectionLimiter,
 } from "./tls-connection-limiter.js";
 import type { TlsIdentity } from "./tls-identity.js";
+import { verifyErrorCode } from "./verify-error.js";
 
 export interface ListenerTimeouts {
   /** The time limit of a handshake, from its first byte to its last, however slowly they arrive. */
@@ -85,6 +87,7 @@ export class TlsListener {
   readonly #connections = new Map<string, Connection>();
   readonly #refusals = new Map<Refusal, number>();
   readonly #logged = new Map<Refusal, number>();
+  readonly #rejected = new RejectedNodes();
   readonly #now: () => number;
   readonly #unsubscribe: () => void;
   /** The last intermediate that was verified in place of OpenSSL. */
@@ -157,6 +160,11 @@ export class TlsListener {
   /** The numbers of connections at present, and how many were rejected so far. */
   get counts() {
     return { ...this.#limiter.counts, refused: Object.fromEntries(this.#refusals) as Partial<Record<Refusal, number>> };
+  }
+
+  /** Returns when and why the certificate of a node was last rejected. */
+  rejectionOf(nodeId: string): Rejection | undefined {
+    return this.#rejected.get(nodeId);
   }
 
   #context() {
@@ -232,6 +240,7 @@ export class TlsListener {
     }
     if (subject) connection.certificate = subject;
     else this.#endAfter(connection, this.#times.anonymousMs);
+    if (subject) this.#rejected.accepted(subject);
     if (certificate) rememberCertificate(socket, certificate);
     this.#options.enter(socket, subject);
   }
@@ -245,7 +254,10 @@ export class TlsListener {
     if (!socket.authorized) {
       const { rootPem } = this.#options.identity.current!;
       const crossSignedPem = crossSignedRootOf(socket, { rootPem, nowMs: now, knownPem: this.#crossSignedPem });
-      if (!crossSignedPem) return `verification failed: ${String(socket.authorizationError)}`;
+      if (!crossSignedPem) {
+        const nodeId = this.#rejected.rejected(socket, rootPem, now);
+        return `verification failed: ${verifyErrorCode(socket)}${nodeId ? `, for node ${nodeId}` : ""}`;
+      }
       this.#crossSignedPem = crossSignedPem;
     }
     if (!(now <= Date.parse(valid_to))) return `it expired on ${valid_to}`;

@@ -82,6 +82,7 @@ const CASES: readonly Case[] = [
   ["a worker beyond the default period", nothing, 90 + 366, /expired at \S+, .* --cert-grace-period is 8760h$/],
   ["a worker within a period of its operator", period("744h"), 120, RENEWED],
   ["a worker beyond a period of its operator", period("696h"), 120, /--cert-grace-period is 696h$/],
+  ["a worker that has not expired, while it is off", period("off"), 89, RENEWED],
   ["a worker while it is off", period("off"), 91, /--cert-grace-period is off$/],
   ["a worker while the period cannot be read", period("1 year"), 91, /--cert-grace-period is 1 year$/],
   ["a replaced key", ({ bed, disk }) => bed.renew(new TlsIdentity(disk), NodeRole.WORKER), 120, /not the latest key/],

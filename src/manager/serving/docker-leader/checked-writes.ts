@@ -3,6 +3,7 @@
  * does not know, and would then ignore it.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { type ServiceError, status } from "@grpc/grpc-js";
 import {
   ControlService,
@@ -18,7 +19,7 @@ import { StatusError, unavailable } from "../../../rpc/status-error.js";
 import type { StoreReader } from "../../../store/tables.js";
 import { givenSpec } from "../../calls/refusals.js";
 import { checkWrite, prepareWrite, resolveWrite, verifyWrite } from "../../control/admission.js";
-import { checkClusterUpdate } from "../../control/clusters.js";
+import { checkClusterUpdate, triedRoot } from "../../control/clusters.js";
 import { type ControlContext, control, type Methods } from "../../control/context.js";
 import type { ServiceWrite, WriteContext } from "../../control/hooks.js";
 import { checkNewNetwork } from "../../control/networks.js";
@@ -72,10 +73,11 @@ export function checkedWrites(context: ForwardingContext): Methods {
     })),
     createSecret: write(ControlService.createSecret, checking("secret", checkSecretSpec)),
     createConfig: write(ControlService.createConfig, checking("config", checkConfigSpec)),
-    updateCluster: write(
-      ControlService.updateCluster,
-      checking("cluster", (spec: ClusterSpec, read) => checkClusterUpdate(context.control, spec, read)),
-    ),
+    updateCluster: write(ControlService.updateCluster, async (request) => {
+      checking("cluster", (spec: ClusterSpec, read) => checkClusterUpdate(context.control, spec, read))(request);
+      await tryGivenCa(context.control, request.spec!);
+      return request;
+    }),
     updateNode: write(ControlService.updateNode, (request) => request),
   };
 }
@@ -96,6 +98,14 @@ async function send<Request, Response>(
       throw unavailable(`the request was forwarded to the leader, but failed: ${details}`);
     throw new StatusError(code, details);
   }
+}
+
+/** Docker would store a root or an external CA that its own nodes accept, and ours do not. */
+async function tryGivenCa(context: ControlContext, spec: ClusterSpec): Promise<void> {
+  const [cluster] = context.store.view((read) => read.all("cluster"));
+  const { signingCaCert, externalCas = [] } = spec.caConfig ?? {};
+  const isSame = !signingCaCert?.length && isDeepStrictEqual(externalCas, cluster?.spec?.caConfig?.externalCas ?? []);
+  if (cluster && !isSame) await triedRoot(context, cluster, spec);
 }
 
 async function serviceUpdate(context: WriteContext, request: UpdateServiceRequest): Promise<UpdateServiceRequest> {

@@ -58,10 +58,15 @@ export class CfsslServer {
   }
 
   /** Starts cfssl. @param member a client certificate that the server accepts */
-  static async start(t: ExecutionContext, root: CertifiedKey, member: NodeCertificate): Promise<CfsslServer> {
+  static async start(
+    t: ExecutionContext,
+    root: CertifiedKey,
+    member: NodeCertificate,
+    config: object = CFSSL_CONFIG,
+  ): Promise<CfsslServer> {
     const openssl = new OpenSsl(t);
     serverCertificate(openssl, root, "server");
-    openssl.write("config.json", JSON.stringify(CFSSL_CONFIG));
+    openssl.write("config.json", JSON.stringify(config));
     const port = await freePort();
     const child = spawn(
       "cfssl",

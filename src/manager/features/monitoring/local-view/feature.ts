@@ -59,7 +59,8 @@ async function observe(context: MemberContext): Promise<LocalView> {
   const managerIds = (await Promise.all(managers)).flat();
   const rootCa = store.view((read) => read.all("cluster"))[0]?.rootCa;
   const lacksRootKey = rootCa && !rootWithKey(rootCa);
-  return { nodeId, managerIds, agent: await agent, expiredManagerIds: [...expired], lacksRootKey };
+  const handshakeFault = context.handshakes?.own();
+  return { nodeId, managerIds, agent: await agent, expiredManagerIds: [...expired], lacksRootKey, handshakeFault };
 }
 
 /** Makes a call and closes its channel. */
