@@ -40,7 +40,7 @@ import { PROJECT_FILES } from "./features/stacks/project-files/feature.js";
 import { SERVICE_PREPARATION } from "./features/stacks/service-preparation/feature.js";
 import { BACKUP_MAKERS, BACKUPS, DUMP_LOADS, OFFLINE_LOADS } from "./features/storage/backups/feature.js";
 import { STANDALONE_CONTAINERS } from "./features/storage/standalone/feature.js";
-import { HOST_DIRECTORIES, VOLUMES } from "./features/storage/volumes/feature.js";
+import { HOST_DIRECTORIES, HOST_FILES, VOLUMES } from "./features/storage/volumes/feature.js";
 import { BUDGETS } from "./features/tasks/budgets/feature.js";
 import { EARLY_PRE_STOP, LIFECYCLE_HOOKS } from "./features/tasks/lifecycle-hooks/feature.js";
 import { ONE_OFF_TASKS } from "./features/tasks/one-off/feature.js";
@@ -78,6 +78,7 @@ export const FEATURES: Features = combineFeatures([
   ROUTE_CHECKS,
   HOSTLESS_CHECKS,
   HOST_DIRECTORIES,
+  HOST_FILES,
   VOLUMES,
   STANDALONE_CONTAINERS,
   BACKUPS,

@@ -32,6 +32,7 @@ const SAMPLES: Readonly<Record<Feature, ServiceSpec | null>> = {
   "image-look-up": null,
   "refused-gateways": null,
   "shared-addresses": null,
+  "pinned-files": null,
   "system-paths": null,
   "raw-file-names": null,
   "image-access": null,

@@ -154,9 +154,18 @@ export class DumpLoad {
 
   /** Gives the staging volume the owner and mode of the present one, which may have been set by hand. */
   async #prepareVolume(signal: AbortSignal): Promise<LoadPlace> {
-    const { context, load, staging } = this.#options;
+    const { context, load, staging, snapshot } = this.#options;
+    const { file } = snapshot;
     const own = await context.find(load.volume);
-    if (own) {
+    if (file) {
+      const path = quote(join(staging.mountpoint, file.name));
+      const text = `: >${path}\nchown ${file.uid}:${file.gid} ${path}\nchmod ${file.mode.toString(8)} ${path}`;
+      await context.scripts.check(
+        `create ${file.name} in volume ${staging.name}`,
+        { text, isPrivileged: true },
+        signal,
+      );
+    } else if (own) {
       const paths = `--reference=${quote(own.mountpoint)} -- ${quote(staging.mountpoint)}`;
       const script = { text: `chown ${paths}\nchmod ${paths}`, isPrivileged: true };
       await context.scripts.check(`set the owner of volume ${staging.name}`, script, signal);
@@ -166,7 +175,8 @@ export class DumpLoad {
       if (!isWritable && (await context.find(name))) present.add(name);
     }
     const siblings = context.node.tasks().filter(({ serviceId }) => serviceId === this.#task.serviceId);
-    return { volume: load.volume, staging: staging.name, present, socketFolders: socketFoldersOf(siblings) };
+    const socketFolders = socketFoldersOf(siblings);
+    return { volume: load.volume, staging: staging.name, file: file?.name, present, socketFolders };
   }
 
   #serve(

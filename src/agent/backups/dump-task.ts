@@ -22,6 +22,8 @@ export interface LoadPlace {
   readonly volume: string;
   /** The volume that takes its place. */
   readonly staging: string;
+  /** The file in it that is mounted, if the volume is a single file. */
+  readonly file?: string | undefined;
   /** Those of the task's volumes that the node has. */
   readonly present: ReadonlySet<string>;
   /** The folders in which the service's processes on the node have unix sockets. */
@@ -42,7 +44,7 @@ export function loadTask(original: Task, id: string, place: LoadPlace): LoadTask
   const mounts = workload.settings.mounts.flatMap((mount): readonly Mount[] => {
     const { type, source, target, readonly } = mount;
     const name = uses.find((use) => use.target === target)?.name;
-    if (name === volume) return [stagingMount(mount, staging)];
+    if (name === volume) return [stagingMount(mount, staging, place.file)];
     if (name !== undefined || (isVolume(mount) && source !== "")) {
       // Mounting a volume that the node lacks would create it there.
       if (readonly && name !== undefined && present.has(name)) return [mount];
@@ -89,9 +91,15 @@ export function withoutProgram(task: Task): Task {
   return { ...task, spec: { ...task.spec!, runtime } };
 }
 
-function stagingMount(mount: Mount, staging: string): Mount {
+function stagingMount(mount: Mount, staging: string, file: string | undefined): Mount {
   const path = directoryOf(staging);
-  if (path !== undefined) return { ...mount, type: MountType.BIND, source: path, volumeOptions: undefined };
+  if (path !== undefined) {
+    return { ...mount, type: MountType.BIND, source: file ? `${path}/${file}` : path, volumeOptions: undefined };
+  }
+  if (file) {
+    const volumeOptions = { nocopy: true, subpath: file };
+    return Mount.fromPartial({ type: MountType.VOLUME, source: staging, target: mount.target, volumeOptions });
+  }
   const volumeOptions = mount.volumeOptions && { ...mount.volumeOptions, labels: {}, driverConfig: undefined };
   return { ...mount, type: MountType.VOLUME, source: staging, volumeOptions, bindOptions: undefined };
 }

@@ -1,7 +1,7 @@
 /** Carries out the steps of one backup on its node. None needs an earlier one, so it survives an agent's restart. */
-import { existsSync, mkdirSync, mkdtempSync, renameSync, statSync } from "node:fs";
+import { existsSync, lstatSync, mkdirSync, mkdtempSync, renameSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
-import { join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import type {
   ResticStepRequest_Dump as Dump,
   ResticStepRequest_Open as Open,
@@ -14,6 +14,7 @@ import type {
 } from "../../api/generated/tswarm/v1/restic.js";
 import { timestampMs } from "../../api/time.js";
 import { removableBackups, rivalText } from "../../model/backups/makers.js";
+import { withSideFiles } from "../../model/volumes/side-files.js";
 import type { TaskController } from "../runtime/contract.js";
 import { quote } from "../shell.js";
 import { type Volume, VolumeError } from "../volumes/contract.js";
@@ -21,6 +22,7 @@ import { TASK_VOLUMES } from "../volumes/node-volumes.js";
 import { checkUnused, notPlainReason } from "../volumes/plain-volume.js";
 import {
   CHANGED,
+  enterData,
   finalManifestScript,
   liveManifestScript,
   SENT,
@@ -189,9 +191,9 @@ export class NodeBackup {
       throw new VolumeError(`volume ${this.#name} is used by ${what}: stop them, or allow a live copy`, "used");
     }
     const folder = this.#ownFolder;
-    await this.#listFiles(liveManifestScript({ data: volume.mountpoint, folder }), signal);
+    await this.#listFiles(liveManifestScript({ ...dataOf(volume), folder }), signal);
     const parent = await this.#newest(restic, ["stopped"], signal);
-    await this.#save(restic, "prepare", { data: volume.mountpoint, parent, bytes: 0, labels: {} }, signal);
+    await this.#save(restic, "prepare", { ...dataOf(volume), parent, bytes: 0, labels: {} }, signal);
     renameSync(join(folder, SETTLED), join(folder, SENT));
   }
 
@@ -212,7 +214,7 @@ export class NodeBackup {
   ): Promise<readonly Snapshot[]> {
     const volume = await this.#volume();
     await this.#checkUnused();
-    const place = { data: volume.mountpoint, folder: this.#ownFolder };
+    const place = { ...dataOf(volume), folder: this.#ownFolder };
     const prepared = this.#made.find(({ kind }) => kind === "prepare");
     const isMarked = prepared !== undefined && (await this.#markChanges(volume, signal));
     const parent = isMarked ? prepared.id : await this.#newest(restic, ["stopped"], signal);
@@ -229,10 +231,11 @@ export class NodeBackup {
   }
 
   /** Sets the access time, and with it the change time, of the files that had not settled before the first pass. @returns whether all have one */
-  async #markChanges({ mountpoint: data }: Volume, signal: AbortSignal): Promise<boolean> {
+  async #markChanges(volume: Volume, signal: AbortSignal): Promise<boolean> {
+    const { data, entries } = dataOf(volume);
     const folder = this.#ownFolder;
     if (!existsSync(join(folder, SENT))) return false;
-    await this.#listFiles(finalManifestScript({ data, folder }), signal);
+    await this.#listFiles(finalManifestScript({ data, entries, folder }), signal);
     const list = join(folder, CHANGED);
     if (statSync(list).size === 0) return true;
     const text = `cd ${quote(data)}\nxargs -0 touch -a -c -h -- <${quote(list)}`;
@@ -240,7 +243,7 @@ export class NodeBackup {
   }
 
   async #dump(restic: Restic, { taskId, command }: Dump, signal: AbortSignal): Promise<readonly Snapshot[]> {
-    const labels = ownLabels(await this.#volume());
+    const volume = await this.#volume();
     const task = this.#node.controller(taskId);
     if (!task) throw new Error(`cannot run the dump command: task ${taskId} is not on this node`);
     if (command.length === 0) throw new Error("the dump command is empty");
@@ -249,14 +252,14 @@ export class NodeBackup {
     };
     const onWarning = (line: string) => this.#warn(line);
     const write = (path: string) => writeDump({ task, command, path, onBytes, onWarning }, signal);
-    return this.#saveFile(restic, { file: DUMP_FILE, labels, write }, signal);
+    return this.#saveFile(restic, { name: DUMP_FILE, ...factsOf(volume), write }, signal);
   }
 
   async #copyState(restic: Restic, signal: AbortSignal): Promise<readonly Snapshot[]> {
     const { writeState, clusterId } = this.#node;
     if (!writeState) throw new Error("this node cannot back up the cluster's state: it is not a manager");
     const write = (path: string) => writeState(path, signal);
-    return this.#saveFile(restic, { file: STATE_FILE, labels: clusterId ? { cluster: clusterId } : {}, write }, signal);
+    return this.#saveFile(restic, { name: STATE_FILE, labels: clusterId ? { cluster: clusterId } : {}, write }, signal);
   }
 
   async #prune(restic: Restic, { retention, keepsBefore, removesDamaged }: Prune, signal: AbortSignal): Promise<void> {
@@ -296,18 +299,24 @@ export class NodeBackup {
     }
   }
 
-  async #saveFile(restic: Restic, { file, labels, write }: OneFile, signal: AbortSignal) {
+  async #saveFile(restic: Restic, { name, labels, file, write }: OneFile, signal: AbortSignal) {
     const data = join(this.#ownFolder, "data");
     await this.#earlier(restic, signal);
     const timeMs = Date.now();
     mkdirSync(data, { recursive: true });
     try {
-      await write(join(data, file));
-      const bytes = statSync(join(data, file)).size;
+      await write(join(data, name));
+      const bytes = statSync(join(data, name)).size;
       // The size is that of the file alone, because sizes are compared to find lost data.
       const save = (more = {}) =>
-        this.#save(restic, "dump", { data, bytes, labels: { ...labels, ...more }, parent: undefined }, signal, timeMs);
-      const collect = file === STATE_FILE && this.#node.collectImages;
+        this.#save(
+          restic,
+          "dump",
+          { data, bytes, file, labels: { ...labels, ...more }, parent: undefined },
+          signal,
+          timeMs,
+        );
+      const collect = name === STATE_FILE && this.#node.collectImages;
       return await (collect
         ? saveWithImages({ data, collect, save, warn: (line) => this.#warn(line) }, signal)
         : save());
@@ -317,8 +326,8 @@ export class NodeBackup {
   }
 
   async #save(restic: Restic, kind: SnapshotKind, content: Content, signal: AbortSignal, timeMs = Date.now()) {
-    const { bytes, labels, wasKilled, ...request } = content;
-    const facts = { kind, timeMs, bytes, labels, wasKilled, maker: restic.maker, nodeName: this.#node.nodeName };
+    const { bytes, labels, file, wasKilled, ...request } = content;
+    const facts = { kind, timeMs, bytes, labels, file, wasKilled, maker: restic.maker, nodeName: this.#node.nodeName };
     const snapshot = await restic.save({ ...request, facts, onProgress: this.#onProgress }, signal);
     this.#made.push(snapshot);
     if (bytes > 0) this.progress = { bytes, totalBytes: bytes };
@@ -342,12 +351,12 @@ export class NodeBackup {
   async #measure(volume: Volume, signal: AbortSignal): Promise<Omit<Content, "parent">> {
     // A file with several names takes its space once.
     const sum = `awk '$2 == 1 || !seen[$3]++ { sum += $1 } END { printf "%.0f\\n", sum }'`;
-    const text = `find ${quote(volume.mountpoint)} -type f -printf '%s %n %D:%i\\n' 2>/dev/null | ${sum} >&2`;
+    const text = `${enterData(dataOf(volume))}\nfind "$@" -type f -printf '%s %n %D:%i\\n' 2>/dev/null | ${sum} >&2`;
     const bytes = Number(await this.#scripts.check(`measure volume ${this.#name}`, { text }, signal));
-    return { data: volume.mountpoint, bytes, labels: ownLabels(volume) };
+    return { ...dataOf(volume), bytes, ...factsOf(volume) };
   }
 
-  /** Returns the volume, if it is a plain folder. @throws VolumeError */
+  /** Returns the volume, if it is a plain folder or a file of the host. @throws VolumeError */
   async #volume(): Promise<Volume> {
     const { volumes, problem } = await this.#node.volumes.list(this.#name);
     if (problem !== undefined) throw new VolumeError(problem, "away");
@@ -364,9 +373,22 @@ export class NodeBackup {
   }
 }
 
-type Content = Pick<SaveRequest, "data" | "parent" | "verify"> & Pick<StoredSnapshot, "bytes" | "labels" | "wasKilled">;
+/** The backup of a single file is a folder with that file and its side files. */
+function dataOf({ mountpoint, isFile }: Volume): Pick<SaveRequest, "data" | "entries"> {
+  return isFile ? { data: dirname(mountpoint), entries: withSideFiles(basename(mountpoint)) } : { data: mountpoint };
+}
 
-interface OneFile extends Pick<StoredSnapshot, "labels"> {
-  readonly file: string;
+function factsOf(volume: Volume): Pick<StoredSnapshot, "labels" | "file"> {
+  const labels = ownLabels(volume);
+  if (!volume.isFile) return { labels };
+  const { uid, gid, mode } = lstatSync(volume.mountpoint);
+  return { labels, file: { name: basename(volume.mountpoint), uid, gid, mode: mode & 0o777 } };
+}
+
+type Content = Pick<SaveRequest, "data" | "entries" | "parent" | "verify"> &
+  Pick<StoredSnapshot, "bytes" | "labels" | "file" | "wasKilled">;
+
+interface OneFile extends Pick<StoredSnapshot, "labels" | "file"> {
+  readonly name: string;
   readonly write: (path: string) => Promise<unknown>;
 }

@@ -7,6 +7,7 @@ import type {
   RestoreStepRequest,
   RestoreStepResponse,
 } from "../../api/generated/tswarm/v1/restores.js";
+import { isDump } from "../../model/backups/health.js";
 import { directoryNameReason, directoryOf } from "../../model/volumes/volume-directories.js";
 import { unavailable } from "../../rpc/status-error.js";
 import { VolumeError } from "../volumes/contract.js";
@@ -37,6 +38,8 @@ export class NodeRestore {
   #filling: { readonly path: string; readonly freeBytes: number; readonly totalBytes: number } | undefined;
   readonly #runIsolated: RunIsolated | undefined;
   #load: DumpLoad | undefined;
+  /** The staged file that becomes the volume, if that is a single file of the host. */
+  #file: string | undefined;
 
   constructor(
     readonly context: TransferContext,
@@ -111,7 +114,7 @@ export class NodeRestore {
     const { context } = this;
     context.node.volumes.checkSettled(this.#name);
     const own = await context.find(this.#name);
-    const why = whyNotRenamable(this.#name) ?? (own && notPlainReason(own));
+    const why = whyNotRenamable(this.#name, own?.isFile) ?? (own && notPlainReason(own));
     if (why !== undefined) throw new VolumeError(`volume ${this.#name} cannot be replaced: ${why}`, "refused");
     await this.#swap.checkUsers("tasks may run");
     this.#state = "begun";
@@ -126,15 +129,27 @@ export class NodeRestore {
     const unitFolder = isUnit ? join(runDir, "backups") : undefined;
     const host = { nodeId, folder: join(context.folder, "restic"), unitFolder, noHostAccess };
     const restic = new Restic(host, repository, this.#name);
-    const backups = takesLabels ? await restic.backups(signal) : [];
-    const labels = backups.find(({ id }) => id === snapshot.id)?.labels ?? given;
+    const isOfHost = directoryOf(this.#name) !== undefined;
+    // An older node or leader on the way drops what a snapshot says of its file.
+    const backups = takesLabels || (isOfHost && !snapshot.file) ? await restic.backups(signal) : [];
+    const stored = backups.find(({ id }) => id === snapshot.id);
+    const labels = (takesLabels ? stored?.labels : undefined) ?? given;
+    const file = isDump(snapshot) && !load ? undefined : (snapshot.file ?? stored?.file);
+    this.#file = isOfHost ? file?.name : undefined;
     const marked = { ...ownLabels({ labels }), [MOVED_IN_LABEL]: context.id.moveId };
     const staging = await context.create(stagingName(context.id), marked, signal);
     const { mountpoint: path } = staging;
     await checkSpace(this.#name, staging, snapshot.bytes);
     if (load) {
       if (!this.#runIsolated) throw new VolumeError("this node cannot load a dump", "refused");
-      this.#load = new DumpLoad({ context, load, staging, restic, snapshot, runIsolated: this.#runIsolated });
+      this.#load = new DumpLoad({
+        context,
+        load,
+        staging,
+        restic,
+        snapshot: { ...snapshot, file },
+        runIsolated: this.#runIsolated,
+      });
       await this.#load.run(signal);
     } else {
       this.#filling = { path, freeBytes: await freeBytesAt(path), totalBytes: snapshot.bytes };
@@ -155,7 +170,7 @@ export class NodeRestore {
     // The answer may have been lost with an earlier agent process.
     if (!(await this.#swap.isDone().catch(unknown))) {
       this.#expect("filled");
-      await this.#swap.perform(oldCopyName);
+      await this.#swap.perform(oldCopyName, this.#file);
     }
     return { hasOldCopy: (await this.#swap.oldCopy().catch(unknown)) !== undefined };
   }
@@ -167,12 +182,13 @@ export class NodeRestore {
 }
 
 /** Says why a directory of the host cannot be renamed to make room. */
-function whyNotRenamable(name: string): string | undefined {
+function whyNotRenamable(name: string, isFile = false): string | undefined {
   const path = directoryOf(name);
   if (path === undefined) return undefined;
   const reason = directoryNameReason(name);
   if (reason !== undefined) return `${path} ${reason}`;
   if (!mountPoints().includes(path)) return undefined;
+  if (isFile) return `${path} is a mount point, which cannot be moved aside: restore with --as ${name}.restored`;
   return `${path} is a mount point, which cannot be moved aside: restore with --as ${name}--restored, which fills ${path}/restored, and mount that instead`;
 }
 

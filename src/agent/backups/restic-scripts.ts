@@ -28,7 +28,7 @@ export interface Confinement {
   /** The host name that restic writes into its locks. */
   readonly hostname: string;
   readonly local?: LocalRepository | undefined;
-  readonly data?: { readonly path: string; readonly access: "ro" | "rw" } | undefined;
+  readonly data?: Data | undefined;
   /** Whether no part of the data's path may be a link. A task that mounts a directory above it could make one at any time. */
   readonly refusesLinks?: boolean;
   /** Whether restic may handle attributes named trusted.*, which takes SYS_ADMIN. */
@@ -39,6 +39,13 @@ export interface Confinement {
    * restic gets about the same low number, so this run leaves those numbers unused.
    */
   readonly judgesLocks: boolean;
+}
+
+interface Data {
+  readonly path: string;
+  readonly access: "ro" | "rw";
+  /** The only files of that folder that restic sees, if not all. The first one must exist. */
+  readonly entries?: readonly string[] | undefined;
 }
 
 export interface LocalRepository {
@@ -112,8 +119,8 @@ export function resticScript(confinement: Confinement): string {
     bind(`${folder}/cache`, "rw", "/cache"),
     bind(`${folder}/tmp`, "rw", "/tmp"),
     ...(local ? [bind(local.path, "rw", REPOSITORY_PATH)] : []),
-    ...(data ? [bind(data.path, data.access, DATA_PATH)] : []),
-    ...(data && confinement.refusesLinks ? [sameDirectoryLine(data.path)] : []),
+    ...(data?.entries ? fileLines(data.path, data.entries) : data ? [bind(data.path, data.access, DATA_PATH)] : []),
+    ...(data && !data.entries && confinement.refusesLinks ? [sameDirectoryLine(data.path)] : []),
     // A task that swaps a folder for a link must not lead restic to its own keys. Older systems lack the option.
     ...(data?.access === "ro"
       ? [`mount -o remount,bind,ro,nosuid,nodev,noexec,nosymfollow .${DATA_PATH} 2>/dev/null || :`]
@@ -170,6 +177,20 @@ export function resticInput(repository: Repository, args: readonly string[]): st
 function sameDirectoryLine(path: string): string {
   const identity = `cd -P ${quote(path)} && [ "$(pwd -P)" = ${quote(path)} ] && stat -c %d:%i .`;
   return `[ "$(${identity})" = "$(stat -c %d:%i .${DATA_PATH})" ] || { echo ${quote(path)} is behind a link >&2; exit 1; }`;
+}
+
+/** Returns commands that mount single files read-only. They fail if a link has led to another file. */
+function fileLines(folder: string, names: readonly string[]): readonly string[] {
+  return names.map((name, at) => {
+    const [source, target] = [quote(posix.join(folder, name)), quote(`.${DATA_PATH}/${name}`)];
+    const real = `cd -P ${quote(folder)} && [ "$(pwd -P)" = ${quote(folder)} ] && stat -c %d:%i ${quote(`./${name}`)}`;
+    const commands = [
+      `: >${target}`,
+      `mount --bind -o ro,nosuid,nodev,noexec ${source} ${target}`,
+      `[ "$(${real})" = "$(stat -c %d:%i ${target})" ] || { echo ${source} is behind a link >&2; exit 1; }`,
+    ].join("\n");
+    return at === 0 ? commands : `if [ -f ${source} ]; then\n${commands}\nfi`;
+  });
 }
 
 /** The agent does not look at the folder itself, because a share that hangs would block it. */

@@ -51,6 +51,8 @@ export interface ResticHost {
 export interface SaveRequest {
   /** The folder to back up. */
   readonly data: string;
+  /** The only files of that folder that are backed up, if not all are. The first one must exist. */
+  readonly entries?: readonly string[] | undefined;
   readonly facts: SnapshotFacts;
   /** The snapshot whose files are not read again if their inodes, times and sizes are the same; undefined reads all files. */
   readonly parent: string | undefined;
@@ -175,7 +177,8 @@ export class Restic {
     }
   }
 
-  async #save({ data, facts, parent, onProgress, verify }: SaveRequest, signal: AbortSignal): Promise<StoredSnapshot> {
+  async #save(request: SaveRequest, signal: AbortSignal): Promise<StoredSnapshot> {
+    const { data, entries, facts, parent, onProgress, verify } = request;
     const tags = tagsOf(facts);
     if (tags.some(({ length }) => length > MAX_TAG_LENGTH)) {
       throw new ResticError(`the labels of volume ${this.#volume} are too large to keep with a backup`);
@@ -206,7 +209,10 @@ export class Restic {
     const isFinal = facts.kind === "stopped";
     const limits = { isBackground: !isFinal, stallMs: isFinal ? SHORT_STALL_MS : STALL_MS };
     try {
-      await this.#runLocking({ args, data: { path: data, access: "ro" }, read, onUnreadable, ...limits }, signal);
+      await this.#runLocking(
+        { args, data: { path: data, entries, access: "ro" }, read, onUnreadable, ...limits },
+        signal,
+      );
       if (id === undefined) throw new ResticError(`restic has reported no snapshot in ${this.name}`);
       await verify?.();
       return { ...facts, id };

@@ -27,8 +27,11 @@ export class RestoreSwap {
     return this.#isRestored(await this.#context.find(this.#name)) && !this.#isInterrupted();
   }
 
-  /** @throws VolumeError; the node's own copy then has its name again, or gets it with {@link undo} */
-  async perform(oldCopyName: string): Promise<void> {
+  /**
+   * @param file the entry of the staged directory that becomes the volume, if that is a single file
+   * @throws VolumeError; the node's own copy then has its name again, or gets it with {@link undo}
+   */
+  async perform(oldCopyName: string, file?: string): Promise<void> {
     const context = this.#context;
     const { volumes } = context.node;
     const staging = await context.find(stagingName(context.id));
@@ -45,7 +48,8 @@ export class RestoreSwap {
         await volumes.dropEndedUsers(this.#name);
         await context.rename(this.#name, oldCopyName, { ...ownLabels(own), [MOVED_OUT_LABEL]: this.#id }, NEVER);
       }
-      await context.rename(staging.name, this.#name, staging.labels, NEVER);
+      if (file === undefined) await context.rename(staging.name, this.#name, staging.labels, NEVER);
+      else await context.takeOut(staging, file, oldCopyName, NEVER);
       await volumes.swaps.end(this.#name, this.#id);
     } catch (error) {
       // The first error says what is wrong, and the undoing is repeated when the restore is discarded.

@@ -1,5 +1,11 @@
 /** What tswarm keeps in the tags of restic's snapshots, and which snapshots a retention keeps. Pure. */
-import { Consistency, Maker, type Retention, Snapshot } from "../../api/generated/tswarm/v1/restic.js";
+import {
+  Consistency,
+  Maker,
+  type Retention,
+  type Snapshot_File as SingleFile,
+  Snapshot,
+} from "../../api/generated/tswarm/v1/restic.js";
 import { timestampOf } from "../../api/time.js";
 
 /** The one file of a dump, and of the cluster's state. */
@@ -18,6 +24,8 @@ export interface SnapshotFacts {
   /** The volume's labels. A backup of the state has the cluster's id as "cluster", unless an older version made it. */
   readonly labels: Readonly<Record<string, string>>;
   readonly maker?: Maker | undefined;
+  /** Set if the volume is a single file of the host. */
+  readonly file?: SingleFile | undefined;
 }
 
 export interface StoredSnapshot extends SnapshotFacts {
@@ -51,7 +59,7 @@ const PERIODS: Record<keyof Retention, (timeMs: number, index: number) => number
 };
 
 /** restic splits tags at commas, so texts are encoded. */
-export function tagsOf({ kind, bytes, nodeName, labels, wasKilled, maker }: SnapshotFacts): readonly string[] {
+export function tagsOf({ kind, bytes, nodeName, labels, wasKilled, maker, file }: SnapshotFacts): readonly string[] {
   const encoded = Buffer.from(JSON.stringify(labels)).toString("base64url");
   return [
     `tswarm=${kind}`,
@@ -60,6 +68,7 @@ export function tagsOf({ kind, bytes, nodeName, labels, wasKilled, maker }: Snap
     ...(wasKilled ? [KILLED_TAG] : []),
     ...(Object.keys(labels).length > 0 ? [`labels=${encoded}`] : []),
     ...(maker ? makerTags(maker) : []),
+    ...(file ? [`file=${file.uid}:${file.gid}:${file.mode}:${encodeURIComponent(file.name)}`] : []),
   ];
 }
 
@@ -69,6 +78,13 @@ function makerTags({ id, predecessors, takeOverMs }: Maker): readonly string[] {
     ...predecessors.map((one) => `predecessor=${one.id}@${one.untilMs}`),
     ...(takeOverMs > 0 ? [`take-over=${takeOverMs}`] : []),
   ];
+}
+
+function readFile(tag: string): Pick<SnapshotFacts, "file"> {
+  const [, uid, gid, mode, encoded = ""] = /^(\d+):(\d+):(\d+):(.+)$/.exec(tag) ?? [];
+  const name = decodeURIComponent(encoded);
+  if (/^\.{0,2}$|[/\0]/.test(name)) return {};
+  return { file: { name, uid: Number(uid), gid: Number(gid), mode: Number(mode) & 0o777 } };
 }
 
 function readMaker(tags: readonly string[]): Pick<SnapshotFacts, "maker"> {
@@ -125,6 +141,7 @@ export function readSnapshots(json: string): readonly StoredSnapshot[] {
         timeMs: Date.parse(time),
         ...facts,
         ...readMaker(tags),
+        ...readFile(tag("file")),
         ...(tags.includes(KILLED_TAG) && { wasKilled: true }),
       },
     ];
@@ -133,12 +150,21 @@ export function readSnapshots(json: string): readonly StoredSnapshot[] {
 }
 
 export function backupsOf(snapshots: readonly StoredSnapshot[]): readonly Backup[] {
-  return snapshots.flatMap(({ id, kind, timeMs, bytes, nodeName, labels, wasKilled, maker }) => {
+  return snapshots.flatMap(({ id, kind, timeMs, bytes, nodeName, labels, wasKilled, maker, file }) => {
     if (kind === "prepare") return [];
     const time = timestampOf(timeMs);
     return [
       {
-        ...Snapshot.fromPartial({ id, time, consistency: CONSISTENCIES[kind], bytes, nodeName, wasKilled, maker }),
+        ...Snapshot.fromPartial({
+          id,
+          time,
+          consistency: CONSISTENCIES[kind],
+          bytes,
+          nodeName,
+          wasKilled,
+          maker,
+          file,
+        }),
         labels,
       },
     ];

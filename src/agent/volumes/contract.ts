@@ -16,6 +16,8 @@ export interface Volume extends VolumeDraft {
   readonly createdMs: number;
   /** The tasks and containers that use the volume. */
   readonly users: readonly string[];
+  /** Set for a single file of the host, which is then the mountpoint. */
+  readonly isFile?: true;
 }
 
 /** A task for which volumes are held ready. */

@@ -1,6 +1,7 @@
 /**
  * Shows directories of the host as volumes. The node records those that the cluster uses, and nothing in the directories themselves. An empty directory is
  * a volume only if it is the very one that was recorded: any other may be the mount point of a missing disk, or have been made on a new host.
+ * A single file is a volume too, together with its side files.
  */
 import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { lstat, opendir, realpath } from "node:fs/promises";
@@ -11,6 +12,7 @@ import { within } from "../../async/timeout.js";
 import { ignoreMissing, readIfExists, unlessMissing } from "../../host/missing-file.js";
 import { hostAccessRefusal } from "../../model/privileges/host-access.js";
 import { jsonOf } from "../../model/text/decode.js";
+import { SIDE_SUFFIXES, withSideFiles } from "../../model/volumes/side-files.js";
 import { directoryOf, overlaps, systemPathReason } from "../../model/volumes/volume-directories.js";
 import { replaceFileSync } from "../../security/at-rest/replace-file.js";
 import { quote, syncFoldersLine } from "../shell.js";
@@ -40,7 +42,9 @@ interface Facts extends Identity {
 }
 
 interface Found extends Identity {
+  /** Never set for a file, which cannot be the mount point of a missing disk. */
   readonly isEmpty: boolean;
+  readonly isFile: boolean;
 }
 
 /** How long a file system may take to answer. The leader waits a little longer for the node. */
@@ -75,14 +79,15 @@ export class DirectoryVolumes {
     const labels = facts?.inode === found.inode ? facts.labels : {};
     if (keeps) this.#record(name, found, labels);
     const mountpoint = directoryOf(name)!;
-    return { name, driver: LOCAL_DRIVER, options: {}, labels, mountpoint, createdMs: found.createdMs, users };
+    const volume = { name, driver: LOCAL_DRIVER, options: {}, labels, mountpoint, createdMs: found.createdMs, users };
+    return found.isFile ? { ...volume, isFile: true } : volume;
   }
 
   /** Records a directory that a task is about to get. @throws VolumeError */
   async use(name: string): Promise<void> {
     const found = await this.#look(name);
     if (!found) {
-      throw new VolumeError(`directory ${directoryOf(name)} does not exist on this node: create it`, "missing");
+      throw new VolumeError(`${directoryOf(name)} does not exist on this node: create it`, "missing");
     }
     const facts = this.#facts(name);
     this.#record(name, found, facts?.inode === found.inode ? facts.labels : {});
@@ -114,15 +119,38 @@ export class DirectoryVolumes {
     if (target === undefined || dirname(target) !== dirname(source)) {
       throw new VolumeError(`volume ${to} is no directory beside ${source}`, "refused");
     }
-    this.#record(to, await this.#existing(from), labels);
-    await run(inParent(source, `mv -T -- ${entry(source)} ${entry(target)}`));
+    const found = await this.#existing(from);
+    this.#record(to, found, labels);
+    const move = found.isFile ? fileMove : (one: string, other: string) => `mv -T -- ${quote(one)} ${quote(other)}`;
+    await run(inParent(source, move(basename(source), basename(target))));
     rmSync(join(this.#options.records, from), { force: true });
   }
 
-  /** Deletes a directory that {@link make} has made. @throws VolumeError */
+  /**
+   * Takes a file out of a directory that {@link make} has made, and makes it a volume beside that directory.
+   * @param file its name in the directory
+   * @throws VolumeError
+   */
+  async takeOut(from: Volume, file: string, to: string, run: RunScript): Promise<void> {
+    const source = join(from.mountpoint, file);
+    const found = await inspect(source);
+    if (!found?.isFile) throw new VolumeError(`the backup has no file ${file}`, "refused");
+    const target = directoryOf(to)!;
+    this.#record(to, found, from.labels);
+    await run(inParent(target, fileMove(join(basename(from.mountpoint), file), basename(target))));
+  }
+
+  /** Renames side files whose database is gone, because SQLite would apply them to any other. @throws VolumeError */
+  async putSideFilesAside(name: string, to: string, run: RunScript): Promise<void> {
+    const path = directoryOf(name)!;
+    await run(inParent(path, sideMoves(basename(path), basename(directoryOf(to)!))));
+  }
+
+  /** Deletes what {@link make} or {@link takeOut} has made. @throws VolumeError */
   async erase(name: string, run: RunScript): Promise<void> {
     const path = directoryOf(name)!;
-    await run(inParent(path, `rm -rf --one-file-system -- ${entry(path)}`));
+    const paths = (await this.#look(name))?.isFile ? withSideFiles(path).toReversed() : [path];
+    await run(inParent(path, `rm -rf --one-file-system -- ${paths.map(entry).join(" ")}`));
     this.forget(name);
   }
 
@@ -166,12 +194,16 @@ async function inspect(path: string): Promise<Found | undefined> {
   );
   for (let part = path; part !== "/"; part = dirname(part)) {
     const found = await lstat(part).catch(() => undefined);
-    if (!found || found.isDirectory()) continue;
+    if (!found || found.isDirectory() || (part === path && found.isFile())) continue;
     const target = found.isSymbolicLink() && (await realpath(part).catch(() => "a missing path"));
-    const why = target ? `is a link to ${target}: mount the directory by its real path` : "is not a directory";
+    const other = part === path ? "is neither a directory nor a regular file" : "is not a directory";
+    const why = target ? `is a link to ${target}: mount it by its real path` : other;
     throw new VolumeError(`${part} ${why}`, "refused");
   }
-  return stats && { inode: String(stats.ino), createdMs: Number(stats.birthtimeMs), isEmpty: await isEmpty(path) };
+  if (!stats) return undefined;
+  const isFile = stats.isFile();
+  const identity = { inode: String(stats.ino), createdMs: Number(stats.birthtimeMs) };
+  return { ...identity, isFile, isEmpty: !isFile && (await isEmpty(path)) };
 }
 
 /** A new file system has lost+found. */
@@ -185,6 +217,20 @@ function inParent(path: string, command: string): string {
   const parent = quote(dirname(path));
   const check = `[ "$(pwd -P)" = ${parent} ] || { echo ${parent} is behind a link >&2; exit 1; }`;
   return [`cd -P ${parent}`, check, command, syncFoldersLine(".")].join("\n");
+}
+
+/** Returns commands that rename a file and its side files. An engine may have made an empty directory in its place. */
+function fileMove(from: string, to: string): string {
+  const [source, target] = [quote(`./${from}`), quote(`./${to}`)];
+  return [`[ ! -d ${target} ] || rmdir ${target}`, `mv -T ${source} ${target}`, sideMoves(from, to)].join("\n");
+}
+
+function sideMoves(from: string, to: string): string {
+  const moves = SIDE_SUFFIXES.map((suffix) => {
+    const [source, target] = [quote(`./${from}${suffix}`), quote(`./${to}${suffix}`)];
+    return `[ ! -f ${source} ] || { [ ! -d ${target} ] || rmdir ${target}; mv -T ${source} ${target}; }`;
+  });
+  return moves.join("\n");
 }
 
 function entry(path: string): string {

@@ -1,5 +1,5 @@
 /** Finds out whether volumes hold any file. Unlike measuring them, that stops at the first one. */
-import { opendir } from "node:fs/promises";
+import { lstat, opendir } from "node:fs/promises";
 import { join } from "node:path";
 import { within } from "../../async/timeout.js";
 import { PROJECT_RECORD } from "../../model/stacks/project-files.js";
@@ -17,13 +17,17 @@ export async function lookForFiles(volumes: readonly Volume[], limitMs: number):
   // One at a time, so that a disk that hangs blocks only one of the process's threads.
   const look = async (): Promise<void> => {
     for (let volume = waiting.pop(); volume; volume = waiting.pop()) {
-      const answer = await hasFiles(volume.mountpoint).catch(() => undefined);
+      const answer = await (volume.isFile ? hasBytes : hasFiles)(volume.mountpoint).catch(() => undefined);
       if (answer !== undefined) found.set(volume.name, answer);
     }
   };
   await within(limitMs, look());
   waiting.length = 0;
   return found;
+}
+
+async function hasBytes(path: string): Promise<boolean> {
+  return (await lstat(path)).size > 0;
 }
 
 /** Folders, sockets, pipes and tswarm's record of a project's files do not count. */

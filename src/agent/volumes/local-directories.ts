@@ -6,6 +6,7 @@ import type { FindDirectoriesResponse } from "../../api/generated/tswarm/v1/volu
 import { within } from "../../async/timeout.js";
 import { mountOf, parseMounts } from "../../host/mount-table.js";
 import { volumeKind } from "../../model/volumes/volume-use.js";
+import type { Volume } from "./contract.js";
 
 /** The limit on the paths of one request. */
 const MAX_PATHS = 256;
@@ -30,6 +31,12 @@ export async function findDirectories(paths: readonly string[]): Promise<FindDir
   };
   await within(LOOK_LIMIT_MS, look());
   return found;
+}
+
+/** Names the pinnable files that are on this host's own disks. */
+export function localFiles(files: readonly Volume[]): readonly string[] {
+  const mountInfo = files.length > 0 ? readFileSync("/proc/self/mountinfo", "utf8") : "";
+  return files.flatMap(({ name, mountpoint }) => (isOnLocalDisk(mountpoint, mountInfo) ? name : []));
 }
 
 /** Whether the innermost mount above a path is a local file system that keeps its files. @param mountInfo see proc_pid_mountinfo(5) */

@@ -48,7 +48,7 @@ export function directoryUsers(name: string, tasks: readonly Task[], withReaders
 }
 
 /** Says why a volume's data is not simply what its folder holds. @returns undefined for a plain volume */
-export function notPlainReason({ name, driver, options, mountpoint }: Volume): string | undefined {
+export function notPlainReason({ name, driver, options, mountpoint, isFile }: Volume): string | undefined {
   if (driver !== LOCAL_DRIVER) return `its data is managed by the driver ${driver}`;
   const device = boundDevice(driver, options);
   if (device !== undefined) {
@@ -56,6 +56,7 @@ export function notPlainReason({ name, driver, options, mountpoint }: Volume): s
   }
   const names = Object.keys(options);
   if (names.length > 0) return `its driver options (${names.join(", ")}) determine the location of its data`;
+  if (isFile) return undefined;
   if (!lstatSync(mountpoint, { throwIfNoEntry: false })?.isDirectory()) return `${mountpoint} is not a directory`;
   // A directory of the host may be a disk of its own.
   const isDirectory = directoryOf(name) !== undefined;

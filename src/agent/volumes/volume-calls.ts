@@ -8,7 +8,7 @@ import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { type Volume, VolumeError, type VolumeProblem } from "./contract.js";
 import { copyIds } from "./copy-ids.js";
 import { lookForFiles } from "./has-files.js";
-import { findDirectories } from "./local-directories.js";
+import { findDirectories, localFiles } from "./local-directories.js";
 import type { NodeVolumes } from "./node-volumes.js";
 import { measureVolumes, type VolumeUsage } from "./volume-usage.js";
 
@@ -36,13 +36,22 @@ export function volumeAccess(volumes: NodeVolumes, noHostAccess = false, listene
       return { volume: toNodeVolume(await withStatusErrors(volumes.create({ name, driver, options, labels }))) };
     }),
     unaryHandler(list, async ({ name, withUsage, withCopyIds, withFiles, directories: question }) => {
-      const { names = [], keeps } = question ?? {};
+      const { names = [], keeps, takesFiles } = question ?? {};
       const [listed, searched] = await Promise.all([
         withStatusErrors(volumes.list(name || undefined)),
         volumes.findDirectories(names, keeps),
       ]);
-      const { vacant, refusals, problem = listed.problem ?? "" } = searched;
-      const found = [...listed.volumes.filter((one) => !names.includes(one.name)), ...searched.volumes];
+      const { vacant, problem = listed.problem ?? "" } = searched;
+      const files = searched.volumes.filter(({ isFile }) => isFile);
+      // COMPAT(0.6.0): its tsctl would take such a volume for a folder. A leader must still find one that is pinned.
+      const refused = takesFiles ? [] : files;
+      const recorded = refused.length > 0 ? volumes.directories.names : [];
+      const refusals = { ...searched.refusals };
+      for (const { name, mountpoint } of refused) refusals[name] = `${mountpoint} is not a directory`;
+      const found = [
+        ...listed.volumes.filter((one) => !names.includes(one.name)),
+        ...searched.volumes.filter((one) => !refused.includes(one) || recorded.includes(one.name)),
+      ];
       const usage = withUsage ? await measureVolumes(found, USAGE_LIMIT_MS) : undefined;
       const ids = withCopyIds ? await copyIds(found) : undefined;
       const [filled, kept] = withFiles
@@ -54,7 +63,11 @@ export function volumeAccess(volumes: NodeVolumes, noHostAccess = false, listene
         hasFiles: filled?.get(one.name),
         kept: kept?.get(one.name),
       }));
-      return { volumes: answer, problem, ...(question && { directories: { vacant, refusals } }) };
+      return {
+        volumes: answer,
+        problem,
+        ...(question && { directories: { vacant, refusals, files: localFiles(files) } }),
+      };
     }),
     unaryHandler(remove, async ({ name }) => {
       await withStatusErrors(volumes.remove(name));

@@ -48,7 +48,7 @@ export async function findCopies(
   const copies = new Map(pins.filter(({ nodeId }) => nodeId).map(({ name, nodeId }) => [name, [nodeId]]));
   const unpinned = names.filter((name) => !copies.has(name));
   if (unpinned.length === 0) return copies;
-  const directories = { names: unpinned.filter(directoryOf), keeps: false };
+  const directories = { names: unpinned.filter(directoryOf), keeps: false, takesFiles: true };
   const list = ({ id }: Node) =>
     connection.call(VolumeAccessService.list, { nodeId: id, name: "", directories }, ASK_TIMEOUT_MS);
   for (const reply of await askEachNode(nodes, list)) {

@@ -76,6 +76,7 @@ export const FEATURES = [
   "dump-loads",
   "offline-loads",
   "pinned-directories",
+  "pinned-files",
   "anonymous-volumes",
   "route-rules",
   "tmpfs-owners",

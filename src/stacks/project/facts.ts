@@ -48,12 +48,18 @@ export interface PathFacts {
   readonly olderNodes?: readonly string[];
   /** COMPAT(0.6.0): the names of its nodes, which misspell a file name that is not UTF-8. */
   readonly utf8OnlyNodes?: readonly string[];
+  /** The single files that can be pinned, by the ids of their nodes. There are none while a manager is too old. */
+  readonly pinnableFiles?: ReadonlyMap<string, ReadonlySet<string>>;
   /** The answers of the nodes that were asked, by their ids; undefined for a node that gave none. */
   readonly onNodes: ReadonlyMap<string, ReadonlyMap<string, PathState> | undefined>;
 }
 
 export function nodesWith({ onNodes }: PathFacts, path: string, ...states: readonly PathState[]): string[] {
   return [...onNodes].flatMap(([id, paths]) => (states.some((state) => paths?.get(path) === state) ? id : []));
+}
+
+export function canPinFile({ pinnableFiles }: PathFacts, nodeId: string, path: string): boolean {
+  return pinnableFiles?.get(nodeId)?.has(path) ?? false;
 }
 
 export function silentNodes({ onNodes }: PathFacts): string[] {

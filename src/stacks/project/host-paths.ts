@@ -3,6 +3,7 @@ import { posix } from "node:path";
 import { type Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { nodeConstraint } from "../../model/constraint.js";
 import { mountAt } from "../../model/stacks/project-files.js";
+import { isSideFile } from "../../model/volumes/side-files.js";
 import { NO_DATA } from "../../model/volumes/unpinned-data.js";
 import {
   cleanPath,
@@ -16,7 +17,7 @@ import {
 import { containerOf, mountsOf } from "../../model/workload.js";
 import { nameOf } from "../../rollout/plan/live-stack.js";
 import type { Stack, StackService } from "../../rollout/stack.js";
-import { nodesWith, onNodeText, type PathFacts, silentNodes } from "./facts.js";
+import { canPinFile, nodesWith, onNodeText, type PathFacts, silentNodes } from "./facts.js";
 import { canPin, type MountEdit, type PathLine } from "./mount-edits.js";
 import { isBelow } from "./path-uses.js";
 
@@ -57,9 +58,15 @@ export function planHostPaths(stack: Stack, facts: PathFacts): { edits: MountEdi
       return { ...edit, mount: { ...mount, source: outer }, files, isPinned: true };
     }
     if (pinned.includes(path)) {
-      const dataNode = facts.pins.get(directoryVolumeName(path))?.nodeId || onlyOne(nodesWith(facts, path, "data"));
+      const holder = facts.pins.get(directoryVolumeName(path))?.nodeId;
+      const dataNode = holder || onlyOne(nodesWith(facts, path, "data", "file"));
       texts.set(path, `the node's own, pinned${onNodeText(facts, dataNode)}`);
       return { ...edit, isPinned: true };
+    }
+    const database = binds.find((one) => one.service === service && isSideFile(path, one.path))?.path;
+    if (database && pinned.includes(database)) {
+      texts.set(path, `a part of ${database}`);
+      return edit;
     }
     const nodeId = onlyNodeWithPath(bind, facts);
     if (nodeId) texts.set(path, `the node's own, only${onNodeText(facts, nodeId)}`);
@@ -92,9 +99,20 @@ function needsPin({ service, mount, path }: Bind, all: readonly Bind[], facts: P
     if (silentNodes(facts).length > 0) return false;
   }
   if (facts.pins.get(directoryVolumeName(path))?.nodeId) return true;
-  if (nodesWith(facts, path, "file", "shared", "missing-shared", "unpinnable", "barred").length > 0) return false;
+  if (nodesWith(facts, path, "file").length > 0) {
+    const isWritten = all.some((other) => !other.mount.readonly && other.path === path);
+    const isPart = all.some((other) => isBelow(path, other.path) || isSideFile(path, other.path));
+    return isWritten && !isPart && isOnlyFile(path, facts);
+  }
+  if (nodesWith(facts, path, "shared", "missing-shared", "unpinnable", "barred").length > 0) return false;
   const isWritten = all.some((other) => !other.mount.readonly && overlaps(other.path, path));
   return isWritten || nodesWith(facts, path, "data").length === 1;
+}
+
+/** Whether one node has a file that it can pin, and no other has anything there on which a task may be running. */
+function isOnlyFile(path: string, facts: PathFacts): boolean {
+  const nodeId = onlyOne(nodesWith(facts, path, "file", "data", "empty", "shared", "unpinnable"));
+  return nodeId !== undefined && canPinFile(facts, nodeId, path);
 }
 
 /** Two pins of new directories could get different nodes, so the inner one is mounted as a part of the outer one. */

@@ -2,6 +2,7 @@
 import { type Mount, Placement, type SecretReference } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { nodeConstraint } from "../../model/constraint.js";
 import { type ProjectMount, projectFilesLabel } from "../../model/stacks/project-files.js";
+import { isSideFile } from "../../model/volumes/side-files.js";
 import { cleanPath, PIN_LABEL, pinnedTargets } from "../../model/volumes/volume-directories.js";
 import { PER_NODE, tasksAtOnce, VOLUME_SCOPE_LABEL } from "../../model/volumes/volume-use.js";
 import { containerOf } from "../../model/workload.js";
@@ -15,7 +16,7 @@ export interface MountEdit {
   readonly mount?: Mount;
   readonly files?: Omit<ProjectMount, "target"> | undefined;
   readonly secrets?: readonly SecretReference[];
-  /** Whether the mount's directory is pinned. */
+  /** Whether the mount's directory or file is pinned. */
   readonly isPinned?: boolean;
   /** The node to which a constraint ties the service. */
   readonly nodeId?: string | undefined;
@@ -49,8 +50,11 @@ export function withEdits(service: StackService, all: readonly MountEdit[]): Sta
     secrets: [...container.secrets, ...parts.values()],
   };
   const pinned = edits.flatMap(({ isPinned, mount }) => (isPinned ? mount! : []));
-  // The pin of a directory includes those inside it.
-  const outer = pinned.filter((one) => !pinned.some(({ source }) => isBelow(cleanPath(one.source), cleanPath(source))));
+  // The pin of a directory includes those inside it, and that of a file its side files.
+  const isPartOf = (path: string, whole: string): boolean => isBelow(path, whole) || isSideFile(path, whole);
+  const outer = pinned.filter(
+    (one) => !pinned.some(({ source }) => isPartOf(cleanPath(one.source), cleanPath(source))),
+  );
   const targets = new Set([...pinnedTargets(annotations), ...outer.map(({ target }) => cleanPath(target))]);
   const labels = { ...annotations.labels, ...(outer.length > 0 && { [PIN_LABEL]: [...targets].sort().join(",") }) };
   const ties = edits.flatMap(({ nodeId }) => (nodeId ? nodeConstraint(nodeId) : []));

@@ -1,12 +1,13 @@
 /** Reads what the cluster and its nodes have of the paths that a project mounts. */
 import { posix } from "node:path";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import {
   type FindDirectoriesResponse,
   VolumeAccessService,
   type VolumeListResponse,
 } from "../../api/generated/tswarm/v1/volumes.js";
-import { hasFeature } from "../../model/labels/node-labels.js";
+import { hasFeature, lacksFeature } from "../../model/labels/node-labels.js";
 import { deniesHostAccess } from "../../model/privileges/host-access.js";
 import { volumeName } from "../../model/stacks/project-volumes.js";
 import { cleanPath, directoryVolumeName } from "../../model/volumes/volume-directories.js";
@@ -44,14 +45,21 @@ export async function observeCluster(
     if (origin && !origins.has(use.path)) origins.set(use.path, origin);
   }
   const ofHosts = stack.services.flatMap((one) => dataBinds(stack, one)).map(({ source }) => cleanPath(source));
-  const idlePlaces = live.size === 0 ? recorded.paths.flatMap(({ inPlace }) => inPlace ?? []) : [];
+  // A file that has no pin yet gets one as soon as its node and the managers can.
+  const places = recorded.paths.flatMap(({ inPlace, isFile }) =>
+    inPlace && (live.size === 0 || (isFile && !pins.get(directoryVolumeName(inPlace.source))?.nodeId)) ? inPlace : [],
+  );
   const pathsOn = ({ id }: Node): string[] => [
     ...ofHosts,
-    ...idlePlaces.flatMap((place) => (nodeOfPlace(place, pins) === id ? place.source : [])),
+    ...places.flatMap((place) => (nodeOfPlace(place, pins) === id ? place.source : [])),
     ...[...origins.values()].flatMap(({ nodeId, source }) => (nodeId === id ? source : [])),
   ];
   const asked = nodes.filter((node) => !deniesHostAccess(node.description) && pathsOn(node).length > 0);
   const replies = await askEachNode(asked, (node) => lookAt(connection, node.id, [...new Set(pathsOn(node))]));
+  const answers = new Map(replies.map((one) => [one.location.nodeId, "answer" in one ? one.answer : undefined]));
+  const pinsFiles = !nodes.some(
+    (one) => one.role === NodeRole.MANAGER && lacksFeature(one.description, "pinned-files"),
+  );
   const known: PathFacts = {
     recorded,
     live,
@@ -65,7 +73,8 @@ export async function observeCluster(
     olderNodes: nodes
       .filter(({ description: one }) => hasFeature(one, "project-files") && !hasFeature(one, "file-owners"))
       .map(nodeName),
-    onNodes: new Map(replies.map((reply) => [reply.location.nodeId, "answer" in reply ? reply.answer : undefined])),
+    pinnableFiles: new Map([...answers].map(([id, answer]) => [id, new Set(pinsFiles ? answer?.files : [])])),
+    onNodes: new Map([...answers].map(([id, answer]) => [id, answer?.states])),
   };
   return { ...known, unused: await checkUnusedVolumes(connection, stack.name, uses, nodes, known) };
 }
@@ -110,14 +119,23 @@ function originOf(
   return ownNodeId ? { nodeId: ownNodeId, source: path, isUsed: false } : undefined;
 }
 
-async function lookAt(connection: Connection, nodeId: string, paths: string[]): Promise<Map<string, PathState>> {
+interface NodeAnswer {
+  readonly states: ReadonlyMap<string, PathState>;
+  /** The paths of the single files that the node can pin. */
+  readonly files: readonly string[];
+}
+
+async function lookAt(connection: Connection, nodeId: string, paths: string[]): Promise<NodeAnswer> {
   const names = paths.map(directoryVolumeName);
   const question = { nodeId, name: names[0]!, directories: { names, keeps: false } };
   const [onDisks, listed] = await Promise.all([
     connection.call(VolumeAccessService.findDirectories, { nodeId, paths }, ASK_TIMEOUT_MS),
     connection.call(VolumeAccessService.list, question, ASK_TIMEOUT_MS),
   ]);
-  return new Map(paths.map((path) => [path, pathState(path, onDisks, listed)]));
+  return {
+    states: new Map(paths.map((path) => [path, pathState(path, onDisks, listed)])),
+    files: paths.filter((path) => listed.directories?.files.includes(directoryVolumeName(path))),
+  };
 }
 
 /** Joins two answers of a node. Only the second one has looked into shares and into memory. */

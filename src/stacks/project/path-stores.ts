@@ -3,9 +3,11 @@ import { posix } from "node:path";
 import { MAX_PROJECT_BYTES, MAX_PROJECT_FILES } from "../../model/stacks/project-files-archive.js";
 import { volumeName } from "../../model/stacks/project-volumes.js";
 import { EMPTY_VOLUMES_FLAG } from "../../model/stacks/releases.js";
+import { isSideFile } from "../../model/volumes/side-files.js";
 import { directoryVolumeName, isWithin } from "../../model/volumes/volume-directories.js";
 import type { Checkout, CheckoutEntry } from "./checkout.js";
 import {
+  canPinFile,
   type FolderOnNode,
   goneVolumes,
   hasVolume,
@@ -14,7 +16,7 @@ import {
   type PathState,
   silentNodes,
 } from "./facts.js";
-import { nodeOfPlace } from "./in-place-problems.js";
+import { nodeOfPlace, pinOfPlace } from "./in-place-problems.js";
 import { pathOfName } from "./names.js";
 import { isBelow, type PathUse } from "./path-uses.js";
 import { DECISIONS, type InPlace, type PathDecision, type RecordedPath } from "./paths-record.js";
@@ -46,6 +48,8 @@ export interface PathStore extends RecordedPath {
   readonly nodeId: string;
   /** Whether containers have used it. */
   readonly hasData: boolean;
+  /** Set for a single file in place that is pinned, or is the side file of one. `volume` names that pin. */
+  readonly isPinnedFile?: true;
 }
 
 /** Content about which the user has yet to decide. */
@@ -71,10 +75,10 @@ const PRESENT: readonly PathState[] = ["data", "file", "unpinnable", "shared"];
 export function planStores(project: FolderInput, issues: OpenIssues): PathStore[] {
   const { facts, uses } = project;
   const stores = facts.recorded.paths
-    .map((kept) => storeOf(kept, project))
+    .map((kept) => storeOf(withHolder(kept, facts), project))
     .filter(({ inPlace, volume }) =>
       inPlace?.isPinned === false
-        ? facts.nodeNames.has(inPlace.nodeId) || facts.unused?.has(volume)
+        ? facts.nodeNames.has(inPlace.nodeId) || facts.unused?.has(volume) || facts.pins.has(pinOfPlace(inPlace, facts))
         : hasVolume(facts, volume),
     )
     // In a takeover, the containers' paths override what an earlier stack of this name has recorded.
@@ -94,7 +98,31 @@ export function planStores(project: FolderInput, issues: OpenIssues): PathStore[
       stores.push(storeOf({ name: use.name, isFile, isUnused: true, isOfNode, ...place }, project));
   }
   const paths = stores.map(({ path }) => path);
-  return stores.sort(outerFirst).map((store) => ({ ...store, decision: decide(store, paths, project, issues) }));
+  const decided = stores
+    .sort(outerFirst)
+    .map((store) => ({ ...store, decision: decide(store, paths, project, issues) }));
+  return decided.map((store) => withFilePin(store, decided, written, facts));
+}
+
+/** A restore may have taken a pinned file to another node. */
+function withHolder(kept: RecordedPath, facts: PathFacts): RecordedPath {
+  const { inPlace, isFile } = kept;
+  const nodeId = isFile && inPlace && facts.pins.get(pinOfPlace(inPlace, facts))?.nodeId;
+  return nodeId ? { ...kept, inPlace: { ...inPlace, nodeId } } : kept;
+}
+
+function withFilePin(
+  store: PathStore,
+  all: readonly PathStore[],
+  written: readonly string[],
+  facts: PathFacts,
+): PathStore {
+  if (!store.isFile || !store.inPlace) return store;
+  const { source } = store.inPlace;
+  const database = all.find(({ isFile, inPlace }) => isFile && inPlace && isSideFile(source, inPlace.source));
+  const { path, volume, nodeId, inPlace } = database ?? store;
+  const isPinned = facts.pins.has(volume) || (written.includes(path) && canPinFile(facts, nodeId, inPlace!.source));
+  return isPinned ? { ...store, volume, isPinnedFile: true } : store;
 }
 
 function outerFirst(one: { readonly path: string }, other: { readonly path: string }): number {

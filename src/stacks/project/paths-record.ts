@@ -23,7 +23,10 @@ export interface InPlace {
   /** Empty when several nodes have it, so that the user has to pin it. */
   readonly nodeId: string;
   readonly source: string;
-  /** What cannot be pinned, such as a file, keeps its tasks by a constraint. */
+  /**
+   * Whether it is a pinned directory. What cannot be pinned keeps its tasks by a constraint.
+   * COMPAT(0.6.0): it is false for a pinned file too, because that tsctl would pin the file's folder.
+   */
   readonly isPinned: boolean;
 }
 

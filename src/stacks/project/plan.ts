@@ -14,7 +14,7 @@ import { planAnonymous } from "./anonymous-volumes.js";
 import { planKept } from "./application-paths.js";
 import { Archives } from "./archives.js";
 import { type FolderLayout, isKept, namedFiles, type PathContent, planContent } from "./contents.js";
-import { goneVolumes, nodesWith } from "./facts.js";
+import { canPinFile, goneVolumes, nodesWith } from "./facts.js";
 import { hostBinds, planHostPaths } from "./host-paths.js";
 import { canPin, isPerNode, type MountEdit, type PathLine, withEdits } from "./mount-edits.js";
 import { pathName } from "./names.js";
@@ -58,7 +58,7 @@ export interface FolderPlan {
   readonly uses: readonly PathUse[];
   readonly followed: readonly FollowedFiles[];
   readonly recorded: PathsRecord;
-  /** The directories to pin, since other nodes may have a checkout at the same path. */
+  /** The directories and files to pin, since other nodes may have a checkout at the same path. */
   readonly pins: readonly { readonly name: string; readonly nodeId: string }[];
 }
 
@@ -130,8 +130,11 @@ export function planFolder(stack: Stack, given: Omit<FolderInput, "stack" | "hid
         ...(isOfNode && { isOfNode }),
       })),
     },
-    pins: stores.flatMap(({ volume: name, nodeId, inPlace }) => {
-      const isThere = inPlace?.isPinned && nodesWith(facts, inPlace.source, "data").includes(nodeId);
+    pins: stores.flatMap(({ volume: name, nodeId, inPlace, isPinnedFile }) => {
+      if (!inPlace || name !== directoryVolumeName(inPlace.source)) return [];
+      const isThere = isPinnedFile
+        ? canPinFile(facts, nodeId, inPlace.source)
+        : inPlace.isPinned && nodesWith(facts, inPlace.source, "data").includes(nodeId);
       return isThere && !facts.pins.get(name)?.nodeId ? { name, nodeId } : [];
     }),
   };
@@ -218,11 +221,13 @@ function editOf(
   const isPlain = !(isPinned && subpath) && edit.secrets.length === 0;
   // An empty directory must not take the place of data that has gone missing.
   const bindOptions = mount.bindOptions && { ...mount.bindOptions, createmountpoint: false };
+  // COMPAT(0.5.0): a file with an archive is mounted as a part of its folder, which must not be pinned in its place.
+  const pinsFile = store.isPinnedFile && isPlain && canPin(service, target);
   return {
     ...edit,
     mount: { ...mount, source: isPlain ? posix.join(folder, subpath) : folder, bindOptions },
     files: isPlain ? undefined : { ...files, ...(subpath && { subpath }) },
-    ...(isPinned ? { isPinned } : { nodeId }),
+    ...(isPinned || pinsFile ? { isPinned: true } : { nodeId }),
   };
 }
 

@@ -138,6 +138,15 @@ export class TransferContext {
     });
   }
 
+  /** Makes a file of a staged directory the transfer's volume, which must not exist. @throws VolumeError */
+  async takeOut(staging: Volume, file: string, oldCopyName: string, signal: AbortSignal): Promise<void> {
+    const { volume } = this.id;
+    const { directories } = this.node.volumes;
+    const run = this.#asRoot(`put ${directoryOf(volume)} in place`, signal);
+    await directories.putSideFilesAside(volume, oldCopyName, run);
+    await directories.takeOut(staging, file, volume, run);
+  }
+
   #asRoot(what: string, signal: AbortSignal): RunScript {
     return (text) => this.scripts.check(what, { text, isPrivileged: true }, signal);
   }

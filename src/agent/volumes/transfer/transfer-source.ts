@@ -210,7 +210,7 @@ export class TransferSource {
   async #movable(): Promise<Volume> {
     const volume = await this.#context.find(this.#name);
     if (!volume) throw new VolumeError(`volume ${this.#name} is missing on this node`, "missing");
-    const why = directoryOf(this.#name) ? "it is a directory of the host" : notPlainReason(volume);
+    const why = directoryOf(this.#name) ? "it is a path of the host" : notPlainReason(volume);
     if (why !== undefined) throw new VolumeError(`volume ${this.#name} cannot be moved: ${why}`, "refused");
     return volume;
   }

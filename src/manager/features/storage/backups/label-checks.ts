@@ -179,7 +179,7 @@ function writableMounts(spec: ServiceSpec | undefined): readonly Mount[] {
 
 function pinAdvice(binds: readonly Mount[], spec?: ServiceSpec): string {
   const targets = [...pinnedTargets(spec?.annotations), ...binds.map(({ target }) => target)];
-  return `the label ${PIN_LABEL}=${targets.join()} makes directories of the host pinned volumes`;
+  return `the label ${PIN_LABEL}=${targets.join()} makes directories and files of the host pinned volumes`;
 }
 
 /** Returns the problem of a node that a service's constraints allow, and that makes no backups. The scheduler does not avoid it, since it may have the data. */

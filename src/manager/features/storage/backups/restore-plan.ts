@@ -193,12 +193,15 @@ function chooseNode(order: RestoreOrder, { fromNodeId, slots, neighbours }: Node
   const loading = source !== volume && loader ? [loaderSlot(read, loader)] : [];
   const needed = [...slots, ...loading];
   const tasks = plannedTasks(needed, read);
+  const isFile = order.snapshot.file !== undefined || PINS.get(read, source)?.isFile;
   const refusal = (entry: NodeEntry): string | undefined => {
     const node = entry.node!;
     if (!isReachable(read, node.id)) return "is not ready";
     if (isDockerNode(node.description)) return "runs Docker";
     if (!hasFeature(node.description, directoryOf(volume) ? "pinned-directories" : "backups"))
       return "runs an older tswarm";
+    if (isFile && !hasFeature(node.description, "pinned-files"))
+      return "runs an older tswarm, which restores no single files";
     if (loader && !hasFeature(node.description, "dump-loads")) return "runs an older tswarm, which loads no dumps";
     // Skip the trial placement on the current node: the running tasks would count against their own replacements.
     if (node.id === fromNodeId && survey.found.has(node.id)) return undefined;

@@ -5,6 +5,7 @@ import { VolumeRestore_Phase as Phase, type VolumeRestore } from "../../../../ap
 import type { VolumePin } from "../../../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampOf } from "../../../../api/time.js";
 import { isDump } from "../../../../model/backups/health.js";
+import { directoryOf } from "../../../../model/volumes/volume-directories.js";
 import type { RandomBytes } from "../../../../store/object-id.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import type { Transaction } from "../../../../store/transaction.js";
@@ -102,7 +103,9 @@ function switchPin(tx: Transaction, restore: VolumeRestore, pin: VolumePin, mome
     .map((id) => ({ nodeId: id, nodeName: nodeNameOf(tx, id), isRenamed: false }));
   RESTORES.put(tx, { ...restore, oldCopies: [...oldCopies, ...left] });
   const times = { backupTime: snapshot!.time, time: timestampOf(moment.nowMs) };
-  PINS.put(tx, { ...unlocked(pinnedTo(pin, tx, nodeId)), hasData: true, hasStartedEmpty: undefined, restore: times });
+  const isFile = snapshot!.file && directoryOf(volume) && (!isDump(snapshot) || restore.loader);
+  const data = { hasData: true, hasStartedEmpty: undefined, restore: times, ...(isFile && { isFile: true }) };
+  PINS.put(tx, { ...unlocked(pinnedTo(pin, tx, nodeId)), ...data });
   if (source === volume) noteRestored(tx, volume, target, snapshot!);
   // The operator will load this dump by hand into the volume that started empty, so stop reporting that start.
   const dumped = isDump(snapshot) && !restore.loader && PINS.get(tx, source);

@@ -66,7 +66,11 @@ export class CopyIdentifier implements Reconciler {
 
   async #copiesOn(nodeId: string, pins: readonly VolumePin[]): Promise<ReadonlyMap<string, NodeVolume> | undefined> {
     const names = pins.map(({ name }) => name);
-    const directories = { names: names.filter((name) => directoryOf(name) !== undefined), keeps: false };
+    const directories = {
+      names: names.filter((name) => directoryOf(name) !== undefined),
+      keeps: false,
+      takesFiles: true,
+    };
     const request = { nodeId, name: names.length === 1 ? names[0]! : "", directories, withCopyIds: true };
     try {
       const { volumes, problem } = await this.#caller.ask(VolumeAccessService.list, request, TIMEOUT_MS);

@@ -5,6 +5,7 @@ import { Mount_Type as MountType } from "../../../../api/generated/docker/swarmk
 import { PRE_START_OF_LABEL } from "../../../../model/hooks/pre-start.js";
 import { hasFeature } from "../../../../model/labels/node-labels.js";
 import { deniesHostAccess } from "../../../../model/privileges/host-access.js";
+import { isSideFile } from "../../../../model/volumes/side-files.js";
 import {
   cleanPath,
   createdDirectories,
@@ -56,6 +57,8 @@ function labelProblems(spec: ServiceSpec | undefined): readonly string[] {
   for (const outer of paths) {
     const inner = paths.find((path) => path !== outer && isWithin(path, outer));
     if (inner) problems.push(`${inner} lies inside ${outer}, whose backups include it: list only the outer mount`);
+    const side = paths.find((path) => isSideFile(path, outer));
+    if (side) problems.push(`${side} is a side file of ${outer}, whose backups include it: list only the database`);
   }
   return [...misnamed, ...problems.map((problem) => `label ${PIN_LABEL}: ${problem}`)];
 }
@@ -110,7 +113,9 @@ export function directoryProblem(
   }
   const others = found.size > 0 || vacant?.size ? [] : [...refusals.keys()];
   const nodeId = [...used, ...others.filter((id) => !deniesHostAccess(description(id)))].find((id) => refusals.has(id));
-  return nodeId && `label ${PIN_LABEL}: on node ${nodeNameOf(read, nodeId)}, ${refusals.get(nodeId)}`;
+  if (!nodeId) return undefined;
+  const hint = hasFeature(description(nodeId), "pinned-files") ? "" : "; for a single file, upgrade that node first";
+  return `label ${PIN_LABEL}: on node ${nodeNameOf(read, nodeId)}, ${refusals.get(nodeId)}${hint}`;
 }
 
 /** Warns where a pinned directory is missing, or is not protected by its pin. @param service as it would be */

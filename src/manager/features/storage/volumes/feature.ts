@@ -5,7 +5,7 @@ import { VolumeNeedsService } from "../../../../api/generated/tswarm/v1/volume_n
 import { VolumePinsService } from "../../../../api/generated/tswarm/v1/volume_pins.js";
 import { harmful } from "../../../../model/docker/docker-limits.js";
 import { serviceLabel } from "../../../../model/labels/label.js";
-import { PIN_LABEL } from "../../../../model/volumes/volume-directories.js";
+import { directoryOf, PIN_LABEL } from "../../../../model/volumes/volume-directories.js";
 import { isUnderWay } from "../../../../model/volumes/volume-needs.js";
 import { AT_MOST_ONE_LABEL, atMostOneSetting, VOLUME_LABELS } from "../../../../model/volumes/volume-use.js";
 import type { StoreEvent } from "../../../../store/change.js";
@@ -146,4 +146,18 @@ export const HOST_DIRECTORIES: Feature = {
     byService: ({ spec }) => spec?.annotations?.labels[PIN_LABEL] !== undefined && LIMIT,
   },
   admission: [{ paths: CHOSEN, check: checkPinLabel }],
+};
+
+/** Keeps older managers away while a single file is pinned: they would restore it on a node that makes a folder of it. */
+export const HOST_FILES: Feature = {
+  use: {
+    capability: "pinned-files",
+    byCluster: (read) =>
+      PINS.all(read)
+        .filter(({ isFile, serviceIds }) => isFile && serviceIds.some((id) => read.get("service", id)))
+        .map(({ name }) => ({
+          what: `the pinned file ${directoryOf(name)}`,
+          remedy: `take its mount out of the label ${PIN_LABEL}, and run "tsctl volume rm ${name}", which keeps the file`,
+        })),
+  },
 };

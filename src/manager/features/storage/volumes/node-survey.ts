@@ -68,7 +68,8 @@ export class Surveyor {
     const searched = new Map(
       directories.map((name) => [name, { vacant: new Set<string>(), refusals: new Map<string, string>() }]),
     );
-    const question = directories.length > 0 ? { names: directories, keeps: search === "keep" } : undefined;
+    const question =
+      directories.length > 0 ? { names: directories, keeps: search === "keep", takesFiles: true } : undefined;
     const unsure = new Set<string>();
     const ask = (withUsage: boolean) => async (node: Node) => {
       const name = names.length === 1 ? names[0]! : "";

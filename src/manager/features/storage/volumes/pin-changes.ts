@@ -23,7 +23,7 @@ import { isRehearsal } from "../../../state-restore.js";
 import { isWanted, statusAt } from "../../../task-rules/task-life.js";
 import { restorable } from "../backups/restorable.js";
 import type { VolumeSurvey } from "./node-survey.js";
-import { copyKind, isOfContainers } from "./pin-plan.js";
+import { copyKind, isOfContainers, withKindOf } from "./pin-plan.js";
 import { MOVES, newPin, PINS, pinnedTo } from "./records.js";
 import { checkUnlocked } from "./volume-lock.js";
 import { followsVolumes, liveUsers, restartElsewhere } from "./volume-users.js";
@@ -67,7 +67,7 @@ export function pinTo(tx: Transaction, nodeId: string, change: PinChange): reado
   }
   if (isUnchecked) warnings.push(`${where} runs Docker, which creates volume ${name} empty if it is not there`);
   const ofData = isOfContainers(copy, pin, tx) && { hasStartedEmpty: undefined };
-  PINS.put(tx, { ...pinnedTo(pin, tx, nodeId), hasData: true, ...ofData });
+  PINS.put(tx, { ...withKindOf(pinnedTo(pin, tx, nodeId), copy), hasData: true, ...ofData });
   return warnings;
 }
 

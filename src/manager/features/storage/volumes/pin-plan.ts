@@ -64,7 +64,12 @@ export function planPin(question: PinQuestion, read: StoreReader): VolumePin {
     const spread = { ...pin, spreadServices: including(pin.spreadServices, serviceName(requester.service)) };
     pin = followsHolder(pin, requester, read) ? withService(pin, requester) : spread;
   }
-  return pin;
+  return withKindOf(pin, survey.found.get(pin.nodeId));
+}
+
+/** Notes in a pin whether its holder's copy is a single file. */
+export function withKindOf(pin: VolumePin, copy: NodeVolume | undefined): VolumePin {
+  return copy && copy.isFile !== pin.isFile ? { ...pin, isFile: copy.isFile } : pin;
 }
 
 /** Whether a service exists, or still has tasks that may be writing. A project's one-off task has its own id here. */
