@@ -86,6 +86,7 @@ pebble pebble
 nsd nsd
 libnsl.so.2 libnsl2
 restic restic
+sqlite3 sqlite3
 certutil libnss3-tools
 h2load nghttp2-client
 tshark tshark

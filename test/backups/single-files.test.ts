@@ -6,7 +6,9 @@ import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { makeImage } from "../../scripts/fabric/image.js";
+import { BUILD } from "../../scripts/fabric/programs.js";
 import { directoryVolumeName } from "../../src/model/volumes/volume-directories.js";
+import { releasedBuild } from "../cluster/released-build.js";
 import { running, STEADY_LEADER, withCluster } from "../cluster/with-cluster.js";
 
 const HOSTS = ["host1", "host2"];
@@ -78,11 +80,93 @@ test.serial("a file that a label pins is backed up, fetched and restored, also w
     ]);
 
     await cluster.powerOff("host2");
-    await cluster.until("host2 is down", async () => /host2 Down/i.test(await tsctl("node ls")));
+    await cluster.until("host2 is down", () => /host2 +Down/.test(cluster.control(["node", "ls"])));
     shell("host1", "mkdir -p 'app/my app.db'; echo stale >'app/my app.db-wal'");
     await tsctl(`backup restore ${name} --force`);
     await cluster.until("db runs on host1", () => running(cluster, "db").some(({ node }) => node === "host1"));
     t.is(await sql("db", ROWS), "1");
     t.is(shell("host1", "stat -c %u:%g:%a 'app/my app.db'; [ ! -e 'app/my app.db-wal' ]"), "7:8:640");
+  });
+});
+
+/** The application keeps its database open, and never closes it. */
+const PROJECT = `
+services:
+  app:
+    image: ${IMAGE}
+    command: sh -c "(echo 'SELECT count(*) FROM rows;'; sleep 1000000) | sqlite3 /app.db"
+    stop_signal: SIGKILL
+    restart: always
+    volumes: ["./app.db:/app.db"]
+`;
+
+test.serial("a project's database is backed up on a schedule with its log, and follows a restore", async (t) => {
+  const released = releasedBuild("8e0b8e6f");
+  await withCluster(t, "sp", SETTING, async (cluster) => {
+    const { tsctl, pathOf, disk, shell, sql } = await prepare(t, cluster);
+    const name = directoryVolumeName(join(disk, "shop/app.db"));
+    const taskOf = () => running(cluster, "shop_app")[0];
+    // The checkout is on host1, where tsctl sees it as the node does.
+    mkdirSync(pathOf("disk-host1/shop"));
+    writeFileSync(pathOf("disk-host1/shop/compose.yaml"), PROJECT);
+    execFileSync("sqlite3", [pathOf("disk-host1/shop/app.db"), "PRAGMA journal_mode=WAL; CREATE TABLE rows (n)"]);
+    const up = (build: string) =>
+      cluster.run("host1", [
+        ...["sh", "-c", 'cd "$0" && "$@" 2>&1', join(disk, "shop")],
+        ...[process.execPath, join(build, "src/cli/main.js"), "-s", cluster.socket, "up"],
+      ]);
+    const constraints = async () => (await tsctl("service inspect shop_app")).includes("node.id");
+
+    t.log(up(released));
+    const first = taskOf();
+    t.true(await constraints());
+    t.log(up(BUILD));
+    t.deepEqual([taskOf()?.id, await constraints()], [first!.id, false]);
+    t.regex(up(BUILD), /nothing to change/);
+    t.regex((await cluster.outcomeMeanwhile(["why"])).stdout, new RegExp(`has\\s+no\\s+backup:\\s+${name}`));
+
+    await sql("shop_app", "INSERT INTO rows VALUES (1)");
+    t.regex(await tsctl("backup create", name), /side file \/app\.db-wal is not in the mount: the backup has its/);
+    await sql("shop_app", "INSERT INTO rows VALUES (2)");
+    t.is(shell("host1", "sqlite3 'file:shop/app.db?immutable=1' 'SELECT count(*) FROM rows'"), "0");
+    await tsctl("service update shop_app --label-add", "tswarm.backup.schedule=* * * * *");
+    const backups = async () =>
+      (await cluster.outcomeMeanwhile(["backup", "ls", "-q", name])).stdout.trim().split("\n");
+    await cluster.until("the schedule has made a backup", async () => (await backups()).length > 1);
+    await tsctl("service update shop_app --label-rm tswarm.backup.schedule");
+    t.is(taskOf()?.id, first!.id);
+
+    await cluster.until("the volume is free for a restore", async () => {
+      const { status } = await cluster.outcomeMeanwhile(["backup", "restore", name, "--to", "host2", "--force"]);
+      return status === 0;
+    });
+    await cluster.until("it runs on host2", () => taskOf()?.node === "host2");
+    t.is(await sql("shop_app", `${ROWS}; PRAGMA integrity_check`), "1,2 ok");
+    const moved = taskOf();
+    t.log(up(BUILD));
+    t.is(taskOf()?.id, moved!.id);
+    await tsctl("down -p shop");
+    t.log(up(BUILD));
+    t.is(await sql("shop_app", ROWS), "1,2");
+  });
+});
+
+test.serial("the dump of a single file is loaded into a new one", async (t) => {
+  await withCluster(t, "sd", SETTING, async (cluster) => {
+    const { tsctl, disk, shell, sql } = await prepare(t, cluster);
+    const name = directoryVolumeName(join(disk, "app.db"));
+    shell("host2", ": >app.db; chown 7:8 app.db");
+    const labels = ["volume.pin=/app.db", "backup.dump=sqlite3 /app.db .dump", "backup.load=sqlite3 /app.db"];
+    await tsctl(
+      `service create --name db --image ${IMAGE} --stop-signal SIGKILL --mount type=bind,source=${disk}/app.db,target=/app.db`,
+      ...labels.flatMap((label) => ["--label", `tswarm.${label}`]),
+      ...["--", "sleep", "1000000"],
+    );
+    await sql("db", "CREATE TABLE rows (n); INSERT INTO rows VALUES (1)");
+    await tsctl("backup create", name);
+    await tsctl(`backup restore ${name} --to host1 --force`);
+    await cluster.until("db runs on host1", () => running(cluster, "db")[0]?.node === "host1");
+    t.is(await sql("db", ROWS), "1");
+    await cluster.until("only the file is left", () => shell("host1", "stat -c %n:%u:%g *") === "app.db:7:8");
   });
 });

@@ -1,5 +1,5 @@
 /** Carries out the steps of one backup on its node. None needs an earlier one, so it survives an agent's restart. */
-import { existsSync, lstatSync, mkdirSync, mkdtempSync, renameSync, statSync } from "node:fs";
+import { existsSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, renameSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import type {
@@ -32,7 +32,10 @@ import {
 import { ownLabels } from "../volumes/transfer/move-marks.js";
 import { ScriptRunner } from "../volumes/transfer/script-runner.js";
 import type { TransferNode } from "../volumes/transfer/transfer-context.js";
+import { checkSpace } from "../volumes/transfer/transfer-target.js";
+import { copyDatabase } from "./database-copy.js";
 import { writeDump } from "./dump-file.js";
+import { endangeredLogs, findDatabase, sideFileWarning } from "./mounted-databases.js";
 import { Restic, type SaveRequest } from "./restic.js";
 import { RepositoryCheck, type RepositoryDamage } from "./restic-check.js";
 import { isProblem, ResticError } from "./restic-errors.js";
@@ -118,8 +121,7 @@ export class NodeBackup {
         await this.#open(restic, step.value, signal);
         return {};
       case "prepare":
-        await this.#prepare(restic, signal);
-        return {};
+        return { snapshots: await this.#prepare(restic, signal) };
       case "copy":
         return {
           snapshots: await (step.value.isLive
@@ -182,7 +184,8 @@ export class NodeBackup {
     this.#found = faulty.length > 0 ? await restic.snapshots(signal) : found;
   }
 
-  async #prepare(restic: Restic, signal: AbortSignal): Promise<void> {
+  /** @returns the finished backup, if the tasks must not be stopped for it */
+  async #prepare(restic: Restic, signal: AbortSignal): Promise<readonly Snapshot[]> {
     const volume = await this.#volume();
     const references = await this.#node.volumes.references(this.#name);
     const foreign = references.filter(({ taskId, isRunning }) => taskId === undefined && isRunning);
@@ -190,15 +193,48 @@ export class NodeBackup {
       const what = `containers that are not tasks of the cluster (${foreign.map(({ name }) => name).join(", ")})`;
       throw new VolumeError(`volume ${this.#name} is used by ${what}: stop them, or allow a live copy`, "used");
     }
+    const ofDatabase = await this.#copyDatabase(restic, volume, signal);
+    if (ofDatabase) return ofDatabase;
+    for (const line of await endangeredLogs(this.#node, this.#name)) this.#warn(line);
     const folder = this.#ownFolder;
     await this.#listFiles(liveManifestScript({ ...dataOf(volume), folder }), signal);
     const parent = await this.#newest(restic, ["stopped"], signal);
     await this.#save(restic, "prepare", { ...dataOf(volume), parent, bytes: 0, labels: {} }, signal);
     renameSync(join(folder, SETTLED), join(folder, SENT));
+    return [];
+  }
+
+  /** Backs up a database whose log is in its container, which a stop would discard. @returns undefined for other data */
+  async #copyDatabase(restic: Restic, volume: Volume, signal: AbortSignal): Promise<readonly Snapshot[] | undefined> {
+    const database = await findDatabase(this.#node, volume);
+    if (database) this.#warn(sideFileWarning(database, database.archives !== undefined));
+    if (!database?.archives) return undefined;
+    const data = join(this.#ownFolder, "data");
+    const copy = join(data, basename(database.path));
+    mkdirSync(data, { recursive: true });
+    try {
+      await checkSpace(this.#name, { ...volume, mountpoint: data }, statSync(database.path).size);
+      await copyDatabase(database, copy, join(this.#ownFolder, "log"), signal);
+      const others = volume.isFile ? [] : readdirSync(volume.mountpoint).filter((name) => name !== basename(copy));
+      const alike = (from: string, to: string) =>
+        ["chown", "chmod"].map((command) => `${command} --reference=${quote(from)} ${quote(to)}`);
+      const text = [
+        ...others.map((name) => `cp -a ${quote(join(volume.mountpoint, name))} ${quote(data)}`),
+        ...alike(database.path, copy),
+        ...(volume.isFile ? [] : alike(volume.mountpoint, data)),
+      ].join("\n");
+      const bytes = statSync(copy).size;
+      await this.#scripts.check(`copy volume ${this.#name}`, { text, isPrivileged: true }, signal);
+      return await this.#save(restic, "live", { data, bytes, ...factsOf(volume), parent: undefined }, signal);
+    } finally {
+      await rm(data, { recursive: true, force: true });
+    }
   }
 
   async #copyLive(restic: Restic, signal: AbortSignal): Promise<readonly Snapshot[]> {
     const volume = await this.#volume();
+    const ofDatabase = await this.#copyDatabase(restic, volume, signal);
+    if (ofDatabase) return ofDatabase;
     const parent = await this.#newest(restic, ["stopped", "live"], signal);
     return this.#save(restic, "live", { ...(await this.#measure(volume, signal)), parent }, signal);
   }

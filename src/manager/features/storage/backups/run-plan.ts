@@ -93,12 +93,14 @@ export function afterStep(before: BackupRun, answer: ResticStepResponse, read: S
     const isIdle = stopsTasks(run) && usersOf(run, read).length === 0;
     return { ...inPhase(run, Phase.COPYING, nowMs), prepared: isIdle ? timestampOf(nowMs) : undefined };
   }
-  if (run.phase === Phase.COPYING && stopsTasks(run)) {
+  const [snapshot] = answer.snapshots;
+  // A node finishes the backup in its first pass if a stop would discard the log of a database.
+  if (run.phase === Phase.COPYING && stopsTasks(run) && !snapshot) {
     return { ...run, prepared: timestampOf(nowMs), livePassMs: Math.round(nowMs - timestampMs(run.since)) };
   }
-  const [snapshot] = answer.snapshots;
   if (!snapshot) return failedRun(run, `node ${run.nodeName} reported no new backup`, nowMs);
-  const made = { ...inPhase(run, Phase.PRUNING, nowMs), snapshot };
+  const consistency = run.phase === Phase.COPYING && stopsTasks(run) ? snapshot.consistency : run.consistency;
+  const made = { ...inPhase(run, Phase.PRUNING, nowMs), snapshot, consistency };
   return hasFeature(read.get("node", run.nodeId)?.description, "backup-checks")
     ? { ...made, isUnchecked: true }
     : withWarnings(made, `the backup was not checked, because node ${run.nodeName} runs an older tswarm: upgrade it`);
