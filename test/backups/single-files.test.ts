@@ -5,11 +5,13 @@ import { mkdirSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
+import { dockerToolsEnvironment } from "../../scripts/fabric/docker-tools.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { BUILD } from "../../scripts/fabric/programs.js";
 import { directoryVolumeName } from "../../src/model/volumes/volume-directories.js";
 import { releasedBuild } from "../cluster/released-build.js";
 import { running, STEADY_LEADER, withCluster } from "../cluster/with-cluster.js";
+import { DockerCliUser } from "../engine-api/docker-cli-user.js";
 
 const HOSTS = ["host1", "host2"];
 const IMAGE = "127.0.0.1:1/sqlite:1";
@@ -120,6 +122,7 @@ test.serial("a project's database is backed up on a schedule with its log, and f
     t.log(up(released));
     const first = taskOf();
     t.true(await constraints());
+    await sql("shop_app", "CREATE TABLE other (n); PRAGMA wal_checkpoint");
     t.log(up(BUILD));
     t.deepEqual([taskOf()?.id, await constraints()], [first!.id, false]);
     t.regex(up(BUILD), /nothing to change/);
@@ -143,11 +146,41 @@ test.serial("a project's database is backed up on a schedule with its log, and f
     await cluster.until("it runs on host2", () => taskOf()?.node === "host2");
     t.is(await sql("shop_app", `${ROWS}; PRAGMA integrity_check`), "1,2 ok");
     const moved = taskOf();
-    t.log(up(BUILD));
+    t.regex(up(BUILD), /nothing to change/);
     t.is(taskOf()?.id, moved!.id);
     await tsctl("down -p shop");
     t.log(up(BUILD));
     t.is(await sql("shop_app", ROWS), "1,2");
+  });
+});
+
+test.serial("a database that is taken over, or sent to a volume, is backed up with its log", async (t) => {
+  await withCluster(t, "st", SETTING, async (cluster) => {
+    const { tsctl, pathOf, sql } = await prepare(t, cluster);
+    const composeFile = (folder: string) => pathOf(`${folder}/compose.yaml`);
+    for (const folder of ["server", "laptop"]) {
+      mkdirSync(pathOf(folder));
+      writeFileSync(composeFile(folder), `name: shop${PROJECT}`);
+      execFileSync("sqlite3", [pathOf(`${folder}/app.db`), "PRAGMA journal_mode=WAL; CREATE TABLE rows (n)"]);
+    }
+    const env = dockerToolsEnvironment(cluster.engines.of("host2").socket, pathOf("home"));
+    await new DockerCliUser(t, { ...env, COMPOSE_FILE: composeFile("server") }).docker("compose up -d");
+    await tsctl("up --take-over -f", composeFile("laptop"));
+    await tsctl("up -p sent --copy-once app.db -f", composeFile("laptop"));
+    t.is(running(cluster, "shop_app")[0]?.node, "host2");
+    const sent = /sent_\S+/.exec(await tsctl("volume ls -q"))![0];
+    for (const [service, name] of [
+      ["shop_app", directoryVolumeName(pathOf("server/app.db"))],
+      ["sent_app", sent],
+    ] as const) {
+      await sql(service, "INSERT INTO rows VALUES (1)");
+      t.regex(await tsctl("backup create", name), /side file \/app\.db-wal is not in the mount: the backup has its/);
+      await sql(service, "INSERT INTO rows VALUES (2)");
+      t.is(await sql(service, ROWS), "1,2");
+      await tsctl(`backup restore ${name} --force`);
+      await cluster.until(`${service} runs`, () => running(cluster, service).length === 1);
+      t.is(await sql(service, ROWS), "1");
+    }
   });
 });
 

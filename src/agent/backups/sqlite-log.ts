@@ -1,7 +1,7 @@
 /** Reads SQLite's header and write-ahead log, as https://www.sqlite.org/fileformat2.html defines them. */
 import type { FileHandle } from "node:fs/promises";
+import { SQLITE_MAGIC } from "../../model/volumes/side-files.js";
 
-const MAGIC = "SQLite format 3\0";
 const WRITE_VERSION_AT = 18;
 /** With the lowest bit set, the checksums read big-endian words. */
 const LOG_MAGIC = 0x377f0682;
@@ -13,7 +13,7 @@ type Checksum = readonly [number, number];
 /** Returns the suffix of the side file that a database writes; undefined if the file is no SQLite database. */
 export async function sideSuffixOf(file: FileHandle): Promise<"-wal" | "-journal" | undefined> {
   const header = await readAt(file, 0, WRITE_VERSION_AT + 1);
-  if (header?.toString("latin1", 0, MAGIC.length) !== MAGIC) return undefined;
+  if (header?.toString("latin1", 0, SQLITE_MAGIC.length) !== SQLITE_MAGIC) return undefined;
   return header[WRITE_VERSION_AT] === 2 ? "-wal" : "-journal";
 }
 

@@ -196,8 +196,9 @@ async function inspect(path: string): Promise<Found | undefined> {
     const found = await lstat(part).catch(() => undefined);
     if (!found || found.isDirectory() || (part === path && found.isFile())) continue;
     const target = found.isSymbolicLink() && (await realpath(part).catch(() => "a missing path"));
+    const kind = target && (await lstat(target).catch(() => undefined))?.isFile() ? "file" : "directory";
     const other = part === path ? "is neither a directory nor a regular file" : "is not a directory";
-    const why = target ? `is a link to ${target}: mount it by its real path` : other;
+    const why = target ? `is a link to ${target}: mount the ${kind} by its real path` : other;
     throw new VolumeError(`${part} ${why}`, "refused");
   }
   if (!stats) return undefined;

@@ -30,7 +30,7 @@ const removeVolumes: Action = async (invocation) => {
       await connection.call(VolumeAccessService.remove, { nodeId: volume.nodeId, name });
       if (directoryOf(name) !== undefined) {
         printWarnings(invocation.terminal, [
-          `the files stay in ${directoryOf(name)} on node ${volume.node}: tswarm never deletes a directory of a host`,
+          `the files stay in ${directoryOf(name)} on node ${volume.node}: tswarm never deletes a directory or file of a host`,
         ]);
       }
       if (pins.pins.some((pin) => pin.name === name)) await forgetCopy(invocation, connection, volume);

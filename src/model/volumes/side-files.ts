@@ -1,5 +1,8 @@
 /** The files that SQLite keeps beside a database. They are a part of a pinned file's volume. The module is pure. */
 
+/** The first bytes of a database. */
+export const SQLITE_MAGIC = "SQLite format 3\0";
+
 export const SIDE_SUFFIXES = ["-wal", "-shm", "-journal"] as const;
 
 /** Returns a path or a name, followed by those of its side files. */

@@ -1,9 +1,10 @@
 /** Lists the paths on a node that belong to the application (--keep), so that no checkout is compared with them. */
+import { SQLITE_MAGIC, withSideFiles } from "../../model/volumes/side-files.js";
 import { isWithin } from "../../model/volumes/volume-directories.js";
 import { nameOf } from "../../rollout/plan/live-stack.js";
 import type { FolderLayout } from "./contents.js";
 import { pathName, pathOfName } from "./names.js";
-import { storeAt, trackedIn } from "./path-stores.js";
+import { type PathStore, storeAt, trackedIn } from "./path-stores.js";
 import type { PathsRecord } from "./paths-record.js";
 
 export function planKept(layout: Omit<FolderLayout, "kept">): Pick<PathsRecord, "kept"> {
@@ -25,7 +26,16 @@ export function planKept(layout: Omit<FolderLayout, "kept">): Pick<PathsRecord, 
     ({ isOfNode, name, path }) =>
       isOfNode && !facts.recorded.paths.some((one) => one.name === name) && !trackedIn(path, checkout)?.(path),
   );
-  return { kept: [...new Set([...earlier, ...given, ...foreign.map(({ name }) => name)])].sort() };
+  const own = [...foreign, ...databases(inPlace, layout)].map(({ name }) => name);
+  return { kept: [...new Set([...earlier, ...given, ...own])].sort() };
+}
+
+/** An SQLite database that git does not track is data, and so are its side files. No write to it may restart a task. */
+function databases(inPlace: readonly PathStore[], { checkout }: Pick<FolderLayout, "checkout">): PathStore[] {
+  const paths = inPlace
+    .filter(({ isFile, path }) => isFile && checkout.beginsWith(path, SQLITE_MAGIC))
+    .flatMap(({ path }) => (trackedIn(path, checkout)?.(path) ? [] : withSideFiles(path)));
+  return inPlace.filter(({ path }) => paths.includes(path));
 }
 
 /** COMPAT(0.5.0): a file that it did not follow has never restarted a task, and still does not. */

@@ -1,7 +1,16 @@
 /** Reads the checkout, which is the project's folder on the client's machine, and asks git which files it tracks. */
 
 import { spawnSync } from "node:child_process";
-import { lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
+import {
+  closeSync,
+  lstatSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  readSync,
+  realpathSync,
+} from "node:fs";
 import { posix } from "node:path";
 import { attempt } from "../../async/attempt.js";
 import { getOrAdd } from "../../async/get-or-add.js";
@@ -32,6 +41,8 @@ export interface Checkout extends PathRoots {
   tracked(folder: string): ((path: string) => boolean) | undefined;
   /** @returns undefined when it cannot be read */
   read(entry: CheckoutEntry): Uint8Array | undefined;
+  /** Whether a path is a regular file that begins with this text. */
+  beginsWith(path: string, text: string): boolean;
 }
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -45,6 +56,7 @@ export function openCheckout(directory: string, env: Environment): Checkout {
     directory: real(directory),
     home: real(posix.resolve("/", env.HOME ?? "")),
     real,
+    beginsWith,
     entry,
     walk,
     tracked: (folder) => getOrAdd(answers, folder, () => ({ tracks: askGit(folder, env) })).tracks,
@@ -68,6 +80,15 @@ function entry(path: string): CheckoutEntry | undefined {
   } catch {
     return unreadable(path);
   }
+}
+
+function beginsWith(path: string, text: string): boolean {
+  const fd = entry(path)?.kind === "file" ? attempt(() => openSync(bytesOfPath(path), "r")) : undefined;
+  if (fd === undefined) return false;
+  const start = Buffer.alloc(Buffer.byteLength(text));
+  attempt(() => readSync(fd, start));
+  closeSync(fd);
+  return start.toString() === text;
 }
 
 function unreadable(path: string): CheckoutEntry {

@@ -72,6 +72,10 @@ function outcomeOf({ followed, problem, edited, conflicts, removed }: FilesCompa
   if (mountsCheckout) return { ...none, changed: [...edited, ...conflicts, ...removed].filter(isCompared) };
   const replaced = conflicts.filter((path) => named.includes(path));
   const open = conflicts.filter((path) => !named.includes(path));
+  if (followed.hasMoved && open.length > 0) {
+    const advice = `to replace it with yours, add --follow ${quote(use.name)}`;
+    return { ...none, warnings: [`${use.name} was restored on node ${nodeName}, and stays as it is there: ${advice}`] };
+  }
   const strays = removed.filter(isCompared).map((path) => nameIn(followed, path));
   const stray = `${shortList(strays)} left the project, and stays on node ${nodeName}: remove it there, or add --keep ${quote(strays[0]!)}`;
   return {

@@ -44,6 +44,8 @@ export interface FollowedFiles extends NodeFiles {
   readonly mountsCheckout: boolean;
   /** Whether its service exists, so that files can be copied from a task. */
   readonly isDeployed: boolean;
+  /** Whether a restore has brought a single file to its node since the last deployment, so that the node has no record. */
+  readonly hasMoved?: boolean;
   /** The paths of the files that were given to --follow. */
   readonly named: readonly string[];
   /** Whether a path is not among the files for another reason than its removal. */
@@ -148,6 +150,7 @@ function followedOf(
 ): FollowedFiles {
   const { facts, checkout, ownNodeId } = layout;
   const { nodeId, inPlace } = store;
+  const before = facts.recorded.paths.find(({ name }) => name === store.name);
   const paths = new Set(files.map(({ path }) => path));
   const absolute = (path: string): string => posix.join(use.path, path);
   return {
@@ -159,6 +162,7 @@ function followedOf(
     isInPlace: inPlace !== undefined,
     mountsCheckout: nodeId === ownNodeId && inPlace?.source === store.path,
     isDeployed: facts.live.has(nameOf(use.service)),
+    hasMoved: store.isPinnedFile && before?.inPlace !== undefined && before.inPlace.nodeId !== nodeId,
     named: namedFiles(use.path, layout).map((path) => posix.relative(use.path, path)),
     isLeftOut: (path) =>
       !paths.has(path) && (isKept(absolute(path), layout) || Boolean(checkout.entry(absolute(path)))),

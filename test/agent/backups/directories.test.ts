@@ -1,5 +1,5 @@
 /** Tests how a node shows directories of its host as volumes, and switches them in a restore. */
-import { existsSync, mkdirSync, readdirSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { Restic } from "../../../src/agent/backups/restic.js";
@@ -48,15 +48,17 @@ test("a directory is listed once it is kept, and its removal leaves the files", 
   t.deepEqual([await node.volume(name), files()], [undefined, { db: "rows" }]);
 });
 
-test("system directories, links and files are refused", async (t) => {
+test("system directories, links and special files are refused", async (t) => {
   const { parent, name, node, volumes } = bed(t);
-  shell(parent, "ln -s db link; touch file");
+  shell(parent, "ln -s db link; touch file; ln -s file alias; mkfifo pipe");
   for (const [path, message] of [
     ["/etc", /is a system directory/],
     [join(node.stateDir, "volumes"), /belongs to tswarm/],
     [join(parent, "link"), /link is a link to .*db: mount the directory by its real path/],
     [join(parent, "link/new"), /link is a link to/],
-    [join(parent, "file"), /file is not a directory/],
+    [join(parent, "alias"), /alias is a link to .*file: mount the file by its real path/],
+    [join(parent, "file/inner"), /file is not a directory/],
+    [join(parent, "pipe"), /pipe is neither a directory nor a regular file/],
   ] as const) {
     await t.throwsAsync(volumes.useDirectories([directoryVolumeName(path)]), { message });
   }
@@ -93,6 +95,33 @@ test("after a crash at any point of a switch, the directory has its content agai
   }
 });
 
+test("after a crash at any point of a switch, a single file has its content and its side files again", async (t) => {
+  for (const point of [0, 1, 2, 3, 4, 5, "none"]) {
+    const { parent, name, volumes, restore } = bed(t);
+    const { context } = restore;
+    shell(parent, "rmdir db; echo old >db; echo old >db-wal");
+    const staging = await context.create(stagingName(context.id), { [MOVED_IN_LABEL]: restore.id }, signal);
+    shell(staging.mountpoint, "echo new >app; echo new >app-journal");
+    const { check } = context.scripts;
+    await new Promise<void>((resolve, reject) => {
+      let passed = 0;
+      const pass = () => (passed++ === point ? new Promise<void>(() => resolve()) : Promise.resolve());
+      context.scripts.check = async (...script) => {
+        await pass();
+        return check.apply(context.scripts, script).finally(pass);
+      };
+      new RestoreSwap(context).perform(restore.oldCopyName, "app").then(resolve, reject);
+    });
+    await restore.restart();
+    await restore.step({ $case: point === "none" ? "finish" : "discard", value: {} });
+    const files = readdirSync(parent).map((one) => `${one}=${readFileSync(join(parent, one), "utf8").trim()}`);
+    const switched = ["db=new", "db-journal=new", "db.before=old", "db.before-wal=old"];
+    t.deepEqual(files, point === "none" ? switched : ["db=old", "db-wal=old"], `at point ${point}`);
+    await restore.context.node.volumes.checkExisting([name]);
+    t.like(await volumes.directories.find(name), { isFile: true });
+  }
+});
+
 test("undoing a restore does not delete a directory that somebody has put in its place", async (t) => {
   const { parent, restore } = bed(t);
   const { context } = restore;
@@ -113,6 +142,9 @@ test("restic does not read through a link that has appeared since the directory 
   const facts = { kind: "live", timeMs: Date.now(), bytes: 0, nodeName: "a", labels: {} } as const;
   const save = () => restic.save({ data: join(parent, "db"), facts, parent: undefined }, signal);
   await save();
+  shell(parent, "ln -s rows db/link");
+  const link = restic.save({ data: join(parent, "db"), entries: ["rows", "link"], facts, parent: undefined }, signal);
+  await t.throwsAsync(link, { message: /link is behind a link/ });
   shell(parent, "mv db gone; ln -s other db");
   await t.throwsAsync(save(), { message: /is behind a link/ });
 });

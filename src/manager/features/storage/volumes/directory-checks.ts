@@ -1,9 +1,9 @@
 /** Validates the label that makes bind mounts pinned volumes, and warns of its effects. Only changes are refused. */
-import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Node, Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
-import { Mount_Type as MountType } from "../../../../api/generated/docker/swarmkit/v1/types.js";
+import { Mount_Type as MountType, NodeRole } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { PRE_START_OF_LABEL } from "../../../../model/hooks/pre-start.js";
-import { hasFeature } from "../../../../model/labels/node-labels.js";
+import { hasFeature, lacksFeature } from "../../../../model/labels/node-labels.js";
 import { deniesHostAccess } from "../../../../model/privileges/host-access.js";
 import { isSideFile } from "../../../../model/volumes/side-files.js";
 import {
@@ -105,6 +105,12 @@ export function directoryProblem(
   const older = used.find((nodeId) => !hasFeature(description(nodeId), "pinned-directories"));
   if (older !== undefined) {
     return `label ${PIN_LABEL}: the service runs on node ${nodeNameOf(read, older)}, which has Docker or an older tswarm: upgrade it first`;
+  }
+  const isOlderManager = (node: Node) =>
+    node.role === NodeRole.MANAGER && lacksFeature(node.description, "pinned-files");
+  const manager = [...found.values()].some(({ isFile }) => isFile) && read.all("node").find(isOlderManager);
+  if (manager) {
+    return `label ${PIN_LABEL}: ${directoryOf(name)} is a single file, and manager ${nodeNameOf(read, manager.id)} has an older tswarm: upgrade it first`;
   }
   const { nodeId: holder = "", nodeName } = PINS.get(read, name) ?? {};
   const elsewhere = holder === "" ? undefined : used.find((nodeId) => nodeId !== holder);

@@ -129,7 +129,8 @@ export function checkNoDirectory(read: StoreReader, name: string, toNodeId: stri
   const subject = directory === name ? "is" : `shares a task with ${directory}, which is`;
   const how = movingByRestore(directory, toNodeId === "" ? undefined : nodeNameOf(read, toNodeId));
   const rest = names.length > 1 ? "; then move or restore the other volumes" : "";
-  throw failedPrecondition(`volume ${name} ${subject} a directory of its host and is not moved: ${how}${rest}`);
+  const kind = PINS.get(read, directory)?.isFile ? "file" : "directory";
+  throw failedPrecondition(`volume ${name} ${subject} a ${kind} of its host and is not moved: ${how}${rest}`);
 }
 
 function movablePin(name: string, pin: VolumePin | undefined): VolumePin {
