@@ -181,6 +181,7 @@ export const NEED_SHARED: Readonly<Record<string, readonly string[]>> = {
 /** The files that build an earlier release from the repository's history, by its commit. A shallow clone lacks it. */
 export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
   ae3b577: ["systems/rolling-upgrade", "systems/upgrade"],
+  "8e0b8e6f": ["backups/single-files"],
   b1ce8b26: ["cluster/volume-upgrade", "deployments/*-upgrade"],
   "87e7ad40": [
     "agent/volumes/transfer-upgrade",

@@ -63,7 +63,7 @@ test.serial("a file that a label pins is backed up, fetched and restored, also w
     t.regex(problems, new RegExp(`has\\s+no\\s+backup:\\s+${name}`));
 
     shell("host2", ": >'app/my app.db-journal'");
-    await tsctl("backup create", name);
+    t.regex(await tsctl("backup create", name), /side file \/app\.db-journal is not in the mount/);
     t.regex(await tsctl("backup files", name), /my app\.db .*my app\.db-journal /);
     t.notRegex(await tsctl("backup files", name), /neighbour/);
     await tsctl("backup fetch", name, "my app.db", pathOf("fetched"));
@@ -160,7 +160,7 @@ test.serial("a database that is taken over, or sent to a volume, is backed up wi
     const composeFile = (folder: string) => pathOf(`${folder}/compose.yaml`);
     for (const folder of ["server", "laptop"]) {
       mkdirSync(pathOf(folder));
-      writeFileSync(composeFile(folder), `name: shop${PROJECT}`);
+      writeFileSync(composeFile(folder), `name: shop${PROJECT.replace('.db"]', '.db", up:/up]')}volumes: { up: {} }`);
       execFileSync("sqlite3", [pathOf(`${folder}/app.db`), "PRAGMA journal_mode=WAL; CREATE TABLE rows (n)"]);
     }
     const env = dockerToolsEnvironment(cluster.engines.of("host2").socket, pathOf("home"));
@@ -168,7 +168,7 @@ test.serial("a database that is taken over, or sent to a volume, is backed up wi
     await tsctl("up --take-over -f", composeFile("laptop"));
     await tsctl("up -p sent --copy-once app.db -f", composeFile("laptop"));
     t.is(running(cluster, "shop_app")[0]?.node, "host2");
-    const sent = /sent_\S+/.exec(await tsctl("volume ls -q"))![0];
+    const sent = /sent_\S+db\S*/.exec(await tsctl("volume ls -q"))![0];
     for (const [service, name] of [
       ["shop_app", directoryVolumeName(pathOf("server/app.db"))],
       ["sent_app", sent],
@@ -181,6 +181,8 @@ test.serial("a database that is taken over, or sent to a volume, is backed up wi
       await cluster.until(`${service} runs`, () => running(cluster, service).length === 1);
       t.is(await sql(service, ROWS), "1");
     }
+    await sql("shop_app", "INSERT INTO rows VALUES (3)");
+    t.regex(await tsctl("backup create shop_up"), /app\.db-wal is not in a mount, so its commits are lost unless/);
   });
 });
 

@@ -5,6 +5,7 @@ import { posix } from "node:path";
 import type { FindDirectoriesResponse } from "../../api/generated/tswarm/v1/volumes.js";
 import { within } from "../../async/timeout.js";
 import { mountOf, parseMounts } from "../../host/mount-table.js";
+import { systemPathReason } from "../../model/volumes/volume-directories.js";
 import { volumeKind } from "../../model/volumes/volume-use.js";
 import type { Volume } from "./contract.js";
 
@@ -15,7 +16,8 @@ const LOOK_LIMIT_MS = 1000;
 /** Shared file systems that volumes do not mount, and those of the kernel. */
 const OTHER_TYPES = /^(?:autofs|afs|gpfs|proc|sysfs|devtmpfs|cgroup2?)$/;
 
-export async function findDirectories(paths: readonly string[]): Promise<FindDirectoriesResponse> {
+/** @param takesFiles whether regular files count too, except those of the system */
+export async function findDirectories(paths: readonly string[], takesFiles = false): Promise<FindDirectoriesResponse> {
   const mountInfo = readFileSync("/proc/self/mountinfo", "utf8");
   const found = { local: [] as string[], missing: [] as string[] };
   const look = async () => {
@@ -23,7 +25,8 @@ export async function findDirectories(paths: readonly string[]): Promise<FindDir
     for (const path of paths.slice(0, MAX_PATHS).filter((one) => isOnLocalDisk(one, mountInfo))) {
       try {
         const real = await realpath(path);
-        if (isOnLocalDisk(real, mountInfo) && (await stat(real)).isDirectory()) found.local.push(path);
+        const stats = isOnLocalDisk(real, mountInfo) ? await stat(real) : undefined;
+        if (stats?.isDirectory() || (takesFiles && stats?.isFile() && !systemPathReason(real))) found.local.push(path);
       } catch {
         found.missing.push(path);
       }

@@ -73,7 +73,9 @@ export function volumeAccess(volumes: NodeVolumes, noHostAccess = false, listene
       await withStatusErrors(volumes.remove(name));
       return {};
     }),
-    unaryHandler(VolumeAccessService.findDirectories, ({ paths }) => findDirectories(noHostAccess ? [] : paths)),
+    unaryHandler(VolumeAccessService.findDirectories, ({ paths, takesFiles }) =>
+      findDirectories(noHostAccess ? [] : paths, takesFiles),
+    ),
     unaryHandler(VolumeAccessService.findUsers, async (question) => ({
       containers: await withStatusErrors(volumes.standaloneUsers(question)),
       listeners: listeners(),

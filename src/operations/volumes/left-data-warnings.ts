@@ -92,7 +92,7 @@ async function leftBehind(
   };
   const leaving = [...new Set(tasks.flatMap((task) => serviceOf(task) ?? []))];
   const binds = leaving.flatMap(bindsOf);
-  const found = binds.length === 0 ? [] : await localBinds(connection, node, binds);
+  const found = binds.length === 0 ? [] : await localBinds(connection, node, binds, true);
   for (const service of leaving) {
     const local = bindsOf(service).filter((bind) => found?.includes(bind) ?? true);
     if (local.length === 0) continue;
@@ -133,11 +133,12 @@ async function localBinds(
   connection: Connection,
   node: Node,
   binds: readonly Mount[],
+  takesFiles?: true,
 ): Promise<readonly Mount[] | undefined> {
   if (node.status?.state !== NodeState.READY) return undefined;
   // For a source with a template, the directory above the template stands in.
   const pathOf = ({ source }: Mount) => source.replace(/[^/]*\{\{.*/s, "");
-  const request = { nodeId: node.id, paths: binds.map(pathOf) };
+  const request = { nodeId: node.id, paths: binds.map(pathOf), takesFiles };
   const answer = await unlessFailed(connection.call(VolumeAccessService.findDirectories, request, ASK_TIMEOUT_MS));
   if (!answer) return undefined;
   const isCreated = (bind: Mount) => bind.bindOptions?.createmountpoint && answer.missing.includes(pathOf(bind));

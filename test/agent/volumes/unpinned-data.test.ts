@@ -58,4 +58,6 @@ test("files, devices and links to other file systems are no directories with dat
     local: [folder],
     missing: [missing],
   });
+  const { local } = await findDirectories([import.meta.filename, "/etc/passwd", "/dev/null"], true);
+  t.deepEqual(local, [import.meta.filename], "a drain also asks for files, but not for those of the system");
 });
