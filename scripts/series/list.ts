@@ -181,7 +181,6 @@ export const NEED_SHARED: Readonly<Record<string, readonly string[]>> = {
 /** The files that build an earlier release from the repository's history, by its commit. A shallow clone lacks it. */
 export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
   ae3b577: ["systems/rolling-upgrade", "systems/upgrade"],
-  "8e0b8e6f": ["backups/single-files"],
   b1ce8b26: ["cluster/volume-upgrade", "deployments/*-upgrade"],
   "87e7ad40": [
     "agent/volumes/transfer-upgrade",
@@ -211,6 +210,7 @@ export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
     "up/neighbours",
     "up/older-cluster",
   ],
+  "8e0b8e6f": ["backups/single-files"],
 };
 
 /** What takes longest begins first: begun last, it would run alone while the other cores have nothing to do. */
