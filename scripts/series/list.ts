@@ -203,7 +203,6 @@ export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
     "simulation-deployments/real/cluster",
   ],
   "9a3bfbf0": ["cluster/full-upgrade", "up/older-cluster"],
-  "8e0b8e6f": ["cluster/rejected-root"],
   "088627d5": [
     "agent/mesh/released-mesh",
     "cluster/upgrade-under-load",
@@ -212,6 +211,7 @@ export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
     "up/neighbours",
     "up/older-cluster",
   ],
+  "8e0b8e6f": ["backups/single-files", "cluster/rejected-root"],
 };
 
 /** What takes longest begins first: begun last, it would run alone while the other cores have nothing to do. */

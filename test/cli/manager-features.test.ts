@@ -33,6 +33,7 @@ const SAMPLES: Readonly<Record<Feature, ServiceSpec | null>> = {
   "refused-gateways": null,
   "shared-addresses": null,
   "recovery-holds": null,
+  "pinned-files": null,
   "system-paths": null,
   "raw-file-names": null,
   "image-access": null,

@@ -1,10 +1,11 @@
 /** Validates the label that makes bind mounts pinned volumes, and warns of its effects. Only changes are refused. */
-import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Node, Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
-import { Mount_Type as MountType } from "../../../../api/generated/docker/swarmkit/v1/types.js";
+import { Mount_Type as MountType, NodeRole } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { PRE_START_OF_LABEL } from "../../../../model/hooks/pre-start.js";
-import { hasFeature } from "../../../../model/labels/node-labels.js";
+import { hasFeature, lacksFeature } from "../../../../model/labels/node-labels.js";
 import { deniesHostAccess } from "../../../../model/privileges/host-access.js";
+import { isSideFile } from "../../../../model/volumes/side-files.js";
 import {
   cleanPath,
   createdDirectories,
@@ -56,6 +57,8 @@ function labelProblems(spec: ServiceSpec | undefined): readonly string[] {
   for (const outer of paths) {
     const inner = paths.find((path) => path !== outer && isWithin(path, outer));
     if (inner) problems.push(`${inner} lies inside ${outer}, whose backups include it: list only the outer mount`);
+    const side = paths.find((path) => isSideFile(path, outer));
+    if (side) problems.push(`${side} is a side file of ${outer}, whose backups include it: list only the database`);
   }
   return [...misnamed, ...problems.map((problem) => `label ${PIN_LABEL}: ${problem}`)];
 }
@@ -103,6 +106,12 @@ export function directoryProblem(
   if (older !== undefined) {
     return `label ${PIN_LABEL}: the service runs on node ${nodeNameOf(read, older)}, which has Docker or an older tswarm: upgrade it first`;
   }
+  const isOlderManager = (node: Node) =>
+    node.role === NodeRole.MANAGER && lacksFeature(node.description, "pinned-files");
+  const manager = [...found.values()].some(({ isFile }) => isFile) && read.all("node").find(isOlderManager);
+  if (manager) {
+    return `label ${PIN_LABEL}: ${directoryOf(name)} is a single file, and manager ${nodeNameOf(read, manager.id)} has an older tswarm: upgrade it first`;
+  }
   const { nodeId: holder = "", nodeName } = PINS.get(read, name) ?? {};
   const elsewhere = holder === "" ? undefined : used.find((nodeId) => nodeId !== holder);
   if (elsewhere !== undefined) {
@@ -110,7 +119,9 @@ export function directoryProblem(
   }
   const others = found.size > 0 || vacant?.size ? [] : [...refusals.keys()];
   const nodeId = [...used, ...others.filter((id) => !deniesHostAccess(description(id)))].find((id) => refusals.has(id));
-  return nodeId && `label ${PIN_LABEL}: on node ${nodeNameOf(read, nodeId)}, ${refusals.get(nodeId)}`;
+  if (!nodeId) return undefined;
+  const hint = hasFeature(description(nodeId), "pinned-files") ? "" : "; for a single file, upgrade that node first";
+  return `label ${PIN_LABEL}: on node ${nodeNameOf(read, nodeId)}, ${refusals.get(nodeId)}${hint}`;
 }
 
 /** Warns where a pinned directory is missing, or is not protected by its pin. @param service as it would be */

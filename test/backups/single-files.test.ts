@@ -1,0 +1,207 @@
+/** Tests SQLite databases that are mounted as single files, on real nodes with engines and the real restic. */
+import { execFileSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { mkdirSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test, { type ExecutionContext } from "ava";
+import type { Cluster } from "../../scripts/fabric/cluster.js";
+import { dockerToolsEnvironment } from "../../scripts/fabric/docker-tools.js";
+import { makeImage } from "../../scripts/fabric/image.js";
+import { BUILD } from "../../scripts/fabric/programs.js";
+import { directoryVolumeName } from "../../src/model/volumes/volume-directories.js";
+import { releasedBuild } from "../cluster/released-build.js";
+import { running, STEADY_LEADER, withCluster } from "../cluster/with-cluster.js";
+import { DockerCliUser } from "../engine-api/docker-cli-user.js";
+
+const HOSTS = ["host1", "host2"];
+const IMAGE = "127.0.0.1:1/sqlite:1";
+
+function sqliteImage(): Buffer {
+  const program = realpathSync("/usr/bin/sqlite3");
+  const libraries = execFileSync("ldd", [program], { encoding: "utf8" }).match(/\/\S+/g)!;
+  const files = Object.fromEntries(libraries.map((path) => [path, readFileSync(path)]));
+  return makeImage({ tags: [IMAGE], files: { ...files, "/bin/sqlite3": readFileSync(program) } });
+}
+
+/** Gives each host a disk of its own at the same path, and the cluster a target. */
+async function prepare(t: ExecutionContext, cluster: Cluster) {
+  const tsctl = async (line: string, ...more: string[]) => {
+    const { status, stdout, stderr } = await cluster.outcomeMeanwhile([...line.split(" "), ...more]);
+    t.log(`${line}\n${stdout}${stderr}`);
+    if (status !== 0) throw new Error(`tsctl ${line}: ${stdout}${stderr}`);
+    return (stdout + stderr).replace(/\s+/g, " ").trim();
+  };
+  const pathOf = (name: string) => join(cluster.directory, name);
+  const disk = pathOf("srv");
+  for (const name of ["srv", "backups", ...HOSTS.map((host) => `disk-${host}`)]) mkdirSync(pathOf(name));
+  for (const host of HOSTS) cluster.run(host, ["mount", "--bind", pathOf(`disk-${host}`), disk]);
+  writeFileSync(pathOf("key"), randomBytes(32).toString("hex"));
+  await tsctl("secret create key", pathOf("key"));
+  await tsctl("backup-target create nas --password-secret key --repository", pathOf("backups"));
+  await cluster.engines.load(sqliteImage());
+  const shell = (host: string, text: string) => cluster.run(host, ["sh", "-ec", `cd ${disk}; ${text}`]).trim();
+  const sql = (service: string, ...lines: string[]) => tsctl(`exec ${service} sqlite3 /app.db`, ...lines);
+  return { tsctl, pathOf, disk, shell, sql };
+}
+
+const SETTING = { hosts: HOSTS, engines: {}, daemonArguments: STEADY_LEADER, timeoutMs: 120_000 };
+const ROWS = "SELECT group_concat(n) FROM rows";
+
+test.serial("a file that a label pins is backed up, fetched and restored, also when its node is lost", async (t) => {
+  await withCluster(t, "sf", SETTING, async (cluster) => {
+    const { tsctl, pathOf, disk, shell, sql } = await prepare(t, cluster);
+    const name = directoryVolumeName(join(disk, "app/my app.db"));
+    shell("host2", "mkdir app; cd app; echo other >neighbour; : >'my app.db'; chown 7:8 my*; chmod 640 my*");
+    await tsctl(
+      `service create --name db --image ${IMAGE} --stop-signal SIGKILL --label tswarm.volume.pin=/app.db --mount`,
+      `type=bind,source=${disk}/app/my app.db,target=/app.db`,
+      ...["--", "sleep", "1000000"],
+    );
+    t.is(running(cluster, "db")[0]?.node, "host2");
+    await sql("db", "CREATE TABLE rows (n); INSERT INTO rows VALUES (1)");
+    const { stdout: problems } = await cluster.outcomeMeanwhile(["why"]);
+    t.regex(problems, new RegExp(`has\\s+no\\s+backup:\\s+${name}`));
+
+    shell("host2", ": >'app/my app.db-journal'");
+    t.regex(await tsctl("backup create", name), /side file \/app\.db-journal is not in the mount/);
+    t.regex(await tsctl("backup files", name), /my app\.db .*my app\.db-journal /);
+    t.notRegex(await tsctl("backup files", name), /neighbour/);
+    await tsctl("backup fetch", name, "my app.db", pathOf("fetched"));
+    t.is(execFileSync("sqlite3", [pathOf("fetched"), ROWS], { encoding: "utf8" }), "1\n");
+
+    await cluster.until("db runs", () => running(cluster, "db").length === 1);
+    await sql("db", "INSERT INTO rows VALUES (2)");
+    shell("host2", "echo newer >'app/my app.db-wal'");
+    await tsctl(`backup restore ${name} --force`);
+    await cluster.until("db runs", () => running(cluster, "db").length === 1);
+    t.is(await sql("db", ROWS), "1");
+    t.deepEqual(shell("host2", "LC_ALL=C ls app").replace(/\d+/g, "N").split("\n"), [
+      ...["my app.db", "my app.db-journal"],
+      ...["", "-journal", "-wal"].map((suffix) => `my app.db.before-restore-N${suffix}`),
+      "neighbour",
+    ]);
+
+    await cluster.powerOff("host2");
+    await cluster.until("host2 is down", () => /host2 +Down/.test(cluster.control(["node", "ls"])));
+    shell("host1", "mkdir -p 'app/my app.db'; echo stale >'app/my app.db-wal'");
+    await tsctl(`backup restore ${name} --force`);
+    await cluster.until("db runs on host1", () => running(cluster, "db").some(({ node }) => node === "host1"));
+    t.is(await sql("db", ROWS), "1");
+    t.is(shell("host1", "stat -c %u:%g:%a 'app/my app.db'; [ ! -e 'app/my app.db-wal' ]"), "7:8:640");
+  });
+});
+
+/** The application keeps its database open, and never closes it. */
+const PROJECT = `
+services:
+  app:
+    image: ${IMAGE}
+    command: sh -c "(echo 'SELECT count(*) FROM rows;'; sleep 1000000) | sqlite3 /app.db"
+    stop_signal: SIGKILL
+    restart: always
+    volumes: ["./app.db:/app.db"]
+`;
+
+test.serial("a project's database is backed up on a schedule with its log, and follows a restore", async (t) => {
+  const released = releasedBuild("8e0b8e6f");
+  await withCluster(t, "sp", SETTING, async (cluster) => {
+    const { tsctl, pathOf, disk, shell, sql } = await prepare(t, cluster);
+    const name = directoryVolumeName(join(disk, "shop/app.db"));
+    const taskOf = () => running(cluster, "shop_app")[0];
+    // The checkout is on host1, where tsctl sees it as the node does.
+    mkdirSync(pathOf("disk-host1/shop"));
+    writeFileSync(pathOf("disk-host1/shop/compose.yaml"), PROJECT);
+    execFileSync("sqlite3", [pathOf("disk-host1/shop/app.db"), "PRAGMA journal_mode=WAL; CREATE TABLE rows (n)"]);
+    const up = (build: string) =>
+      cluster.run("host1", [
+        ...["sh", "-c", 'cd "$0" && "$@" 2>&1', join(disk, "shop")],
+        ...[process.execPath, join(build, "src/cli/main.js"), "-s", cluster.socket, "up"],
+      ]);
+    const constraints = async () => (await tsctl("service inspect shop_app")).includes("node.id");
+
+    t.log(up(released));
+    const first = taskOf();
+    t.true(await constraints());
+    await sql("shop_app", "CREATE TABLE other (n); PRAGMA wal_checkpoint");
+    t.log(up(BUILD));
+    t.deepEqual([taskOf()?.id, await constraints()], [first!.id, false]);
+    t.regex(up(BUILD), /nothing to change/);
+    t.regex((await cluster.outcomeMeanwhile(["why"])).stdout, new RegExp(`has\\s+no\\s+backup:\\s+${name}`));
+
+    await sql("shop_app", "INSERT INTO rows VALUES (1)");
+    t.regex(await tsctl("backup create", name), /side file \/app\.db-wal is not in the mount: the backup has its/);
+    await sql("shop_app", "INSERT INTO rows VALUES (2)");
+    t.is(shell("host1", "sqlite3 'file:shop/app.db?immutable=1' 'SELECT count(*) FROM rows'"), "0");
+    await tsctl("service update shop_app --label-add", "tswarm.backup.schedule=* * * * *");
+    const backups = async () =>
+      (await cluster.outcomeMeanwhile(["backup", "ls", "-q", name])).stdout.trim().split("\n");
+    await cluster.until("the schedule has made a backup", async () => (await backups()).length > 1);
+    await tsctl("service update shop_app --label-rm tswarm.backup.schedule");
+    t.is(taskOf()?.id, first!.id);
+
+    await cluster.until("the volume is free for a restore", async () => {
+      const { status } = await cluster.outcomeMeanwhile(["backup", "restore", name, "--to", "host2", "--force"]);
+      return status === 0;
+    });
+    await cluster.until("it runs on host2", () => taskOf()?.node === "host2");
+    t.is(await sql("shop_app", `${ROWS}; PRAGMA integrity_check`), "1,2 ok");
+    const moved = taskOf();
+    t.regex(up(BUILD), /nothing to change/);
+    t.is(taskOf()?.id, moved!.id);
+    await tsctl("down -p shop");
+    t.log(up(BUILD));
+    t.is(await sql("shop_app", ROWS), "1,2");
+  });
+});
+
+test.serial("a database that is taken over, or sent to a volume, is backed up with its log", async (t) => {
+  await withCluster(t, "st", SETTING, async (cluster) => {
+    const { tsctl, pathOf, sql } = await prepare(t, cluster);
+    const composeFile = (folder: string) => pathOf(`${folder}/compose.yaml`);
+    for (const folder of ["server", "laptop"]) {
+      mkdirSync(pathOf(folder));
+      writeFileSync(composeFile(folder), `name: shop${PROJECT.replace('.db"]', '.db", up:/up]')}volumes: { up: {} }`);
+      execFileSync("sqlite3", [pathOf(`${folder}/app.db`), "PRAGMA journal_mode=WAL; CREATE TABLE rows (n)"]);
+    }
+    const env = dockerToolsEnvironment(cluster.engines.of("host2").socket, pathOf("home"));
+    await new DockerCliUser(t, { ...env, COMPOSE_FILE: composeFile("server") }).docker("compose up -d");
+    await tsctl("up --take-over -f", composeFile("laptop"));
+    await tsctl("up -p sent --copy-once app.db -f", composeFile("laptop"));
+    t.is(running(cluster, "shop_app")[0]?.node, "host2");
+    const sent = /sent_\S+db\S*/.exec(await tsctl("volume ls -q"))![0];
+    for (const [service, name] of [
+      ["shop_app", directoryVolumeName(pathOf("server/app.db"))],
+      ["sent_app", sent],
+    ] as const) {
+      await sql(service, "INSERT INTO rows VALUES (1)");
+      t.regex(await tsctl("backup create", name), /side file \/app\.db-wal is not in the mount: the backup has its/);
+      await sql(service, "INSERT INTO rows VALUES (2)");
+      t.is(await sql(service, ROWS), "1,2");
+      await tsctl(`backup restore ${name} --force`);
+      await cluster.until(`${service} runs`, () => running(cluster, service).length === 1);
+      t.is(await sql(service, ROWS), "1");
+    }
+    await sql("shop_app", "INSERT INTO rows VALUES (3)");
+    t.regex(await tsctl("backup create shop_up"), /app\.db-wal is not in a mount, so its commits are lost unless/);
+  });
+});
+
+test.serial("the dump of a single file is loaded into a new one", async (t) => {
+  await withCluster(t, "sd", SETTING, async (cluster) => {
+    const { tsctl, disk, shell, sql } = await prepare(t, cluster);
+    const name = directoryVolumeName(join(disk, "app.db"));
+    shell("host2", ": >app.db; chown 7:8 app.db");
+    const labels = ["volume.pin=/app.db", "backup.dump=sqlite3 /app.db .dump", "backup.load=sqlite3 /app.db"];
+    await tsctl(
+      `service create --name db --image ${IMAGE} --stop-signal SIGKILL --mount type=bind,source=${disk}/app.db,target=/app.db`,
+      ...labels.flatMap((label) => ["--label", `tswarm.${label}`]),
+      ...["--", "sleep", "1000000"],
+    );
+    await sql("db", "CREATE TABLE rows (n); INSERT INTO rows VALUES (1)");
+    await tsctl("backup create", name);
+    await tsctl(`backup restore ${name} --to host1 --force`);
+    await cluster.until("db runs on host1", () => running(cluster, "db")[0]?.node === "host1");
+    t.is(await sql("db", ROWS), "1");
+    await cluster.until("only the file is left", () => shell("host1", "stat -c %n:%u:%g *") === "app.db:7:8");
+  });
+});
