@@ -29,6 +29,7 @@ const SAMPLES: Readonly<Record<Feature, ServiceSpec | null>> = {
   "volume-pins": labelled({ "tswarm.at-most-one": "true" }),
   "pre-start": labelled({ "tswarm.pre-start": "migrate" }),
   "host-gateway": specOf({ host: ["outside:host-gateway"] }),
+  "change-backups": null,
   "image-look-up": null,
   "refused-gateways": null,
   "shared-addresses": null,

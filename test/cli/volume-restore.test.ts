@@ -10,6 +10,7 @@ import {
   VolumeRestore,
 } from "../../src/api/generated/tswarm/v1/restores.js";
 import { NodeVolume } from "../../src/api/generated/tswarm/v1/volumes.js";
+import { oldCopyLines } from "../../src/cli/volume/restore-wait.js";
 import { HOST1, HOST2 } from "./fixtures.js";
 import { PIN, setPins } from "./pinned-shop.js";
 import { interrupted, start, tsctl } from "./run.js";
@@ -170,4 +171,12 @@ test("wrong command lines, and a leader of an earlier release, get one line", as
     t.like(outcome, { status, stdout: "" }, line);
     t.regex(outcome.stderr, message);
   }
+});
+
+test("no removal is advised for the former node's directory, which may be the restored one", (t) => {
+  const oldCopies = [{ nodeId: "1", nodeName: "host1", isRenamed: false }];
+  t.deepEqual(oldCopyLines(VolumeRestore.fromPartial({ volume: "hostdir--srv--db", nodeId: "2", oldCopies })), [
+    "/srv/db on host1 was left as it is, and no task uses it there",
+    "  to go back: tsctl volume pin hostdir--srv--db --node host1",
+  ]);
 });

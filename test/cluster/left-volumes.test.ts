@@ -38,8 +38,10 @@ test("files that are left behind are named, whatever the program", async (t) => 
     t.log(cluster.outcome(["why"]).stdout);
     const listed = cluster.control(["volume", "ls", "--format", "{{.Name}} {{.Node}} {{.Size}} {{.Mountpoint}}"]);
     t.is(listed.match(/^rows host\d \S+B \/\S+$/gm)?.length, 3);
-    for (const _ of ["first copy", "second copy"])
-      tsctl(/run "tsctl (volume rm .*?)"/.exec(problems("app")[0]!.cause)![1]!);
+    const { cause } = problems("app")[0]!;
+    t.notRegex(cause, /volume rm/, "each copy has rows of its own");
+    const holder = /only the copy on node (host\d)/.exec(cause)![1];
+    for (const host of ["host1", "host2", "host3"]) if (host !== holder) tsctl(`volume rm --force --node ${host} rows`);
     t.deepEqual(left(), []);
 
     const address = `unix://${localSockets(cluster.socketOf("host1")).docker}`;
@@ -88,6 +90,19 @@ test("files that are left behind are named, whatever the program", async (t) => 
     writeFileSync(join(cluster.directory, "news/compose.yaml"), JSON.stringify({ name: "blog", ...project }));
     inFolder("news", "up");
     t.is(cluster.control(["exec", "blog_app", "cat", "/mnt/rows"]), "row\n".repeat(3));
+
+    // The hosts share a file system, so each of them has the very directory that is pinned.
+    const share = join(cluster.directory, "share");
+    mkdirSync(share);
+    writeFileSync(join(share, "seed"), "");
+    const pinning = `--label tswarm.volume.pin=/mnt --mount type=bind,source=${share},target=/mnt`;
+    tsctl(`service create --detach --name shared ${pinning} --`, WRITER);
+    const named = () => /hostdir--\S+share/.exec(cluster.control(["volume", "ls", "-q"]))?.[0];
+    await cluster.until("the directory is listed", () => named() !== undefined);
+    tsctl(`volume pin ${named()} --node host2`);
+    await cluster.until("it runs", () => cluster.outcome(["exec", "shared", "true"]).status === 0);
+    t.is(cluster.control(["volume", "ls"]).match(/hostdir--\S+share/g)?.length, 3);
+    t.deepEqual(left("shared"), []);
 
     const single = (version: string) => ({
       environment: { version },

@@ -64,6 +64,8 @@ export type BackupStepResult = Partial<Pick<ResticStepResponse, "damage" | "volu
 const MAX_WARNINGS = 20;
 /** The limit on first passes that one prune removes: they pile up in an append-only store, where each try is slow. */
 const MAX_PASSES_REMOVED = 50;
+/** A prune locks the repository and rewrites its index, so not every backup that follows a change has one. */
+const CHANGES_PER_PRUNE = 10;
 
 /** Returns the folder in which all runs of a node work. It is emptied when the agent starts. */
 export function backupsFolder(stateDir: string): string {
@@ -76,6 +78,7 @@ export class NodeBackup {
   /** Those of all steps so far, one line each. */
   readonly warnings = new Set<string>();
   readonly #node: BackupNode;
+  readonly #key: string;
   readonly #name: string;
   readonly #unitFolder: string | undefined;
   readonly #scripts: ScriptRunner;
@@ -90,6 +93,7 @@ export class NodeBackup {
   /** @param key identifies the run in names of units @param volume empty for the cluster's state */
   constructor(node: BackupNode, key: string, volume: string) {
     this.#node = node;
+    this.#key = key;
     this.#name = volume;
     this.#unitFolder = node.isUnit ? join(node.runDir, "backups") : undefined;
     const name = `${node.nodeId.slice(0, 8)}-${key}`;
@@ -117,6 +121,7 @@ export class NodeBackup {
         return {};
       case "prepare":
         await this.#prepare(restic, signal);
+        for (const line of (await this.#node.volumes.guards?.guardUsers(this.#key, this.#name)) ?? []) this.#warn(line);
         return {};
       case "copy":
         return {
@@ -127,7 +132,7 @@ export class NodeBackup {
       case "dump":
         return { snapshots: await this.#dump(restic, step.value, signal) };
       case "copyState":
-        return { snapshots: await this.#copyState(restic, signal) };
+        return { snapshots: await this.#copyState(restic, step.value.followsChange ? "change" : "dump", signal) };
       case "prune":
         await this.#prune(restic, step.value, signal);
         return {};
@@ -249,14 +254,15 @@ export class NodeBackup {
     };
     const onWarning = (line: string) => this.#warn(line);
     const write = (path: string) => writeDump({ task, command, path, onBytes, onWarning }, signal);
-    return this.#saveFile(restic, { file: DUMP_FILE, labels, write }, signal);
+    return this.#saveFile(restic, { kind: "dump", file: DUMP_FILE, labels, write }, signal);
   }
 
-  async #copyState(restic: Restic, signal: AbortSignal): Promise<readonly Snapshot[]> {
+  async #copyState(restic: Restic, kind: SnapshotKind, signal: AbortSignal): Promise<readonly Snapshot[]> {
     const { writeState, clusterId } = this.#node;
     if (!writeState) throw new Error("this node cannot back up the cluster's state: it is not a manager");
     const write = (path: string) => writeState(path, signal);
-    return this.#saveFile(restic, { file: STATE_FILE, labels: clusterId ? { cluster: clusterId } : {}, write }, signal);
+    const labels: Record<string, string> = clusterId ? { cluster: clusterId } : {};
+    return this.#saveFile(restic, { kind, file: STATE_FILE, labels, write }, signal);
   }
 
   async #prune(restic: Restic, { retention, keepsBefore, removesDamaged }: Prune, signal: AbortSignal): Promise<void> {
@@ -270,6 +276,7 @@ export class NodeBackup {
     const { own: snapshots, rival } = removableBackups(all, restic.maker, removesDamaged ? Infinity : Date.now());
     if (rival && retention) this.#warn(rivalText(rival));
     const expired = expiredSnapshots(snapshots, retention, timestampMs(keepsBefore), this.#damagedIds, Date.now());
+    if (this.#made.some(({ kind }) => kind === "change") && expired.length < CHANGES_PER_PRUNE) return;
     const isUnwanted = ({ id }: StoredSnapshot) => removesDamaged && this.#damagedIds.includes(id);
     const backups = snapshots.filter((one) => one.kind !== "prepare" && (expired.includes(one) || isUnwanted(one)));
     const passes = expired.filter(({ kind }) => kind === "prepare").slice(-MAX_PASSES_REMOVED);
@@ -296,7 +303,7 @@ export class NodeBackup {
     }
   }
 
-  async #saveFile(restic: Restic, { file, labels, write }: OneFile, signal: AbortSignal) {
+  async #saveFile(restic: Restic, { kind, file, labels, write }: OneFile, signal: AbortSignal) {
     const data = join(this.#ownFolder, "data");
     await this.#earlier(restic, signal);
     const timeMs = Date.now();
@@ -306,7 +313,7 @@ export class NodeBackup {
       const bytes = statSync(join(data, file)).size;
       // The size is that of the file alone, because sizes are compared to find lost data.
       const save = (more = {}) =>
-        this.#save(restic, "dump", { data, bytes, labels: { ...labels, ...more }, parent: undefined }, signal, timeMs);
+        this.#save(restic, kind, { data, bytes, labels: { ...labels, ...more }, parent: undefined }, signal, timeMs);
       const collect = file === STATE_FILE && this.#node.collectImages;
       return await (collect
         ? saveWithImages({ data, collect, save, warn: (line) => this.#warn(line) }, signal)
@@ -366,7 +373,7 @@ export class NodeBackup {
 
 type Content = Pick<SaveRequest, "data" | "parent" | "verify"> & Pick<StoredSnapshot, "bytes" | "labels" | "wasKilled">;
 
-interface OneFile extends Pick<StoredSnapshot, "labels"> {
+interface OneFile extends Pick<StoredSnapshot, "kind" | "labels"> {
   readonly file: string;
   readonly write: (path: string) => Promise<unknown>;
 }

@@ -87,6 +87,7 @@ export class NodeRestore {
         return {};
       case "fill":
         await this.#fill(step.value).finally(() => context.removeFolder());
+        await context.node.volumes.guards?.guardUsers(context.key, this.#name);
         return {};
       case "switch":
         return this.#switch(step.value.oldCopyName);
@@ -103,6 +104,7 @@ export class NodeRestore {
         if (step.$case === "discard") await this.#swap.undo();
         await context.endClaim();
         await this.#swap.remove(stagingName(context.id));
+        await context.node.volumes.guards?.end(context.key);
         return {};
     }
   }

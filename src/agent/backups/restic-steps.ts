@@ -68,7 +68,7 @@ export class ResticSteps {
     if (!step) throw invalidArgument("the node's tswarm does not support this step of a backup: upgrade it");
     if (runId === "") throw invalidArgument("the backup has no ID");
     const key = createHash("sha256").update(runId).digest("hex").slice(0, 16);
-    const result = step.$case === "end" ? this.#end(key) : this.#start(key, volume, step, request);
+    const result = step.$case === "end" ? this.#close(key) : this.#start(key, volume, step, request);
     try {
       const done = await within(WAIT_MS, result);
       const { progress, warnings = [] } = this.#runs.get(key)?.work ?? {};
@@ -121,6 +121,13 @@ export class ResticSteps {
     };
     this.#runs.set(key, run);
     return run;
+  }
+
+  /** Only the leader's word ends the guards: when this node gives a run up, its tasks may still be stopped. */
+  async #close(key: string): Result {
+    await this.#end(key);
+    await this.#node.volumes.guards?.end(key);
+    return {};
   }
 
   #end(key: string): Result {

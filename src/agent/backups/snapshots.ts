@@ -6,8 +6,11 @@ import { timestampOf } from "../../api/time.js";
 export const DUMP_FILE = "dump";
 export const STATE_FILE = "state";
 
-/** "prepare" is no backup: it is what a first pass leaves, or a snapshot that is noted as faulty. */
-export type SnapshotKind = "stopped" | "live" | "dump" | "prepare";
+/**
+ * "prepare" is no backup: it is what a first pass leaves, or a snapshot that is noted as faulty. "change" is a backup
+ * of the state that follows a change. Releases up to 0.6.0 skip that kind, so their retention does not count it.
+ */
+export type SnapshotKind = "stopped" | "live" | "dump" | "change" | "prepare";
 
 export interface SnapshotFacts {
   readonly kind: SnapshotKind;
@@ -33,7 +36,10 @@ const CONSISTENCIES = {
   stopped: Consistency.CONSISTENCY_STOPPED,
   live: Consistency.CONSISTENCY_LIVE,
   dump: Consistency.CONSISTENCY_DUMP,
+  change: Consistency.CONSISTENCY_DUMP,
 };
+/** How many of the backups that follow changes stay, beside those that the retention keeps. */
+const KEPT_CHANGES = 10;
 const NOTE_TAG = "tswarm=volumes";
 const VOLUME_TAG = "volume=";
 const FAULT_TAG = "tswarm=faulty";
@@ -174,8 +180,9 @@ function keptBackups(
   const rules = (Object.keys(PERIODS) as (keyof Retention)[]).filter((rule) => (retention?.[rule] ?? 0) > 0);
   const backups = snapshots.filter(({ kind }) => kind !== "prepare").reverse();
   const kept = new Set(backups.filter(({ timeMs }) => rules.length === 0 || timeMs < keepsBeforeMs));
+  for (const backup of backups.filter(({ kind }) => kind === "change").slice(0, KEPT_CHANGES)) kept.add(backup);
   for (const isDump of [true, false]) {
-    const group = backups.filter(({ kind }) => (kind === "dump") === isDump);
+    const group = backups.filter(({ kind }) => kind !== "change" && (kind === "dump") === isDump);
     for (const rule of rules) {
       const periods = new Set<number | string>();
       for (const [index, backup] of group.entries()) {

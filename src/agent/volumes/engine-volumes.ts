@@ -23,7 +23,10 @@ import {
   type VolumeUser,
   volumeInUse,
 } from "./contract.js";
+import { isPruneGuard } from "./guards/guard-container.js";
+import type { PruneGuards } from "./guards/prune-guards.js";
 import { type ContainerUse, describeStandalone, type UseQuestion } from "./standalone-containers.js";
+import { MOVED_OUT_LABEL } from "./transfer/move-marks.js";
 import { heldTaskId, holdVolumes, releaseVolumes } from "./volume-holder.js";
 
 interface EngineVolume {
@@ -45,13 +48,15 @@ export class EngineVolumes implements VolumeStore {
   readonly #nodeId: string;
   readonly #tasks: string;
   readonly #holds = new Semaphore(MAX_CONCURRENT_MOUNTS);
+  readonly #guards: PruneGuards | undefined;
   #root: string | undefined;
 
   /**
    * Creates the store of a Docker Engine's volumes.
    * @param tasks a folder with a file for each task that holds volumes: without such a file the engine need not be asked
    */
-  constructor(client: EngineClient, nodeId: string, tasks: string) {
+  constructor(client: EngineClient, nodeId: string, tasks: string, guards?: PruneGuards) {
+    this.#guards = guards;
     this.#client = client;
     this.#nodeId = nodeId;
     this.#tasks = tasks;
@@ -77,6 +82,7 @@ export class EngineVolumes implements VolumeStore {
 
   async remove(name: string): Promise<void> {
     try {
+      await this.#guards?.drop(name);
       await this.#client.json({ method: "DELETE", path: `/volumes/${encodeURIComponent(name)}` });
     } catch (error) {
       if (isStatus(error, 404)) throw noSuchVolume(name);
@@ -125,7 +131,7 @@ export class EngineVolumes implements VolumeStore {
   async standaloneUsers(question: UseQuestion): Promise<readonly StandaloneContainer[]> {
     const request = { path: "/containers/json", query: { all: question.volumes.length > 0 ? "1" : "0" } };
     const listed = await withVolumeErrors(this.#client.json<readonly ContainerUse[]>(request));
-    const others = listed.filter((one) => this.#referenceOf(one).taskId === undefined);
+    const others = listed.filter((one) => !isPruneGuard(one) && this.#referenceOf(one).taskId === undefined);
     const needsDevices = others.length > 0 && question.volumes.some((name) => directoryOf(name) !== undefined);
     const devices = needsDevices ? await withVolumeErrors(this.#devices()) : new Map<string, string>();
     const described = others.map((one) => describeStandalone(this.#client, one, question, devices));
@@ -164,6 +170,8 @@ export class EngineVolumes implements VolumeStore {
     if (!isDeepStrictEqual(target.Labels ?? {}, { ...labels })) {
       throw new VolumeError(`volume ${to} already exists on this node`, "refused");
     }
+    // An old copy has been superseded, and needs no guard.
+    if (labels[MOVED_OUT_LABEL] === undefined) await this.#guards?.extend(from, to);
     if (existsSync(source.Mountpoint) && (hasEntries(source.Mountpoint) || !hasEntries(target.Mountpoint))) {
       await renameFolder(source.Mountpoint, target.Mountpoint);
     }
@@ -173,7 +181,9 @@ export class EngineVolumes implements VolumeStore {
 
   async #containersOf(name: string): Promise<readonly ContainerUse[]> {
     const query = { all: "1", filters: JSON.stringify({ volume: [name] }) };
-    return withVolumeErrors(this.#client.json<readonly ContainerUse[]>({ path: "/containers/json", query }));
+    const request = { path: "/containers/json", query };
+    const listed = await withVolumeErrors(this.#client.json<readonly ContainerUse[]>(request));
+    return listed.filter((one) => !isPruneGuard(one));
   }
 
   #referenceOf(container: ContainerUse): VolumeReference {
@@ -211,7 +221,7 @@ export class EngineVolumes implements VolumeStore {
       this.#client.json<readonly ContainerUse[]>({ path: "/containers/json", query: { all: "1" } }),
     );
     const users = new Map<string, readonly string[]>();
-    for (const container of containers) {
+    for (const container of containers.filter((one) => !isPruneGuard(one))) {
       const user = userName(container);
       const names = (container.Mounts ?? []).flatMap(({ Type, Name }) => (Type === "volume" && Name ? [Name] : []));
       for (const name of new Set(names)) users.set(name, [...(users.get(name) ?? []), user]);

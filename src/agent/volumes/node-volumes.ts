@@ -6,6 +6,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Mount } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { StandaloneContainer } from "../../api/generated/tswarm/v1/volumes.js";
 import { unlessMissing } from "../../host/missing-file.js";
+import type { Log } from "../../log/log.js";
 import { PHRASE } from "../../model/status/sentences.js";
 import { missingAdvice } from "../../model/volumes/lost-data-advice.js";
 import { isRival, rivalText, type WrittenVolume } from "../../model/volumes/standalone-containers.js";
@@ -26,6 +27,7 @@ import {
 import { DirectoryVolumes } from "./directory-volumes.js";
 import { EngineVolumes, hasEntries } from "./engine-volumes.js";
 import { FolderVolumes } from "./folder-volumes.js";
+import { PruneGuards } from "./guards/prune-guards.js";
 import { KeptVolumes } from "./kept-volumes.js";
 import { isVolume, volumeDraft, withOwnVolumes } from "./mounted-volume.js";
 import { MoveClaims } from "./move-claims.js";
@@ -40,6 +42,7 @@ export interface NodeVolumesOptions {
   readonly noHostAccess?: boolean;
   /** Returns the node's tasks, with their states. */
   readonly tasks?: () => readonly Task[];
+  readonly log?: Log;
 }
 
 export interface VolumeList {
@@ -72,6 +75,8 @@ export class NodeVolumes {
   readonly projects: ComposeProjects | undefined;
   /** Undefined without an engine. */
   readonly kept: KeptVolumes | undefined;
+  /** Undefined without an engine. */
+  readonly guards: PruneGuards | undefined;
   readonly #tasks: () => readonly Task[];
   readonly #stateDir: string;
   readonly #folder: FolderVolumes;
@@ -84,6 +89,7 @@ export class NodeVolumes {
     engineSocket,
     noHostAccess = false,
     tasks: assigned = () => [],
+    log = () => {},
   }: NodeVolumesOptions) {
     this.#tasks = assigned;
     this.directories = new DirectoryVolumes({
@@ -106,7 +112,15 @@ export class NodeVolumes {
       folder: join(stateDir, VOLUMES, KEPT),
       tasks: assigned,
     });
-    this.#engine = new EngineVolumes(this.#client, nodeId, join(tasks, "engine"));
+    this.guards = new PruneGuards({
+      client: this.#client,
+      nodeId,
+      file: join(tasks, "guards.json"),
+      tasks: assigned,
+      hasEngine: () => this.#hasEngine(),
+      log,
+    });
+    this.#engine = new EngineVolumes(this.#client, nodeId, join(tasks, "engine"), this.guards);
   }
 
   /** Creates a volume, unless it exists: then it stays as it is. @throws VolumeError */
@@ -271,6 +285,7 @@ export class NodeVolumes {
   /** Releases the volumes of all tasks, because the node leaves its cluster. @throws VolumeError */
   async releaseAll(): Promise<void> {
     await this.#engine?.releaseAll();
+    await this.guards?.clear();
   }
 
   /**

@@ -32,7 +32,8 @@ export async function holdVolumes(
   drafts: readonly VolumeDraft[],
 ): Promise<readonly string[]> {
   const [found] = await holders(client, taskId);
-  const id = found ?? (await create(client, `${name}.volumes`, holderConfig(nodeId, taskId, name, drafts)));
+  const labels = { [NODE_LABEL]: nodeId, [TASK_LABEL]: taskId, [TASK_NAME_LABEL]: name };
+  const id = found ?? (await createHolder(client, `${name}.volumes`, holderConfig(labels, drafts)));
   await client.json({ method: "POST", path: `/containers/${id}/start` });
   const { Mounts: mounts } = await client.json<HolderDetails>({ path: `/containers/${id}/json` });
   return drafts.map((draft, at) => {
@@ -68,7 +69,8 @@ async function holders(client: EngineClient, taskId: string): Promise<readonly s
   return found.map(({ Id }) => Id);
 }
 
-async function create(client: EngineClient, name: string, body: object): Promise<string> {
+/** Creates a container, and the image for it. @returns its id @throws EngineError */
+export async function createHolder(client: EngineClient, name: string, body: object): Promise<string> {
   const request = { method: "POST", path: "/containers/create", query: { name }, body } as const;
   const attempt = async () => (await client.json<{ readonly Id: string }>(request)).Id;
   try {
@@ -80,14 +82,18 @@ async function create(client: EngineClient, name: string, body: object): Promise
   return attempt();
 }
 
-function holderConfig(nodeId: string, taskId: string, taskName: string, drafts: readonly VolumeDraft[]): object {
+/** Describes a container that only sleeps, with the volumes mounted. */
+export function holderConfig(
+  containerLabels: Readonly<Record<string, string>>,
+  drafts: readonly VolumeDraft[],
+): object {
   const programs = PROGRAM_FOLDERS.filter(existsSync);
   return {
     Image: IMAGE,
     Entrypoint: ["/bin/sleep", "infinity"],
     User: NOBODY,
     StopSignal: "SIGKILL",
-    Labels: { [NODE_LABEL]: nodeId, [TASK_LABEL]: taskId, [TASK_NAME_LABEL]: taskName },
+    Labels: containerLabels,
     HostConfig: {
       NetworkMode: "none",
       ReadonlyRootfs: true,

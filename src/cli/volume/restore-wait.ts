@@ -35,6 +35,8 @@ export function oldCopyLines({ phase, volume, nodeId: holder, oldCopies, oldCopy
     const removal = `  to remove it: ${path ? `delete ${path} on ${nodeName}` : `tsctl volume rm --force --node ${nodeName} ${name}`}`;
     if (!isRenamed) {
       const back = `  to go back: tsctl volume pin ${name} --node ${nodeName}`;
+      // On storage that the nodes share, that directory is the restored one.
+      if (path) return [`${path} on ${nodeName} was left as it is, and no task uses it there`, back];
       return [`the copy on ${nodeName} stays there, and no task uses it`, back, removal];
     }
     const keeps = phase === Phase.DONE || nodeId === holder ? "keeps" : "will keep";

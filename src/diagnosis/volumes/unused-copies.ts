@@ -1,4 +1,7 @@
-/** Finds copies of volumes that have files, and that no task mounts any more. This module is pure. */
+/**
+ * Finds copies of volumes that have files, and that no task mounts any more. Each may have writes that no other copy
+ * has, so no removal is advised. Those that a move or a restore has superseded are not reported. This module is pure.
+ */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampMs } from "../../api/time.js";
@@ -26,10 +29,12 @@ import { type FilledCopy, nodesText } from "../../operations/volumes/filled-copi
 import { wantedTasksOf } from "../facts.js";
 import { type Problem, problemAbout } from "../problem.js";
 import { isBeingDeployed, servicesOfStack } from "../stacks/stacks.js";
-import { namedSubject, nodeArgument, serviceSubject, tsctl } from "../wording.js";
+import { namedSubject, serviceSubject, tsctl } from "../wording.js";
 
 /** A removed service may have been renamed, so its volume is reported while a service is younger than this. */
 const NEW_SERVICE_MS = 7 * 24 * 60 * 60 * 1000;
+/** A stack that has run beside another for longer than this is a project of its own. */
+const OVERLAP_MS = 10 * 60 * 1000;
 
 interface VolumeCase {
   readonly snapshot: ClusterSnapshot;
@@ -55,9 +60,12 @@ export function leftVolumeProblems(snapshot: ClusterSnapshot, nowMs: number): re
       .filter((task) => isWanted(task) || !hasEnded(task))
       .flatMap((task) => volumeUses(task).map(({ name }) => `${task.nodeId}/${name}`)),
   );
-  const unused = filledCopies.copies.filter(
-    ({ nodeId, name }) => snapshot.nodes.has(nodeId) && !mounted.has(`${nodeId}/${name}`) && !isPutAside(name),
-  );
+  const unused = filledCopies.copies.filter(({ nodeId, name, mayBeShared }) => {
+    const holderId = pinOf.get(name)?.nodeId;
+    // A shared directory is the one that its holder has.
+    if (mayBeShared && (holderId ? holderId !== nodeId : usesOf.has(name))) return false;
+    return snapshot.nodes.has(nodeId) && !mounted.has(`${nodeId}/${name}`) && !isPutAside(name);
+  });
   return [...groupBy(unused, ({ name }) => name)].flatMap(([name, copies]): Problem | [] => {
     const pin = pinOf.get(name);
     if (pin?.moveId || pin?.doubt) return [];
@@ -67,14 +75,12 @@ export function leftVolumeProblems(snapshot: ClusterSnapshot, nowMs: number): re
     const left = users.length > 0 ? leftByReplicas(volume, users, arePinned) : unnamedVolume(volume, nowMs);
     if (!left) return [];
     const shown = left.isStray ? copies.filter(({ nodeId }) => nodeId !== pin?.nodeId) : copies;
-    const node = nodeArgument(snapshot, snapshot.nodes.get(shown[0]!.nodeId)!);
-    const removal = tsctl(`volume rm${users.length > 0 ? " --force" : ""} --node`, node, name);
     return {
       ...problemAbout("volume-left-behind", namedSubject("volume", name), "left-behind"),
       severity: "warning",
       affected: left.services.map(serviceSubject),
       summary: `it has files on ${nodesText(shown)} that no task uses`,
-      cause: `${left.cause}; if the files are not needed, run "${removal}"${shown.length > 1 ? " for each node" : ""}`,
+      cause: left.cause,
       command: tsctl("volume ls --filter", `name=${name}`),
     };
   });
@@ -86,7 +92,7 @@ function leftByReplicas(volume: VolumeCase, services: readonly Service[], arePin
   const names = nameList(services.map(serviceName));
   const stray = `if the volume is only a cache, give the service the label ${VOLUME_SCOPE_LABEL}=${PER_NODE}`;
   if (arePinned && pin?.nodeId && copies.some(({ nodeId }) => nodeId !== pin.nodeId)) {
-    const cause = `service ${names} uses only the copy on node ${pin.nodeName}, and copies are never merged: "${tsctl("volume pin", name)} --node NODE" switches to another; ${stray}`;
+    const cause = `service ${names} uses only the copy on node ${pin.nodeName}, and copies are never merged; another copy may be the newer one, so compare their files; "${tsctl("volume pin", name)} --node NODE" switches to another copy; ${stray}`;
     return { services, cause, isStray: true };
   }
   const running = services.filter(({ spec }) => tasksAtOnce(spec) !== 0);
@@ -117,7 +123,10 @@ function unnamedVolume(volume: VolumeCase, nowMs: number): UnusedData | undefine
     (one) => pin?.serviceIds.includes(one.id) || pin?.spreadServices.includes(serviceName(one)),
   );
   if (former.length > 0)
-    return { services: former, cause: `service ${nameList(former.map(serviceName))} no longer mounts it` };
+    return {
+      services: former,
+      cause: `service ${nameList(former.map(serviceName))} no longer mounts it: mount it again to use its files`,
+    };
   const { stack } = copies[0]!;
   const wasUsed = !pin || pin.serviceIds.length + pin.spreadServices.length > 0;
   if (stack === undefined || !wasUsed || isBeingDeployed(snapshot, stack)) return undefined;
@@ -127,23 +136,42 @@ function unnamedVolume(volume: VolumeCase, nowMs: number): UnusedData | undefine
   );
   if (all.some((service) => stackOf(service) === stack)) {
     const services = recent.filter((service) => stackOf(service) === stack);
-    const cause = `no service of stack ${stack} mounts it any more, so one that was renamed lacks its data`;
+    const cause = `no service of stack ${stack} mounts it any more, so one that was renamed lacks its data: ${mountingAgain(name)}`;
     return services.length > 0 ? { services, cause } : undefined;
   }
   const services = recent.filter((service) => isRenamed(service, stack, volume));
   if (services.length === 0) return undefined;
-  const cause = `stack ${stack} was removed, and if stack ${stackOf(services[0]!)} is the same under a new name, it lacks the data of ${name}`;
+  const cause = `stack ${stack} was removed, and if stack ${stackOf(services[0]!)} is the same under a new name, it lacks the data of ${name}: ${mountingAgain(name)}`;
   return { services, cause };
 }
 
-/** Whether a service belongs to the application of a removed stack, and has the volume under its own stack's name. */
+function mountingAgain(name: string): string {
+  const directory = directoryOf(name);
+  if (directory !== undefined) return `to use the files, mount ${directory} in the service`;
+  return `to use the files, give the service a volume with "name: ${name}" under "volumes:" in its Compose file`;
+}
+
+/**
+ * Whether a service has the volume under its own stack's name, and that stack looks like the successor of a removed
+ * one. Many projects have a volume "data", and two blogs have the same services too.
+ */
 function isRenamed(service: Service, former: string, { snapshot, name, pin }: VolumeCase): boolean {
   const stack = stackOf(service);
   if (stack === undefined || !name.startsWith(`${former}_`)) return false;
   const own = stack + name.slice(former.length);
   if (!snapshot.pins!.uses.some(({ serviceId, volume }) => serviceId === service.id && volume === own)) return false;
-  const specs = servicesOfStack(snapshot, stack).map(({ spec }) => spec!);
-  return pin?.application === undefined || pin.application === applicationOf(stack, specs);
+  const services = servicesOfStack(snapshot, stack);
+  if (
+    pin?.application !==
+    applicationOf(
+      stack,
+      services.map(({ spec }) => spec!),
+    )
+  )
+    return false;
+  // COMPAT(0.6.0): an older leader has not recorded when the stack was removed.
+  const removedMs = pin.stackRemoved ? timestampMs(pin.stackRemoved) : Number.NEGATIVE_INFINITY;
+  return services.every(({ meta }) => timestampMs(meta?.createdAt) > removedMs - OVERLAP_MS);
 }
 
 /** Finds the mounts that the leader does not list: plain bind mounts, and templates that pin nothing. */

@@ -73,6 +73,7 @@ export const FEATURES = [
   "backups",
   "backup-checks",
   "backup-makers",
+  "change-backups",
   "dump-loads",
   "offline-loads",
   "pinned-directories",

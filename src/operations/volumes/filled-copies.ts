@@ -1,10 +1,13 @@
 /** Asks the nodes which copies of volumes hold files. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { type KeptVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
+import { type KeptVolume, type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
+import { groupBy } from "../../async/get-or-add.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
+import { directoryOf } from "../../model/volumes/volume-directories.js";
 import { volumeKind } from "../../model/volumes/volume-use.js";
 import type { Connection } from "../connection.js";
+import { unlessFailed } from "../failure.js";
 import { nameList } from "../name-list.js";
 import { askEachNode, type NodeLocation } from "../nodes/ask-each-node.js";
 
@@ -13,6 +16,8 @@ export interface FilledCopy extends NodeLocation {
   readonly name: string;
   /** The stack that has created it. */
   readonly stack: string | undefined;
+  /** Set for a directory of the host that may be the very one that other nodes have, as on NFS. */
+  readonly mayBeShared?: true;
 }
 
 /** An anonymous volume that a node keeps after the end of its task. */
@@ -40,22 +45,52 @@ export async function findFilledCopies(
 ): Promise<FilledCopies> {
   const replies = await askEachNode(
     nodes.filter(({ description }) => description && !isDockerNode(description)),
-    ({ id }) => connection.call(VolumeAccessService.list, { nodeId: id, name: "", withFiles: true }, timeoutMs),
+    ({ id }) =>
+      connection.call(
+        VolumeAccessService.list,
+        { nodeId: id, name: "", withFiles: true, withCopyIds: true },
+        timeoutMs,
+      ),
   );
   const volumes = replies
     .toSorted((a, b) => a.location.nodeId.localeCompare(b.location.nodeId))
     .flatMap((reply) => ("answer" in reply ? reply.answer.volumes.map((one) => ({ ...one, ...reply.location })) : []));
   const kept = volumes.flatMap(({ name, nodeId, node, kept }) => (kept ? { ...kept, name, nodeId, node } : []));
+  const filled = volumes.filter((volume) => volume.hasFiles && volumeKind(volume) === "local");
+  const shared = await sharedDirectories(connection, filled, timeoutMs);
   return {
     ...(kept.length > 0 && { kept }),
-    copies: volumes
-      .filter((volume) => volume.hasFiles && volumeKind(volume) === "local")
-      .map(({ name, nodeId, node, labels }) => ({ name, nodeId, node, stack: labels[STACK_LABEL] })),
+    copies: filled.map((copy) => {
+      const { name, nodeId, node, labels } = copy;
+      return { name, nodeId, node, stack: labels[STACK_LABEL], ...(shared.has(copy) && { mayBeShared: true }) };
+    }),
     unsureNodeIds: replies.flatMap((reply) =>
       "answer" in reply && !reply.answer.problem ? [] : reply.location.nodeId,
     ),
     names: [...new Set(volumes.map(({ name }) => name))],
   };
+}
+
+/** Selects the directories that several nodes have, unless a node shows that its own is another, on its own disk. */
+async function sharedDirectories(
+  connection: Connection,
+  copies: readonly (NodeVolume & NodeLocation)[],
+  timeoutMs: number | undefined,
+): Promise<ReadonlySet<NodeVolume>> {
+  const byName = groupBy(copies, ({ name }) => name);
+  const doubtful = copies.filter(({ name }) => directoryOf(name) !== undefined && byName.get(name)!.length > 1);
+  const hasTwin = (copy: NodeVolume): boolean =>
+    Boolean(copy.copyId) && byName.get(copy.name)!.some((one) => one !== copy && one.copyId === copy.copyId);
+  const shared = await Promise.all(
+    [...groupBy(doubtful, ({ nodeId }) => nodeId)].map(async ([nodeId, own]) => {
+      const paths = own.map(({ name }) => directoryOf(name)!);
+      const found = await unlessFailed(
+        connection.call(VolumeAccessService.findDirectories, { nodeId, paths }, timeoutMs),
+      );
+      return own.filter((copy) => hasTwin(copy) || !found?.local.includes(directoryOf(copy.name)!));
+    }),
+  );
+  return new Set(shared.flat());
 }
 
 /** Returns "node a" or "nodes a, b". */

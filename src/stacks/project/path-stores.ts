@@ -227,9 +227,7 @@ function decide(
   }
   const kind = checkout.entry(path)?.kind;
   if (kind === (isFile ? "folder" : "file")) {
-    const advice = inPlace
-      ? "give it another name"
-      : `run "tsctl down" and "tsctl volume rm ${volume}", which deletes that`;
+    const advice = inPlace ? "give it another name" : `give it another name, and the data stays in volume ${volume}`;
     issues.obstacles.push(`${name} is a ${kind} here, and a ${isFile ? "file" : "folder"} in the cluster: ${advice}`);
   }
   const own = project.decisions.get(path);

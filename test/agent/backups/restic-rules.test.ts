@@ -140,6 +140,23 @@ test("restic may retry what can pass, but not on a full repository", (t) => {
   t.true(isHopeless("Save(<data/1>) returned error, retrying after 1s: sftp: no space left on device"));
 });
 
+test("backups that follow changes push out no scheduled one, and the last ten stay", (t) => {
+  const at = (id: string, kind: SnapshotKind, hours: number): StoredSnapshot => {
+    return { id, kind, timeMs: hours * 3_600_000, bytes: 0, nodeName: "a", labels: {} };
+  };
+  const changes = Array.from({ length: 12 }, (_, index) => at(`c${index}`, "change", 52 + index));
+  const snapshots = [at("a", "dump", 3), at("b", "dump", 27), at("c", "dump", 51), ...changes];
+  for (const [rules, expected] of [
+    [{ last: 3 }, "c0 c1"],
+    [{ daily: 2 }, "a c0 c1"],
+    [{ last: 1 }, "a b c0 c1"],
+    [{}, ""],
+  ] as const) {
+    const expired = expiredSnapshots(snapshots, Retention.fromPartial(rules));
+    t.is(expired.map(({ id }) => id).join(" "), expected, JSON.stringify(rules));
+  }
+});
+
 test("a retention keeps the newest backup of each period, of dumps and of copies", (t) => {
   const times: readonly [string, SnapshotKind, string][] = [
     ["a", "stopped", "2025-12-31T12:00Z"],

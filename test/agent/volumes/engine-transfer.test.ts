@@ -6,6 +6,7 @@ import { MOVED_IN_LABEL, MOVED_OUT_LABEL, stagingName } from "../../../src/agent
 import { Mount, Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { EngineBed, IMAGE } from "../runtime/engine-bed.js";
 import { draft, uniqueName } from "./compliance.js";
+import { pruneAll } from "./prune.js";
 import { BedMove, BedNode, describeTree, VARIED_FILES } from "./transfer-bed.js";
 
 const engines: EngineBed[] = [];
@@ -134,7 +135,34 @@ test.serial("a staged copy that somebody has pruned is not committed", async (t)
   const move = await betweenEngines(t);
   await move.begin();
   await move.copy("final");
-  engines[1]!.docker("volume", "rm", stagingName({ moveId: move.id, volume: move.name }));
+  const staging = stagingName({ moveId: move.id, volume: move.name });
+  engines[1]!.docker("rm", "--force", engines[1]!.docker("ps", "--quiet", "--filter", `volume=${staging}`).trim());
+  engines[1]!.docker("volume", "rm", staging);
   await t.throwsAsync(move.commit());
   t.deepEqual(await move.target.namesLike(move.name), []);
+});
+
+test.serial("prunes on both engines delete nothing between the stop of a task and the end of its move", async (t) => {
+  const move = await betweenEngines(t);
+  const { source, target, name } = move;
+  const prune = () => {
+    for (const bed of engines) pruneAll((...args) => bed.docker(...args));
+  };
+  const mounts = [Mount.fromPartial({ type: MountType.VOLUME, source: name, target: "/data" })];
+  source.tasks = [engines[0]!.task({ mounts })];
+  await move.begin();
+  await move.copy("live");
+  source.tasks = [];
+  prune();
+  await move.copy("final");
+  prune();
+  await move.commit();
+  prune();
+  t.deepEqual((await source.volume(name))?.users, [], "the volume is there, and a guard is no user");
+  await move.retire();
+  await move.step(target, { $case: "finish", value: {} });
+  prune();
+  t.is(readFileSync(join((await target.volume(name))!.mountpoint, "table"), "utf8"), "rows\n");
+  await target.volumes.remove(name);
+  t.deepEqual(await target.namesLike(name), []);
 });

@@ -60,7 +60,7 @@ export class BedNode {
     this.id = engine?.nodeId ?? randomBytes(8).toString("hex");
     this.stateDir = mkdtempSync(join(tmpdir(), "tswarm-move it's $a%b-"));
     const { id: nodeId, stateDir } = this;
-    this.volumes = new NodeVolumes({ stateDir, nodeId, engineSocket: engine?.socket });
+    this.volumes = new NodeVolumes({ stateDir, nodeId, engineSocket: engine?.socket, tasks: () => this.tasks });
     this.#options = {
       nodeId,
       stateDir,

@@ -1,10 +1,12 @@
 /** Tests that files which a change leaves behind are named beforehand by the leader, and afterwards by the diagnosis. */
+import assert from "node:assert/strict";
 import test from "ava";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { leftVolumeProblems } from "../../../src/diagnosis/volumes/unused-copies.js";
+import { PINS } from "../../../src/manager/features/storage/volumes/records.js";
 import { STACK_LABEL } from "../../../src/model/labels/stack-labels.js";
 import { snapshotOf } from "../../../src/operations/snapshot/cluster-snapshot.js";
-import { NO_COPIES } from "../../../src/operations/volumes/filled-copies.js";
+import { type FilledCopy, NO_COPIES } from "../../../src/operations/volumes/filled-copies.js";
 import { on, type SpecDraft, specOf, VolumeWorld } from "./volume-world.js";
 
 const DAY_MS = 24 * 60 * 60 * 1000;
@@ -17,10 +19,10 @@ function inStack(stack: string, volume: string, image = "one"): SpecDraft {
 }
 
 /** Returns "VOLUME on NODES for SERVICES" for each problem. */
-function found(world: VolumeWorld, laterMs = 0): readonly string[] {
+function found(world: VolumeWorld, laterMs = 0, more: Partial<FilledCopy> = {}): readonly string[] {
   const copies = [...world.disks].flatMap(([node, disk]) =>
     [...disk].flatMap(([name, { rows, labels }]) =>
-      rows.length > 0 ? { name, node, nodeId: node, stack: labels?.[STACK_LABEL] } : [],
+      rows.length > 0 ? { name, node, nodeId: node, stack: labels?.[STACK_LABEL], ...more } : [],
     ),
   );
   const objects = world.store.view((read) => ({
@@ -30,7 +32,9 @@ function found(world: VolumeWorld, laterMs = 0): readonly string[] {
   }));
   const pins = world.volumes.pins.listPins();
   const snapshot = snapshotOf({ ...objects, pins, filledCopies: { ...NO_COPIES, copies } });
-  return leftVolumeProblems(snapshot, world.clock.now() + laterMs).map(
+  const problems = leftVolumeProblems(snapshot, world.clock.now() + laterMs);
+  assert.doesNotMatch(JSON.stringify(problems), /volume rm/, "none of these copies is known to be superseded");
+  return problems.map(
     ({ subject, summary, affected = [] }) =>
       `${subject.name} on ${/nodes? (.*) that/.exec(summary)![1]} for ${affected.map(({ name }) => name).join()}`,
   );
@@ -172,3 +176,35 @@ for (const [what, name, draft, problems] of [
     t.deepEqual([found(world, 6 * DAY_MS), found(world, 8 * DAY_MS)], [problems, []]);
   });
 }
+
+for (const [minutes, problems] of [
+  [1, ["shop_data on a for store_db"]],
+  [60, []],
+] as const) {
+  test(`a like stack that has run beside a removed one for ${minutes} min is ${problems.length > 0 ? "" : "not "}taken for a rename`, async (t) => {
+    const world = await VolumeWorld.of(t);
+    await world.deploy("shop_db", inStack("shop", "data"));
+    await world.deploy("store_db", inStack("store", "data"));
+    world.clock.advance(minutes * 60_000);
+    await world.remove("shop_db");
+    t.deepEqual(found(world), problems);
+  });
+}
+
+test("the same key of a volume is no sign of a rename, if nothing is known of the removed stack", async (t) => {
+  const world = await VolumeWorld.of(t);
+  await world.deploy("shop_db", inStack("shop", "data"));
+  await world.remove("shop_db");
+  await world.deploy("blog_web", inStack("blog", "data", "two"));
+  await world.store.update((tx) => PINS.put(tx, { ...world.pin("shop_data")!, application: undefined }));
+  t.deepEqual(found(world), []);
+  await world.store.update((tx) => PINS.remove(tx, "shop_data"));
+  t.deepEqual(found(world), []);
+});
+
+test("a copy beside the pinned one is named, unless the two may be the same directory", async (t) => {
+  const world = await VolumeWorld.of(t);
+  await world.deploy("app");
+  world.put("b", "data", { rows: ["newer"] });
+  t.deepEqual([found(world), found(world, 0, { mayBeShared: true })], [["data on b for app"], []]);
+});

@@ -222,7 +222,7 @@ const REFUSALS: readonly (readonly [string, (world: VolumeWorld) => Promise<unkn
   [
     "a copy on the target",
     async (world) => world.put("b"),
-    /node b has another copy of data: .*volume rm --force --node b data"$/,
+    /node b has another copy of data, which may be the newer one, [^"]*"tsctl volume ls --filter name=data" shows the copies$/,
   ],
   [
     "a constraint",

@@ -153,6 +153,29 @@ test("changed driver options are refused with the node and the command, but not 
   await t.throwsAsync(check(world, "db", device("/dev/sdc")), { message });
 });
 
+test("no removal is advised for a volume that holds its data itself", async (t) => {
+  const world = await VolumeWorld.of(t, ["a"]);
+  await world.deploy("db");
+  await t.throwsAsync(check(world, "db", device("/dev/sdc")), {
+    message: /use another name, and copy the data there$/,
+  });
+});
+
+test("a volume that a prune has deleted is missed by the next deployment, unlike one that was removed by name", async (t) => {
+  const world = await VolumeWorld.of(t, ["a"]);
+  for (const [isPruned, warnings] of [
+    [true, ["volume data was deleted by a prune on node a: it starts empty"]],
+    [false, []],
+  ] as const) {
+    await world.deploy("db");
+    t.deepEqual(await check(world, "db", { image: "two" }), []);
+    await world.remove("db");
+    world.disks.get("a")!.clear();
+    await world.volumes.pins.forgetCopies(["data"], "a", undefined, isPruned);
+    t.deepEqual([world.pin(), await check(world, "db", {})], [undefined, warnings]);
+  }
+});
+
 test("a stored service whose options never took effect can still be changed", async (t) => {
   const world = await VolumeWorld.of(t, ["a"]);
   world.put("a");

@@ -190,8 +190,11 @@ export class ContainerCreation {
   /** Lists the anonymous volumes of the task whose data this one continues with. */
   async #earlierVolumes(): Promise<readonly EngineAnonymousVolume[]> {
     const taskId = this.#task.task.annotations?.labels[VOLUMES_FROM_LABEL];
-    const [id] = taskId === undefined ? [] : await this.#deps.containers.of(taskId);
-    return id === undefined ? [] : anonymousVolumesOf(this.#deps.client, id);
+    if (taskId === undefined) return [];
+    const [id] = await this.#deps.containers.of(taskId);
+    const found = id === undefined ? [] : await anonymousVolumesOf(this.#deps.client, id);
+    // A prune may have removed that task's container.
+    return found.length > 0 ? found : (this.#deps.volumes.guards?.anonymousVolumesOf(taskId) ?? []);
   }
 
   #fail(reason: string): never {

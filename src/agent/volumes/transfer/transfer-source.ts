@@ -92,7 +92,11 @@ export class TransferSource {
       // This run fetches the target's checksums, so that they are not made while the service is down.
       if (!isFinal) await this.#sendBlocks(volume, recentLargeFilesScript(place), request, signal);
     }
-    if (!isFinal) return renameSync(join(folder, SETTLED), join(folder, SENT));
+    if (!isFinal) {
+      // Any live pass may be the last before the tasks stop.
+      await this.#context.node.volumes.guards?.guardUsers(this.#context.key, this.#name);
+      return renameSync(join(folder, SETTLED), join(folder, SENT));
+    }
     await scripts.check(`copy volume ${this.#name} exactly`, { text: unchangedScript(place) }, signal);
     await this.#movable();
     await this.#context.claim();
@@ -120,6 +124,8 @@ export class TransferSource {
     await this.#checkUsers("nothing may run");
     await context.node.volumes.dropEndedUsers(this.#name);
     await context.rename(this.#name, oldCopyName, { ...ownLabels(volume), [MOVED_OUT_LABEL]: moveId }, signal);
+    // A guard would keep the anonymous volumes from being removed with their task.
+    await context.node.volumes.guards?.release(context.key);
   }
 
   async #list(text: string, signal: AbortSignal): Promise<void> {

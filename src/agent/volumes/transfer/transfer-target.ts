@@ -35,6 +35,7 @@ export class TransferTarget {
     const marked = { ...ownLabels({ labels }), [MOVED_IN_LABEL]: id.moveId };
     const staging = await node.volumes.create({ name: stagingName(id), driver: "", options: {}, labels: marked });
     if (!this.#isOwn(staging)) throw new VolumeError(`volume ${staging.name} already exists on this node`, "refused");
+    await node.volumes.guards?.guard(context.key, staging.name);
     await context.checkRsync(staging, signal);
     await checkSpace(this.#name, staging, sizeBytes);
     for (const task of tasks) await node.fetchImages(task, signal);
@@ -92,7 +93,7 @@ export class TransferTarget {
 
   async #checkNameIsFree(): Promise<void> {
     if (!(await this.#context.find(this.#name))) return;
-    const advice = `remove that copy with "tsctl volume rm --node NODE ${this.#name}", or choose another node`;
+    const advice = "choose another node, because a move never replaces a copy";
     throw new VolumeError(`volume ${this.#name} already exists on this node: ${advice}`, "refused");
   }
 

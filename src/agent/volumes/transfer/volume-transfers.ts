@@ -128,7 +128,10 @@ class Transfer {
       result = this.#idle.then(async () => {
         signal.throwIfAborted();
         const done = await this.#perform(step, signal);
-        if (isEnding) await this.context.endClaim();
+        if (isEnding) {
+          await this.context.endClaim();
+          await this.context.node.volumes.guards?.end(this.context.key);
+        }
         return done;
       });
       this.#steps.set(name, result);

@@ -11,7 +11,7 @@ import { assignedTasks } from "./tasks.js";
 export function volumes({ options: { nodeId, settings, log }, parts }: PartContext): Part<NodeVolumes> {
   const { engineSocket, noHostAccess = false } = settings.containers;
   const { tasks } = assignedTasks(parts);
-  const offers = new NodeVolumes({ stateDir: settings.stateDir, nodeId, engineSocket, noHostAccess, tasks });
+  const offers = new NodeVolumes({ stateDir: settings.stateDir, nodeId, engineSocket, noHostAccess, tasks, log });
   const stopped = new AbortController();
   return {
     offers,
@@ -20,7 +20,11 @@ export function volumes({ options: { nodeId, settings, log }, parts }: PartConte
       ...volumeAccess(offers, noHostAccess, () => parts.ports.hostListeners),
       ...projectAccess(offers.projects, noHostAccess),
     ],
-    start: () => void offers.kept?.sweepUntil(stopped.signal, log),
+    start() {
+      void offers.kept?.sweepUntil(stopped.signal, log);
+      void offers.guards?.sweepUntil(stopped.signal);
+    },
+    onTaskStatus: () => void offers.guards?.sweep(),
     stop() {
       stopped.abort();
       offers.close();

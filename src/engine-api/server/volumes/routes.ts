@@ -98,7 +98,7 @@ class GuardedVolumes {
             version,
             new Set(volumes.map(({ Name }) => Name).filter((name) => !needed.has(name))),
           );
-    await this.#forget(call, report.VolumesDeleted ?? []);
+    await this.#forget(call, report.VolumesDeleted ?? [], true);
     return { status: 200, body: report };
   }
 
@@ -161,11 +161,11 @@ class GuardedVolumes {
   }
 
   /** Tells the cluster of removals. When that fails the pins stay, and tasks report their volumes as missing instead of starting empty. */
-  async #forget(call: ServerCall, names: readonly string[]): Promise<void> {
+  async #forget(call: ServerCall, names: readonly string[], isPruned?: true): Promise<void> {
     if (names.length === 0) return;
     await this.reports?.volumesDeleted(call, names);
     try {
-      await this.node().call(LocalVolumeNeedsService.forgetCopies, { names });
+      await this.node().call(LocalVolumeNeedsService.forgetCopies, { names, ...(isPruned && { isPruned }) });
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       this.log(`Engine API: failed to report removed volumes to the cluster: ${error.message}`);

@@ -55,6 +55,8 @@ export function runEvent(before: BackupRun | undefined, run: BackupRun, serviceI
     warning,
   });
   if (phase === before?.phase) return undefined;
+  // Every change would have a second event, so only what needs attention is recorded.
+  if (run.changeAttempt && (run.isCanceled || (error === "" && run.warnings.length === 0))) return undefined;
   if (phase === Phase.FAILED) return event("failed", `was not backed up to ${target}: ${error}`, !run.isCanceled);
   if (phase !== Phase.DONE)
     return before || run.attempt > 0 ? undefined : event("started", `is being backed up to ${target}`);

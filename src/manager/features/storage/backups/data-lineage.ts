@@ -36,7 +36,9 @@ function shrinkageOf({ last, shrinkage }: BackupRecord, snapshot: Snapshot): Shr
 export function noteBackup(tx: RecordWriter, run: BackupRun, snapshot: Snapshot): Shrinkage | undefined {
   const record = recordOf(tx, run);
   const shrinkage = run.volume === "" || run.acceptsSize ? undefined : shrinkageOf(record, snapshot);
-  BACKUPS.put(tx, { ...record, last: snapshot, covered: run.started, shrinkage });
+  // A backup that follows a change is not kept for long, so it stands in for no scheduled one.
+  const covered = run.changeAttempt ? record.covered : run.started;
+  BACKUPS.put(tx, { ...record, last: snapshot, covered, shrinkage, stateDigest: run.stateDigest });
   return shrinkage;
 }
 

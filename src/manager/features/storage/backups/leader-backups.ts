@@ -32,6 +32,7 @@ import { PINS } from "../volumes/records.js";
 import { checkVolumeName } from "../volumes/volume-pins-service.js";
 import { BackupRunner } from "./backup-runner.js";
 import { BackupScheduler } from "./backup-scheduler.js";
+import { ChangeBackups } from "./change-backups.js";
 import { makerAt, ownMakerId } from "./maker-identity.js";
 import { listSnapshots, type StepDependencies } from "./node-steps.js";
 import { backupOverview, shownRun } from "./overview.js";
@@ -61,7 +62,8 @@ export class LeaderBackups {
     const termMs = store.clock.now();
     this.#options = options;
     const steady = steadyClock(options.clock);
-    this.#loop = new ControlLoop(store, steady, [new BackupScheduler(options, steady)], log);
+    const reconcilers = [new BackupScheduler(options, steady), new ChangeBackups(options, steady)];
+    this.#loop = new ControlLoop(store, steady, reconcilers, log);
     this.#runs = new OperationDriver(options, RUNS, "backup", (id) => new BackupRunner(id, options, termMs));
   }
 

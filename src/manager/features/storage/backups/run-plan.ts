@@ -158,8 +158,8 @@ function openingStep(run: BackupRun, read: StoreReader): ResticStep {
   return { $case: "open", value: { creates: createsRepository || !hasExisted, faultyIds } };
 }
 
-function copyingStep({ volume, consistency, taskId, command }: BackupRun): ResticStep {
-  if (volume === "") return { $case: "copyState", value: {} };
+function copyingStep({ volume, consistency, taskId, command, changeAttempt }: BackupRun): ResticStep {
+  if (volume === "") return { $case: "copyState", value: changeAttempt ? { followsChange: true } : {} };
   if (consistency === Consistency.CONSISTENCY_DUMP) return { $case: "dump", value: { taskId, command } };
   if (consistency === Consistency.CONSISTENCY_LIVE) return { $case: "copy", value: { isLive: true } };
   return { $case: "prepare", value: {} };

@@ -20,8 +20,9 @@ import { isUnchangedSinceUpgrade } from "./maker-identity.js";
 import { backupNodeProblem } from "./node-steps.js";
 import { type VolumePolicy, volumePolicies } from "./policies.js";
 import { BACKUPS, isRunning, newestRun, RUNS, recordOf, TARGETS } from "./records.js";
-import { isSetAside, stopsTasks, usersOf, whyNoStop } from "./run-plan.js";
+import { failedRun, isSetAside, stopsTasks, usersOf, whyNoStop } from "./run-plan.js";
 import type { Clocks } from "./schedule-plan.js";
+import { stateDigest } from "./state-digest.js";
 
 /** The limit on runs at once, for those that are asked for. The schedule stays far below it. */
 const MAX_RUNS = 64;
@@ -41,7 +42,10 @@ export interface RunRequest extends BackupSubject {
 export function startRequestedRun(tx: RecordWriter, request: RunRequest): BackupRun {
   const { volume } = request;
   const running = newestRun(tx, recordOf(tx, request));
-  if (running && isRunning(running)) {
+  if (running?.changeAttempt && isRunning(running)) {
+    // The command does not wait for a backup that nobody has asked for, and its own has all that this one would.
+    RUNS.put(tx, { ...failedRun(running, "another backup was started", request.now.clusterMs), isCanceled: true });
+  } else if (running && isRunning(running)) {
     if (!request.acceptsSize || running.snapshot) return running;
     const accepting = { ...running, acceptsSize: true };
     RUNS.put(tx, accepting);
@@ -96,6 +100,7 @@ export function newRun(read: StoreReader, request: RunRequest, labels: VolumePol
     nodeName,
     acceptsSize,
     createsRepository,
+    stateDigest: volume === "" ? stateDigest(read) : undefined,
     command: dump ?? [],
     consistency: dump || !pin ? CONSISTENCY_DUMP : isLive ? CONSISTENCY_LIVE : CONSISTENCY_STOPPED,
     retention: mayPrune ? retention : undefined,

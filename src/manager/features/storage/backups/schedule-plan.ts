@@ -18,7 +18,7 @@ import { dueBackup, firstMissingMs, nextTimeMs, rescheduled, scheduleKey, type T
 
 const MINUTE_MS = 60_000;
 /** The pauses before the attempts that follow a failure. */
-const RETRY_MS: readonly number[] = [MINUTE_MS, 5 * MINUTE_MS, 25 * MINUTE_MS];
+export const RETRY_MS: readonly number[] = [MINUTE_MS, 5 * MINUTE_MS, 25 * MINUTE_MS];
 /** How long after its time a backup is overdue. It covers all attempts. */
 const GRACE_MS = 60 * MINUTE_MS;
 /** After this long, missing backups are an error however rare the scheduled times are. */

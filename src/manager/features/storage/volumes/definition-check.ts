@@ -79,7 +79,13 @@ export function definitionProblem(
       ? `node ${nodes[0]}`
       : `nodes ${nodes.slice(0, 5).join(", ")}${nodes.length > 5 ? " and more" : ""}`;
   const removing = `tsctl volume rm --force --node ${nodes.length === 1 ? nodes[0] : "NODE"} ${name}`;
-  return `volume ${name} exists on ${where} with a different ${first.differing.join(", ")}, and a volume cannot be changed: use another name, or stop the tasks that use it and run "${removing}"`;
+  // The data of such a volume is on its device or its server, so a removal deletes only the definition.
+  const keepsData = conflicts.every(({ nodeId }) => {
+    const { driver, options } = found.get(nodeId) ?? before!;
+    return driverOf(driver) === "local" && options.device !== undefined;
+  });
+  const otherwise = keepsData ? `, or stop the tasks that use it and run "${removing}"` : ", and copy the data there";
+  return `volume ${name} exists on ${where} with a different ${first.differing.join(", ")}, and a volume cannot be changed: use another name${otherwise}`;
 }
 
 /** Lists the labels that a mount asks for and an existing volume does not have. Those of tswarm take effect from the mount. */

@@ -240,5 +240,5 @@ function targetProblem(node: Node, { names }: VolumeGroup, survey: Survey): stri
     return isDockerNode(node.description) ? "runs Docker" : "runs an older tswarm";
   const taken = names.find((name) => survey(name).found.has(node.id));
   if (taken === undefined) return undefined;
-  return `has another copy of ${taken}: check it, then run "tsctl volume rm --force --node ${hostnameOf(node)} ${taken}"`;
+  return `has another copy of ${taken}, which may be the newer one, and which a move never replaces: "tsctl volume ls --filter name=${taken}" shows the copies`;
 }

@@ -1,5 +1,6 @@
 /** Records in the pins of a removed stack which application it ran, so that a later deployment recognizes its data. */
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
+import { timestampOf } from "../../../../api/time.js";
 import { stackOf } from "../../../../model/labels/stack-labels.js";
 import { applicationOf } from "../../../../model/stacks/stack-application.js";
 import type { StoreEvent } from "../../../../store/change.js";
@@ -39,7 +40,7 @@ export class RemovedStacks implements Reconciler {
 
   async reconcile(): Promise<undefined> {
     const { store } = this;
-    for (const [stack, { services }] of this.#removals) {
+    for (const [stack, { services, atMs }] of this.#removals) {
       if (store.view((read) => read.all("service").some((one) => stackOf(one) === stack))) continue;
       this.#removals.delete(stack);
       const specs = services.map(({ spec }) => spec!);
@@ -47,7 +48,7 @@ export class RemovedStacks implements Reconciler {
       const uses = store.view((read) => services.flatMap((one) => usesOf(one, read)));
       await store.batch(uses, (tx, { name }) => {
         const pin = PINS.get(tx, name);
-        if (pin?.hasData) PINS.put(tx, { ...pin, application });
+        if (pin?.hasData) PINS.put(tx, { ...pin, application, stackRemoved: timestampOf(atMs) });
       });
     }
   }

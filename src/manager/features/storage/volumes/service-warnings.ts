@@ -30,6 +30,7 @@ import { leftWarnings, type SpecChange } from "./left-data-warnings.js";
 import { plannedTasks } from "./move-start.js";
 import type { VolumeSurvey } from "./node-survey.js";
 import { planPin } from "./pin-plan.js";
+import { prunedFrom } from "./pruned-volumes.js";
 import { newPin, PINS } from "./records.js";
 import { roleOf, volumeDemand } from "./task-demand.js";
 import { trialPlacement } from "./volume-placement.js";
@@ -159,6 +160,8 @@ function dataWarning(volume: TriedVolume, service: Service, read: StoreReader): 
   const start = holder ? `the copy on node ${holder} is used` : "it starts empty";
   if (before?.hasData && nodeId !== before.nodeId)
     return `volume ${name} was removed from node ${before.nodeName}: ${start}`;
+  const prunedOn = before?.nodeId || holder ? undefined : prunedFrom(read, name);
+  if (prunedOn !== undefined) return `volume ${name} was deleted by a prune on node ${prunedOn}: ${start}`;
   // Docker's nodes have a warning of their own.
   const silent = [...survey.silent].filter((id) => !isDockerNode(read.get("node", id)?.description));
   if (before?.nodeId || before?.serviceIds.includes(service.id) || silent.length === 0) return undefined;

@@ -33,6 +33,7 @@ import type { Surveyor } from "./node-survey.js";
 import { forgetCopy, type PinChange, pinTo, unpin } from "./pin-changes.js";
 import { planPin } from "./pin-plan.js";
 import { projectVolumes } from "./project-volumes.js";
+import { noteRemoval } from "./pruned-volumes.js";
 import { MOVES, PINS } from "./records.js";
 import { keptVolumes } from "./rollback-volumes.js";
 import { checkService } from "./service-checks.js";
@@ -80,7 +81,8 @@ export class VolumePins {
         const reasons = names.map((name) => [name, reasonFor(name, nodeId)]);
         return { reasons: Object.fromEntries(reasons.filter(([, reason]) => reason !== undefined)) };
       },
-      forgetCopies: ({ names }, _, call) => this.forgetCopies(names, identity.identify(call).nodeId),
+      forgetCopies: ({ names, isPruned }, _, call) =>
+        this.forgetCopies(names, identity.identify(call).nodeId, undefined, isPruned),
     });
   }
 
@@ -111,7 +113,7 @@ export class VolumePins {
     return this.#change(name, unpin, cause);
   }
 
-  async forgetCopies(names: readonly string[], nodeId: string, cause?: Cause): Promise<object> {
+  async forgetCopies(names: readonly string[], nodeId: string, cause?: Cause, isPruned = false): Promise<object> {
     const { store, surveyor } = this.#options;
     const known = store.view((read) =>
       names.filter((name) => {
@@ -121,7 +123,14 @@ export class VolumePins {
     );
     const survey = await surveyor.survey(known, false, "listed");
     const gone = known.filter((name) => !survey(name).found.has(nodeId) && !survey(name).silent.has(nodeId));
-    await store.batch(gone, (tx, name) => forgetCopy(tx, name, nodeId), cause);
+    await store.batch(
+      gone,
+      (tx, name) => {
+        noteRemoval(tx, name, nodeId, isPruned);
+        forgetCopy(tx, name, nodeId);
+      },
+      cause,
+    );
     return {};
   }
 

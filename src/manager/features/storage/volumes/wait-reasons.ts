@@ -117,7 +117,7 @@ export function emptyStartReason({ name, copies }: VolumePin): Hold {
   if (copies.length === 0) return but("no node can run the task: check the service's constraints and reservations");
   const remedy =
     directoryOf(name) === undefined
-      ? `remove one with "tsctl volume rm --force --node NODE ${name}", or use one with ${choosing(name)}`
+      ? `mount a volume of another name, or use a copy with ${choosing(name)}`
       : `move ${directoryOf(name)} aside on one and create it anew, or use a copy with ${choosing(name)}`;
   return but(`no node without an old copy can run the task: ${remedy}; the copies are on ${copiesText(copies)}`);
 }
