@@ -71,6 +71,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/redis-hand-over",
     "cluster/redis-partitions",
     "cluster/retire",
+    "cluster/retire-restore",
     "cluster/service-updates",
     "cluster/sidecar-move",
     "cluster/slow-init",

@@ -10,11 +10,13 @@ import type { DrainPlan } from "../../api/generated/tswarm/v1/drains.js";
 import { attempt } from "../../async/attempt.js";
 import { isDown } from "../../diagnosis/facts.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
+import { retireCommand, tiedNode } from "../../model/nodes/node-ties.js";
 import { wouldJoinSibling } from "../../model/status/older-peers.js";
 import { hasEnded } from "../../model/task-states.js";
 import { counted } from "../../model/text/format.js";
 import { nameList } from "../../operations/name-list.js";
 import { nodeName, serviceName } from "../../operations/objects.js";
+import type { NodeData } from "./retire-data.js";
 
 export interface RetirementFacts {
   readonly node: Node;
@@ -24,6 +26,8 @@ export interface RetirementFacts {
   readonly tasks: readonly Task[];
   /** The volumes that are pinned to the node. */
   readonly volumes: readonly string[];
+  /** What else services and projects keep on the node. It does not move. */
+  readonly unpinned?: readonly NodeData[];
   /** Whether this command can reach the cluster only through the node's own manager. */
   readonly isOnlyWayIn: boolean;
   /** What the leader expects of the drain; undefined when the leader is too old to say. */
@@ -40,9 +44,13 @@ export function retirementRefusal(facts: RetirementFacts): string | undefined {
   const others = nodes.filter(({ id }) => id !== node.id);
   if (others.length === 0) return `${name} is the only node: to end the cluster, run "tsctl leave --force" on it`;
   if (isDown(node)) {
+    const isDrained = node.spec?.availability === Availability.DRAIN;
+    const isNeeded = volumes.length > 0 || facts.services.some(({ spec }) => tiedNode(spec) === node.id);
     // A node that has left in an interrupted run is drained, and holds nothing.
-    if (node.spec?.availability === Availability.DRAIN && !isManager(node) && volumes.length === 0) return undefined;
-    return `${name} is down, so its volumes cannot move and it cannot leave: start it, or if it is lost for good, run ${lostNodeCommands(name, isManager(node))}`;
+    if (isDrained && !isManager(node) && !isNeeded) return undefined;
+    const commands =
+      isNeeded || facts.unpinned?.length ? `"${retireCommand(name)}"` : lostNodeCommands(name, isManager(node));
+    return `${name} is down, so its volumes cannot move and it cannot leave: start it, or if it is lost for good, run ${commands}`;
   }
   const managers = others.filter(isManager);
   if (isManager(node) && managers.length === 0) {
@@ -99,9 +107,13 @@ export function lostNodeCommands(name: string, isManager: boolean): string {
 }
 
 /** Returns the steps, and what the operator has to do around them. */
-export function retirementText({ node, nodes, tasks, volumes, plan }: RetirementFacts): readonly string[] {
+export function retirementText({ node, nodes, tasks, volumes, unpinned, plan }: RetirementFacts): readonly string[] {
   const name = nodeName(node) || node.id;
-  if (isDown(node)) return [`${name} is drained and down, and will be removed from the cluster.`];
+  const left = (unpinned ?? []).map(({ name: path, services, project }) => {
+    const users = services.length > 0 ? nameList(services) : `the project ${project}`;
+    return `- ${path} is not pinned and does not move: what ${users} kept there stays on the host`;
+  });
+  if (isDown(node)) return [`${name} is drained and down, and will be removed from the cluster.`, ...left];
   const alive = tasks.filter((task) => !hasEnded(task));
   const attached = alive.filter(({ serviceId }) => serviceId === "").length;
   const managers = nodes.filter(isManager).length - 1;
@@ -114,6 +126,7 @@ export function retirementText({ node, nodes, tasks, volumes, plan }: Retirement
         (volume) => `- volume ${volume} moves to ${toNodeName}; its service stops for the last part of the copy`,
       ),
     ),
+    ...left,
     `- it is drained of ${counted(alive.length - attached, "task")}`,
     ...(plan?.waiting ?? []).map(
       (one) => `- ${one.serviceName} cannot stop yet without --ignore-budget: ${one.reason}`,

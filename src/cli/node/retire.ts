@@ -2,33 +2,23 @@
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { NodeDepartureService } from "../../api/generated/tswarm/v1/departure.js";
 import { isDown } from "../../diagnosis/facts.js";
 import { hasEnded } from "../../model/task-states.js";
 import { type Connection, hasStatus } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
 import { nameList } from "../../operations/name-list.js";
-import { changeNode } from "../../operations/nodes/change-node.js";
 import { askDrainPlan, drainWarnings, stopDelay } from "../../operations/nodes/drain-plan.js";
-import {
-  findNode,
-  listNodes,
-  listServices,
-  listTasks,
-  nodeName,
-  readManagerStatus,
-  taskName,
-} from "../../operations/objects.js";
+import { findNode, listTasks, nodeName, readManagerStatus, taskName } from "../../operations/objects.js";
 import { type PollOptions, pollOrFail } from "../../operations/poll.js";
 import { Status } from "../../operations/rpc-status.js";
 import { leftByDrain } from "../../operations/volumes/left-data-warnings.js";
 import { listPins } from "../../operations/volumes/pins.js";
 import { heldBy } from "../../operations/volumes/volume-states.js";
 import { addBudgetFlag } from "../budget-flag.js";
-import type { CommandDefinition } from "../command-maker.js";
-import { forgetNode } from "../context/forget-node.js";
+import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError } from "../failure.js";
+import { FlagReader } from "../flag-reader.js";
 import { confirmOnTerminal } from "../hosts/confirm.js";
 import type { Action, Invocation } from "../invocation.js";
 import { printChanged } from "../render/list.js";
@@ -37,11 +27,12 @@ import { printWarnings } from "../render/warnings.js";
 import { wrap } from "../render/wrap.js";
 import { followOperation, tell } from "../volume/follow-operation.js";
 import { drainWithVolumes } from "./move-volumes.js";
+import { dataOn } from "./retire-data.js";
+import { observeNode } from "./retire-facts.js";
 import { isManager, planRefusal, type RetirementFacts, retirementRefusal, retirementText } from "./retire-plan.js";
+import { restoreAndRetire } from "./retire-restore.js";
+import { afterRemoval, demote, STEP_TIMEOUT_MS } from "./retire-steps.js";
 import { waitForMembers } from "./wait-for-members.js";
-
-/** The time limit of a demotion and of leaving, which take seconds. Tasks stop as slowly as their services allow. */
-const STEP_TIMEOUT_MS = 120_000;
 
 /** The leader would wait longer for a node that has left already. The leaving goes on without the call. */
 const ASK_TIMEOUT_MS = 3000;
@@ -51,8 +42,12 @@ const UNPLANNED =
 
 const retireNode: Action = async (invocation) => {
   const { terminal } = invocation;
+  const flags = new FlagReader(invocation.flags);
+  if (flags.isSet("--restore")) flags.refuse(["--ignore-budget"], "cannot be combined with --restore");
+  else flags.refuse(["--accept-loss"], "requires --restore");
   const connection = await invocation.connect();
   const node = await findNode(connection, invocation.args[0]!);
+  if (flags.isSet("--restore")) return restoreAndRetire(invocation, connection, node);
   const name = nodeName(node) || node.id;
   const facts = await observe(invocation, connection, node);
   const refusal = retirementRefusal(facts);
@@ -91,13 +86,7 @@ const retireNode: Action = async (invocation) => {
     await leave(invocation, connection, reader, node, step);
     await connection.call(ControlService.removeNode, { nodeId: node.id, force: false });
   });
-  printWarnings(terminal, forgetNode(terminal.env, node.id));
-  const managers = facts.nodes.filter(isManager).length - 1;
-  if (isManager(node) && managers % 2 === 0) {
-    printWarnings(terminal, [
-      `${managers} managers survive no more failures than ${managers - 1}: run "tsctl node promote NODE" for another node`,
-    ]);
-  }
+  afterRemoval(invocation, node, facts.nodes);
   tell(invocation, `${name} was removed; its volumes and the old copies of moved ones are still on its disk`);
   printChanged(invocation, [{ id: node.id, name }], "name");
 };
@@ -105,31 +94,40 @@ const retireNode: Action = async (invocation) => {
 /** Defines `tsctl node retire` and its flags. */
 export const NODE_RETIRE_COMMAND: CommandDefinition = {
   configure(command) {
-    command.option("--dry-run", "Show the plan, but change nothing").option("-y, --yes", "Do not ask");
+    command
+      .option("--restore", "For a dead host: restore its data on other nodes from backups")
+      .option(
+        "--accept-loss <name>",
+        "With --restore, go on without this volume, folder or file (repeatable)",
+        repeated,
+      )
+      .option("--dry-run", "Show the plan, but change nothing")
+      .option("-y, --yes", "Do not ask");
     addBudgetFlag(command);
   },
   helpText: `
-Moves the node's volumes, drains it, demotes it, lets it leave, and removes it from the cluster and from your contexts. No data is deleted from its host. For a dead host, use "tsctl node rm --force".
+Moves the node's volumes, drains it, demotes it, lets it leave, and removes it from the cluster and from your contexts. No data is deleted from its host.
 
-Example:
-  tsctl node retire host3`,
+For a dead host, add --restore, and make sure that the host is off. Its volumes, folders and files are restored from their newest backups, its services start on other nodes, and the node is removed. A service whose data has no backup stays down until you accept that loss, which --yes does not do.
+
+Examples:
+  tsctl node retire host3
+  tsctl node retire --restore host3
+  tsctl node retire --restore --accept-loss shop_cache host3`,
   run: retireNode,
 };
 
 async function observe({ settings }: Invocation, connection: Connection, node: Node): Promise<RetirementFacts> {
-  const [nodes, services, tasks, pins, answering] = await Promise.all([
-    listNodes(connection),
-    listServices(connection),
-    listTasks(connection, { nodeIds: [node.id] }),
-    listPins(connection),
-    readManagerStatus(connection),
-  ]);
+  const [known, answering] = await Promise.all([observeNode(connection, node), readManagerStatus(connection)]);
+  const { nodes, services, tasks, pins } = known;
+
   const { socket } = settings;
   const isAnswering = socket.kind === "tcp" ? socket.host === node.status?.addr : answering?.nodeId === node.id;
   const isOnlyWayIn = isAnswering && !(socket.kind === "ssh" && socket.hosts.length > 1);
   const volumes = heldBy(node.id, pins).map(({ name }) => name);
   const plan = await askDrainPlan(connection, node.id, isDown(node) ? [] : volumes, settings.longTimeoutMs);
-  return { node, nodes, services, tasks, volumes, isOnlyWayIn, plan };
+  const unpinned = dataOn(known).filter(({ volume }) => volume === undefined);
+  return { node, nodes, services, tasks, volumes, unpinned, isOnlyWayIn, plan };
 }
 
 /** @throws CommandError when the node could be drained, but not told to leave */
@@ -181,23 +179,6 @@ async function waitForTasks(invocation: Invocation, connection: Connection, node
     attempt,
     (time) => `${nameList(left.map(taskName))} did not stop within ${time} (--timeout)`,
   );
-}
-
-/** @param reader outlasts the end of the manager that answers, which may be the node's own */
-async function demote(
-  invocation: Invocation,
-  writer: Connection,
-  reader: Connection,
-  node: Node,
-  options: PollOptions,
-) {
-  tell(invocation, `demoting ${nodeName(node)}`);
-  await changeNode(writer, await findNode(reader, node.id), (spec) => ({ ...spec, desiredRole: NodeRole.WORKER }));
-  const attempt = async () => {
-    const current = await findNode(reader, node.id);
-    return current.role === NodeRole.WORKER && !isManager(current) ? true : undefined;
-  };
-  await pollOrFail(options, attempt, (time) => `the node is still a manager after ${time}`);
 }
 
 async function leave(invocation: Invocation, writer: Connection, reader: Connection, node: Node, options: PollOptions) {

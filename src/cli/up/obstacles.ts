@@ -18,6 +18,7 @@ import type { Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
 import { wrap } from "../render/wrap.js";
 import { dataApartFromDevices } from "./data-and-devices.js";
+import { lostNodeObstacles } from "./lost-nodes.js";
 
 /** @returns the plan, without resolved images @throws ClientError */
 export async function refuseObstacles(
@@ -41,6 +42,9 @@ export async function refuseObstacles(
     ...rightsTexts(gains).map((text) => `${text}: add --allow-privileges to grant that`),
     ...(await missingBinds(connection, plan)),
   ];
+  // An obstacle of the project's paths has better advice for the same data.
+  if (!flags.isSet("--detach") && !stack.obstacles?.length)
+    found.push(...(await lostNodeObstacles(connection, plan, nodes)));
   // The leader's check would repeat the conflicts. With nothing to refuse or build, it follows at once anyway.
   if (conflicts.length === 0 && (found.length > 0 || stack.services.some(({ build }) => build))) {
     const prunes = flags.isSet("--prune");

@@ -54,7 +54,9 @@ export async function findTakeover(
   const record = stored?.record;
   const begunOn = record?.isDone ? undefined : record?.nodeId;
   const isDeployed = live.length > 0;
-  const kept = flags.resolveImage === "always" ? [] : live;
+  // A constraint to a removed node would keep a service down even where its image has been loaded.
+  const hasNode = record && (await listNodes(connection)).some(({ id }) => id === record.nodeId);
+  const kept = flags.resolveImage === "always" || !hasNode ? [] : live;
   const without = { stored, stack: record ? afterTakeover(stack, record, kept) : stack };
   if (isDeployed && !begunOn && !flags.takeOver) return without;
   const { found: answers, problems } = await findContainers(connection, stack.name, begunOn);

@@ -31,6 +31,7 @@ import type { KindAfter, Problem, Subject } from "../problem.js";
 import { LIST_INGRESS, nodeArgument, nodeSubject, onHost, readable, serviceSubject, tsctl } from "../wording.js";
 import { cutOffCause } from "./cut-off-by-mtu.js";
 import { expiryNote } from "./expired-nodes.js";
+import { isNeeded, lostHostAdvice } from "./lost-host.js";
 import { diskProblem, networkProblems } from "./node-remarks.js";
 import { rejoinedCause } from "./rejoined-host.js";
 
@@ -70,7 +71,9 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
       const severity = isDrained ? "warning" : "error";
       const summary = `the node is down${isDrained ? " and drained" : ""}`;
       const more = { severity, sinceMs, ...cutOffCause(snapshot, node), ...rejoinedCause(snapshot, node) } as const;
-      add("down", summary, cause + risk + expiryNote(node, nowMs), agentCommand(node), more);
+      const lost = isNeeded(snapshot, node) ? lostHostAdvice(snapshot, node) : undefined;
+      const causes = cause + risk + expiryNote(node, nowMs) + (lost?.text ?? "");
+      add("down", summary, causes, lost?.command ?? agentCommand(node), more);
       return found;
     }
     if (state !== NodeState.READY) {

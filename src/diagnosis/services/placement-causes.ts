@@ -7,6 +7,7 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { ENGINE_LABEL, isDockerNode } from "../../model/labels/node-labels.js";
 import { lanNetworksOf } from "../../model/network/lan-networks.js";
+import { tiedNode } from "../../model/nodes/node-ties.js";
 import { portRanges, publishedText } from "../../model/ports/port-ranges.js";
 import { writeAdvice } from "../../model/status/refusal.js";
 import { taskRefusal } from "../../model/status/task-report.js";
@@ -20,6 +21,7 @@ import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot
 import { rehearsalCause } from "../cluster/rehearsal-problems.js";
 import { type Cause, engineProblem, isDown, isOpen, nodeLabel, type ServiceCase } from "../facts.js";
 import { scaleService, updateService } from "../next-step.js";
+import { lostHostAdvice } from "../nodes/lost-host.js";
 import { agentCommand } from "../nodes/node-problems.js";
 import { hostOf, LIST_INGRESS, nodeArgument, onHost, readable, tsctl } from "../wording.js";
 
@@ -73,7 +75,11 @@ export function constraintCause({ snapshot, service }: ServiceCase, expressions:
 }
 
 /** Explains that none of the nodes on which a task may run takes it. */
-function closedCause({ snapshot }: ServiceCase, allowed: readonly Node[], lacksEngine: (node: Node) => boolean): Cause {
+function closedCause(
+  { snapshot, service }: ServiceCase,
+  allowed: readonly Node[],
+  lacksEngine: (node: Node) => boolean,
+): Cause {
   const isSetAside = (node: Node) => !isDown(node) && node.spec?.availability !== Availability.ACTIVE;
   const node = allowed.find((one) => isSetAside(one) && !lacksEngine(one)) ?? allowed.find(isOpen) ?? allowed[0]!;
   const host = hostOf(snapshot, node.id);
@@ -90,7 +96,9 @@ function closedCause({ snapshot }: ServiceCase, allowed: readonly Node[], lacksE
     const text = readable(snapshot, `${which} runs no containers: ${engineProblem(node)}`);
     return { text, command: onHost(node, "tsctl doctor"), blames };
   }
-  return { text: `${which} is ${isDown(node) ? "down" : "not responding"}`, command: agentCommand(node), blames };
+  const lost = isDown(node) && tiedNode(service.spec) === node.id ? lostHostAdvice(snapshot, node) : undefined;
+  const text = `${which} is ${isDown(node) ? "down" : "not responding"}${lost?.text ?? ""}`;
+  return { text, command: lost?.command ?? agentCommand(node), blames };
 }
 
 /** Explains the refusal that is nearest to success, which is that of the scheduler's last filter. */

@@ -12,6 +12,7 @@ import { holdOf, whyHeldBack } from "../../operations/volumes/waiting-task.js";
 import { type Cause, engineProblem, isDown, type ServiceCase } from "../facts.js";
 import { hasReleasedAddresses, heldOnDownNodesText } from "../network/withheld-addresses.js";
 import { scaleService } from "../next-step.js";
+import { isNeeded, lostHostAdvice } from "../nodes/lost-host.js";
 import { agentCommand } from "../nodes/node-problems.js";
 import { restoreAdvice } from "../volumes/backup-problems.js";
 import { hostOf, nodeArgument, onHost, readable, tsctl } from "../wording.js";
@@ -44,9 +45,13 @@ export function heldCause({ snapshot, service }: ServiceCase, task: Task): Cause
   if (isDown(node)) {
     const where = `${hostOf(snapshot, node.id)}, which is down`;
     const waits = `it waits for its volume ${volume} on node ${where}, and starts when that node is back`;
-    const ifLost = restore ? `; if the node is lost for good, "${restore.command}" restores ${restore.backup}` : "";
-    const command = agentCommand(node);
-    return { text: volume ? waits + ifLost : text, command, blames: { ...blames, effect: effect + ifLost } };
+    if (!volume) return { text, command: agentCommand(node), blames };
+    const lost = lostHostAdvice(snapshot, node);
+    const saved = restore ? `; ${restore.backup} can be restored` : "";
+    // The node's own problem has the advice already.
+    const told = effect + saved + (isNeeded(snapshot, node) ? "" : lost.text);
+    const command = lost.command ?? agentCommand(node);
+    return { text: waits + saved + lost.text, command, blames: { ...blames, effect: told } };
   }
   if (node.spec?.availability === Availability.PAUSE) {
     return { text, command: tsctl("node update --availability active", nodeArgument(snapshot, node)) };

@@ -22,7 +22,7 @@ export function placeProblem(
   const stateOf = (path: string): PathState | undefined => facts.onNodes.get(nodeId)?.get(path);
   const isKnown = facts.pins.has(volume) || facts.mounted.has(volume);
   // If the path is pinned, its tasks wait for the node, so a removed node is no problem here.
-  if (!facts.nodeNames.has(nodeId)) return isPinned && isKnown ? undefined : "node-removed";
+  if (!facts.nodeNames.has(nodeId)) return isPinned && isKnown && !inPlace.isGivenUp ? undefined : "node-removed";
   if (facts.live.size === 0 && !facts.mounted.has(volume)) {
     if (MISSING.includes(stateOf(source))) return "missing";
     if (own && own !== source && (stateOf(own) === "data" || stateOf(own) === "file")) return "duplicated";

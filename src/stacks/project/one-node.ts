@@ -62,6 +62,11 @@ export function mountsSocket(spec: ServiceSpec): boolean {
   return binds(spec, SOCKET);
 }
 
+/** Whether a service sees only its own node, so that its project has to run there. */
+export function watchesNode(spec: ServiceSpec): boolean {
+  return !isSpread(spec) && (binds(spec, SOCKET) || binds(spec, WHOLE_HOST));
+}
+
 /**
  * Finds the project's service with the socket, or else that of another project with which it shares a network, or else
  * the project's service that measures its host.

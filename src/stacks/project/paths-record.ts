@@ -25,6 +25,8 @@ export interface InPlace {
   readonly source: string;
   /** What cannot be pinned, such as a file, keeps its tasks by a constraint. */
   readonly isPinned: boolean;
+  /** Set when the user has retired its node without a backup of it, so that no restore is awaited. */
+  readonly isGivenUp?: true | undefined;
 }
 
 /** A path of the project whose files are kept on one node. */

@@ -1,6 +1,6 @@
 /** Tests what each state of backups looks like in `why`, `doctor`, lists, the dashboard and the metrics. */
 import test from "ava";
-import type { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import {
   BackupChecks,
@@ -221,12 +221,23 @@ test("a volume on a lost node is restored, if it has a backup", (t) => {
   };
   t.regex(
     lost(down),
-    /lost for good, "tsctl backup restore data --to NODE" restores its backup of 2027-01-15T05:00:00Z \| ssh /,
+    /its backup of 2027-01-15T05:00:00Z can be restored; .*lost for good, "tsctl node retire --restore h2" .* \| ssh /,
   );
   t.regex(lost(undefined), /was on node h2, which was removed; .* \| tsctl backup restore data --to NODE$/);
   const dump = { last: { ...SNAPSHOT, consistency: Consistency.CONSISTENCY_DUMP } };
   t.regex(lost(undefined, dump), /its dump of .* \| tsctl backup restore data --as data-dump --to NODE$/);
   t.regex(lost(undefined, { last: undefined }), /\| tsctl volume inspect data$/);
+});
+
+test("the next step for a silent host with data is its retirement", (t) => {
+  const down = node("h2", DOWN);
+  const silent = Node.fromPartial({ ...down, status: { ...down.status, report: { isSilent: true } } });
+  const pins = ListPinsResponse.fromPartial({ pins: [{ name: "data", nodeId: down.id }] });
+  const waiting = pending(DB, writeHold(strandedReason("data", "h2", silent, undefined)));
+  const text = lines({ ...cluster([status()], waiting, [H1, silent]), pins }).join("\n");
+  t.regex(text, /^error h2 .* \| tsctl node retire --restore h2$/);
+  t.is(text.match(/lost for good/g)?.length, 1);
+  t.notRegex(lines(snapshotOf({ nodes: [H1, silent] })).join("\n"), /retire/);
 });
 
 test("a volume that its node no longer has is restored", (t) => {

@@ -66,6 +66,7 @@ const PRODUCTION_STATE = "{ tsctl node ls -q; tsctl service ps -q reader_db; fin
 export const BACKUP: Walkthrough = {
   managers: 1,
   skippedChapters: {
+    "A host with data is lost": { reason: "another test loses hosts of projects", test: "cluster/retire-restore" },
     "After losing every host": { reason: "another test runs its commands on six hosts", test: "backups/disaster" },
   },
   steps: [

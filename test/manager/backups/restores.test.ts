@@ -10,6 +10,7 @@ import { checkAfter } from "../../../src/manager/features/storage/backups/reposi
 import { unreadableBackupText } from "../../../src/model/backups/fault-texts.js";
 import { backupState } from "../../../src/model/backups/health.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
+import { MEANING_LABEL } from "../../../src/model/stacks/compose-meaning.js";
 import { on, type SpecDraft, specOf, type VolumeWorld } from "../volumes/volume-world.js";
 import { type Request, Restores } from "./restore-world.js";
 
@@ -141,6 +142,29 @@ test("a lost node's task is given up only by the switch, and its copy stays unus
   await world.deploy("db", { image: "two" });
   await world.pass(20_000);
   t.deepEqual([restores.copies(), world.nodesOf("db")], [["a data old", "b data saved"], ["b"]]);
+});
+
+test("a project's constraint to a lost node does not prevent a restore, and that of a user does", async (t) => {
+  const task = { placement: { constraints: ["node.id==a"] } };
+  const tied = await Restores.of(t, { task, labels: { [MEANING_LABEL]: "compose" } });
+  await t.throwsAsync(tied.ask({ nodeId: "b" }), { message: /node b cannot run service db/ });
+  await tied.world.setNode("a", "down");
+  t.regex((await tied.ask({})).warnings.join(), /waits until you run "tsctl node retire --restore a"/);
+  await tied.world.removeNode("a");
+  t.regex((await tied.ask({})).warnings.join(), /"tsctl service update --constraint-rm node.id==a db"/);
+  const own = await Restores.of(t, { task });
+  await own.world.setNode("a", "down");
+  await t.throwsAsync(own.ask({}), { message: /cannot run service db/ });
+});
+
+test("a retirement restores nothing over a node that is back, or over a volume that is restored", async (t) => {
+  const restores = await Restores.of(t, {});
+  const request = { retiredNodeId: "a", isConfirmed: true };
+  await t.throwsAsync(restores.ask(request), { message: /node a is no longer down/ });
+  await restores.world.setNode("a", "down");
+  await restores.start(request);
+  await t.throwsAsync(restores.ask(request), { message: /no longer pinned to node a/ });
+  t.deepEqual(restores.copies(), ["a data old", "b data saved"]);
 });
 
 test("a holder that goes down meanwhile fails the restore, since nobody has said that it is off", async (t) => {

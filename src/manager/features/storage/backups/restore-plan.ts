@@ -8,6 +8,7 @@ import type { VolumePin } from "../../../../api/generated/tswarm/v1/volume_pins.
 import { timestampMs, timestampOf } from "../../../../api/time.js";
 import { migrateCommand } from "../../../../model/backups/lost-schema-migrations.js";
 import { hasFeature, isDockerNode } from "../../../../model/labels/node-labels.js";
+import { isDown } from "../../../../model/nodes/node-state.js";
 import { directoryOf } from "../../../../model/volumes/volume-directories.js";
 import { BEFORE_RESTORE } from "../../../../model/volumes/volume-needs.js";
 import { type VolumeDefinition, volumeKind } from "../../../../model/volumes/volume-use.js";
@@ -26,6 +27,7 @@ import { checkUnlocked } from "../volumes/volume-lock.js";
 import { trialPlacement } from "../volumes/volume-placement.js";
 import { allSlots, liveUsers, type SlotUses, withSandboxSlots } from "../volumes/volume-users.js";
 import { loaderSlot } from "./dump-loader.js";
+import { tieWarnings, withoutLostTie } from "./lost-ties.js";
 import { makerWarnings } from "./maker-identity.js";
 import { isRestoring, RESTORES, recordOf } from "./records.js";
 import { budgetMembersOf, memberWarnings } from "./restore-budget-members.js";
@@ -50,6 +52,8 @@ export interface RestoreOrder {
   readonly isAlone?: boolean | undefined;
   /** Whether a load may leave far less than the size of its dump. */
   readonly acceptsSize?: boolean | undefined;
+  /** The node whose retirement the restore is a part of. That also lifts the ties to it. */
+  readonly retiredNodeId?: string | undefined;
   /** Empty to have one chosen. */
   readonly nodeId: string;
   /** What the nodes have said about the volume that gets the data. */
@@ -74,6 +78,7 @@ export function planRestore(order: RestoreOrder, read: StoreReader): RestorePlan
   }
   const pin = PINS.get(read, volume);
   const current = currentNodeIds(pin, survey);
+  if (order.retiredNodeId) checkLostWith(order.retiredNodeId, volume, pin, read);
   const slots = allSlots(read).filter(({ uses }) => uses.some(({ name }) => name === volume));
   const mounts = slots.flatMap(({ uses }) => uses.filter(({ name }) => name === volume));
   if (source !== volume && !order.replaces) checkNew(order, pin, read);
@@ -109,8 +114,9 @@ export function planRestore(order: RestoreOrder, read: StoreReader): RestorePlan
     serviceIds: [...new Set(slots.map(({ service }) => service.id))],
   });
   const warnings = neighbours
-    .filter(({ nodeId }) => nodeId !== node.id)
+    .filter(({ nodeId }) => nodeId !== node.id && nodeId !== order.retiredNodeId)
     .map((other) => splitWarning(other, node, read));
+  if (!order.retiredNodeId) warnings.push(...tieWarnings(tied, read));
   warnings.unshift(...makerWarnings(read, target, snapshot));
   if (!order.isAlone) warnings.push(...memberWarnings(read, members, isLost));
   if (order.acceptsSize && !loader) warnings.push("--accept-size has no effect, because no dump is loaded");
@@ -158,6 +164,13 @@ function currentNodeIds(pin: VolumePin | undefined, { found }: VolumeSurvey): re
   return [...new Set([...(pin?.copies ?? []).map(({ nodeId }) => nodeId), ...found.keys()])];
 }
 
+/** A node that has come back has newer data than any backup. */
+function checkLostWith(nodeId: string, volume: string, pin: VolumePin | undefined, read: StoreReader): void {
+  const name = nodeNameOf(read, nodeId);
+  if (!isDown(read.get("node", nodeId))) throw failedPrecondition(`node ${name} is no longer down`);
+  if (pin?.nodeId !== nodeId) throw failedPrecondition(`volume ${volume} is no longer pinned to node ${name}`);
+}
+
 function checkNew({ volume, survey }: RestoreOrder, pin: VolumePin | undefined, read: StoreReader): void {
   const [nodeId] = [...survey.found.keys(), ...currentNodeIds(pin, survey)];
   if (nodeId === undefined) return;
@@ -192,7 +205,7 @@ function chooseNode(order: RestoreOrder, { fromNodeId, slots, neighbours }: Node
   // A new volume has no users yet, but its node has to run the service that loads the dump.
   const loading = source !== volume && loader ? [loaderSlot(read, loader)] : [];
   const needed = [...slots, ...loading];
-  const tasks = plannedTasks(needed, read);
+  const tasks = plannedTasks(needed, read).map((task) => withoutLostTie(task, read));
   const refusal = (entry: NodeEntry): string | undefined => {
     const node = entry.node!;
     if (!isReachable(read, node.id)) return "is not ready";

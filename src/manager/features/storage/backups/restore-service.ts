@@ -154,6 +154,7 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
       replaces,
       acceptsSize: request.acceptsSize,
       isAlone: request.isAlone,
+      retiredNodeId: request.retiredNodeId,
       nodeId,
       survey,
       nowMs: store.clock.now(),

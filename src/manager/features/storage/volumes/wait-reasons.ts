@@ -13,6 +13,7 @@ import { timestampMs, utcText } from "../../../../api/time.js";
 import { PRE_START_OF_LABEL } from "../../../../model/hooks/pre-start.js";
 import { ENGINE_PROBLEM_LABEL } from "../../../../model/labels/node-labels.js";
 import { projectRunOf } from "../../../../model/labels/task-label.js";
+import { retireCommand } from "../../../../model/nodes/node-ties.js";
 import { lackOfNode } from "../../../../model/privileges/node-lack.js";
 import { engineProblemKind } from "../../../../model/status/older-peers.js";
 import { type Hold, type Objection, writeHold, writeObjection } from "../../../../model/status/refusal.js";
@@ -66,7 +67,10 @@ export function strandedReason(
   const moves = `${moving(name)} moves it`;
   if (node.status?.state !== NodeState.READY) {
     const state = node.status?.state === NodeState.DOWN ? "is down" : "is not responding";
-    return which(`${state}: once the node is back, the task starts there, or ${moves}; ${ifLost}`);
+    const retiring = `if the host is lost for good, "${retireCommand(where.node)}" restores its backups; ${unpinning(name)}`;
+    return which(
+      `${state}: once the node is back, the task starts there, or ${moves}; ${hasTarget ? retiring : ifLost}`,
+    );
   }
   const orActivate = `${moves}, or "tsctl node update --availability active ${where.node}" lets the task start there`;
   if (node.spec?.availability === Availability.DRAIN) return which(`is drained: ${orActivate}`);

@@ -1,0 +1,117 @@
+/** Words the plan of `tsctl node retire --restore`, and what is left to do after it. The module is pure. */
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { humanDuration, timestampMs } from "../../api/time.js";
+import { groupBy } from "../../async/get-or-add.js";
+import { retireCommand } from "../../model/nodes/node-ties.js";
+import { EMPTY_VOLUMES_FLAG } from "../../model/stacks/releases.js";
+import { quote } from "../../model/text/shell-quote.js";
+import { nodeName, serviceName } from "../../operations/objects.js";
+import { DetailedError } from "../failure.js";
+import { isManager } from "./retire-plan.js";
+import type { DownReason, PlannedData, PlannedService, RecoveryPlan } from "./retire-restore-plan.js";
+
+const FROM_CHECKOUT = `tsctl up ${EMPTY_VOLUMES_FLAG}`;
+const NEW_IMAGES = "tsctl up --resolve-image always";
+
+const DOWN_TEXTS: Readonly<Record<DownReason, string>> = {
+  data: "data is missing",
+  checkout: "data has to come from the project's checkout",
+  image: "only the lost host had the image",
+  node: "no other node has what the constraints, devices or privileges ask for",
+};
+
+/** @returns lines, which may need wrapping. What has no copy comes first */
+export function recoveryText(node: Node, { data, services, removesNode }: RecoveryPlan, nowMs: number): string[] {
+  const name = nodeName(node) || node.id;
+  const sorted = data.toSorted((a, b) => Number(a.fate === "restored") - Number(b.fate === "restored"));
+  const freed = [
+    ...groupBy(
+      services.filter(({ isFreed }) => isFreed),
+      ({ home }) => home,
+    ),
+  ];
+  const starting = services.filter(({ staysDown }) => !staysDown);
+  const removal = `- ${name} is ${isManager(node) ? "demoted, and " : ""}removed from the cluster`;
+  return [
+    `${name} is down, and its host does not answer. The plan:`,
+    ...sorted.map((one) => `- ${one.name}: ${fateText(one, nowMs)}`),
+    ...freed.map(([home, all]) =>
+      home
+        ? `- the constraint to ${name} is changed to ${nodeName(home)}, to keep these together: ${namesOf(all)}`
+        : `- the constraint to ${name} is lifted: ${namesOf(all)}`,
+    ),
+    ...(starting.length > 0 ? [`- started on other nodes: ${namesOf(starting)}`] : []),
+    ...downLines(services).map((line) => `- ${line}`),
+    removesNode ? removal : `- ${name} stays in the cluster until all its data is restored or given up`,
+    ...(data.some(({ fate }) => fate === "restored") ? ["What was written after a backup is lost."] : []),
+    `Make sure that ${name} is switched off. A host that is only cut off keeps running its databases, and clients may still write to them.`,
+  ];
+}
+
+function fateText(data: PlannedData, nowMs: number): string {
+  const { fate, restore, problem, volume } = data;
+  const age = restore && humanDuration(Math.max(1000, nowMs - timestampMs(restore.snapshot?.time)));
+  if (fate === "restored") return `restored on ${restore!.nodeName} from a backup that is ${age} old`;
+  if (fate === "deferred") return "left as it is, since its services would start without their other data";
+  if (fate === "left") return `not pinned, and no copy; ${data.services.join(", ")} did not wait for it`;
+  const lack = volume ? "NO BACKUP" : "NO BACKUP, since it is not pinned";
+  if (fate === "open") return problem ? `NOT RESTORED: ${problem}` : lack;
+  return `${restore ? `its backup, which is ${age} old, is not used` : problem ? "NOT RESTORED" : lack}; ${lossText(data)}`;
+}
+
+/** Says what takes the place of data that is given up. */
+export function lossText({ project, volume, isSentFile, services, name }: PlannedData): string {
+  if (project) return `"${FROM_CHECKOUT}" then makes it anew from the checkout of ${project}`;
+  if (isSentFile) return "it starts as the checkout had it at the last deployment";
+  if (services.length === 0) return "it is given up";
+  return volume || !name.startsWith("/") ? "it starts empty" : "its services get what their new node has at this path";
+}
+
+function downLines(services: readonly PlannedService[]): string[] {
+  return [...groupBy(services, ({ staysDown }) => staysDown)].flatMap(([reason, all]) =>
+    reason ? `${namesOf(all)} ${all.length === 1 ? "stays" : "stay"} down, since ${DOWN_TEXTS[reason]}` : [],
+  );
+}
+
+function namesOf(services: readonly PlannedService[]): string {
+  return services
+    .map(({ service }) => serviceName(service))
+    .sort()
+    .join(", ");
+}
+
+/**
+ * @param argument the node, as the user has named it
+ * @param failures why restores or starts have failed
+ * @returns undefined if the node is removed and all its services run
+ */
+export function recoveryFailure(
+  argument: string,
+  { data, services, removesNode }: RecoveryPlan,
+  failures: readonly string[],
+): DetailedError | undefined {
+  const open = data.filter(({ fate }) => fate === "open");
+  const details = [
+    ...open.map(({ name, problem }) => (problem ? `${name} is not restored: ${problem}.` : `${name} has no backup.`)),
+    ...[...downLines(services), ...failures].map((line) => `${line}.`),
+  ];
+  if (details.length === 0) return undefined;
+  const has = (reason: DownReason): boolean => services.some(({ staysDown }) => staysDown === reason);
+  const losses = [...data.filter(({ fate }) => fate === "given-up"), ...open];
+  const accepting = [retireCommand(argument), ...losses.map(({ name }) => `--accept-loss ${quote(name)}`)].join(" ");
+  const hints: (readonly [string, string] | false)[] = [
+    open.some(({ problem }) => problem) && ["To try again", retireCommand(argument)],
+    open.length > 0 && ["To go on without that data", accepting],
+    removesNode && has("checkout") && ["To use the checkout's files, in the project's folder", FROM_CHECKOUT],
+    removesNode && has("image") && ["To build or pull images again, in the project's folder", NEW_IMAGES],
+    (has("node") || failures.length > 0) && ["To see what the services wait for", "tsctl why"],
+  ];
+  const message = removesNode
+    ? `${argument} was removed, but not all of its services run`
+    : `${argument} was not removed, because some of its data is not restored`;
+  return new DetailedError(
+    message,
+    details,
+    hints.filter((hint) => hint !== false),
+  );
+}
