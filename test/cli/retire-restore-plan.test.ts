@@ -29,7 +29,7 @@ import type { StackService } from "../../src/rollout/stack.js";
 const NOW_MS = 1_800_000_000_000;
 
 function node(id: string, state = NodeState.READY, addr = ""): Node {
-  return Node.fromPartial({ id, description: { hostname: id }, status: { state, addr } });
+  return Node.fromPartial({ id, spec: {}, description: { hostname: id }, status: { state, addr } });
 }
 
 const DEAD = node("h2", NodeState.DOWN);
@@ -176,6 +176,11 @@ const CASES: readonly (readonly [title: string, story: Story, plan: string])[] =
     "a path inside a pinned folder comes back with it",
     { services: "app tied pin:/srv/app rw:/srv/app/db.sqlite", saved: "/srv/app" },
     "/srv/app restored | app freed starts | removed",
+  ],
+  [
+    "SQLite's side file comes back with its pinned database",
+    { services: "app pin:/srv/a.db rw:/srv/a.db-wal", saved: "/srv/a.db", inPlace: "/srv/a.db-wal" },
+    "/srv/a.db restored | app starts | removed",
   ],
   [
     "the file of a project that is down is not forgotten",

@@ -93,7 +93,10 @@ test.before(async (t) => {
   const tag = `rr${process.pid % 10_000}`;
   cluster = await Cluster.start({ tag, hosts: HOSTS, engines: {}, daemonArguments: STEADY_LEADER });
   for (const folder of ["srv", "backups"]) mkdirSync(pathOf(folder));
-  for (const host of HOSTS) cluster.run(host, ["mount", "-t", "tmpfs", "-o", "mode=755", "srv", pathOf("srv")]);
+  for (const host of HOSTS) {
+    mkdirSync(pathOf(`disk-${host}`));
+    cluster.run(host, ["mount", "--bind", pathOf(`disk-${host}`), pathOf("srv")]);
+  }
   writeFileSync(pathOf("key"), randomBytes(32).toString("hex"));
   await tsctl(t, 0, "secret create key", pathOf("key"));
   await tsctl(t, 0, "backup-target create nas --password-secret key --repository", pathOf("backups"));

@@ -4,6 +4,7 @@ import { Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/
 import { tiedNode } from "../../model/nodes/node-ties.js";
 import { volumeName } from "../../model/stacks/project-volumes.js";
 import { hasEnded } from "../../model/task-states.js";
+import { isSideFile } from "../../model/volumes/side-files.js";
 import { anonymousData, NO_DATA, unpinnedBinds } from "../../model/volumes/unpinned-data.js";
 import {
   cleanPath,
@@ -62,7 +63,7 @@ function pinnedData({ node, pins, paths }: NodeFacts): readonly NodeData[] {
 
 function unpinnedData({ node, services, tasks, pins, paths }: NodeFacts, pinned: readonly NodeData[]): NodeData[] {
   const directories = pins.pins.flatMap(({ name, nodeId }) => (nodeId && directoryOf(name)) || []);
-  const isPinned = (path: string): boolean => directories.some((one) => isWithin(path, one));
+  const isPinned = (path: string): boolean => directories.some((one) => isWithin(path, one) || isSideFile(path, one));
   const found = new Map<string, NodeData>();
   for (const { inPlace, project } of paths) {
     if (inPlace?.nodeId === node.id && !inPlace.isPinned && !isPinned(inPlace.source))

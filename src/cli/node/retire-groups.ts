@@ -1,10 +1,11 @@
 /** Finds the volumes and the services of a dead node that have to get the same new node. The module is pure. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { stackOf } from "../../model/labels/stack-labels.js";
+import { isDown } from "../../model/nodes/node-state.js";
 import { tiedNode } from "../../model/nodes/node-ties.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import { serviceName } from "../../operations/objects.js";
-import { isSpread, takesTasks, watchesNode } from "../../stacks/project/one-node.js";
+import { isSpread, watchesNode } from "../../stacks/project/one-node.js";
 import type { NodeData, NodeFacts } from "./retire-data.js";
 
 export interface VolumeGroup {
@@ -45,7 +46,7 @@ export function keptTogether({ node, nodes, services, pins }: NodeFacts): {
     ...pins.pins.flatMap(({ name, nodeId }) => (volumes.includes(name) ? nodeId : [])),
     ...watchers.flatMap((watcher) => (watched.some((one) => sees(watcher, one)) ? tiedNode(watcher.spec)! : [])),
   ];
-  return { services: names, nodeId: chosen.find((id) => nodes.some((one) => one.id === id && takesTasks(one))) };
+  return { services: names, nodeId: chosen.find((id) => nodes.some((one) => one.id === id && !isDown(one))) };
 }
 
 function sees(watcher: Service, service: Service): boolean {

@@ -1,5 +1,7 @@
 /** Decides what `tsctl node retire --restore` does with the data and the services of a dead node. The module is pure. */
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { VolumeRestore } from "../../api/generated/tswarm/v1/restores.js";
 import { tiedNode, withoutTie } from "../../model/nodes/node-ties.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
@@ -88,9 +90,10 @@ export function planRecovery(
   const together = keptTogether(facts);
   const kept = waiting.filter((one) => together.services.includes(serviceName(one)));
   const restores = kept.flatMap(dataOf).flatMap(({ fate, restore }) => (fate === "restored" ? restore! : []));
-  const home = bestNode(facts.nodes.filter(takesTasks), (node) => [
+  const home = bestNode(facts.nodes.filter(isOpen), (node) => [
     restores.some(({ nodeId }) => nodeId === node.id),
     node.id === together.nodeId,
+    takesTasks(node),
     kept.filter((one) => canRun(one, node, facts)).length,
   ]);
   const services = waiting.map((service): PlannedService => {
@@ -107,7 +110,11 @@ function downReason(service: Service, data: readonly PlannedData[], facts: NodeF
   if (data.some(({ fate }) => fate === "open" || fate === "deferred")) return "data";
   if (data.some(({ fate, project }) => fate === "given-up" && project)) return "checkout";
   if (isTakeoverTag(containerOf(service.spec?.task)?.image ?? "")) return "image";
-  return facts.nodes.some((node) => takesTasks(node) && canRun(service, node, facts)) ? undefined : "node";
+  return facts.nodes.some((node) => isOpen(node) && canRun(service, node, facts)) ? undefined : "node";
+}
+
+function isOpen({ status, spec }: Node): boolean {
+  return status?.state === NodeState.READY && spec?.availability === Availability.ACTIVE;
 }
 
 function canRun({ spec }: Service, other: Node, { node }: NodeFacts): boolean {

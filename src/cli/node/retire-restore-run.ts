@@ -5,6 +5,7 @@ import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js"
 import { isDown } from "../../model/nodes/node-state.js";
 import { withoutTie } from "../../model/nodes/node-ties.js";
 import { serverMounts } from "../../model/volumes/server-mounts.js";
+import { withSideFiles } from "../../model/volumes/side-files.js";
 import { atMostOneSetting } from "../../model/volumes/volume-use.js";
 import type { Connection } from "../../operations/connection.js";
 import { untilConverged } from "../../operations/convergence/until-converged.js";
@@ -123,7 +124,9 @@ async function recordLoss(connection: Connection, { project, name }: PlannedData
   const config = await findPathsConfig(connection, project);
   const recorded = pathsIn(config);
   const paths = recorded.paths.map((path) =>
-    path.inPlace?.source === name ? { ...path, inPlace: { ...path.inPlace, isGivenUp: true as const } } : path,
+    path.inPlace && withSideFiles(name).includes(path.inPlace.source)
+      ? { ...path, inPlace: { ...path.inPlace, isGivenUp: true as const } }
+      : path,
   );
   await writePaths(connection, project, config, { ...recorded, paths });
 }

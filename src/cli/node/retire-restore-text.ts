@@ -5,6 +5,7 @@ import { groupBy } from "../../async/get-or-add.js";
 import { retireCommand } from "../../model/nodes/node-ties.js";
 import { EMPTY_VOLUMES_FLAG } from "../../model/stacks/releases.js";
 import { quote } from "../../model/text/shell-quote.js";
+import { tasksAtOnce } from "../../model/volumes/volume-use.js";
 import { nodeName, serviceName } from "../../operations/objects.js";
 import { DetailedError } from "../failure.js";
 import { isManager } from "./retire-plan.js";
@@ -30,7 +31,7 @@ export function recoveryText(node: Node, { data, services, removesNode }: Recove
       ({ home }) => home,
     ),
   ];
-  const starting = services.filter(({ staysDown }) => !staysDown);
+  const starting = services.filter(({ staysDown, service }) => !staysDown && tasksAtOnce(service.spec) !== 0);
   const removal = `- ${name} is ${isManager(node) ? "demoted, and " : ""}removed from the cluster`;
   return [
     `${name} is down, and its host does not answer. The plan:`,
