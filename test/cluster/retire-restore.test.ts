@@ -2,13 +2,16 @@
  * Tests `node retire --restore` on real nodes with engines, restic and PostgreSQL, for projects that were taken over
  * from the real Compose. Each host has a file system of its own at the projects' path.
  */
+import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { dockerToolsEnvironment } from "../../scripts/fabric/docker-tools.js";
 import { makeImage } from "../../scripts/fabric/image.js";
+import { BUILD } from "../../scripts/fabric/programs.js";
 import { directoryVolumeName } from "../../src/model/volumes/volume-directories.js";
 import { DockerCliUser } from "../engine-api/docker-cli-user.js";
 import { postgresImage } from "../https/application/images.js";
@@ -63,6 +66,22 @@ const inTask = (t: ExecutionContext, service: string, script: string): Promise<s
 const sql = (t: ExecutionContext, text: string): Promise<string> =>
   tsctl(t, 0, "exec shop_db -- psql -U postgres -Atc", text);
 
+/** Runs tsctl on a terminal, and answers its questions in turn. @returns the screen */
+async function onTerminal(t: ExecutionContext, line: string, answers: string[]): Promise<string> {
+  const MAIN = join(BUILD, "src/cli/main.js");
+  const env = { PATH: process.env.PATH, SWARM_SOCKET: cluster.socket, NODE: process.execPath, MAIN };
+  const terminal = spawn("script", ["-qec", `"$NODE" "$MAIN" ${line}`, "/dev/null"], { env });
+  let shown = "";
+  terminal.stdout.on("data", (text) => {
+    shown += text;
+    if (shown.endsWith("[y/N] ")) terminal.stdin.write(`${answers.shift() ?? ""}\n`);
+  });
+  await once(terminal, "close");
+  t.log(shown);
+  t.deepEqual(answers, []);
+  return shown;
+}
+
 function dockerOf(t: ExecutionContext, host: string): DockerCliUser {
   return new DockerCliUser(t, dockerToolsEnvironment(cluster.engines.of(host).socket, pathOf("home")));
 }
@@ -85,13 +104,13 @@ async function takeOver(t: ExecutionContext, host: string, name: string, project
 async function untilSilent(host: string): Promise<void> {
   const advises = async () => (await cluster.outcomeMeanwhile(["why", host])).stdout.replace(/\s+/g, " ");
   const step = `Next step: tsctl node retire --restore ${host}`;
-  await cluster.until(`why advises the retirement of ${host}`, async () => (await advises()).includes(step), 120_000);
+  await cluster.until(`why advises the retirement of ${host}`, async () => (await advises()).includes(step));
 }
 
 test.before(async (t) => {
   t.timeout(600_000);
   const tag = `rr${process.pid % 10_000}`;
-  cluster = await Cluster.start({ tag, hosts: HOSTS, engines: {}, daemonArguments: STEADY_LEADER });
+  cluster = await Cluster.start({ tag, hosts: HOSTS, engines: {}, timeoutMs: 60_000, daemonArguments: STEADY_LEADER });
   for (const folder of ["srv", "backups"]) mkdirSync(pathOf(folder));
   for (const host of HOSTS) {
     mkdirSync(pathOf(`disk-${host}`));
@@ -120,7 +139,7 @@ test.serial("one command brings back a project with a database, a folder and a s
   t.regex(await tsctl(t, 1, "node retire --restore --yes host2"), /host2 is not down; nothing was changed/);
 
   await cluster.stopDaemon("host2", "SIGKILL");
-  await cluster.until("host2 is down", () => /host2 +Down/.test(cluster.control(["node", "ls"])), 120_000);
+  await cluster.until("host2 is down", () => /host2 +Down/.test(cluster.control(["node", "ls"])));
   t.regex(await tsctl(t, 1, "node retire --restore --yes host2"), /the host of host2 still answers probes/);
 
   await cluster.powerOff("host2");
@@ -134,7 +153,7 @@ test.serial("one command brings back a project with a database, a folder and a s
   const plan = await tsctl(t, 0, "node retire --restore --dry-run host2");
   for (const name of ["shop_data", ...paths]) t.true(plan.includes(`${name}: restored on host1 from a backup that is`));
   t.regex(await tsctl(t, 2, "node retire --restore host2"), /Make sure that host2 is switched off.*add --yes/);
-  t.deepEqual(nodesOf("shop_worker"), []);
+  t.false(["shop_db", "shop_web", "shop_worker"].flatMap(nodesOf).includes("host1"));
 
   const sinceMs = Date.now();
   await tsctl(t, 0, "node retire --restore --yes host2");
@@ -142,18 +161,17 @@ test.serial("one command brings back a project with a database, a folder and a s
   t.is(await sql(t, "SELECT count(*) FROM orders"), "25");
   t.is(await inTask(t, "shop_web", "cat /uploads/* /settings.json"), "photo edited");
   t.deepEqual(["shop_db", "shop_web", "shop_worker"].flatMap(nodesOf), ["host1", "host1", "host1"]);
-  t.notRegex(await tsctl(t, 0, "node ls"), /host2/);
 
   await tsctl(t, 0, upLine("shop"));
   t.is(await inTask(t, "shop_web", "cat /uploads/* /settings.json"), "photo edited");
 });
 
 test.serial("the host that returns neither runs nor deletes its old data", async (t) => {
-  t.timeout(600_000);
+  t.notRegex(await tsctl(t, 0, "node ls"), /host2/);
   cluster.heal("host2");
   await cluster.engines.of("host2").restart();
   await cluster.startDaemon("host2");
-  await cluster.until("it knows of its removal", () => /was removed from swarm/.test(cluster.logs()), 120_000);
+  await cluster.until("it knows of its removal", () => /was removed from swarm/.test(cluster.logs()));
   const user = dockerOf(t, "host2");
   t.is(await user.docker("ps -q"), "");
   t.regex(await user.docker("run --rm -v shop_data:/data app:1 cat /data/PG_VERSION"), /^15/);
@@ -178,7 +196,7 @@ test.serial("what has no backup stays down until its loss is accepted, and the c
   const ended = cluster.controlMeanwhile(words, "host1", interrupt.signal).catch(() => undefined);
   const isBegun = async () =>
     /blog_posts .*(?:restoring|host1)/.test((await cluster.outcomeMeanwhile(["volume", "ls"])).stdout);
-  await cluster.until("the restore has begun", isBegun, 120_000);
+  await cluster.until("the restore has begun", isBegun);
   interrupt.abort();
   await ended;
 
@@ -189,9 +207,13 @@ test.serial("what has no backup stays down until its loss is accepted, and the c
   t.is(await inTask(t, "blog_pages", "cat /posts/first"), "hello");
   t.false(["blog_admin", "blog_search"].flatMap(nodesOf).includes("host1"));
 
-  const accepted = await tsctl(t, 1, `${words.join(" ")} --accept-loss blog_index --accept-loss ${file}`);
-  t.regex(accepted, /host3 was removed, but not all.* tsctl up --allow-empty-volumes$/);
+  t.regex(await onTerminal(t, "node retire --restore host3", ["y", "y", ""]), /nothing was changed/);
+  t.false(nodesOf("blog_search").includes("host1"));
+  t.regex(await onTerminal(t, "node retire --restore host3", ["y", "n", "y"]), /host3 was not removed/);
   t.is(await inTask(t, "blog_search", "ls /index"), "");
+
+  const accepted = await tsctl(t, 1, `${words.join(" ")} --accept-loss ${file}`);
+  t.regex(accepted, /host3 was removed, but not all.* tsctl up --allow-empty-volumes$/);
   t.false(nodesOf("blog_admin").includes("host1"));
   t.regex(await tsctl(t, 1, upLine("blog")), /users\.txt was kept in .*--allow-empty-volumes/);
   await tsctl(t, 0, `${upLine("blog")} --allow-empty-volumes`);

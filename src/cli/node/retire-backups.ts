@@ -37,7 +37,11 @@ export async function findRestores(
 ): Promise<ReadonlyMap<string, BackupAnswer>> {
   const overview = await getBackups(connection);
   const ask = async (volume: string, nodeId: string): Promise<BackupAnswer> => {
-    if (facts.pins.pins.find(({ name }) => name === volume)?.nodeId !== facts.node.id)
+    const pin = facts.pins.pins.find(({ name }) => name === volume);
+    // An interrupted run has begun it, and it may end at any moment.
+    if (pin?.operation === "restore")
+      return { restore: (await connection.call(RestoresService.getRestore, { id: pin.moveId })).restore };
+    if (pin?.nodeId !== facts.node.id)
       return { problem: `it has copies on other nodes: choose one with "tsctl volume pin ${volume} --node NODE"` };
     const known = restorableVolume(overview, volume)?.target;
     for (const target of known ? [known] : overview.targets.map(({ name }) => name)) {
