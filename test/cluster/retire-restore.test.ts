@@ -70,7 +70,7 @@ const sql = (t: ExecutionContext, text: string): Promise<string> =>
 async function onTerminal(t: ExecutionContext, line: string, answers: string[]): Promise<string> {
   const MAIN = join(BUILD, "src/cli/main.js");
   const env = { PATH: process.env.PATH, SWARM_SOCKET: cluster.socket, NODE: process.execPath, MAIN };
-  const terminal = spawn("script", ["-qec", `"$NODE" "$MAIN" ${line}`, "/dev/null"], { env });
+  const terminal = spawn("script", ["-qec", `stty cols 80; "$NODE" "$MAIN" ${line}`, "/dev/null"], { env });
   let shown = "";
   terminal.stdout.on("data", (text) => {
     shown += text;
@@ -173,6 +173,7 @@ test.serial("the host that returns neither runs nor deletes its old data", async
   await cluster.startDaemon("host2");
   await cluster.until("it knows of its removal", () => /was removed from swarm/.test(cluster.logs()));
   const user = dockerOf(t, "host2");
+  t.log(await user.docker("ps -a --no-trunc"), readFileSync(pathOf("host2.log"), "utf8").slice(-3000));
   t.is(await user.docker("ps -q"), "");
   t.regex(await user.docker("run --rm -v shop_data:/data app:1 cat /data/PG_VERSION"), /^15/);
   t.is(

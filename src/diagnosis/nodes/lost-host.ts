@@ -9,7 +9,7 @@ import { nodeArgument } from "../wording.js";
 export interface LostHostAdvice {
   /** Continues a cause. */
   readonly text: string;
-  /** Undefined while the host may still run, since its agent is then the first thing to look at. */
+  /** Undefined while the host may still run, or without a backup target: the host is then the first thing to look at. */
   readonly command: string | undefined;
 }
 
@@ -24,6 +24,6 @@ export function lostHostAdvice(snapshot: ClusterSnapshot, node: Node): LostHostA
   const command = retireCommand(nodeArgument(snapshot, node));
   return {
     text: `; if the host is lost for good, "${command}" shows what has a backup, and restores that on other nodes`,
-    command: isHostSilent(node) ? command : undefined,
+    command: isHostSilent(node) && snapshot.backups?.targets.length ? command : undefined,
   };
 }
