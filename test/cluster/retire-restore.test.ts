@@ -173,8 +173,8 @@ test.serial("the host that returns neither runs nor deletes its old data", async
   await cluster.startDaemon("host2");
   await cluster.until("it knows of its removal", () => /was removed from swarm/.test(cluster.logs()));
   const user = dockerOf(t, "host2");
-  t.log(await user.docker("ps -a --no-trunc"), readFileSync(pathOf("host2.log"), "utf8").slice(-3000));
-  t.is(await user.docker("ps -q"), "");
+  // A removed node stops nothing, so a task that had started again would stay in this list.
+  await user.until("ps --format {{.Names}}", /^$/);
   t.regex(await user.docker("run --rm -v shop_data:/data app:1 cat /data/PG_VERSION"), /^15/);
   t.is(
     cluster.run("host2", ["cat", pathOf("srv/shop/uploads/b"), pathOf("srv/shop/settings.json")]),
