@@ -211,6 +211,7 @@ export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
     "up/neighbours",
     "up/older-cluster",
   ],
+  "8e0b8e6f": ["backups/single-files"],
 };
 
 /** What takes longest begins first: begun last, it would run alone while the other cores have nothing to do. */
