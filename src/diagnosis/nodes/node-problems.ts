@@ -32,6 +32,7 @@ import { LIST_INGRESS, nodeArgument, nodeSubject, onHost, readable, serviceSubje
 import { cutOffCause } from "./cut-off-by-mtu.js";
 import { expiryNote } from "./expired-nodes.js";
 import { handshakeCause } from "./failed-handshakes.js";
+import { isNeeded, lostHostAdvice } from "./lost-host.js";
 import { diskProblem, networkProblems } from "./node-remarks.js";
 import { rejoinedCause } from "./rejoined-host.js";
 
@@ -79,7 +80,9 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
         ...handshake,
         ...rejoinedCause(snapshot, node),
       } as const;
-      add("down", summary, cause + risk + expiryNote(node, nowMs), agentCommand(node), more);
+      const lost = isNeeded(snapshot, node) ? lostHostAdvice(snapshot, node) : undefined;
+      const causes = cause + risk + expiryNote(node, nowMs) + (lost?.text ?? "");
+      add("down", summary, causes, lost?.command ?? agentCommand(node), more);
       return found;
     }
     if (state !== NodeState.READY) {

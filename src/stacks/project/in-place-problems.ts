@@ -31,8 +31,8 @@ export function placeProblem(
   const stateOf = (path: string): PathState | undefined => facts.onNodes.get(nodeId)?.get(path);
   const isKnown = facts.pins.has(volume) || facts.mounted.has(volume);
   // If the path is pinned, its tasks wait for the node, so a removed node is no problem here.
-  if (!facts.nodeNames.has(nodeId))
-    return (isPinned ? isKnown : facts.pins.has(pinOfPlace(inPlace, facts))) ? undefined : "node-removed";
+  const isAwaited = !inPlace.isGivenUp && (isPinned ? isKnown : facts.pins.has(pinOfPlace(inPlace, facts)));
+  if (!facts.nodeNames.has(nodeId)) return isAwaited ? undefined : "node-removed";
   if (facts.live.size === 0 && !facts.mounted.has(volume)) {
     if (MISSING.includes(stateOf(source))) return "missing";
     if (own && own !== source && (stateOf(own) === "data" || stateOf(own) === "file")) return "duplicated";

@@ -28,6 +28,8 @@ export interface InPlace {
    * COMPAT(0.6.0): it is false for a pinned file too, because that tsctl would pin the file's folder.
    */
   readonly isPinned: boolean;
+  /** Set when the user has retired its node without a backup of it, so that no restore is awaited. */
+  readonly isGivenUp?: true | undefined;
 }
 
 /** A path of the project whose files are kept on one node. */
