@@ -31,6 +31,8 @@ export function beginRecovery(tx: Transaction, self: { readonly id: string; read
   const awaited = nodes.filter(isAwaited);
   const metas = (["service", "task", "node"] as const).flatMap((kind) => tx.all(kind).map(({ meta }) => meta));
   const latest = (values: readonly number[]): number => values.reduce((a, b) => Math.max(a, b), 0);
+  // The store tells the changes of one millisecond apart by fractions, which the record cannot hold.
+  const timesMs = metas.map((meta) => Math.floor(timestampMs(meta?.updatedAt)));
   // A recovery that is not over keeps its holds, and its idea of what is newer.
   const held = earlier?.services ?? [];
   const unconfirmed = (awaited.length > 0 ? tx.all("service") : [])
@@ -42,7 +44,7 @@ export function beginRecovery(tx: Transaction, self: { readonly id: string; read
   RECOVERIES.put(
     tx,
     Recovery.fromPartial({
-      stateMs: held.length > 0 ? earlier!.stateMs : latest(metas.map((meta) => timestampMs(meta?.updatedAt))),
+      stateMs: held.length > 0 ? earlier!.stateMs : latest(timesMs),
       stateVersion: latest(metas.map((meta) => meta?.version?.index ?? 0)),
       unheardNodeIds: nodes.map(({ id }) => id),
       awaitedNodeIds: awaited.map(({ id }) => id),
