@@ -26,7 +26,7 @@ import { watchLeftFiles } from "../up/left-files.js";
 import { reportAddresses } from "./addresses/report.js";
 import { composeWarnings } from "./compose-warnings.js";
 import { StackDisplay } from "./display.js";
-import { settleHolds } from "./holds.js";
+import { NO_UNDO, settleHolds, WITHOUT_UNDO } from "./holds.js";
 import { addStackFileFlags, addStackImageFlags, type LoadedStack, planStack, readResolve, readStack } from "./load.js";
 import { driftLines, pauseLines, rightsLines, upToDateText } from "./plan-text.js";
 import { addMessageFlag, originOf, type ReleaseSource, readSource } from "./release-origin.js";
@@ -131,10 +131,16 @@ export async function deployLoaded(
     printWarnings(given.terminal, await renamedStackWarnings(connection, plan, live));
     if (!display.hasBegun) await beforeChanges?.(plan);
     // A change of the images alone says nothing about the other settings.
-    if (!isImagesOnly) await settleHolds(connection, plan, display);
-    await prepare(connection, plan, display, settings.rollsBack === true);
+    const wasHeld = !isImagesOnly && (await settleHolds(connection, plan, display));
+    const rollsBack = settings.rollsBack === true && !wasHeld;
+    if (settings.rollsBack && wasHeld) display.tell(NO_UNDO);
+    await prepare(connection, plan, display, rollsBack);
     const origin = originOf(plan, source, built !== undefined);
-    const ofFiles = deploymentOfFiles(plan, live, [...display.changes], { ...own, origin });
+    const ofFiles = deploymentOfFiles(plan, live, [...display.changes], {
+      ...own,
+      ...(wasHeld && WITHOUT_UNDO),
+      origin,
+    });
     const deployment = (await adjust?.(ofFiles, plan, display)) ?? ofFiles;
     const leftFiles = await watchLeftFiles(
       connection,
@@ -145,7 +151,7 @@ export async function deployLoaded(
       display,
       deployment,
     ).catch(async (error: unknown) => {
-      if (settings.rollsBack && error instanceof ClientError)
+      if (rollsBack && error instanceof ClientError)
         for (const line of await leftByUndo(connection, plan)) display.warn(line);
       throw error;
     });
