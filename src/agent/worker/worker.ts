@@ -11,6 +11,7 @@ import { TaskState, type TaskStatus } from "../../api/generated/docker/swarmkit/
 import { type Clock, systemClock } from "../../async/clock.js";
 import type { Log } from "../../log/log.js";
 import { isOneOff, taskLabel } from "../../model/labels/task-label.js";
+import { SENT_WHILE_HELD_LABEL } from "../../model/service-digest.js";
 import { expandPayload, type PayloadSpecs } from "../../model/template/payload-template.js";
 import { TemplateError } from "../../model/template/syntax.js";
 import { expandTask, type TemplateNode } from "../../model/template/task-template.js";
@@ -169,7 +170,9 @@ export class Worker {
     const { tasks } = this.#assigned.current;
     this.#applyChanges({
       removedIds: this.tasks().flatMap((task) => (isReleased(task) && !tasks.has(task.id) ? task.id : [])),
-      updated: [...tasks.values()].filter(isReleased),
+      updated: [...tasks.values()].filter(
+        (task) => isReleased(task) && task.serviceAnnotations?.labels[SENT_WHILE_HELD_LABEL] === undefined,
+      ),
     });
   }
 

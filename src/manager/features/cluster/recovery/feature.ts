@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import { RecoveriesService } from "../../../../api/generated/tswarm/v1/recovery.js";
 import { internalLabel } from "../../../../model/labels/label.js";
-import { SERVICE_DIGEST_LABEL } from "../../../../model/service-digest.js";
+import { SENT_WHILE_HELD_LABEL, SERVICE_DIGEST_LABEL } from "../../../../model/service-digest.js";
 import { withoutStop } from "../../../../model/stacks/user-stop.js";
 import { serviceName } from "../../../calls/names.js";
 import { unaryService } from "../../../calls/unary-service.js";
@@ -19,7 +19,7 @@ import { decide, refuseNewerCopies } from "./settle.js";
 import { SurvivorCalls } from "./survivor-calls.js";
 
 export const RECOVERY: Feature = {
-  labels: [internalLabel(SERVICE_DIGEST_LABEL, "service")],
+  labels: [internalLabel(SERVICE_DIGEST_LABEL, "service"), internalLabel(SENT_WHILE_HELD_LABEL, "service")],
   amendment: RECOVERY_AMENDMENT,
   tasks: { ownsTasks: isHeld },
   afterRestore: (tx, { nodeId = "", isRehearsal }) => {

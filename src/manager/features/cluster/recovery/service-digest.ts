@@ -1,9 +1,9 @@
 /** Sends each task with the digest of its service, and starts no task of a service that is held. */
 import { createHash } from "node:crypto";
-import type { Service, Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Resource, Service, Task } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../../../async/get-or-add.js";
-import { SERVICE_DIGEST_LABEL } from "../../../../model/service-digest.js";
+import { SENT_WHILE_HELD_LABEL, SERVICE_DIGEST_LABEL } from "../../../../model/service-digest.js";
 import type { StoreEvent } from "../../../../store/change.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { changesRecovery, isHeld, RECOVERIES } from "../../../recovery-holds.js";
@@ -40,9 +40,10 @@ function amend(task: Task, read: StoreReader, last: Task | undefined): Task {
   // The task of a removed service keeps its digest while it stops.
   const digest = service ? digestOf(service) : last?.serviceAnnotations?.labels[SERVICE_DIGEST_LABEL];
   if (!serviceAnnotations || digest === undefined) return task;
-  const labels = { ...serviceAnnotations.labels, [SERVICE_DIGEST_LABEL]: digest };
-  const waits =
-    task.desiredState === TaskState.RUNNING && stateOf(task) < TaskState.STARTING && isHeld(read, task.serviceId);
+  const held = isHeld(read, task.serviceId);
+  const mark = held && { [SENT_WHILE_HELD_LABEL]: "true" };
+  const labels = { ...serviceAnnotations.labels, [SERVICE_DIGEST_LABEL]: digest, ...mark };
+  const waits = held && task.desiredState === TaskState.RUNNING && stateOf(task) < TaskState.STARTING;
   return {
     ...task,
     serviceAnnotations: { ...serviceAnnotations, labels },
@@ -51,7 +52,15 @@ function amend(task: Task, read: StoreReader, last: Task | undefined): Task {
 }
 
 function concerned(event: StoreEvent, read: StoreReader): readonly Task[] {
-  if (changesRecovery(event)) return read.all("task").filter((task) => stateOf(task) < TaskState.STARTING);
+  if (changesRecovery(event)) return toggledIds(event).flatMap((id) => read.find("task", "service", id));
   if (event.kind !== "service" || event.action !== "update" || !event.previous) return [];
   return digestOf(event.object) === digestOf(event.previous) ? [] : read.find("task", "service", event.object.id);
+}
+
+/** Lists the services whose holds begin or end with a change of the record. */
+function toggledIds({ action, object, previous }: StoreEvent): readonly string[] {
+  const [before, after] = [previous, action === "remove" ? undefined : object].map(
+    (record) => new Set(record && RECOVERIES.of(record as Resource).services.map(({ id }) => id)),
+  );
+  return [...before!, ...after!].filter((id) => before!.has(id) !== after!.has(id));
 }
