@@ -104,6 +104,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "simulation-deployments/many-seeds",
     "simulation-deployments/projects/many-seeds",
     "simulation-deployments/real/cluster",
+    "simulation-deployments/recovery/many-seeds",
     "stacks/traefik/differential",
     "up/applications/*",
     "up/folder-engine",

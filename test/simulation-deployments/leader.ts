@@ -14,6 +14,7 @@ import { FEATURES } from "../../src/manager/features.js";
 import { CORE_RPCS } from "../../src/manager/leadership/core-rpcs.js";
 import { LeaderTerm } from "../../src/manager/leadership/leader-term.js";
 import { newCluster } from "../../src/manager/new-cluster.js";
+import type { PendingRestore } from "../../src/manager/state-restore.js";
 import { type Raft, RaftError } from "../../src/raft/node/raft.js";
 import { rememberCallContext } from "../../src/rpc/server-call.js";
 import { StatusError, unavailable } from "../../src/rpc/status-error.js";
@@ -34,6 +35,8 @@ export interface LeaderOptions {
   readonly log: Log;
   /** Is called after each commit, before its writer learns of it. */
   readonly committed: () => void;
+  /** Set for the first term after a recovery. */
+  readonly pendingRestore?: PendingRestore | undefined;
 }
 
 export interface Caller {
@@ -59,7 +62,7 @@ export class Leader implements Proposer {
   readonly #methods = new Map<string, readonly [MethodDefinition<unknown, unknown>, Handler]>();
   readonly #calls = new Set<EventEmitter>();
 
-  constructor({ state, term, nodeId, features, random, nodes, log, committed }: LeaderOptions) {
+  constructor({ state, term, nodeId, features, random, nodes, log, committed, pendingRestore }: LeaderOptions) {
     this.term = term;
     this.nextVersion = state.version + 1;
     this.#committed = committed;
@@ -90,7 +93,8 @@ export class Leader implements Proposer {
     const identity = { identify: ({ peer }) => ({ nodeId: peer, role: NodeRole.WORKER }) } as CallerIdentity;
     const context = { ...common, raft, identity, control };
     this.#members = features.all.map((feature) => feature.member?.(context));
-    this.work = new LeaderTerm({ ...context, defaults, external, newCluster: CLUSTER });
+    const recovery = pendingRestore && { pendingRestore, isFirst: true };
+    this.work = new LeaderTerm({ ...context, ...recovery, defaults, external, newCluster: CLUSTER });
     Object.assign(this.work.services.nodeCalls, nodes);
     this.#serve(ControlService, controlService(control));
     for (const rpc of CORE_RPCS) this.#serve(rpc.definition, { ...this.work.handlersOf(rpc) });

@@ -2,6 +2,7 @@
 import { mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { Log } from "../../src/log/log.js";
 import { shrink } from "../simulation/shrink.js";
 import { TurnTime } from "../simulation-cluster/virtual-timers.js";
 import { Player, prepareCluster } from "./player.js";
@@ -34,11 +35,23 @@ export function simulate(story: Story, options: SiteOptions = {}): Promise<Verdi
   });
 }
 
-/** Only one simulation can run in a process at a time. @param cast is called before there is a leader */
-export async function perform(
+/** @param cast is called before there is a leader */
+export function perform(
   seed: number,
   options: SiteOptions,
   cast: (site: SimulatedSite) => Performance,
+): Promise<Verdict> {
+  return performInVirtualTime(seed, (directory, log) => {
+    const site = new SimulatedSite(seed, directory, log, options);
+    const player = cast(site);
+    return { judge: player.judge, play: () => site.elect().then(() => player.play()) };
+  });
+}
+
+/** Only one simulation can run in a process at a time. @param cast gets an empty folder, and the leader's log */
+export async function performInVirtualTime(
+  seed: number,
+  cast: (directory: string, log: Log) => Performance,
 ): Promise<Verdict> {
   const directory = realpathSync(mkdtempSync(join(tmpdir(), "tsw-story-")));
   const time = new TurnTime();
@@ -48,13 +61,11 @@ export async function perform(
       if ((level === "warning" && !line.startsWith("event: task")) || STACK_TRACE.test(line))
         player.judge.note(`  leader: ${line}`);
     };
-    const site = new SimulatedSite(seed, directory, log, options);
-    const player: Performance = cast(site);
+    const player: Performance = cast(directory, log);
     const { violations, trace } = player.judge;
     let isOver = false;
     time.after(0, async () => {
       try {
-        await site.elect();
         await player.play();
       } catch (error) {
         violations.push(`an exception: ${(error as Error).stack}`);

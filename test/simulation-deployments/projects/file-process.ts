@@ -53,16 +53,20 @@ const AT_ONCE = {
 
 /**
  * @param tracked lists what git tracks in a folder; undefined without a repository
+ * @param more further functions of node:fs/promises
  * @returns a function that restores the process
  */
-export function enterFileProcess(tracked: (folder: string) => readonly string[] | undefined): () => void {
+export function enterFileProcess(
+  tracked: (folder: string) => readonly string[] | undefined,
+  more: object = {},
+): () => void {
   const spawnSync = (program: string, args: readonly string[]): object => {
     if (program !== "git" || !args.includes("ls-files")) throw new Error(`${program} ${args.join(" ")} is started`);
     const paths = tracked(args[1]!);
     return { status: paths ? 0 : 128, stdout: paths?.join("\0") };
   };
   const changes: readonly (readonly [object, object])[] = [
-    [promises, AT_ONCE],
+    [promises, { ...AT_ONCE, ...more }],
     // No power fails here.
     [fs, { fsyncSync: () => {}, fdatasyncSync: () => {} }],
     [threads, { Worker: FilesThread }],
