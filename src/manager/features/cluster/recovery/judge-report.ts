@@ -15,7 +15,7 @@ import type { StoreReader } from "../../../../store/tables.js";
 import { pinnedUses } from "../../storage/volumes/exclusive-slots.js";
 import { including, PINS } from "../../storage/volumes/records.js";
 import { heldService } from "./begin.js";
-import { digestOf } from "./service-digest.js";
+import { digestOf, readDigest } from "./service-digest.js";
 
 /** These limits keep the record within one entry of the log, whatever a faulty node reports. */
 const MAX_UNKNOWN_SERVICES = 1000;
@@ -54,6 +54,7 @@ export function withReport(recovery: Recovery, nodeId: string, report: SurvivorR
     room -= addresses.length;
     held.set(id, {
       ...before,
+      ...(isNewer && service && newerParts(before, tasks, service)),
       isUnconfirmed: false,
       newerNodeIds: isNewer ? [...including(before.newerNodeIds, nodeId)] : before.newerNodeIds,
       volumes: [...new Set([...before.volumes, ...strays])],
@@ -67,6 +68,16 @@ export function withReport(recovery: Recovery, nodeId: string, report: SurvivorR
     services: [...held.values()],
     unknownServiceIds: [...new Set([...recovery.unknownServiceIds, ...unknown])].slice(0, MAX_UNKNOWN_SERVICES),
     copies: [...copies],
+  };
+}
+
+/** Notes what an update has to repeat, so that it counts as a deployment of what the nodes have. */
+function newerParts(held: HeldService, tasks: readonly SurvivingTask[], service: Service): Partial<HeldService> {
+  const own = readDigest(digestOf(service));
+  const digests = tasks.flatMap(({ serviceDigest }) => (serviceDigest === "" ? [] : readDigest(serviceDigest)));
+  return {
+    newerDigest: digests.find(({ settings }) => settings !== own.settings)?.settings ?? held.newerDigest,
+    hasNewerTasks: held.hasNewerTasks || digests.some((one) => one.tasks !== own.tasks),
   };
 }
 
@@ -96,7 +107,8 @@ function isNewerTask(
   const { mode } = service.spec!;
   const slots = read.find("task", "service", service.id).map(({ slot }) => slot);
   const isAdded = mode?.$case === "replicated" && task.slot > mode.value.replicas && !slots.includes(task.slot);
-  return isAdded || task.specVersion > (service.specVersion?.index ?? 0);
+  // COMPAT(0.6.0): those managers have sent no digests.
+  return isAdded || (task.serviceDigest === "" && task.specVersion > (service.specVersion?.index ?? 0));
 }
 
 /** Lists the volumes of a task that the state pins to one node. Replicas that spread have a copy on each. */
