@@ -38,7 +38,7 @@ export function withReport(recovery: Recovery, nodeId: string, report: SurvivorR
       !recovery.decidedNames.includes(before.name) &&
       tasks.some((task) => isNewerTask(task, service, recovery, nodeId, read));
     const strays = tasks
-      .filter((task) => !read.get("task", task.id))
+      .filter((task) => !isAssigned(task, nodeId, read))
       .flatMap((task) => pinnedVolumes(task, read))
       .filter((volume) => copies.some((one) => one.volume === volume && one.nodeId === nodeId))
       .filter((volume) => PINS.get(read, volume)?.nodeId !== nodeId);
@@ -89,6 +89,10 @@ function hasAddress({ addresses }: HeldService, { networkId, address }: NetworkA
   return addresses.some((one) => one.networkId === networkId && one.address === address);
 }
 
+function isAssigned({ id }: SurvivingTask, nodeId: string, read: StoreReader): boolean {
+  return read.get("task", id)?.nodeId === nodeId;
+}
+
 /** A task that only replaces one of the state, as after a crash, is not newer. */
 function isNewerTask(
   task: SurvivingTask,
@@ -103,7 +107,9 @@ function isNewerTask(
   // Each run of a scheduled job changes its service.
   if (hasSchedule(service.spec) || !(isLater || awaitedNodeIds.includes(nodeId))) return false;
   if (task.serviceDigest !== "" && task.serviceDigest !== digestOf(service)) return true;
-  if (!task.isWanted || read.get("task", task.id)) return false;
+  if (!task.isWanted || isAssigned(task, nodeId, read)) return false;
+  // The state has it waiting for a node, so it would be stopped, and started anywhere.
+  if (read.get("task", task.id)?.nodeId === "") return true;
   const { mode } = service.spec!;
   const slots = read.find("task", "service", service.id).map(({ slot }) => slot);
   const isAdded = mode?.$case === "replicated" && task.slot > mode.value.replicas && !slots.includes(task.slot);
@@ -128,7 +134,7 @@ function usedCopies(
   const holderOf = (volume: string): string => PINS.get(read, volume)?.nodeId ?? "";
   const ofTasks = report.tasks.flatMap((task) =>
     pinnedVolumes(task, read)
-      .filter((volume) => holderOf(volume) === nodeId || !read.get("task", task.id))
+      .filter((volume) => holderOf(volume) === nodeId || !isAssigned(task, nodeId, read))
       .map((volume): UsedCopy => ({ volume, nodeId, isInUse: task.isWanted, sinceMs: task.createdMs })),
   );
   const arrivals = report.arrivals.map((one): UsedCopy => ({ ...one, nodeId, isInUse: false }));
