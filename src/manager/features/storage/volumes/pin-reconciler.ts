@@ -11,6 +11,7 @@ import type { Store } from "../../../../store/store.js";
 import { nameKey, type StoreReader } from "../../../../store/tables.js";
 import type { Selector } from "../../../../store/watch-hub.js";
 import type { Reconciler } from "../../../loop/control-loop.js";
+import { recoveryOf } from "../../../recovery-holds.js";
 import { hasEnded, isWanted, stateOf } from "../../../task-rules/task-life.js";
 import { adoptTask } from "./adopt-running-tasks.js";
 import { keepsStartFirst } from "./exclusive-slots.js";
@@ -96,9 +97,12 @@ export class PinReconciler implements Reconciler {
     for (const name of this.#inquiries.keys()) if (!questions.has(name)) this.#inquiries.delete(name);
     let nextMs: number | undefined;
     const due = [...questions].filter(([name, requesters]) => {
-      const notBeforeMs = this.#store.view((read) =>
-        PINS.get(read, name) ? 0 : stackArrivesUntil(read, requesters[0]!.service, nowMs),
-      );
+      const notBeforeMs = this.#store.view((read) => {
+        const pin = PINS.get(read, name);
+        // A node that has not reported since a recovery may have the data of a volume that seems new.
+        if (!pin?.nodeId && recoveryOf(read)?.awaitedNodeIds.length) return nowMs + RETRY_MS;
+        return pin ? 0 : stackArrivesUntil(read, requesters[0]!.service, nowMs);
+      });
       if (notBeforeMs <= nowMs) return this.#isDue(name, requesters, nowMs);
       nextMs = Math.min(nextMs ?? notBeforeMs, notBeforeMs);
       return false;
