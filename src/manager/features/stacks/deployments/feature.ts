@@ -1,6 +1,7 @@
 /** The leader carries out the deployments of stacks. See docs/design/deployments.md. */
 import { DeploymentsService, Deployment_State as State } from "../../../../api/generated/tswarm/v1/deployments.js";
 import { isOver } from "../../../../model/stacks/deployments.js";
+import type { Transaction } from "../../../../store/transaction.js";
 import { serviceName } from "../../../calls/names.js";
 import { unaryService } from "../../../calls/unary-service.js";
 import type { Feature } from "../../../feature.js";
@@ -29,10 +30,9 @@ export const STACK_DEPLOYMENTS: Feature<LeaderDeployments> = {
   admission: [CLIENT_UNDO],
   hiddenKinds: DEPLOYMENT_KINDS,
   // A backup may be months old, so its open deployments must not run schema migrations or remove anything.
-  afterRestore(tx) {
-    for (const one of openDeployments(tx))
-      saveDeployment(tx, { ...one, state: State.INTERRUPTED }, readPlan(tx, one.id));
-  },
+  afterRestore: interruptAll,
+  // The manager may have been behind, and their writes would end the holds of what the nodes have since got.
+  afterForcedStart: interruptAll,
   leader: (context) => new LeaderDeployments(context),
   rpcs: [
     {
@@ -53,3 +53,7 @@ export const STACK_DEPLOYMENTS: Feature<LeaderDeployments> = {
     },
   ],
 };
+
+function interruptAll(tx: Transaction): void {
+  for (const one of openDeployments(tx)) saveDeployment(tx, { ...one, state: State.INTERRUPTED }, readPlan(tx, one.id));
+}
