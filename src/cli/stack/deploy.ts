@@ -131,10 +131,12 @@ export async function deployLoaded(
     printWarnings(given.terminal, await renamedStackWarnings(connection, plan, live));
     if (!display.hasBegun) await beforeChanges?.(plan);
     // A change of the images alone says nothing about the other settings.
-    const wasHeld = !isImagesOnly && (await settleHolds(connection, plan, display));
+    const endOtherHolds = isImagesOnly ? undefined : await settleHolds(connection, plan, display);
+    const wasHeld = endOtherHolds !== undefined;
     const rollsBack = settings.rollsBack === true && !wasHeld;
     if (settings.rollsBack && wasHeld) display.tell(NO_UNDO);
     await prepare(connection, plan, display, rollsBack);
+    await endOtherHolds?.();
     const origin = originOf(plan, source, built !== undefined);
     const ofFiles = deploymentOfFiles(plan, live, [...display.changes], {
       ...own,

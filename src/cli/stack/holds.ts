@@ -9,18 +9,22 @@ export const WITHOUT_UNDO = { rollsBack: false, isDefaultUndo: false } as const;
 export const NO_UNDO = "a failure is not rolled back, because the recovered release may be older than what runs";
 
 /**
- * Ends the holds of the services that the files describe as the cluster has them. The others must not run in that form
- * even for a moment, so their holds end when they are written.
- * @returns whether one was held
+ * Announces a deployment of the held services of a plan. The hold of one that is written ends with that write.
+ * @returns undefined if none is held. Otherwise a function that ends the holds of the others, which must wait until the
+ * secrets are stored, or a route would have its old password for a moment
  * @throws ClientError if a volume of one has a newer copy
  */
-export async function settleHolds(connection: Connection, plan: StackPlan, display: StackDisplay): Promise<boolean> {
+export async function settleHolds(
+  connection: Connection,
+  plan: StackPlan,
+  display: StackDisplay,
+): Promise<(() => Promise<void>) | undefined> {
   const { services = [] } = (await unlessFailed(readRecovery(connection))) ?? {};
   const held = plan.services.filter(({ name }) => services.some((one) => one.name === name));
-  if (held.length === 0) return false;
-  const namesOf = (isWritten: boolean): readonly string[] =>
-    held.flatMap(({ name, action }) => ((action !== "keep") === isWritten ? name : []));
-  await endHolds(connection, namesOf(false), namesOf(true));
-  for (const { name } of held) display.tell(`service ${name} was held since the recovery, and now follows these files`);
-  return true;
+  if (held.length === 0) return undefined;
+  const names = held.map(({ name }) => name);
+  await endHolds(connection, [], names);
+  for (const name of names) display.tell(`service ${name} was held since the recovery, and now follows these files`);
+  const unchanged = held.flatMap(({ name, action }) => (action === "keep" ? name : []));
+  return () => endHolds(connection, unchanged, []);
 }

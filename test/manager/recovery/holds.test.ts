@@ -17,6 +17,7 @@ import { MOVES, PINS, pinnedTo } from "../../../src/manager/features/storage/vol
 import { isUnheard, recoveryOf } from "../../../src/manager/recovery-holds.js";
 import { addExtension } from "../../../src/manager/resource-records.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
+import { CommittedState } from "../../../src/store/committed-state.js";
 import type { Transaction } from "../../../src/store/transaction.js";
 import { AllocatorWorld, network, service as serviceOn, task as taskOn } from "../allocator/world.js";
 
@@ -42,7 +43,7 @@ function reported(of: Service, fields: Partial<SurvivingTask> = {}): SurvivingTa
   const ofService = {
     serviceId: of.id,
     serviceName: of.id,
-    serviceDigest: digestOf(of),
+    serviceDigest: digestOf(of, new CommittedState(() => {})),
     specVersion: of.specVersion!.index,
   };
   const volumes = of.id === "db" ? ["rows"] : [];
@@ -172,7 +173,7 @@ test("a move that has ended since is forgotten, so that its clean-up removes no 
 test("only an update that repeats what the node has ends a hold", async (t) => {
   const { store, report } = await recovered(t);
   const endedBy = (written: Service): boolean =>
-    store.view((read) => deploysAgain(recoveryOf(read)!.services.find(({ id }) => id === "web")!, WEB, written));
+    store.view((read) => deploysAgain(recoveryOf(read)!.services.find(({ id }) => id === "web")!, WEB, written, read));
   const updated = service("web", LISTED.spec!.annotations!.labels, "app:2");
   const writes = [WEB, service("web", { other: "" }), service("web", {}, "app:2"), LISTED, updated];
   t.deepEqual(writes.map(endedBy), [false, false, false, false, false]);

@@ -39,7 +39,7 @@ export const RECOVERY: Feature = {
       paths: ["create", "update", "rollback-to"],
       apply(service, { stored }, tx) {
         const held = recoveryOf(tx)?.services.find(({ id }) => id === service.id);
-        if (!stored || (held && deploysAgain(held, stored, service))) decide(tx, [serviceName(service)]);
+        if (!stored || (held && deploysAgain(held, stored, service, tx))) decide(tx, [serviceName(service)]);
         return service;
       },
     },

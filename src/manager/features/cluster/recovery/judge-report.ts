@@ -54,7 +54,7 @@ export function withReport(recovery: Recovery, nodeId: string, report: SurvivorR
     room -= addresses.length;
     held.set(id, {
       ...before,
-      ...(isNewer && service && newerParts(before, tasks, service)),
+      ...(isNewer && service && newerParts(before, tasks, service, read)),
       isUnconfirmed: false,
       newerNodeIds: isNewer ? [...including(before.newerNodeIds, nodeId)] : before.newerNodeIds,
       volumes: [...new Set([...before.volumes, ...strays])],
@@ -72,8 +72,13 @@ export function withReport(recovery: Recovery, nodeId: string, report: SurvivorR
 }
 
 /** Notes what an update has to repeat, so that it counts as a deployment of what the nodes have. */
-function newerParts(held: HeldService, tasks: readonly SurvivingTask[], service: Service): Partial<HeldService> {
-  const own = readDigest(digestOf(service));
+function newerParts(
+  held: HeldService,
+  tasks: readonly SurvivingTask[],
+  service: Service,
+  read: StoreReader,
+): Partial<HeldService> {
+  const own = readDigest(digestOf(service, read));
   const digests = tasks.flatMap(({ serviceDigest }) => (serviceDigest === "" ? [] : readDigest(serviceDigest)));
   return {
     newerDigest: digests.find(({ settings }) => settings !== own.settings)?.settings ?? held.newerDigest,
@@ -106,7 +111,7 @@ function isNewerTask(
   if (!service) return task.isWanted && isLater;
   // Each run of a scheduled job changes its service.
   if (hasSchedule(service.spec) || !(isLater || awaitedNodeIds.includes(nodeId))) return false;
-  if (task.serviceDigest !== "" && task.serviceDigest !== digestOf(service)) return true;
+  if (task.serviceDigest !== "" && task.serviceDigest !== digestOf(service, read)) return true;
   if (!task.isWanted || isAssigned(task, nodeId, read)) return false;
   // The state has it waiting for a node, so it would be stopped, and started anywhere.
   if (read.get("task", task.id)?.nodeId === "") return true;
@@ -132,10 +137,13 @@ function usedCopies(
   read: StoreReader,
 ): readonly UsedCopy[] {
   const holderOf = (volume: string): string => PINS.get(read, volume)?.nodeId ?? "";
+  // A task that waits in the state, as during a move, has got its copy later.
+  const usedMs = ({ id, createdMs }: SurvivingTask): number =>
+    read.get("task", id)?.nodeId === "" ? Math.max(createdMs, recovery.stateMs) : createdMs;
   const ofTasks = report.tasks.flatMap((task) =>
     pinnedVolumes(task, read)
       .filter((volume) => holderOf(volume) === nodeId || !isAssigned(task, nodeId, read))
-      .map((volume): UsedCopy => ({ volume, nodeId, isInUse: task.isWanted, sinceMs: task.createdMs })),
+      .map((volume): UsedCopy => ({ volume, nodeId, isInUse: task.isWanted, sinceMs: usedMs(task) })),
   );
   const arrivals = report.arrivals.map((one): UsedCopy => ({ ...one, nodeId, isInUse: false }));
   const reported = [...ofTasks, ...arrivals].filter(
