@@ -1,14 +1,17 @@
 /** Says who gets in. A door is a text such as "shop: port for client 2"; client 0 is a stranger. */
 
 import type { ProxySettings } from "../../../src/agent/ingress/wanted.js";
+import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode as PublishMode } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import type { RouteShare } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { publishingOf, restrictionOf } from "../../../src/model/ports/publish-label.js";
 import { clientAddress, passwordText, portOf } from "./files.js";
-import type { SimulatedNode } from "./node.js";
+import type { Container, SimulatedNode } from "./node.js";
 import { NAMES, type Name, type Settings, VISITORS } from "./story.js";
 
 const ALL = Array.from({ length: VISITORS + 1 }, (_, number) => number);
+/** The worker no longer lists a task that it is removing, whose lists hold until it has ended. */
+const lastSeen = new WeakMap<Container, Task>();
 
 /** Lists the doors that the user's files leave open. */
 export function wantedDoors(name: Name, settings: Settings): readonly string[] {
@@ -41,7 +44,9 @@ function mesh({ rows }: SimulatedNode, serving: ReadonlySet<string>): readonly s
 
 function hostPorts({ worker, containers }: SimulatedNode): readonly string[] {
   return containers.flatMap((container) => {
-    const task = worker.tasks().find(({ id }) => id === container.task.id) ?? container.task;
+    const present = worker.tasks().find(({ id }) => id === container.task.id);
+    const task = present ?? lastSeen.get(container) ?? container.task;
+    lastSeen.set(container, task);
     const publishing = publishingOf(task);
     const list = task.serviceAnnotations?.labels["tswarm.allow-from"];
     return (publishing.endpoint?.ports ?? [])

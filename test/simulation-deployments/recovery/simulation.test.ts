@@ -26,6 +26,17 @@ const STORIES: Readonly<Record<string, Omit<RecoveryStory, "seed">>> = {
     first: { shop: { ...OPEN, replicas: 2 } },
     actions: [{ kind: "deploy", name: "shop", set: { portClient: 1, password: 1 } }],
   },
+  "only the text of a password has changed": {
+    first: { shop: { ...OPEN, password: 1, replicas: 4 } },
+    actions: [{ kind: "deploy", name: "shop", set: { password: 2 } }],
+  },
+  "a new project is deployed again before the node with its data returns": {
+    first: { lateMs: { host2: 60_000, host3: 60_000 }, isImpatient: true },
+    actions: [
+      { kind: "deploy", name: "blog", set: { data: "volume", replicas: 4 } },
+      { kind: "move", name: "blog", to: "host2" },
+    ],
+  },
   "the list of a host's port has changed, and its hold ends": {
     first: { shop: { port: "host", portClient: 1, replicas: 4 } },
     actions: [{ kind: "deploy", name: "shop", set: { portClient: 2 } }],
