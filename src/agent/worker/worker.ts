@@ -251,7 +251,8 @@ export class Worker {
 
   /** Whether an inherited task that is not assigned may still use the name or the volumes of a task. */
   #hasInheritedRival(task: Task): boolean {
-    if (this.#inherited.size === 0) return false;
+    // A task that is to end starts nothing, and a deployment may wait for its end.
+    if (this.#inherited.size === 0 || task.desiredState > TaskState.RUNNING) return false;
     const volumes = volumeUses(task).map(({ name }) => name);
     return [...this.#inherited].some((id) => {
       const stopping = this.#removing.get(id)?.manager.task;
