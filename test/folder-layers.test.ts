@@ -234,7 +234,11 @@ const FEATURES: readonly Folder[] = [
     imports: `${CORE} volumes cluster-images`,
     reason: "a one-off task reads a pinned volume on its node, and a toolbox may run an image that the cluster keeps",
   },
-  { folder: "features/cluster/recovery", imports: `${CORE} volumes`, reason: "a pin may name an outdated copy" },
+  {
+    folder: "features/cluster/recovery",
+    imports: `${CORE} volumes ingress`,
+    reason: "a pin may name an outdated copy, and a route an outdated password",
+  },
   {
     folder: "features/storage/standalone",
     imports: `${CORE} volumes`,

@@ -23,6 +23,9 @@ const LOOKS = /^(why|events|net|(\S+ )?(ls|ps|logs|inspect|status))\b/;
 const PLACEHOLDER = /(^| )[A-Z]{3,}( |$)/;
 /** A removal that a cause offers is followed like a command. */
 const OFFERED_REMOVAL = /tsctl volume rm [^"]+/g;
+/** For a volume that waits because it has several copies, the user names the host to which they have moved it. */
+const CHOICE_OF_COPY = /^volume pin \S+ --node NODE$/;
+const OFFERED_CHOICE = /tsctl volume pin \S+ --node NODE/g;
 
 export class Follower {
   /** The applications that the user has released. */
@@ -73,6 +76,11 @@ export class Follower {
       if (this.habits.stumbles && kind === "held-after-recovery" && !isGivenUp)
         await user.run(await user.deployment(name, { version: BROKEN }));
       await user.run(isGivenUp ? ["recovery", "release", name] : await user.deployment(name));
+      // Not every update ends a hold. The settings are the newest now, so the release that `why` offers opens nothing.
+      if (name === "solo" && !isGivenUp && (await this.#why()).some((one) => isHoldOf(one, name)))
+        await user.run(["recovery", "release", name]);
+    } else if (name && CHOICE_OF_COPY.test(command)) {
+      await user.run(command.replace("NODE", user.holders.get(name)!).split(" "));
     } else if (!PLACEHOLDER.test(command)) {
       if (name && command.startsWith("volume pin")) this.#decide(name, "volume");
       if (name && command.startsWith("recovery release")) this.#decide(name, "release");
@@ -88,14 +96,18 @@ export class Follower {
   }
 }
 
+function isHoldOf({ kind, subject }: ShownProblem, name: Name): boolean {
+  return kind === "held-after-recovery" && subject.name === name;
+}
+
 export function problemText({ kind, subject, command }: ShownProblem): string {
   return `${kind} of ${subject.kind} ${subject.name} (${command})`;
 }
 
 /** Lists the commands without the word tsctl. What `why` says of a node that is late, the user knows better. */
-function commandsOf({ subject, command, cause }: ShownProblem): readonly string[] {
+function commandsOf({ kind, subject, command, cause }: ShownProblem): readonly string[] {
   if (subject.kind === "node") return [];
-  return [...command.split(" && "), ...(cause.match(OFFERED_REMOVAL) ?? [])]
+  return [...command.split(" && "), ...(cause.match(kind === "tasks-held" ? OFFERED_CHOICE : OFFERED_REMOVAL) ?? [])]
     .flatMap((line) => /^tsctl (.*)/.exec(line)?.[1] ?? [])
     .filter((line) => !LOOKS.test(line));
 }

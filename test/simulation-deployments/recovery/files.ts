@@ -80,7 +80,7 @@ export function serviceDeployment(settings: Settings, present: ServiceSpec | und
   }
   const dropped = Object.keys(present.annotations!.labels).filter((key) => ACCESS_LABEL.test(key) && !(key in labels));
   return [
-    ...["service", "update", ...PATIENCE, "--env-add", `VERSION=v${version}`],
+    ...["service", "update", ...PATIENCE, "--replicas", "1", "--env-add", `VERSION=v${version}`],
     ...each("--label-rm", dropped),
     ...each("--label-add", pairs),
     ...(present.endpoint?.ports.length ? ["--publish-rm", "80"] : []),

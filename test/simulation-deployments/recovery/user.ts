@@ -16,6 +16,8 @@ export class User {
   readonly applications = new Map<Name, Settings>();
   /** The applications that the user has removed. Their files are still there. */
   readonly removed = new Set<Name>();
+  /** The host to which each folder was moved last. */
+  readonly holders = new Map<Name, string>();
 
   constructor(
     private readonly cluster: SimulatedCluster,
@@ -87,6 +89,7 @@ export class User {
     // tswarm moves no directory, so it is copied by hand, and the old copy keeps its name.
     await this.#succeed(["service", "scale", ...PATIENCE, `${writerOf(name)}=0`]);
     while (writer()) await clock.pause(POLL_MS);
+    this.holders.set(name, to);
     this.cluster.node(to).disk.putDirectory(volume, readRows(from.volume!));
     await this.#succeed(["volume", "pin", volume, "--node", to]);
     await this.#succeed(["service", "scale", ...PATIENCE, `${writerOf(name)}=1`]);
