@@ -38,8 +38,12 @@ export const RECOVERY: Feature = {
     {
       paths: ["create", "update", "rollback-to"],
       apply(service, { stored }, tx) {
-        const held = recoveryOf(tx)?.services.find(({ id }) => id === service.id);
-        if (!stored || (held && deploysAgain(held, stored, service, tx))) decide(tx, [serviceName(service)]);
+        // The nodes may have a service of this name that was removed and created again, and so has another id.
+        const held = recoveryOf(tx)?.services.filter(({ name }) => name === serviceName(service)) ?? [];
+        const isDecided = held.some((one) =>
+          stored && one.id === service.id ? deploysAgain(one, stored, service, tx) : one.isBeingDeployed,
+        );
+        if (!stored || isDecided) decide(tx, [serviceName(service)]);
         return service;
       },
     },
