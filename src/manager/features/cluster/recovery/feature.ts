@@ -4,7 +4,7 @@
  */
 import { RecoveriesService } from "../../../../api/generated/tswarm/v1/recovery.js";
 import { internalLabel } from "../../../../model/labels/label.js";
-import { SERVICE_DIGEST_LABEL } from "../../../../model/service-digest.js";
+import { SENT_WHILE_HELD_LABEL, SERVICE_DIGEST_LABEL } from "../../../../model/service-digest.js";
 import { serviceName } from "../../../calls/names.js";
 import { unaryService } from "../../../calls/unary-service.js";
 import type { Feature, FeatureContext } from "../../../feature.js";
@@ -17,7 +17,7 @@ import { decide, giveUp, refuseNewerCopies } from "./settle.js";
 import { SurvivorCalls } from "./survivor-calls.js";
 
 export const RECOVERY: Feature = {
-  labels: [internalLabel(SERVICE_DIGEST_LABEL, "service")],
+  labels: [internalLabel(SERVICE_DIGEST_LABEL, "service"), internalLabel(SENT_WHILE_HELD_LABEL, "service")],
   use: {
     capability: "recovery-holds",
     // An older leader would replace the held tasks, and start services on outdated copies.
@@ -38,8 +38,12 @@ export const RECOVERY: Feature = {
     {
       paths: ["create", "update", "rollback-to"],
       apply(service, { stored }, tx) {
-        const held = recoveryOf(tx)?.services.find(({ id }) => id === service.id);
-        if (!stored || (held && deploysAgain(held, stored, service))) decide(tx, [serviceName(service)]);
+        // The nodes may have a service of this name that was removed and created again, and so has another id.
+        const held = recoveryOf(tx)?.services.filter(({ name }) => name === serviceName(service)) ?? [];
+        const isDecided = held.some((one) =>
+          stored && one.id === service.id ? deploysAgain(one, stored, service, tx) : one.isBeingDeployed,
+        );
+        if (!stored || isDecided) decide(tx, [serviceName(service)]);
         return service;
       },
     },

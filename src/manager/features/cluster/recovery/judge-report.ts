@@ -38,7 +38,7 @@ export function withReport(recovery: Recovery, nodeId: string, report: SurvivorR
       !recovery.decidedNames.includes(before.name) &&
       tasks.some((task) => isNewerTask(task, service, recovery, nodeId, read));
     const strays = tasks
-      .filter((task) => !read.get("task", task.id))
+      .filter((task) => !isAssigned(task, nodeId, read))
       .flatMap((task) => pinnedVolumes(task, read))
       .filter((volume) => copies.some((one) => one.volume === volume && one.nodeId === nodeId))
       .filter((volume) => PINS.get(read, volume)?.nodeId !== nodeId);
@@ -54,7 +54,7 @@ export function withReport(recovery: Recovery, nodeId: string, report: SurvivorR
     room -= addresses.length;
     held.set(id, {
       ...before,
-      ...(isNewer && service && newerParts(before, tasks, service)),
+      ...(isNewer && service && newerParts(before, tasks, service, read)),
       isUnconfirmed: false,
       newerNodeIds: isNewer ? [...including(before.newerNodeIds, nodeId)] : before.newerNodeIds,
       volumes: [...new Set([...before.volumes, ...strays])],
@@ -72,8 +72,13 @@ export function withReport(recovery: Recovery, nodeId: string, report: SurvivorR
 }
 
 /** Notes what an update has to repeat, so that it counts as a deployment of what the nodes have. */
-function newerParts(held: HeldService, tasks: readonly SurvivingTask[], service: Service): Partial<HeldService> {
-  const own = readDigest(digestOf(service));
+function newerParts(
+  held: HeldService,
+  tasks: readonly SurvivingTask[],
+  service: Service,
+  read: StoreReader,
+): Partial<HeldService> {
+  const own = readDigest(digestOf(service, read));
   const digests = tasks.flatMap(({ serviceDigest }) => (serviceDigest === "" ? [] : readDigest(serviceDigest)));
   return {
     newerDigest: digests.find(({ settings }) => settings !== own.settings)?.settings ?? held.newerDigest,
@@ -89,6 +94,10 @@ function hasAddress({ addresses }: HeldService, { networkId, address }: NetworkA
   return addresses.some((one) => one.networkId === networkId && one.address === address);
 }
 
+function isAssigned({ id }: SurvivingTask, nodeId: string, read: StoreReader): boolean {
+  return read.get("task", id)?.nodeId === nodeId;
+}
+
 /** A task that only replaces one of the state, as after a crash, is not newer. */
 function isNewerTask(
   task: SurvivingTask,
@@ -102,8 +111,10 @@ function isNewerTask(
   if (!service) return task.isWanted && isLater;
   // Each run of a scheduled job changes its service.
   if (hasSchedule(service.spec) || !(isLater || awaitedNodeIds.includes(nodeId))) return false;
-  if (task.serviceDigest !== "" && task.serviceDigest !== digestOf(service)) return true;
-  if (!task.isWanted || read.get("task", task.id)) return false;
+  if (task.serviceDigest !== "" && task.serviceDigest !== digestOf(service, read)) return true;
+  if (!task.isWanted || isAssigned(task, nodeId, read)) return false;
+  // The state has it waiting for a node, so it would be stopped, and started anywhere.
+  if (read.get("task", task.id)?.nodeId === "") return true;
   const { mode } = service.spec!;
   const slots = read.find("task", "service", service.id).map(({ slot }) => slot);
   const isAdded = mode?.$case === "replicated" && task.slot > mode.value.replicas && !slots.includes(task.slot);
@@ -126,10 +137,13 @@ function usedCopies(
   read: StoreReader,
 ): readonly UsedCopy[] {
   const holderOf = (volume: string): string => PINS.get(read, volume)?.nodeId ?? "";
+  // A task that waits in the state, as during a move, has got its copy later.
+  const usedMs = ({ id, createdMs }: SurvivingTask): number =>
+    read.get("task", id)?.nodeId === "" ? Math.max(createdMs, recovery.stateMs) : createdMs;
   const ofTasks = report.tasks.flatMap((task) =>
     pinnedVolumes(task, read)
-      .filter((volume) => holderOf(volume) === nodeId || !read.get("task", task.id))
-      .map((volume): UsedCopy => ({ volume, nodeId, isInUse: task.isWanted, sinceMs: task.createdMs })),
+      .filter((volume) => holderOf(volume) === nodeId || !isAssigned(task, nodeId, read))
+      .map((volume): UsedCopy => ({ volume, nodeId, isInUse: task.isWanted, sinceMs: usedMs(task) })),
   );
   const arrivals = report.arrivals.map((one): UsedCopy => ({ ...one, nodeId, isInUse: false }));
   const reported = [...ofTasks, ...arrivals].filter(
