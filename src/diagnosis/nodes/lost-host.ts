@@ -22,8 +22,10 @@ export function isNeeded({ pins, services }: ClusterSnapshot, { id }: Node): boo
 /** The command does no harm if the host is not lost: it probes the host again, shows its plan, and asks. */
 export function lostHostAdvice(snapshot: ClusterSnapshot, node: Node): LostHostAdvice {
   const command = retireCommand(nodeArgument(snapshot, node));
+  // After a recovery of the state, another node may have a copy that is newer than any backup.
+  const mayBeElsewhere = snapshot.pins?.pins.some(({ nodeId, recoveryDoubt }) => nodeId === node.id && recoveryDoubt);
   return {
     text: `; if the host is lost for good, "${command}" shows what has a backup, and restores that on other nodes`,
-    command: isHostSilent(node) && snapshot.backups?.targets.length ? command : undefined,
+    command: isHostSilent(node) && !mayBeElsewhere && snapshot.backups?.targets.length ? command : undefined,
   };
 }

@@ -169,6 +169,12 @@ function checkLostWith(nodeId: string, volume: string, pin: VolumePin | undefine
   const name = nodeNameOf(read, nodeId);
   if (!isDown(read.get("node", nodeId))) throw failedPrecondition(`node ${name} is no longer down`);
   if (pin?.nodeId !== nodeId) throw failedPrecondition(`volume ${volume} is no longer pinned to node ${name}`);
+  const newerNodeId = pin.recoveryDoubt?.nodeId;
+  if (!newerNodeId || !read.get("node", newerNodeId)) return;
+  const other = nodeNameOf(read, newerNodeId);
+  throw failedPrecondition(
+    `node ${other} has a newer copy of volume ${volume}: to go on with that, run "tsctl volume pin ${volume} --node ${other}"`,
+  );
 }
 
 function checkNew({ volume, survey }: RestoreOrder, pin: VolumePin | undefined, read: StoreReader): void {
