@@ -226,10 +226,18 @@ export class Worker {
       if (this.#kept.has(task.serviceId)) continue;
       debug?.(`assignment received: task ${task.id} (${taskLabel(task)}), desired ${TaskState[task.desiredState]}`);
       const manager = this.#managers.get(task.id);
-      if (manager) manager.update(task);
+      if (manager) this.#update(manager, task);
       else if (TASK_ID.test(task.id)) this.#accept(task);
       else this.#deps.log(`ignoring task with invalid ID ${JSON.stringify(task.id)}`, "warning");
     }
+  }
+
+  #update(manager: TaskManager, task: Task): void {
+    manager.update(task);
+    // A recovered cluster may assign a task that runs here already, and has refused its reports until now.
+    const { status } = manager.task;
+    const isAhead = status !== undefined && status.state > (task.status?.state ?? TaskState.NEW);
+    if (isAhead && this.#inherited.has(task.id)) this.#options.report(task.id, status);
   }
 
   #accept(task: Task): void {
