@@ -1,6 +1,7 @@
 /**
- * Backs up the state at night, works for a day, loses the only manager, restores it, and follows `tsctl why`. During the
- * day a folder and a volume of PostgreSQL move, a project is deployed, and a site gets an allow list and a password.
+ * Backs up the state at night, works for a day, loses the only manager, restores it, and follows `tsctl why`. During
+ * the day a folder and a volume of PostgreSQL move, a project is deployed, and a site gets an allow list and a
+ * password.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";

@@ -1,4 +1,6 @@
-/** Prunes at a real engine's own socket during backups and after `down`, and restores a state that a change has saved. */
+/**
+ * Prunes at a real engine's own socket during backups and after `down`, and restores a state that a change has saved.
+ */
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

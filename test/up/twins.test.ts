@@ -1,6 +1,7 @@
 /**
  * Plays the same habits on two copies of a project, one under the real Compose and one under tsctl on two nodes. After
- * each step they serve the same, unless tsctl has said why not, and tsctl's copy has every row of the other. Needs root.
+ * each step they serve the same, unless tsctl has said why not, and tsctl's copy has every row of the other. Needs
+ * root.
  */
 import test, { type ExecutionContext } from "ava";
 import type { Cluster } from "../../scripts/fabric/cluster.js";

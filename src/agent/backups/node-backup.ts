@@ -211,7 +211,9 @@ export class NodeBackup {
     return [];
   }
 
-  /** Backs up a database whose log is in its container, which a stop would discard. @returns undefined for other data */
+  /**
+   * Backs up a database whose log is in its container, which a stop would discard. @returns undefined for other data
+   */
   async #copyDatabase(restic: Restic, volume: Volume, signal: AbortSignal): Promise<readonly Snapshot[] | undefined> {
     const database = await findDatabase(this.#node, volume);
     if (database) this.#warn(sideFileWarning(database, database.archives !== undefined));

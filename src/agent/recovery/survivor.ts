@@ -1,4 +1,6 @@
-/** Tells a recovered cluster what this node has, and keeps what its leader holds, also across a restart of the agent. */
+/**
+ * Tells a recovered cluster what this node has, and keeps what its leader holds, also across a restart of the agent.
+ */
 
 import { rm } from "node:fs/promises";
 import { join } from "node:path";

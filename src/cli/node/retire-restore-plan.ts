@@ -1,4 +1,6 @@
-/** Decides what `tsctl node retire --restore` does with the data and the services of a dead node. The module is pure. */
+/**
+ * Decides what `tsctl node retire --restore` does with the data and the services of a dead node. The module is pure.
+ */
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";

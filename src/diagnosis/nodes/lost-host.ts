@@ -9,7 +9,9 @@ import { nodeArgument } from "../wording.js";
 export interface LostHostAdvice {
   /** Continues a cause. */
   readonly text: string;
-  /** Undefined while the host may still run, or without a backup target: the host is then the first thing to look at. */
+  /**
+   * Undefined while the host may still run, or without a backup target: the host is then the first thing to look at.
+   */
   readonly command: string | undefined;
 }
 

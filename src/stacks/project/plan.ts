@@ -44,7 +44,9 @@ export interface FollowedFiles extends NodeFiles {
   readonly mountsCheckout: boolean;
   /** Whether its service exists, so that files can be copied from a task. */
   readonly isDeployed: boolean;
-  /** Whether a restore has brought a single file to its node since the last deployment, so that the node has no record. */
+  /**
+   * Whether a restore has brought a single file to its node since the last deployment, so that the node has no record.
+   */
   readonly hasMoved?: boolean;
   /** The paths of the files that were given to --follow. */
   readonly named: readonly string[];

@@ -1,4 +1,6 @@
-/** Plays a story: a backup of the state, a day's work, the loss of the manager, the recovery, and the advice of `why`. */
+/**
+ * Plays a story: a backup of the state, a day's work, the loss of the manager, the recovery, and the advice of `why`.
+ */
 import { type MakeDirectoryOptions, mkdirSync } from "node:fs";
 import { systemClock as clock } from "../../../src/async/clock.js";
 import type { Log } from "../../../src/log/log.js";

@@ -148,7 +148,9 @@ export const HOST_DIRECTORIES: Feature = {
   admission: [{ paths: CHOSEN, check: checkPinLabel }],
 };
 
-/** Keeps older managers away while a single file is pinned: they would restore it on a node that makes a folder of it. */
+/**
+ * Keeps older managers away while a single file is pinned: they would restore it on a node that makes a folder of it.
+ */
 export const HOST_FILES: Feature = {
   use: {
     capability: "pinned-files",

@@ -69,7 +69,8 @@ export class MoveRun {
     const { store } = this.#deps;
     const move = store.view((read) => MOVES.get(read, this.#id));
     if (!move) return undefined;
-    // The move may have gone on after the time of a recovered state, so its clean-up could remove the only current copy.
+    // The move may have gone on after the time of a recovered state, so its clean-up could remove the only current
+    // copy.
     if (store.view((read) => move.volumes.some(({ name }) => PINS.get(read, name)?.recoveryDoubt)))
       return DOUBT_RETRY_MS;
     if (this.#stage !== `${move.phase} ${move.pass}`) {
