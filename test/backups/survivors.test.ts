@@ -93,6 +93,8 @@ test("what the workers have that is newer than the backup runs on until a person
       ["3", fresh, running(cluster, "later")[0]!.id],
     );
     t.regex(cluster.outcome(["recovery", "release", "db"]).stderr, /first run "tsctl volume pin rows --node host3"/);
+    t.regex(cluster.outcome(["node", "retire", "host3"]).stderr, /host3 has the newest copy of volume rows/);
+    t.regex(cluster.outcome(["why", "fresh"]).stderr, /fresh is held since/);
 
     tsctl(
       problems()

@@ -1,4 +1,5 @@
 /** Implements `tsctl node retire NODE`. Each step begins from the cluster as it is, so the same command continues a run that has stopped. */
+
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
@@ -29,6 +30,7 @@ import { followOperation, tell } from "../volume/follow-operation.js";
 import { drainWithVolumes } from "./move-volumes.js";
 import { dataOn } from "./retire-data.js";
 import { observeNode } from "./retire-facts.js";
+import { refuseNewestCopies } from "./retire-holds.js";
 import { isManager, planRefusal, type RetirementFacts, retirementRefusal, retirementText } from "./retire-plan.js";
 import { restoreAndRetire } from "./retire-restore.js";
 import { afterRemoval, demote, STEP_TIMEOUT_MS } from "./retire-steps.js";
@@ -47,6 +49,7 @@ const retireNode: Action = async (invocation) => {
   else flags.refuse(["--accept-loss"], "requires --restore");
   const connection = await invocation.connect();
   const node = await findNode(connection, invocation.args[0]!);
+  await refuseNewestCopies(connection, node);
   if (flags.isSet("--restore")) return restoreAndRetire(invocation, connection, node);
   const name = nodeName(node) || node.id;
   const facts = await observe(invocation, connection, node);

@@ -14,6 +14,7 @@ import { printJson } from "../render/list.js";
 import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
 import { composeWarnings } from "./compose-warnings.js";
+import { holdWarnings } from "./holds.js";
 import { addStackFileFlags, addStackImageFlags, type LoadedStack, planStack, readStack, unsetProblem } from "./load.js";
 import { driftLines, pauseLines, planJson, planText, rightsLines, upToDateText } from "./plan-text.js";
 import { renamedStackWarnings, schemaLossWarnings } from "./volumes.js";
@@ -49,6 +50,7 @@ export async function showDifferences(
     ...lost,
     ...(await composeWarnings(connection, stack, plan, live, false)),
     ...(await renamedStackWarnings(connection, plan, live)),
+    ...(await holdWarnings(connection, plan)),
   ];
   printWarnings(terminal, guesses);
   const rights = newRights(plan, live);

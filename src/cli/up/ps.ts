@@ -8,8 +8,10 @@ import { isStoppedByUser } from "../../model/stacks/user-stop.js";
 import { readReport } from "../../model/status/task-report.js";
 import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
+import { unlessFailed } from "../../operations/failure.js";
 import { type Matchers, oneOfWords } from "../../operations/filters.js";
 import { listTasks, taskName } from "../../operations/objects.js";
+import { readRecovery } from "../../operations/recovery.js";
 import { STACK_LABEL } from "../../rollout/stack.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
@@ -127,8 +129,12 @@ const ps: Action = async (invocation) => {
     }),
   });
   const stopped = [...byId.values()].filter(({ live }) => isStoppedByUser(live.spec)).map(({ name }) => name);
+  const isHeld = (await unlessFailed(readRecovery(connection)))?.services.some((one) => one.stack === stack);
   const remarks = [
-    ...(services.some(({ live }) => live) ? [] : [notDeployedText(stack)]),
+    ...(isHeld
+      ? [`${stack} is held since the cluster was recovered, so its nodes may run other tasks: see "tsctl why"`]
+      : []),
+    ...(isHeld || services.some(({ live }) => live) ? [] : [notDeployedText(stack)]),
     ...(stopped.length > 0 ? [`stopped until "tsctl start": ${stopped.join(", ")}`] : []),
     ...rows.flatMap(({ task }) => (taskError(task) ? `${displayName(task, nodeOf)}: ${taskError(task)}` : [])),
   ];

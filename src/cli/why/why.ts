@@ -1,5 +1,6 @@
 /** `tsctl why`: lists the problems of the cluster, or explains one object. */
 
+import { namesHeld } from "../../diagnosis/cluster/recovery-holds.js";
 import { refusedCallProblems } from "../../diagnosis/connections/problems.js";
 import { surveyRefusals } from "../../diagnosis/connections/survey.js";
 import { explain } from "../../diagnosis/explain/explain.js";
@@ -62,6 +63,9 @@ export async function resolveTarget(
   } catch (error) {
     if (error instanceof AmbiguousKindError) {
       throw new CommandError(`${error.message}: add ${error.kinds.map((one) => `--type ${one}`).join(" or ")}`);
+    }
+    if (error instanceof NotFoundError && namesHeld(snapshot, argument)) {
+      throw new CommandError(`${argument} is held since the cluster was recovered: run "tsctl why" without a name`);
     }
     if (!(error instanceof NotFoundError) || argument !== SELF || (kind ?? "node") !== "node") throw error;
     return { kind: "node", id: (await findNode(connection, SELF)).id };

@@ -1,16 +1,25 @@
 /** Lists what is held since the cluster was recovered, with the command that settles each. This module is pure. */
+
 import type { HeldService, Recovery } from "../../api/generated/tswarm/v1/recovery.js";
 import { groupBy } from "../../async/get-or-add.js";
 import { nameList } from "../../operations/name-list.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
+import { isDown } from "../facts.js";
 import { agentCommand } from "../nodes/node-problems.js";
 import { type Problem, problemAbout, type Subject } from "../problem.js";
+import { restoreAdvice } from "../volumes/backup-problems.js";
 import { CLUSTER, hostOf, namedSubject, nodeArgument, tsctl } from "../wording.js";
 
 const KIND = "held-after-recovery";
 
 export function isHeld({ holds }: ClusterSnapshot, serviceId: string): boolean {
   return holds?.recovery?.services.some(({ id }) => id === serviceId) ?? false;
+}
+
+/** Whether a name is that of something held. The cluster may have no object of that name. */
+export function namesHeld({ holds, pins }: ClusterSnapshot, name: string): boolean {
+  const isService = holds?.recovery?.services.some((one) => one.name === name || one.stack === name);
+  return isService || (pins?.pins.some((pin) => pin.name === name && pin.recoveryDoubt) ?? false);
 }
 
 export function recoveryProblems(snapshot: ClusterSnapshot): readonly Problem[] {
@@ -64,16 +73,20 @@ function newerCopyProblems(snapshot: ClusterSnapshot, recovery: Recovery | undef
     // The volume may have moved on from a copy that nothing uses.
     const awaited = isInUse ? undefined : snapshot.nodes.get(recovery?.awaitedNodeIds[0] ?? "");
     const where = node ? `node ${hostOf(snapshot, node.id)}` : "a node that was removed";
-    const older = `"${tsctl("volume pin", name, "--node", nodeName)}" returns to the older copy`;
+    const restore = restoreAdvice(snapshot, name);
+    const isLost = !node || isDown(node);
+    const ifLost =
+      isLost && restore ? `; if that copy is lost for good, "${restore.command}" restores ${restore.backup}` : "";
     const doubt = awaited ? `; ${hostOf(snapshot, awaited.id)} has not reported, and may have a still newer one` : "";
-    const pinning = node && tsctl("volume pin", name, "--node", nodeArgument(snapshot, node));
+    const next =
+      node && (isLost ? agentCommand(node) : tsctl("volume pin", name, "--node", nodeArgument(snapshot, node)));
     return {
       ...problemAbout(KIND, namedSubject("volume", name), "recovery"),
       severity: "error",
       affected: known(snapshot, recovery?.services.filter(({ volumes }) => volumes.includes(name)) ?? []),
       summary: `its newest copy is on ${where}, but the recovered cluster has it on ${nodeName}`,
-      cause: `the volume was moved or restored after the time of the recovered state${doubt}; until you choose a copy, no new task uses the volume, and it is not backed up; ${older}`,
-      command: awaited ? agentCommand(awaited) : (pinning ?? tsctl("backup ls", name)),
+      cause: `the volume was moved or restored after the time of the recovered state${doubt}; until you choose a copy, no new task uses the volume, and it is not backed up${ifLost}`,
+      command: awaited ? agentCommand(awaited) : (next ?? restore?.command ?? tsctl("volume inspect", name)),
     };
   });
 }
@@ -89,7 +102,7 @@ function newerVersionProblem(snapshot: ClusterSnapshot, services: readonly HeldS
     ? "stops the tasks, and keeps their volumes"
     : "applies the settings that the cluster has now, which may open ports and routes";
   const repeat = stack
-    ? "deploy your newest files"
+    ? `deploy the newest files of ${stack} from their folder`
     : isUnknown
       ? "create the service again"
       : "repeat your last changes of it";
@@ -98,7 +111,7 @@ function newerVersionProblem(snapshot: ClusterSnapshot, services: readonly HeldS
     severity: "error",
     affected: stack ? known(snapshot, services) : [],
     summary: `it is held as it runs, because it was ${isUnknown ? "created" : "changed"} after the time of the recovered state`,
-    cause: `the tasks of ${names} on ${hosts} run on, but none is replaced if it ends; to settle that, ${repeat}; "${tsctl("recovery release", stack || name)}" ${giveUp}`,
+    cause: `the tasks of ${names} on ${hosts} are left as they are, and none is replaced if it ends or its host restarts; to settle that, ${repeat}; "${tsctl("recovery release", stack || name)}" ${giveUp}`,
     command: stack
       ? tsctl(isOfProject ? "up -p" : "stack deploy -c FILE", stack)
       : isUnknown

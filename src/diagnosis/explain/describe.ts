@@ -97,9 +97,11 @@ function describeService(rules: RuleRunner, service: Service): Description {
   const { id } = service;
   const serviceCase = { snapshot, service, nowMs };
   const diagnosis = diagnoseService(serviceCase);
-  const { slots, summary, isComplete } = diagnosis;
+  const { slots, isComplete } = diagnosis;
   // The managers do not know what runs of a service that is held.
-  const problems = isHeld(snapshot, id) ? [] : diagnosis.problems;
+  const { summary, problems } = isHeld(snapshot, id)
+    ? { summary: "it is held since the cluster was recovered", problems: [] }
+    : diagnosis;
   const { byService, certificates } = routesOf(snapshot);
   const routes = byService.get(id) ?? [];
   const awaitsCertificate = routes

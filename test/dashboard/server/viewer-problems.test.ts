@@ -10,6 +10,7 @@ import { ListDeploymentsResponse } from "../../../src/api/generated/tswarm/v1/de
 import { HealthReport } from "../../../src/api/generated/tswarm/v1/node_reports.js";
 import { NotificationTarget } from "../../../src/api/generated/tswarm/v1/notifications.js";
 import { PullObstacles } from "../../../src/api/generated/tswarm/v1/pull_checks.js";
+import { GetRecoveryResponse } from "../../../src/api/generated/tswarm/v1/recovery.js";
 import { JobRun_State as RunState, ScheduleStatus } from "../../../src/api/generated/tswarm/v1/schedules.js";
 import { Silence } from "../../../src/api/generated/tswarm/v1/silences.js";
 import { VolumePin } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
@@ -93,6 +94,9 @@ const CLUSTERS: fc.Arbitrary<ClusterObjects> = fc
       schedules: [ScheduleStatus.fromPartial({ serviceId: APP.id, last })],
       images: [ClusterImage.fromPartial({ problem: imageProblem, services: ["app"] })],
       notifications: [NotificationTarget.fromPartial({ name: "team", error: deliveryError })],
+      holds: GetRecoveryResponse.fromPartial({
+        recovery: { services: [{ id: "new", name: "new", newerNodeIds: [idOf("h1")] }] },
+      }),
       silences: [Silence.fromPartial({ scope: { problem: "node-down" }, until: { seconds: NOW_MS } })],
       deployments: ListDeploymentsResponse.fromPartial({
         entries: [{ deployment: { stack: "shop", failure: { message: PRIVATE } } }],

@@ -15,16 +15,24 @@ import {
   FEATURES_LABEL,
   TUNNEL_ADDRESS_LABEL,
 } from "../../../src/model/labels/node-labels.js";
+import { SERVICE_DIGEST_LABEL } from "../../../src/model/service-digest.js";
 import { OLDER_AGENT } from "../../load-balancer-labels.js";
 import { nodeId, TestCluster } from "../test-cluster.js";
 import { database, FROM, inContainer, LONG, report, storeUnchecked, TO, WITHOUT_NFTABLES } from "./bed.js";
 
 const OFFICE = "203.0.113.0/24";
 
+/** Returns the labels of a task's service without its digest, with which every task is sent. */
+function labelsOf(task: Task | undefined): Record<string, string> | undefined {
+  if (!task?.serviceAnnotations) return undefined;
+  const { [SERVICE_DIGEST_LABEL]: _, ...labels } = task.serviceAnnotations.labels;
+  return labels;
+}
+
 /** Waits until the first node has a task with exactly these labels of a service. */
 function untilSent(cluster: TestCluster, taskId: string, labels: Record<string, string>): Promise<void> {
   return cluster.until(`the node has ${JSON.stringify(labels).slice(0, 200)}`, () =>
-    isDeepStrictEqual(cluster.agents[0]!.tasks.get(taskId)?.serviceAnnotations?.labels, labels),
+    isDeepStrictEqual(labelsOf(cluster.agents[0]!.tasks.get(taskId)), labels),
   );
 }
 
@@ -68,7 +76,7 @@ test("the task of a removed service keeps its list, or after a new session has o
   const sent = messages
     .slice(seen)
     .flatMap(({ changes }) => changes.map(({ assignment }) => assignment!.item!.value as Task));
-  t.deepEqual(sent.find(({ desiredState }) => desiredState > TaskState.RUNNING)?.serviceAnnotations?.labels, labels);
+  t.deepEqual(labelsOf(sent.find(({ desiredState }) => desiredState > TaskState.RUNNING)), labels);
   const anew = cluster.manager.store.view((read) => PRESENT_LISTS.amend(stored!, read, undefined));
   t.deepEqual(anew.serviceAnnotations?.labels, { [FROM]: OFFICE, [TO]: "see-service" });
 });
@@ -87,7 +95,7 @@ test("one-off tasks and pre-start steps follow the destinations of their service
   t.like(step!.serviceAnnotations, { name: "db-pre-start", labels: { [TO]: LONG, [FROM]: undefined } });
   await storeUnchecked(cluster, id, spec("none").annotations!.labels);
   await untilSent(cluster, taskId, { [TO]: "none" });
-  await untilSent(cluster, step!.id, { ...step!.serviceAnnotations!.labels, [TO]: "none" });
+  await untilSent(cluster, step!.id, { ...labelsOf(step), [TO]: "none" });
 });
 
 test("public comes with the nodes' addresses and the proxy's ports, which a service cannot state", async (t) => {

@@ -1,0 +1,38 @@
+/** Deploys files while a node has a newer version than the recovered state, against a real manager. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test from "ava";
+import { Recovery } from "../../src/api/generated/tswarm/v1/recovery.js";
+import { systemClock } from "../../src/async/clock.js";
+import { RECOVERIES, recoveryOf } from "../../src/manager/recovery-holds.js";
+import { addExtension } from "../../src/manager/resource-records.js";
+import { WITHOUT_HEARTBEATS } from "../manager/manager-group.js";
+import { TestCluster } from "../manager/test-cluster.js";
+import { temporaryDirectory } from "../temporary-directory.js";
+import { expectStatus } from "./run.js";
+
+test("files that match the recovered state do not end the hold of a service that was changed later", async (t) => {
+  const cluster = await TestCluster.start(t, 1, { clock: systemClock, ...WITHOUT_HEARTBEATS });
+  const { store } = cluster.manager;
+  const file = join(temporaryDirectory(t), "compose.yaml");
+  const write = (digit: string): void =>
+    writeFileSync(file, `name: shop\nservices: { web: { image: "registry.test/app@sha256:${digit.repeat(64)}" } }`);
+  const tsctl = (line: string, status = 0): Promise<string> =>
+    expectStatus(t, cluster.socket, ["-f", file, ...line.split(" ")], status);
+  write("a");
+  await tsctl("up --no-wait");
+  await store.update((tx) => {
+    const held = { id: tx.all("service")[0]!.id, name: "shop_web", stack: "shop" };
+    const services = [{ ...held, newerNodeIds: [tx.all("node")[0]!.id], hasNewerTasks: true }];
+    addExtension(tx, RECOVERIES.kind);
+    RECOVERIES.put(tx, Recovery.fromPartial({ services }));
+  });
+
+  t.regex(await tsctl("up --dry-run"), /would be refused, because these files are older/);
+  t.regex(await tsctl("up --no-wait", 1), /older than what runs of shop_web.*recovery release shop_web/s);
+  t.regex(await tsctl("ps"), /shop is held since/);
+  t.regex(await tsctl("down", 1), /nothing was removed/);
+  write("b");
+  t.regex(await tsctl("up --no-wait"), /shop_web was held/);
+  await cluster.until("the hold has ended", () => store.view(recoveryOf) === undefined);
+});
