@@ -273,4 +273,8 @@ test("up does not wait for a node that is down or removed", (t) => {
   t.regex(texts({ services: "db v:data, dns tied, web" }, NODES), /^db.*dns would wait .*retire --restore h2"/);
   t.regex(texts({ services: "db v:data" }, [node("h1")]), /^db would wait for volume data, .*backup restore data"/);
   t.is(texts({ services: "db v:data, web", done: "data" }, NODES), "");
+  const { services, pins } = factsOf({ services: "db v:data" });
+  const held = pins.pins.map((pin) => ({ ...pin, recoveryDoubt: { nodeId: "h3" } }));
+  const wanted = services.map(({ id, spec }) => ({ name: id, spec }) as StackService);
+  t.deepEqual(lostNodeTexts(wanted, held, NODES), [], "no backup is advised over a newer copy");
 });

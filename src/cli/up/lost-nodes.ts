@@ -37,6 +37,8 @@ export function lostNodeTexts(
 ): readonly string[] {
   const needs = services.flatMap((service) => {
     const names = pinnedVolumes([service]);
+    // A surviving node has a newer copy, and the refusal of the hold says how to go on with it.
+    if (pins.some(({ name, recoveryDoubt }) => names.includes(name) && recoveryDoubt?.nodeId)) return [];
     // A restore that is under way ends the wait by itself.
     const own = pins.filter(({ name, nodeId, operation }) => names.includes(name) && nodeId && operation !== "restore");
     return [

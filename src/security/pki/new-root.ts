@@ -15,6 +15,8 @@ import { AlgorithmError, readPublicKey } from "./signature-algorithm.js";
  * outlive their root.
  */
 export const MIN_ROOT_VALIDITY_MS = 365 * 86_400_000;
+/** The identifier of that extension (RFC 5280 §4.2.1.10). */
+const NAME_CONSTRAINTS = "2.5.29.30";
 
 export interface NewRoot {
   readonly certificatePem: string;
@@ -36,6 +38,10 @@ export function checkNewRoot(certificatePem: string, keyPem: string | undefined,
   const root = certificates[0]!;
   if (!maySignCertificates(root)) {
     throw new CertificateError("no-ca", "the desired certificate is not a CA certificate that can sign certificates");
+  }
+  if (root.unknownCritical.includes(NAME_CONSTRAINTS)) {
+    const text = "the desired CA certificate has critical name constraints: use a root without name constraints";
+    throw new CertificateError("malformed", text);
   }
   if (root.unknownCritical.length > 0) {
     throw new CertificateError(

@@ -179,6 +179,11 @@ test("a task whose volumes are on two nodes says so", async (t) => {
   world.put("b", "logs");
   await world.deploy("db", { volumes: ["data", "logs"] });
   t.regex(world.reason("db")!, /^volume data and volume logs are on different nodes/);
+  await world.setNode("a", "down");
+  await world.endTerm();
+  await world.beginTerm();
+  await world.settle();
+  t.regex(world.reason("db")!, /node a is down: once it is back, .*move data .*"tsctl node retire --restore a"$/);
 });
 
 const UNPINNED: Readonly<Record<string, SpecDraft>> = {

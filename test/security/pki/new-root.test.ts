@@ -36,6 +36,12 @@ const REFUSED: readonly (readonly [string, ForeignRootOptions, CertificateFault,
   ["SHA-1", { digest: "-sha1" }, "unsupported-algorithm", /unsupported signature algorithm/],
   ["an Edwards curve", { key: ["-algorithm", "ED25519"] }, "unsupported-algorithm", /unsupported key/],
   [
+    "critical name constraints",
+    { extensions: ["basicConstraints=critical,CA:TRUE", "nameConstraints=critical,permitted;DNS:example.com"] },
+    "malformed",
+    /has critical name constraints/,
+  ],
+  [
     "a rule that is not known",
     { extensions: ["basicConstraints=critical,CA:TRUE", "1.2.3.4=critical,DER:0500"] },
     "malformed",

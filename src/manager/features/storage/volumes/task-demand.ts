@@ -147,7 +147,7 @@ function withDemandOf(demand: VolumeDemand, volume: BoundVolume, task: Task, rea
   const { only } = demand;
   if (!only) return { ...demand, only: { nodeIds, pin } };
   const common = only.nodeIds.filter((nodeId) => nodeIds.includes(nodeId));
-  if (common.length === 0) return { ...demand, waits: splitReason(only.pin.name, pin.name) };
+  if (common.length === 0) return { ...demand, waits: splitReason(only.pin, pin, read) };
   return { ...demand, only: { nodeIds: common, pin: isRemote(pin) ? only.pin : pin } };
 }
 

@@ -126,9 +126,15 @@ export function emptyStartReason({ name, copies }: VolumePin): Hold {
   return but(`no node without an old copy can run the task: ${remedy}; the copies are on ${copiesText(copies)}`);
 }
 
-export function splitReason(one: string, other: string): Hold {
-  const text = `bring them together with ${moving(other)}`;
-  return { kind: "split", volume: one, otherVolume: other, text };
+/** Nothing can be copied from a node that is down, so its volume has to be restored. */
+export function splitReason(one: VolumePin, other: VolumePin, read: StoreReader): Hold {
+  const isDown = ({ nodeId }: VolumePin): boolean => read.get("node", nodeId)?.status?.state === NodeState.DOWN;
+  const lost = [one, other].find(isDown);
+  const node = lost && nodeNameOf(read, lost.nodeId);
+  const text = node
+    ? `node ${node} is down: once it is back, bring them together with ${moving(lost.name)}; if it is lost for good, run "${retireCommand(node)}"`
+    : `bring them together with ${moving(other.name)}`;
+  return { kind: "split", volume: one.name, otherVolume: other.name, text };
 }
 
 /** Explains the wait for the move, the backup or the restore that has stopped the volume's tasks. */
