@@ -1,9 +1,14 @@
 /** Reads and ends the holds of a cluster that has been recovered. */
 
-import { type HeldService, RecoveriesService, type Recovery } from "../api/generated/tswarm/v1/recovery.js";
-import { tsctl } from "../model/text/shell-quote.js";
+import {
+  type HeldDeployment,
+  type HeldService,
+  RecoveriesService,
+  type Recovery,
+} from "../api/generated/tswarm/v1/recovery.js";
+import { holdText } from "../model/held-services.js";
 import type { Connection } from "./connection.js";
-import { ClientError, unlessFailed } from "./failure.js";
+import { ClientError } from "./failure.js";
 import { unlessOutdated } from "./volumes/pins.js";
 
 /** @returns undefined if there is no recovery, or the leader knows of none @throws ClientError */
@@ -11,17 +16,25 @@ export async function readRecovery(connection: Connection): Promise<Recovery | u
   return (await unlessOutdated(connection.call(RecoveriesService.getRecovery, {})))?.recovery;
 }
 
+/** Lists the held services that are meant. @throws ClientError if the leader cannot be asked, so no guard is skipped */
+export async function heldServices(
+  connection: Connection,
+  isMeant: (service: HeldService) => boolean,
+): Promise<readonly HeldService[]> {
+  return (await readRecovery(connection))?.services.filter(isMeant) ?? [];
+}
+
 /**
  * Lets the managers' specifications apply to services.
- * @param writtenNames further services, whose holds end when they are written
- * @throws ClientError if a volume of any of them has a newer copy, about which nobody has decided
+ * @param deployment the deployment that does so, which the leader checks as a whole
+ * @throws ClientError if a volume has a newer copy about which nobody has decided, or the deployment has old files
  */
 export async function endHolds(
   connection: Connection,
   names: readonly string[],
-  writtenNames: readonly string[] = [],
+  deployment?: HeldDeployment,
 ): Promise<void> {
-  await connection.call(RecoveriesService.endHolds, { names: [...names], writtenNames: [...writtenNames] });
+  await connection.call(RecoveriesService.endHolds, { names: [...names], deployment });
 }
 
 /**
@@ -34,10 +47,6 @@ export async function refuseHeld(
   isMeant: (service: HeldService) => boolean,
   outcome: string,
 ): Promise<void> {
-  const held = (await unlessFailed(readRecovery(connection)))?.services.find(isMeant);
-  if (!held) return;
-  const release = tsctl("recovery release", held.stack || held.name);
-  throw new ClientError(
-    `service ${held.name} is held since the cluster was recovered, so ${outcome}: "tsctl why" says what holds it, and "${release}" lets the cluster's settings apply`,
-  );
+  const [held] = await heldServices(connection, isMeant);
+  if (held) throw new ClientError(holdText(held, outcome));
 }

@@ -4,7 +4,7 @@ import { ControlService } from "../api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { Baseline, StackChange } from "../api/generated/tswarm/v1/deployments.js";
 import { ReleasesService } from "../api/generated/tswarm/v1/releases.js";
-import { ResolveImages, Writer } from "../api/generated/tswarm/v1/service_images.js";
+import { ResolveImages, WhenHeld, Writer } from "../api/generated/tswarm/v1/service_images.js";
 import { abortable } from "../async/timeout.js";
 import { stoppedSpec } from "../model/stacks/handover-stop.js";
 import type { UpdateCause } from "../model/status/update-report.js";
@@ -175,7 +175,7 @@ export class StackRollout {
 
   protected async write({ service, present, spec }: WriteStep): Promise<Service | undefined> {
     const connection = this.#connection;
-    const { stack, origin } = this.#plan;
+    const { stack, origin, endsHolds, isUndo } = this.#plan;
     const serviceVersion = present?.meta?.version;
     if (origin?.restores && service.spec) {
       // Only the leader has the digests of a release.
@@ -189,6 +189,7 @@ export class StackRollout {
       resolve: service.resolve,
       restoredSpecVersion: service.target?.specVersion,
       takesOverRoutes: true,
+      ...(endsHolds && !isUndo && { whenHeld: WhenHeld.END_HOLD }),
     };
     if (!present) return (await writeNewService(connection, spec, options)).service;
     const update = async ({ id, meta }: Service): Promise<Service | undefined> =>

@@ -16,7 +16,7 @@ import { printChanged } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
 import { watchLeftFiles } from "../up/left-files.js";
 import { fullName } from "../up/short-name.js";
-import { addWaitFlags, readWaitFlags, waitForService } from "./progress/wait.js";
+import { addWaitFlags, detachFrom, readWaitFlags, waitForService } from "./progress/wait.js";
 import { warnOfVolumes } from "./volume-warnings.js";
 
 const restartServices: Action = async (invocation) => {
@@ -41,6 +41,7 @@ const restartServices: Action = async (invocation) => {
   }
   const changed = [...services].map(([id, service]) => ({ id, name: serviceName(service) }));
   printChanged(invocation, changed, "name");
+  if (waiting.detach) await detachFrom(invocation, connection, changed);
   for (const one of waiting.detach ? [] : changed) {
     const status = await waitForService(invocation, connection, { ...one, rollbackWanted: false }, waiting);
     if (status) return status;

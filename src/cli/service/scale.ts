@@ -9,7 +9,7 @@ import { printChanged } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
 import { fullName } from "../up/short-name.js";
 import { parseWhole } from "../values/amount.js";
-import { addWaitFlags, readWaitFlags, waitForService } from "./progress/wait.js";
+import { addWaitFlags, detachFrom, readWaitFlags, waitForService } from "./progress/wait.js";
 import { withReplicas } from "./spec/mode.js";
 import { warnOfVolumes } from "./volume-warnings.js";
 
@@ -37,7 +37,7 @@ export const scaleServices: Action = async (invocation) => {
   const changed = found.map((service) => ({ id: service.id, name: serviceName(service) }));
   printChanged(invocation, changed, "name");
   printWarnings(invocation.terminal, found.flatMap(pauseWarnings));
-  if (waiting.detach) return undefined;
+  if (waiting.detach) return detachFrom(invocation, connection, changed);
   for (const service of changed) {
     const awaited = { ...service, rollbackWanted: true, needsAllReplicas: true };
     const status = await waitForService(invocation, connection, awaited, waiting);

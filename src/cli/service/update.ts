@@ -20,7 +20,7 @@ import { findForUpdate } from "./find-references.js";
 import { resolveFor, warnOfImages } from "./image-warnings.js";
 import { refuseImageAsArgument } from "./misplaced-image.js";
 import { warnOfPorts } from "./port-warnings.js";
-import { addWaitFlags, readWaitFlags, waitForService } from "./progress/wait.js";
+import { addWaitFlags, detachFrom, readWaitFlags, waitForService } from "./progress/wait.js";
 import { parseRevision, rollBackToRevision, warnOfHalfRelease, withRollbackWarnings } from "./roll-back-to.js";
 import { addChangeFlags, addForceFlag, asksForChange, readServiceUpdate } from "./spec/update.js";
 import { warnOfVolumes } from "./volume-warnings.js";
@@ -62,7 +62,7 @@ export const updateService: Action = async (invocation) => {
   const changed = { id: service.id, name: serviceName(service) };
   printChanged(invocation, [changed], "name");
   await warnOfPorts(invocation, connection, after, service.spec, said);
-  if (waiting.detach) return undefined;
+  if (waiting.detach) return detachFrom(invocation, connection, [changed]);
   if (!after || changedList(service.spec, after)) await confirmLists(connection, service);
   const needsAllReplicas = invocation.flags.replicas !== undefined;
   const awaited = { ...changed, rollbackWanted: !isChange, needsAllReplicas };
@@ -103,7 +103,7 @@ export const rollBackServiceCommand: Action = async (invocation) => {
   await applyBudgetFlag(invocation, connection, { $case: "serviceId", value: service.id });
   const changed = { id: service.id, name: serviceName(service) };
   printChanged(invocation, [changed], "name");
-  if (waiting.detach) return undefined;
+  if (waiting.detach) return detachFrom(invocation, connection, [changed]);
   await confirmLists(connection, service);
   const status = await waitForService(invocation, connection, { ...changed, rollbackWanted: true }, waiting);
   printWarnings(invocation.terminal, await leftFiles());

@@ -26,7 +26,7 @@ import { watchLeftFiles } from "../up/left-files.js";
 import { reportAddresses } from "./addresses/report.js";
 import { composeWarnings } from "./compose-warnings.js";
 import { StackDisplay } from "./display.js";
-import { NO_UNDO, settleHolds, WITHOUT_UNDO } from "./holds.js";
+import { ENDING_HOLDS, NO_UNDO, refuseHeldImages, settleHolds } from "./holds.js";
 import { addStackFileFlags, addStackImageFlags, type LoadedStack, planStack, readResolve, readStack } from "./load.js";
 import { driftLines, pauseLines, rightsLines, upToDateText } from "./plan-text.js";
 import { addMessageFlag, originOf, type ReleaseSource, readSource } from "./release-origin.js";
@@ -129,8 +129,8 @@ export async function deployLoaded(
     printWarnings(given.terminal, await addressWarnings(connection, plan, live, prunes));
     await warnOfDeployment(given, connection, plan);
     printWarnings(given.terminal, await renamedStackWarnings(connection, plan, live));
+    if (isImagesOnly) await refuseHeldImages(connection, plan);
     if (!display.hasBegun) await beforeChanges?.(plan);
-    // A change of the images alone says nothing about the other settings.
     const endOtherHolds = isImagesOnly ? undefined : await settleHolds(connection, plan, display);
     const wasHeld = endOtherHolds !== undefined;
     const rollsBack = settings.rollsBack === true && !wasHeld;
@@ -140,7 +140,7 @@ export async function deployLoaded(
     const origin = originOf(plan, source, built !== undefined);
     const ofFiles = deploymentOfFiles(plan, live, [...display.changes], {
       ...own,
-      ...(wasHeld && WITHOUT_UNDO),
+      ...(wasHeld && ENDING_HOLDS),
       origin,
     });
     const deployment = (await adjust?.(ofFiles, plan, display)) ?? ofFiles;

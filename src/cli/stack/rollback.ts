@@ -1,6 +1,7 @@
 /** Implements `tsctl stack rollback STACK`. */
 import { ServiceRollback_Action as RollbackAction } from "../../api/generated/tswarm/v1/releases.js";
 import { changesServices } from "../../model/stacks/deployments.js";
+import { refuseHeld } from "../../operations/recovery.js";
 import { removalNotes } from "../../operations/volumes/left-by-removal.js";
 import { Refusal } from "../../rollout/checks/refusal.js";
 import {
@@ -39,6 +40,7 @@ const rollBack: Action = async (invocation) => {
   const message = readMessage(flags);
   let wanted = flags.value("--to", (text, flag) => parseWhole(text, flag, 1)) ?? 0;
   const connection = await invocation.connect();
+  await refuseHeld(connection, (held) => held.stack === stack, "nothing was changed");
   const display = new StackDisplay(invocation, flags.isSet("--quiet"));
   // A repair must not wait for a registry.
   const checks = {

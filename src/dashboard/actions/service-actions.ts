@@ -19,6 +19,7 @@ import { findRevision, listRevisions, rollBackTo } from "../../operations/histor
 import { NoHistoryError } from "../../operations/history/support.js";
 import { hasTags, previewImages } from "../../operations/image/service-writes.js";
 import { listNetworks, listNodes, networkName, nodeName, serviceName } from "../../operations/objects.js";
+import { refuseHeld } from "../../operations/recovery.js";
 import { changeService, rollBackService } from "../../operations/services/change-service.js";
 import { scaledMode, withImage } from "../../operations/services/service-edits.js";
 import { checkChange, networksToCheck } from "../../operations/volumes/check-service.js";
@@ -51,6 +52,7 @@ export async function prepareServiceAction(context: ActionContext, action: Servi
   const { serviceId } = action;
   const { service: found } = await connection.call(ControlService.getService, { serviceId, insertDefaults: false });
   if (!found?.spec?.task) throw new NotFoundError(`no such service: ${serviceId}`);
+  await refuseHeld(connection, ({ id }) => id === serviceId, "a change would have no effect");
   const service = { ...found, spec: found.spec };
   const edit = await editOf(context, service, action);
   return {

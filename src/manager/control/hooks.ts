@@ -53,7 +53,7 @@ export interface WriteContext {
 }
 
 export interface ServiceWrite
-  extends Partial<Pick<WriteRequest, "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer">> {
+  extends Partial<Pick<WriteRequest, "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer" | "whenHeld">> {
   readonly context: WriteContext;
   readonly path: WritePath;
   /** Empty for a new service that another manager will give its id. */

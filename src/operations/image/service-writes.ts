@@ -23,7 +23,7 @@ import { checkScheduleSupport } from "../jobs/calls.js";
 import { Status } from "../rpc-status.js";
 
 export type ImageOptions = Partial<
-  Pick<ServiceWrite, "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer">
+  Pick<ServiceWrite, "resolve" | "restoredSpecVersion" | "takesOverRoutes" | "writer" | "whenHeld">
 >;
 
 export interface Written {
@@ -87,8 +87,9 @@ export async function previewImages(
 }
 
 /** Returns whether a write needs more than the Control API has. */
-function needsOptions(spec: ServiceSpec, { takesOverRoutes, restoredSpecVersion, writer }: ImageOptions): boolean {
-  if (restoredSpecVersion !== undefined || writer !== undefined) return true;
+function needsOptions(spec: ServiceSpec, options: ImageOptions): boolean {
+  const { takesOverRoutes, restoredSpecVersion, writer, whenHeld } = options;
+  if (restoredSpecVersion !== undefined || writer !== undefined || whenHeld !== undefined) return true;
   return hasTags(spec) || (takesOverRoutes === true && serviceRouting(spec) !== undefined);
 }
 

@@ -23,6 +23,7 @@ export interface DeploymentSettings
       | "detach"
       | "rollsBack"
       | "isDefaultUndo"
+      | "endsHolds"
       | "ignoresBudget"
       | "retries"
       | "verifyMs"

@@ -15,6 +15,7 @@ import { FailureLogsService } from "../../../src/api/generated/tswarm/v1/failure
 import { HistoryService } from "../../../src/api/generated/tswarm/v1/history.js";
 import { IngressService, IngressSettings } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { PlannerService } from "../../../src/api/generated/tswarm/v1/planner.js";
+import { RecoveriesService } from "../../../src/api/generated/tswarm/v1/recovery.js";
 import { ReleasesService } from "../../../src/api/generated/tswarm/v1/releases.js";
 import { SchedulesService } from "../../../src/api/generated/tswarm/v1/schedules.js";
 import { ServiceImagesService } from "../../../src/api/generated/tswarm/v1/service_images.js";
@@ -46,6 +47,7 @@ const METHODS: readonly Method[] = [
   HistoryService,
   IngressService,
   PlannerService,
+  RecoveriesService,
   ReleasesService,
   SchedulesService,
   ServiceImagesService,

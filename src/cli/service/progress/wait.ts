@@ -1,16 +1,20 @@
 import type { Command } from "commander";
+import { holdText } from "../../../model/held-services.js";
 import type { Connection } from "../../../operations/connection.js";
 import { type AwaitedService, untilConverged } from "../../../operations/convergence/until-converged.js";
-import { refuseHeld } from "../../../operations/recovery.js";
+import { unlessFailed } from "../../../operations/failure.js";
+import { heldServices, refuseHeld } from "../../../operations/recovery.js";
 import { CommandError, ExitCode } from "../../failure.js";
 import { FlagReader } from "../../flag-reader.js";
 import type { Invocation } from "../../invocation.js";
 import { visible } from "../../render/table.js";
+import { printWarnings } from "../../render/warnings.js";
 import { durationMs, parseDuration } from "../../values/duration.js";
 import { nextRunText } from "../schedule-text.js";
 import { progressDisplay, silentDisplay } from "./display.js";
 
 const DEFAULT_VERIFY = "1s";
+const NO_EFFECT = "the change is stored, but has no effect yet";
 
 /** The flags that say how a command waits for the service that it changed. */
 export interface WaitFlags {
@@ -42,6 +46,17 @@ export function readWaitFlags(values: Readonly<Record<string, unknown>>): WaitFl
   return { detach: flags.isSet("--detach"), quiet: flags.isSet("--quiet"), verifyMs: durationMs(verify) };
 }
 
+/** Ends a command with --detach. The change is stored as asked, so a hold is only a warning. */
+export async function detachFrom(
+  { terminal }: Invocation,
+  connection: Connection,
+  changed: readonly { readonly id: string }[],
+): Promise<undefined> {
+  const held = await unlessFailed(heldServices(connection, ({ id }) => changed.some((one) => one.id === id)));
+  printWarnings(terminal, held?.map((one) => holdText(one, NO_EFFECT)) ?? []);
+  return undefined;
+}
+
 /**
  * Waits until a service has converged and has stayed converged for a while. Ctrl-C ends the waiting, not the service.
  * @returns the exit status
@@ -55,7 +70,7 @@ export async function waitForService(
 ): Promise<number> {
   const { terminal, settings } = invocation;
   const { waitTimeoutMs } = settings;
-  await refuseHeld(connection, ({ id }) => id === awaited.id, "the change is stored, but has no effect yet");
+  await refuseHeld(connection, ({ id }) => id === awaited.id, NO_EFFECT);
   const nodeNames = new Map<string, string>();
   const nodeOf = (id: string) => nodeNames.get(id) ?? id;
   const display = flags.quiet ? silentDisplay : progressDisplay(terminal, awaited.name, nodeOf);

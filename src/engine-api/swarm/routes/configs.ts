@@ -4,6 +4,7 @@ import { configSpec, configToJson } from "../convert/payload.js";
 import { allowsPayload, filtersOf, payloadFilters } from "../filters.js";
 import { findConfig } from "../find.js";
 import type { Handlers } from "../handlers.js";
+import { refuseStackRemoval } from "../held-services.js";
 import { versionOf } from "../query.js";
 
 const FILTERS = ["name", "id", "label"];
@@ -11,6 +12,7 @@ const FILTERS = ["name", "id", "label"];
 export const configHandlers: Handlers = {
   "GET /configs": async (cluster, call) => {
     const filters = filtersOf(call, FILTERS);
+    await refuseStackRemoval(cluster.manager(), call, filters);
     const configs = await listConfigs(cluster.manager(), payloadFilters(filters));
     const shown = configs.filter((one) => allowsPayload(filters, one));
     return { status: 200, body: shown.map((config) => configToJson(config, call.version)) };

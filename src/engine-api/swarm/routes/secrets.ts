@@ -4,6 +4,7 @@ import { secretSpec, secretToJson } from "../convert/payload.js";
 import { allowsPayload, filtersOf, payloadFilters } from "../filters.js";
 import { findSecret } from "../find.js";
 import type { Handlers } from "../handlers.js";
+import { noteSecretList } from "../held-services.js";
 import { versionOf } from "../query.js";
 
 const FILTERS = ["names", "name", "id", "label"];
@@ -11,6 +12,7 @@ const FILTERS = ["names", "name", "id", "label"];
 export const secretHandlers: Handlers = {
   "GET /secrets": async (cluster, call) => {
     const filters = filtersOf(call, FILTERS);
+    noteSecretList(call, filters);
     const secrets = await listSecrets(cluster.manager(), payloadFilters(filters));
     const shown = secrets.filter((one) => allowsPayload(filters, one));
     return { status: 200, body: shown.map((secret) => secretToJson(secret, call.version)) };

@@ -24,6 +24,7 @@ import { serviceToJson, statusToJson } from "../convert/service.js";
 import { filtersOf } from "../filters.js";
 import { findService, getService, serviceWithDefaults } from "../find.js";
 import type { Handlers } from "../handlers.js";
+import { holdOptions } from "../held-services.js";
 import { booleanOf, versionOf } from "../query.js";
 import { listCache, listJson } from "../response-cache.js";
 import { sentService } from "../sent-service.js";
@@ -121,13 +122,14 @@ export const serviceHandlers: Handlers = {
     // These guards are checked here, so that they hold under the leaders of earlier releases too.
     const opening = isRollback ? undefined : (unaskedOpening(current.spec, spec) ?? unmeantDrop(current.spec, spec));
     if (opening !== undefined) throw new ApiError(400, opening);
+    const ofHold = await holdOptions(connection, current, isRollback);
     const next = isRollback ? current.previousSpec : spec;
     const warnings = next ? await warningsOf(cluster, call, { current, spec: next, isRollback }) : null;
     const change = { serviceId: current.id, serviceVersion, spec };
     const named = mayLoseProtection(current.spec, spec) && AS_DOCKER;
     const written = isRollback
       ? await connection.call(ControlService.updateService, { ...change, rollback })
-      : await writeService(connection, change, { resolve: resolveOf(call, spec), ...named });
+      : await writeService(connection, change, { resolve: resolveOf(call, spec), ...named, ...ofHold });
     return { status: 200, body: { Warnings: allWarnings(warnings, written) } };
   },
 

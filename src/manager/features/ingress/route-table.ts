@@ -57,13 +57,20 @@ export type UnmetClaim = Readonly<Omit<UnmetRoute, "serviceName">>;
 /** One route of a service. */
 type Claimant = RoutedService & ResolvedRoute;
 
-/** @param services by default all; the routes of a host are right if all that claim it are among them */
-export function routeTable(read: StoreReader, services?: readonly Service[]): RouteTable {
+/**
+ * @param services by default all; the routes of a host are right if all that claim it are among them
+ * @param releasedIds services whose routes are computed as they will be when their holds have ended
+ */
+export function routeTable(
+  read: StoreReader,
+  services?: readonly Service[],
+  releasedIds?: ReadonlySet<string>,
+): RouteTable {
   const unmet: UnmetClaim[] = [];
   const routes: ProxyRoute[] = [];
   const sources = new Map<string, CertificateSource>();
   const sourceOf = ({ service, route }: Claimant) => resolvedSource(read, service.spec, route.certificate);
-  const all = claimantsOf(read, routedServices(read, services), unmet);
+  const all = claimantsOf(read, routedServices(read, services), unmet, releasedIds);
   const byHost = new Map<string, Claimant[]>();
   for (const one of all) for (const host of one.route.hosts) getOrAdd(byHost, host, () => []).push(one);
   for (const [host, claimants] of sortedByKey(byHost)) {
@@ -107,7 +114,12 @@ export function changesRoutes(service: Service | undefined, previous: Service | 
 }
 
 /** Lists the routes of all services. Services that would exceed the cluster's limits are left out. */
-function claimantsOf(read: StoreReader, routed: readonly RoutedService[], unmet: UnmetClaim[]): readonly Claimant[] {
+function claimantsOf(
+  read: StoreReader,
+  routed: readonly RoutedService[],
+  unmet: UnmetClaim[],
+  releasedIds: ReadonlySet<string> | undefined,
+): readonly Claimant[] {
   const claimants: Claimant[] = [];
   const hosts = new Set<string>();
   const secretIds = new Set<string>();
@@ -132,7 +144,8 @@ function claimantsOf(read: StoreReader, routed: readonly RoutedService[], unmet:
       const names = namesOf(route);
       const ofFile = file && !secretIds.has(file.secretId) ? file.text.length : 0;
       const size = rules ? RouteRules.encode(rules).finish().length * names.length + ofFile : 0;
-      const closedBy = isHeld(read, service.id) ? HELD : bytes + size > MAX_RULES_BYTES && TOO_LARGE;
+      const staysHeld = isHeld(read, service.id) && !releasedIds?.has(service.id);
+      const closedBy = staysHeld ? HELD : bytes + size > MAX_RULES_BYTES && TOO_LARGE;
       const resolved: ResolvedRoute = closedBy ? { route, rules: closedRules(closedBy) } : wanted;
       if (resolved === wanted) bytes += size;
       if (resolved === wanted && file) secretIds.add(file.secretId);

@@ -24,7 +24,8 @@ export function routeWarnings(read: StoreReader, serviceIds: readonly string[]):
     }),
   );
   if (routed.size === 0) return [];
-  const table = routeTable(read);
+  // A write takes effect only when its service is no longer held. Clients report a hold that stays.
+  const table = routeTable(read, undefined, routed);
   const found = [...lostMiddlewares(read, [...routed]), ...table.unmet, ...bypasses(read, table.routes)];
   const unmet = found.filter(({ serviceId }) => routed.has(serviceId));
   return [...(ingressSettings(read).isEnabled ? [] : [INGRESS_OFF]), ...linesOf(read, unmet)];

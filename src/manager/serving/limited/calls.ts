@@ -13,9 +13,10 @@ import { FailureLogsService } from "../../../api/generated/tswarm/v1/failure_log
 import { HistoryService } from "../../../api/generated/tswarm/v1/history.js";
 import { IngressService } from "../../../api/generated/tswarm/v1/ingress.js";
 import { type CheckChangesRequest, PlannerService } from "../../../api/generated/tswarm/v1/planner.js";
+import { RecoveriesService, Recovery } from "../../../api/generated/tswarm/v1/recovery.js";
 import { ReleasesService as Releases } from "../../../api/generated/tswarm/v1/releases.js";
 import { SchedulesService } from "../../../api/generated/tswarm/v1/schedules.js";
-import { ServiceImagesService } from "../../../api/generated/tswarm/v1/service_images.js";
+import { ServiceImagesService, WhenHeld } from "../../../api/generated/tswarm/v1/service_images.js";
 import { TaskTrafficService } from "../../../api/generated/tswarm/v1/task_traffic.js";
 import { type CheckServiceRequest, VolumePinsService } from "../../../api/generated/tswarm/v1/volume_pins.js";
 import { VolumeAccessService } from "../../../api/generated/tswarm/v1/volumes.js";
@@ -94,6 +95,9 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
   shown(Control.listClusters, ({ clusters }) => ({ clusters: clusters.map(viewerCluster) })),
   shown(IngressService.getIngress, viewerIngress),
   shown(VolumePinsService.listPins, viewerPins),
+  shown(RecoveriesService.getRecovery, ({ recovery }, scope) => ({
+    recovery: recovery && Recovery.fromPartial({ services: recovery.services.filter(({ id }) => scope.shows(id)) }),
+  })),
   both(
     // Only the leader may make a node look at the directories of its host.
     replaced(VolumeAccessService.list, (request) => ({ ...request, directories: undefined })),
@@ -168,7 +172,8 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
     // These certificates may roll back, but not to an older revision.
     const { specVersion, previousSpecVersion } = scope.read.get("service", write.serviceId)!;
     const isRecent = [specVersion, previousSpecVersion].some((one) => one?.index === write.restoredSpecVersion?.index);
-    return isRecent ? write : { ...write, restoredSpecVersion: undefined };
+    // A new image says nothing about the other settings of a held service, and a pipeline must learn of the hold.
+    return { ...write, whenHeld: WhenHeld.REFUSE, ...(!isRecent && { restoredSpecVersion: undefined }) };
   }),
   checked(Control.updateService, ({ serviceId, spec, serviceVersion, rollback }, scope) => {
     const wanted = rollback === Rollback.PREVIOUS ? scope.read.get("service", serviceId)?.previousSpec : spec;

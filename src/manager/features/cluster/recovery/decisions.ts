@@ -1,15 +1,52 @@
-/** Tells the writes that end a hold from those that leave it. The module is pure. */
+/** Tells the writes and deployments that end a hold from those that leave it or are refused. The module is pure. */
 import type { Service } from "../../../../api/generated/docker/swarmkit/v1/objects.js";
-import type { HeldService } from "../../../../api/generated/tswarm/v1/recovery.js";
+import type { HeldDeployment, HeldService } from "../../../../api/generated/tswarm/v1/recovery.js";
+import { WhenHeld } from "../../../../api/generated/tswarm/v1/service_images.js";
+import { outdatesState } from "../../../../model/held-services.js";
+import { tsctl } from "../../../../model/text/shell-quote.js";
+import { failedPrecondition, type StatusError } from "../../../../rpc/status-error.js";
 import type { StoreReader } from "../../../../store/tables.js";
+import { serviceName } from "../../../calls/names.js";
+import { recoveryOf } from "../../../recovery-holds.js";
+import { routeSecrets } from "../../ingress/route-secrets.js";
 import { digestOf, readDigest } from "./service-digest.js";
+
+/** Whether an update is a person's decision about the holds of its name. @throws StatusError for old files */
+export function decidesHold(
+  stored: Service,
+  written: Service,
+  whenHeld: WhenHeld | undefined,
+  read: StoreReader,
+): boolean {
+  // The nodes may have a service of this name that was removed and created again, and so has another id.
+  const held = recoveryOf(read)?.services.filter(({ name }) => name === serviceName(written)) ?? [];
+  const own = held.find(({ id }) => id === written.id);
+  if (whenHeld !== WhenHeld.END_HOLD) return own !== undefined && deploysAgain(own, stored, written, read);
+  // Old files also lead to a write if they force it, or have another number of replicas.
+  const isOutdated = own && outdatesState(own, routeSecrets(read, written.spec).length > 0);
+  if (isOutdated && digestOf(written, read) === digestOf(stored, read)) throw oldFiles(own);
+  return held.length > 0;
+}
+
+/** @throws StatusError if a deployment would leave a service as the state has it, although a node has a newer one */
+export function refuseOldFiles(read: StoreReader, { keptNames, changesSecrets }: HeldDeployment): void {
+  const held = recoveryOf(read)?.services.find(
+    (one) => keptNames.includes(one.name) && outdatesState(one, changesSecrets),
+  );
+  if (held) throw oldFiles(held);
+}
+
+function oldFiles({ name }: HeldService): StatusError {
+  return failedPrecondition(
+    `these files are older than what runs of service ${name}, which is held since the cluster was recovered: deploy your newest files, or run "${tsctl("recovery release", name)}" to go back to the recovered settings`,
+  );
+}
 
 /**
  * Whether an update deploys a held service again. Any other, such as scaling or a new label, builds on the recovered
  * specification, which may lack an allow list or have an old password.
  */
 export function deploysAgain(held: HeldService, stored: Service, written: Service, read: StoreReader): boolean {
-  if (held.isBeingDeployed) return true;
   if (held.isUnconfirmed) return false;
   const [before, after] = [readDigest(digestOf(stored, read)), readDigest(digestOf(written, read))];
   const repeatsSettings = after.settings === (held.newerDigest || before.settings);

@@ -38,17 +38,13 @@ function forgetMove(tx: Transaction, moveId: string): void {
   for (const pin of move.volumes.flatMap(({ name }) => PINS.get(tx, name) ?? [])) PINS.put(tx, unlocked(pin));
 }
 
-/**
- * Notes that a person has decided about services, so that only a newer copy of their data holds them from now on.
- * @param writtenNames further services, whose next write is such a decision
- */
-export function decide(tx: Transaction, names: readonly string[], writtenNames: readonly string[] = []): void {
+/** Notes that a person has decided about services, so that only a newer copy of their data holds them from now on. */
+export function decide(tx: Transaction, names: readonly string[]): void {
   const recovery = recoveryOf(tx);
   if (!recovery) return;
-  const services = recovery.services.map((one) => {
-    if (names.includes(one.name)) return { ...one, isUnconfirmed: false, newerNodeIds: [] };
-    return writtenNames.includes(one.name) ? { ...one, isBeingDeployed: true } : one;
-  });
+  const services = recovery.services.map((one) =>
+    names.includes(one.name) ? { ...one, isUnconfirmed: false, newerNodeIds: [] } : one,
+  );
   // Only a node that has yet to report could hold them again.
   const decidedNames = recovery.unheardNodeIds.length > 0 ? [...new Set([...recovery.decidedNames, ...names])] : [];
   settle(tx, { ...recovery, services, decidedNames: decidedNames.slice(-MAX_DECIDED) });

@@ -1,0 +1,18 @@
+/** What managers and clients must agree on about a service that is held since a recovery. The module is pure. */
+import type { HeldService } from "../api/generated/tswarm/v1/recovery.js";
+import { tsctl } from "./text/shell-quote.js";
+
+/**
+ * Whether files that describe a service as the recovered state does are older than the version that a node runs.
+ * @param mayChangeSecrets a new password of a route changes only a secret, so such files may be the newest
+ */
+export function outdatesState(held: HeldService, mayChangeSecrets: boolean): boolean {
+  return held.newerNodeIds.length > 0 && (held.hasNewerTasks || (held.newerDigest !== "" && !mayChangeSecrets));
+}
+
+/** Names a hold and the ways out of it. @param outcome what has become of the request, such as "nothing was changed" */
+export function holdText({ name, stack, isOfProject }: HeldService, outcome: string): string {
+  const release = `run "${tsctl("recovery release", stack || name)}" to let the cluster's settings apply`;
+  const deploy = stack && `deploy your newest files with "tsctl ${isOfProject ? "up" : "stack deploy"}", or `;
+  return `service ${name} is held since the cluster was recovered, so ${outcome}: see "tsctl why", then ${deploy}${release}`;
+}
