@@ -2,7 +2,7 @@
 import type { Backup } from "../../agent/backups/snapshots.js";
 import type { Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import { timestampMs, utcText } from "../../api/time.js";
-import { lastOfEach, lastOfUnreplaced, makerText } from "../../model/backups/makers.js";
+import { lastOfEach, lastOfUnreplaced, makerId, makerText } from "../../model/backups/makers.js";
 import { formatBytes } from "../../model/text/format.js";
 import type { RequestedAddresses } from "../addresses/choose.js";
 import type { HostInterface } from "../addresses/interfaces.js";
@@ -40,11 +40,15 @@ export function backupAt(backups: readonly Snapshot[], atMs: number = Number.POS
 /** @param ends the last backup of each line of descent @throws Error with a message of one line */
 function checkOneLine(ends: readonly Snapshot[], backups: readonly Snapshot[]): void {
   if (ends.length <= 1) return;
-  const texts = ends
-    .toReversed()
-    .map((one) => `--at ${exactTime(one, backups)} (on ${one.nodeName}, by ${makerText(one)})`);
+  const [newest, ...others] = ends.toReversed() as [Snapshot, ...Snapshot[]];
+  const flagOf = (one: Snapshot): string =>
+    `--at ${exactTime(one, backups)} (on ${one.nodeName}, by ${makerText(one)})`;
+  const otherFlags = others.map(flagOf).join(" or ");
+  const isSuccessor = others.every((one) => newest.maker?.predecessors.some(({ id }) => id === makerId(one)));
   throw new Error(
-    `the newest backup may be of another cluster or of a copy, and not of the one that you mean: choose among the last of each with ${texts.join(" or ")}`,
+    isSuccessor
+      ? `the cluster was restored before, so choose a backup: if the restored cluster has replaced the original, repeat the command with ${flagOf(newest)}; if it was only a copy, with ${otherFlags}`
+      : `the newest backup may be of another cluster or of a copy: to choose the last backup of your cluster, repeat the command with ${flagOf(newest)} or ${otherFlags}`,
   );
 }
 
@@ -73,7 +77,7 @@ export function checkOneCluster(backups: readonly Backup[]): void {
     .reverse()
     .map((one) => `--at ${exactTime(one, backups)} (${one.nodeName}, ${formatBytes(one.bytes)})`);
   throw new Error(
-    `the newest backup may be of another cluster than earlier ones: choose among the last of each with ${texts.join(" or ")}`,
+    `the newest backup may be of another cluster than earlier ones: to choose the last backup of your cluster, repeat the command with ${texts.join(" or ")}`,
   );
 }
 

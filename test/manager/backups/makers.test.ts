@@ -124,7 +124,10 @@ test("a restore asks after a copy has written to the target, though production h
   const copy = await target.restoreState(state);
   const ofCopy = await target.backUp(copy);
   t.deepEqual(restoredState(target), [target.ids("").at(-1)!, state]);
-  t.throws(() => backupAt(target.backups(""), Date.UTC(2030, 0)), { message: /or of a copy/ });
+  t.throws(() => backupAt(target.backups(""), Date.UTC(2030, 0)), {
+    message:
+      /^the cluster was restored before.* replaced the original, .*restored at [^;]*; if it was only a copy, with --at /,
+  });
   t.is(await restored(target, production), ids[1]!);
   target.clusters.clear();
   const recovered = await target.restoreState(state);
