@@ -74,6 +74,7 @@ interface Story {
   readonly accepted?: string;
   /** The paths that the project uses in place. */
   readonly inPlace?: string;
+  readonly nodes?: readonly Node[];
 }
 
 const volumesIn = (text = ""): string[] =>
@@ -94,7 +95,8 @@ function factsOf(story: Story): NodeFacts {
     const inPlace = { nodeId: "h2", source, isPinned: names.includes(directoryVolumeName(source)) };
     return { project: "shop", name: `.${source}`, isFile: true, inPlace };
   });
-  return { node: DEAD, nodes: NODES, services, tasks, pins: ListPinsResponse.fromPartial({ pins, uses }), paths };
+  const { nodes = NODES } = story;
+  return { node: DEAD, nodes, services, tasks, pins: ListPinsResponse.fromPartial({ pins, uses }), paths };
 }
 
 function planOf(story: Story): RecoveryPlan {
@@ -220,6 +222,50 @@ test("the plan begins with what has no copy, and has the age of each backup", (t
     hints: [["To go on without that data", "tsctl node retire --restore h2 --accept-loss /srv/a.json"]],
   });
 });
+
+const AGAIN = "tsctl node retire --restore h2";
+const UNBIND = "tsctl service update --detach --constraint-rm node.hostname==h2 db";
+const PAUSED = Node.fromPartial({ ...node("h1"), spec: { availability: Availability.PAUSE } });
+
+const ADVICE: readonly (readonly [obstacle: string, story: Story, commands: readonly string[]])[] = [
+  [
+    "a constraint that names the host",
+    { services: "db tied v:data node.hostname==h2 node.role==worker", refused: "data" },
+    [UNBIND, AGAIN],
+  ],
+  [
+    "a label that only the host had",
+    { services: "db v:data node.labels.disk==ssd, log v:log node.labels.disk==ssd", refused: "data log" },
+    ["tsctl node update --label-add disk=ssd NODE", AGAIN],
+  ],
+  [
+    "a paused node",
+    { services: "db v:data", refused: "data", nodes: [PAUSED, DEAD] },
+    ["tsctl node update --availability active h1", AGAIN],
+  ],
+  ["a target that does not answer", { services: "db v:data", refused: "data" }, [AGAIN]],
+  [
+    "a constraint, and other data without a backup",
+    { services: "db v:data node.hostname==h2, cache v:hot", refused: "data" },
+    [UNBIND, AGAIN, `${AGAIN} --accept-loss hot`],
+  ],
+  ["the constraint of a service without data", { services: "db tied node.hostname==h2" }, [UNBIND, "tsctl why"]],
+  [
+    "a path without a backup, behind a constraint",
+    { services: "db tied rw:/srv/keys node.hostname==h2" },
+    [`${AGAIN} --accept-loss /srv/keys`],
+  ],
+];
+
+for (const [obstacle, story, commands] of ADVICE) {
+  test(`the advice for ${obstacle} gives up no backup`, (t) => {
+    const { hints } = recoveryFailure("h2", planOf(story), [])!;
+    t.deepEqual(
+      hints.map(([, command]) => command),
+      commands,
+    );
+  });
+}
 
 test("the command succeeds only if the node is removed and its services run", (t) => {
   const plan = planOf({ services: "db tied v:data", saved: "data" });

@@ -185,6 +185,7 @@ test.serial("the host that returns neither runs nor deletes its old data", async
 test.serial("what has no backup stays down until its loss is accepted, and the command can be repeated", async (t) => {
   await tsctl(t, 0, "node update --availability active host3");
   await takeOver(t, "host3", "blog", BLOG, "users.txt");
+  await tsctl(t, 0, "service update --update-monitor 200ms --constraint-add node.hostname==host3 blog_pages");
   await inTask(t, "blog_pages", "echo hello >/posts/first");
   await inTask(t, "blog_search", "echo words >/index/all");
   await inTask(t, "blog_admin", "echo alice >/users.txt");
@@ -192,8 +193,12 @@ test.serial("what has no backup stays down until its loss is accepted, and the c
   await cluster.powerOff("host3");
   await untilSilent("host3");
 
-  const interrupt = new AbortController();
   const words = ["node", "retire", "--restore", "--yes", "host3"];
+  const advice = await tsctl(t, 1, words.join(" "));
+  t.notRegex(advice, /--accept-loss (?:blog_posts|NAME)/);
+  await tsctl(t, 0, /tsctl (service update .*? blog_pages) /.exec(advice)![1]!);
+
+  const interrupt = new AbortController();
   const ended = cluster.controlMeanwhile(words, "host1", interrupt.signal).catch(() => undefined);
   const isBegun = async () =>
     /blog_posts .*(?:restoring|host1)/.test((await cluster.outcomeMeanwhile(["volume", "ls"])).stdout);

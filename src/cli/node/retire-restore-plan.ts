@@ -2,20 +2,17 @@
  * Decides what `tsctl node retire --restore` does with the data and the services of a dead node. The module is pure.
  */
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { VolumeRestore } from "../../api/generated/tswarm/v1/restores.js";
-import { tiedNode, withoutTie } from "../../model/nodes/node-ties.js";
+import { tiedNode } from "../../model/nodes/node-ties.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
 import { hasRunToEnd } from "../../model/stacks/runs-once.js";
 import { isTakeoverTag } from "../../model/stacks/takeover-tag.js";
 import { containerOf } from "../../model/workload.js";
 import { serviceName } from "../../operations/objects.js";
-import { allowedNodes } from "../../operations/volumes/left-data-warnings.js";
-import { lackOfNodes } from "../../rollout/checks/node-obstacles.js";
 import { bestNode, takesTasks } from "../../stacks/project/one-node.js";
 import type { NodeData, NodeFacts } from "./retire-data.js";
 import { keptTogether } from "./retire-groups.js";
+import { canRun, isOpen, type Obstacle, obstacleOf } from "./retire-obstacles.js";
 
 /** What the leader has said of a volume. It is empty for one without a backup. */
 export interface BackupAnswer {
@@ -47,6 +44,8 @@ export interface PlannedService {
   /** The node to which it is tied instead. */
   readonly home?: Node | undefined;
   readonly staysDown?: DownReason | undefined;
+  /** What the user has to change next. It is absent while that would start the service without its data. */
+  readonly obstacle?: Obstacle | undefined;
 }
 
 export interface RecoveryPlan {
@@ -59,6 +58,11 @@ export interface RecoveryPlan {
 
 export function isAccepted({ name, volume }: NodeData, accepted: readonly string[]): boolean {
   return accepted.some((one) => one === name || one === volume);
+}
+
+/** Whether a volume may have a backup, which could not be restored. */
+export function isUnrestored({ fate, problem }: PlannedData): boolean {
+  return fate === "open" && problem !== undefined;
 }
 
 /** @param answers by the names of volumes @param accepted what the user goes on without */
@@ -103,7 +107,9 @@ export function planRecovery(
     // The tie is all that keeps a service from a path of the same name on another node.
     const isFreed = isTied(service) && staysDown !== "data" && staysDown !== "checkout";
     const isKept = isFreed && home && kept.includes(service) && canRun(service, home, facts);
-    return { service, isFreed, home: isKept ? home : undefined, staysDown };
+    const isNext = staysDown === "node" || dataOf(service).some(isUnrestored);
+    const obstacle = isNext ? obstacleOf(service, facts) : undefined;
+    return { service, isFreed, home: isKept ? home : undefined, staysDown, obstacle };
   });
   return { data, services, removesNode: open.length === 0 };
 }
@@ -112,16 +118,7 @@ function downReason(service: Service, data: readonly PlannedData[], facts: NodeF
   if (data.some(({ fate }) => fate === "open" || fate === "deferred")) return "data";
   if (data.some(({ fate, project }) => fate === "given-up" && project)) return "checkout";
   if (isTakeoverTag(containerOf(service.spec?.task)?.image ?? "")) return "image";
-  return facts.nodes.some((node) => isOpen(node) && canRun(service, node, facts)) ? undefined : "node";
-}
-
-function isOpen({ status, spec }: Node): boolean {
-  return status?.state === NodeState.READY && spec?.availability === Availability.ACTIVE;
-}
-
-function canRun({ spec }: Service, other: Node, { node }: NodeFacts): boolean {
-  const freed = withoutTie(spec!, node.id);
-  return allowedNodes(freed, [other]).length > 0 && lackOfNodes(freed, [other]) === undefined;
+  return obstacleOf(service, facts) ? "node" : undefined;
 }
 
 /** A job that has run to its end would run again if it were written only to lose its tie. */

@@ -9,10 +9,19 @@ import { tasksAtOnce } from "../../model/volumes/volume-use.js";
 import { nodeName, serviceName } from "../../operations/objects.js";
 import { DetailedError } from "../failure.js";
 import { isManager } from "./retire-plan.js";
-import type { DownReason, PlannedData, PlannedService, RecoveryPlan } from "./retire-restore-plan.js";
+import {
+  type DownReason,
+  isUnrestored,
+  type PlannedData,
+  type PlannedService,
+  type RecoveryPlan,
+} from "./retire-restore-plan.js";
 
 const FROM_CHECKOUT = `tsctl up ${EMPTY_VOLUMES_FLAG}`;
 const NEW_IMAGES = "tsctl up --resolve-image always";
+const LABEL_CONSTRAINT = /^\s*node\.labels\.(\S+?)\s*==\s*(.*?)\s*$/i;
+
+type Hint = readonly [purpose: string, command: string];
 
 const DOWN_TEXTS: Readonly<Record<DownReason, string>> = {
   data: "data is missing",
@@ -98,11 +107,24 @@ export function recoveryFailure(
   ];
   if (details.length === 0) return undefined;
   const has = (reason: DownReason): boolean => services.some(({ staysDown }) => staysDown === reason);
-  const losses = [...data.filter(({ fate }) => fate === "given-up"), ...open];
-  const accepting = [retireCommand(argument), ...losses.map(({ name }) => `--accept-loss ${quote(name)}`)].join(" ");
-  const hints: (readonly [string, string] | false)[] = [
-    open.some(({ problem }) => problem) && ["To try again", retireCommand(argument)],
-    open.length > 0 && ["To go on without that data", accepting],
+  const unrestored = data.filter(isUnrestored);
+  const blocked = services.filter(({ obstacle }) => obstacle);
+  if (unrestored.some((one) => !blocked.some(({ service }) => one.services.includes(serviceName(service)))))
+    details.push("If a backup cannot be restored at all, --accept-loss NAME gives its data up.");
+  // A command that is pasted must not give up data that may have a backup.
+  const unsaved = open.filter((one) => !isUnrestored(one));
+  const accepting = (losses: readonly PlannedData[]): string =>
+    [retireCommand(argument), ...losses.map(({ name }) => `--accept-loss ${quote(name)}`)].join(" ");
+  const givenUp = data.filter(({ fate }) => fate === "given-up");
+  // Several services may need the same node.
+  const remedies = new Map(blocked.flatMap(obstacleHints).map((hint) => [hint[1], hint]));
+  const hints: (Hint | false)[] = [
+    ...remedies.values(),
+    unrestored.length > 0 && [remedies.size > 0 ? "Then try again" : "To try again", retireCommand(argument)],
+    unsaved.length > 0 && [
+      unrestored.length > 0 ? "To give up what has no backup" : "To go on without that data",
+      accepting([...givenUp, ...unsaved]),
+    ],
     removesNode && has("checkout") && ["To use the checkout's files, in the project's folder", FROM_CHECKOUT],
     removesNode && has("image") && ["To build or pull images again, in the project's folder", NEW_IMAGES],
     (has("node") || failures.length > 0) && ["To see what the services wait for", "tsctl why"],
@@ -115,4 +137,21 @@ export function recoveryFailure(
     details,
     hints.filter((hint) => hint !== false),
   );
+}
+
+function obstacleHints({ service, obstacle }: PlannedService): readonly Hint[] {
+  const name = serviceName(service);
+  if (obstacle?.kind === "inactive") {
+    const node = nodeName(obstacle.node) || obstacle.node.id;
+    return [[`To let ${node} take tasks`, `tsctl node update --availability active ${quote(node)}`]];
+  }
+  if (obstacle?.kind !== "constraints") return [];
+  const labels = obstacle.constraints.filter((one) => LABEL_CONSTRAINT.test(one));
+  const others = obstacle.constraints.filter((one) => !labels.includes(one));
+  const additions = labels.map((one) => `--label-add ${quote(one.replace(LABEL_CONSTRAINT, "$1=$2"))}`).join(" ");
+  const removals = others.map((one) => `--constraint-rm ${quote(one)}`).join(" ");
+  const hints: Hint[] = [];
+  if (additions) hints.push([`To label a node for ${name}`, `tsctl node update ${additions} NODE`]);
+  if (removals) hints.push([`To let ${name} run elsewhere`, `tsctl service update --detach ${removals} ${name}`]);
+  return hints;
 }
