@@ -125,7 +125,10 @@ export const BACKUP: Walkthrough = {
       at: "/srv/db",
       file: "bind.yaml",
       complete: below("services.db"),
-      after: `tsctl up -f compose.yaml -f bind.yaml --accept-defaults
+      // With an empty database, the application would fail its route checks.
+      after: `tsctl down; rm -rf /srv/db
+        cp -a "$(docker volume inspect --format '{{.Mountpoint}}' reader_db-data)" /srv/db
+        tsctl up -f compose.yaml -f bind.yaml --accept-defaults
         tsctl backup create hostdir--srv--db`,
     },
     {
