@@ -24,6 +24,8 @@ import { volumeUses } from "../../model/volumes/volume-use.js";
 import { replaceFile } from "../../security/at-rest/replace-file.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { readStateFile } from "../state-file.js";
+import type { VolumeList } from "../volumes/node-volumes.js";
+import { MOVED_IN_LABEL } from "../volumes/transfer/move-marks.js";
 
 export const KEPT_FILE = "kept-services.json";
 
@@ -32,13 +34,15 @@ export interface Keeper {
   keep(serviceIds: ReadonlySet<string>): void;
 }
 
+/** A volume, and the last time at which a move or a restore has brought it, or a task has got it. */
+export type Arrival = Pick<UsedCopy, "volume" | "sinceMs">;
+
 export interface SurvivorOptions {
   /** Without it, what is kept is forgotten when the agent restarts. */
   readonly stateDir?: string;
   readonly tasks: () => readonly Task[];
   readonly serviceRows: () => Iterable<ServiceRow>;
-  /** Lists the volumes that a move or a restore has brought, with the time of their creation. */
-  readonly arrivals: () => Promise<readonly Pick<UsedCopy, "volume" | "sinceMs">[]>;
+  readonly arrivals: () => Promise<readonly Arrival[]>;
   readonly keepers: () => readonly Keeper[];
 }
 
@@ -92,6 +96,18 @@ export class Survivor {
       ),
     };
   }
+}
+
+/** A volume that is gone is left out, unless the list may be incomplete. */
+export function arrivalsOf(
+  { volumes, problem }: VolumeList,
+  lastUses: ReadonlyMap<string, number>,
+): readonly Arrival[] {
+  const names = new Set(volumes.map(({ name }) => name));
+  const times = new Map([...lastUses].filter(([name]) => problem !== undefined || names.has(name)));
+  for (const { name, labels, createdMs } of volumes)
+    if (labels[MOVED_IN_LABEL] !== undefined) times.set(name, Math.max(Math.floor(createdMs), times.get(name) ?? 0));
+  return [...times].map(([volume, sinceMs]) => ({ volume, sinceMs }));
 }
 
 function survivingTask(task: Task): SurvivingTask {

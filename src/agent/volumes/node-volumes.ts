@@ -8,6 +8,7 @@ import type { StandaloneContainer } from "../../api/generated/tswarm/v1/volumes.
 import { unlessMissing } from "../../host/missing-file.js";
 import type { Log } from "../../log/log.js";
 import { PHRASE } from "../../model/status/sentences.js";
+import { isWanted } from "../../model/task-states.js";
 import { missingAdvice } from "../../model/volumes/lost-data-advice.js";
 import { isRival, rivalText, type WrittenVolume } from "../../model/volumes/standalone-containers.js";
 import { directoryOf } from "../../model/volumes/volume-directories.js";
@@ -29,7 +30,8 @@ import { EngineVolumes, hasEntries } from "./engine-volumes.js";
 import { FolderVolumes } from "./folder-volumes.js";
 import { PruneGuards } from "./guards/prune-guards.js";
 import { KeptVolumes } from "./kept-volumes.js";
-import { isVolume, volumeDraft, withOwnVolumes } from "./mounted-volume.js";
+import { LastUses } from "./last-uses.js";
+import { existingVolumes, isVolume, volumeDraft, withOwnVolumes } from "./mounted-volume.js";
 import { MoveClaims } from "./move-claims.js";
 import { directoryUsers } from "./plain-volume.js";
 import type { UseQuestion } from "./standalone-containers.js";
@@ -65,12 +67,14 @@ export const TASK_VOLUMES = "task-volumes";
 const ENGINE_SEEN = ".engine";
 const DIRECTORIES = ".directories";
 const KEPT = ".kept";
+const LAST_USES = ".last-uses";
 
 export class NodeVolumes {
   readonly claims: MoveClaims;
   /** The volumes whose copies a restore is renaming, so that the name may stand for no copy, or for an empty one. */
   readonly swaps: MoveClaims;
   readonly directories: DirectoryVolumes;
+  readonly lastUses: LastUses;
   /** Undefined without an engine. */
   readonly projects: ComposeProjects | undefined;
   /** Undefined without an engine. */
@@ -98,6 +102,7 @@ export class NodeVolumes {
       reserved: () => this.#reserved(),
       users: (name) => directoryUsers(name, assigned(), true).map((user) => user.name),
     });
+    this.lastUses = new LastUses(join(stateDir, VOLUMES, LAST_USES), log);
     this.#stateDir = stateDir;
     const tasks = join(stateDir, TASK_VOLUMES);
     this.claims = new MoveClaims(join(tasks, "claims"));
@@ -348,6 +353,8 @@ export class NodeVolumes {
   async #giveToTask(name: string): Promise<void> {
     this.checkSettled(name);
     await this.claims.end(name);
+    // Any other volume may have a copy on each node, and then none is newer than the others.
+    if (this.#tasks().some((task) => isWanted(task) && existingVolumes(task).includes(name))) this.lastUses.note(name);
   }
 
   #storeOf(draft: VolumeDraft, isForTask = false) {

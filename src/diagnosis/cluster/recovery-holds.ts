@@ -30,7 +30,7 @@ export function recoveryProblems(snapshot: ClusterSnapshot): readonly Problem[] 
     ...(recovery ? awaitedProblem(snapshot, recovery) : []),
     ...newerCopyProblems(snapshot, recovery),
     ...[...groupBy(newer, ({ stack, name }) => (stack ? `stack ${stack}` : name)).values()].map((services) =>
-      newerVersionProblem(snapshot, services),
+      newerVersionProblem(snapshot, services, recovery!),
     ),
   ];
 }
@@ -78,6 +78,13 @@ function newerCopyProblems(snapshot: ClusterSnapshot, recovery: Recovery | undef
     const ifLost =
       isLost && restore ? `; if that copy is lost for good, "${restore.command}" restores ${restore.backup}` : "";
     const doubt = awaited ? `; ${hostOf(snapshot, awaited.id)} has not reported, and may have a still newer one` : "";
+    const rivals = (recovery?.copies ?? [])
+      .filter(({ volume, nodeId, isInUse }) => volume === name && isInUse && nodeId !== recoveryDoubt.nodeId)
+      .flatMap(({ nodeId }) => snapshot.nodes.get(nodeId) ?? [])
+      .map(
+        (rival) =>
+          `; a task on ${hostOf(snapshot, rival.id)} uses another copy, so compare the copies first, and to keep that one, run "${tsctl("volume pin", name, "--node", nodeArgument(snapshot, rival))}"`,
+      );
     const next =
       node && (isLost ? agentCommand(node) : tsctl("volume pin", name, "--node", nodeArgument(snapshot, node)));
     return {
@@ -85,13 +92,13 @@ function newerCopyProblems(snapshot: ClusterSnapshot, recovery: Recovery | undef
       severity: "error",
       affected: known(snapshot, recovery?.services.filter(({ volumes }) => volumes.includes(name)) ?? []),
       summary: `its newest copy is on ${where}, but the recovered cluster has it on ${nodeName}`,
-      cause: `the volume was moved or restored after the time of the recovered state${doubt}; until you choose a copy, no new task uses the volume, and it is not backed up${ifLost}`,
+      cause: `${where} reported that the volume was moved or restored to it after the time of the recovered state${doubt}${rivals.join("")}; until you choose a copy, no new task uses the volume, and it is not backed up${ifLost}`,
       command: awaited ? agentCommand(awaited) : (next ?? restore?.command ?? tsctl("volume inspect", name)),
     };
   });
 }
 
-function newerVersionProblem(snapshot: ClusterSnapshot, services: readonly HeldService[]): Problem {
+function newerVersionProblem(snapshot: ClusterSnapshot, services: readonly HeldService[], recovery: Recovery): Problem {
   const { stack, name, isOfProject } = services[0]!;
   const hosts = nameList(
     [...new Set(services.flatMap(({ newerNodeIds }) => newerNodeIds))].map((id) => hostOf(snapshot, id)),
@@ -101,6 +108,10 @@ function newerVersionProblem(snapshot: ClusterSnapshot, services: readonly HeldS
   const giveUp = isUnknown
     ? "stops the tasks, and keeps their volumes"
     : "applies the settings that the cluster has now, which may open ports and routes";
+  const isDisputed = services.every(({ id }) => recovery.confirmedServiceIds.includes(id));
+  const word = isDisputed
+    ? `only ${hosts} reported the change, while another node runs what the cluster knows, so the hold also ends if you remove ${hosts} from the cluster`
+    : `${hosts} reported that`;
   const repeat = stack
     ? `deploy the newest files of ${stack} from their folder`
     : isUnknown
@@ -111,7 +122,7 @@ function newerVersionProblem(snapshot: ClusterSnapshot, services: readonly HeldS
     severity: "error",
     affected: stack ? known(snapshot, services) : [],
     summary: `it is held as it runs, because it was ${isUnknown ? "created" : "changed"} after the time of the recovered state`,
-    cause: `the tasks of ${names} on ${hosts} are left as they are, and none is replaced if it ends or its host restarts; to settle that, ${repeat}; "${tsctl("recovery release", stack || name)}" ${giveUp}`,
+    cause: `${word}; the tasks of ${names} on ${hosts} are left as they are, and none is replaced if it ends or its host restarts; to settle that, ${repeat}; "${tsctl("recovery release", stack || name)}" ${giveUp}`,
     command: stack
       ? tsctl(isOfProject ? "up -p" : "stack deploy -c FILE", stack)
       : isUnknown

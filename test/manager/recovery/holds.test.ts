@@ -132,6 +132,51 @@ for (const [title, reports, wanted] of CASES) {
   });
 }
 
+const FUTURE = { createdMs: 2 ** 52 };
+const THIEF = later(service("api"), { volumes: ["rows"], ...FUTURE });
+// biome-ignore format: one case on each line
+const LIES: readonly (readonly [title: string, reports: readonly Report[], held: string, withoutIt: string])[] = [
+  ["a task of another node", [["a", AS_IT_WAS], ["b", [reported(LISTED), reported(DB, FUTURE)]]], "", ""],
+  ["a task under another service", [["a", AS_IT_WAS], ["b", [later(service("api"), { id: "web1" })]]], "", ""],
+  ["a volume that the service does not mount", [["a", AS_IT_WAS], ["b", [later(WEB, { volumes: ["rows"] })]]], "", ""],
+  ["a volume for a task without a valid name", [["a", AS_IT_WAS], ["b", [{ ...THIEF, serviceName: "a;b" }]]], "", ""],
+  ["an unused copy of a volume that is in use", [["b", [], arrived(FUTURE.createdMs)], ["a", AS_IT_WAS]], "", ""],
+  ["that a silent node's service is unchanged", [["b", [later(WEB)]]], "db? web? rows?", "db? web? rows?"],
+  ["a service of its own", [["a", AS_IT_WAS], ["b", [later(service("api"))]]], "api", ""],
+  ["a newer version of what another node confirms", [["a", AS_IT_WAS], ["b", [later(LISTED)]]], "web", ""],
+  ["a newer version before another node confirms", [["b", [later(LISTED)]], ["a", AS_IT_WAS]], "web", ""],
+  ["a newer version that no node contradicts", [["a", [reported(DB)]], ["b", [later(LISTED)]]], "web", "web"],
+  ["a version that another node has too", [["a", [reported(DB), reported(LISTED)]], ["b", [later(LISTED)]]], "web", "web"],
+  ["a database that its holder runs", [["a", AS_IT_WAS], ["b", [later(DB)]]], "db rows@b", ""],
+  ["a volume that its holder uses", [["b", [THIEF]], ["a", AS_IT_WAS]], "api rows@b", ""],
+  ["a volume that no other node uses", [["a", WITHOUT_DB], ["b", [later(DB)]]], "db rows@b", "db rows@b"],
+  ["a volume that has moved to a third node", [["a", WITHOUT_DB], ["down", [later(DB)]], ["b", [THIEF]]], "api db rows@b", "db rows@down"],
+  ["a volume before its new holder reports", [["a", WITHOUT_DB], ["b", [THIEF]], ["down", [later(DB)]]], "api db rows@b", "db rows@down"],
+];
+
+for (const [title, reports, wanted, withoutIt] of LIES) {
+  const [before, after] = [wanted, withoutIt].map((one) => one || "nothing");
+  test(`a node claims ${title}: ${before} is held, and ${after} after its removal`, async (t) => {
+    const { store, report, held } = await recovered(t);
+    for (const one of reports) await report(...one);
+    t.is(held(), wanted);
+    await store.update((tx) => {
+      tx.remove("node", "b");
+      settle(tx);
+    });
+    t.is(held(), withoutIt);
+  });
+}
+
+test("a node that claims countless services leaves room for those of another node", async (t) => {
+  const { store, report } = await recovered(t);
+  const claims = Array.from({ length: 2000 }, (_, number) => later(service(`false${number}`)));
+  await report("b", claims, { services: claims.map(({ serviceId }) => ({ id: serviceId, addresses: [] })) });
+  await report("a", [...AS_IT_WAS, later(service("api"))]);
+  const { services } = store.view(recoveryOf)!;
+  t.deepEqual([services.length, services.at(-1)!.name], [1001, "api"]);
+});
+
 test("the removal of the lost workers ends the wait, and any other node is asked when it returns", async (t) => {
   const { store, held } = await recovered(t);
   await store.update((tx) => {

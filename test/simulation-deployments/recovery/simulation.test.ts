@@ -14,6 +14,13 @@ const STORIES: Readonly<Record<string, Omit<RecoveryStory, "seed">>> = {
     first: { shop: { data: "folder" }, lateMs: { host3: 200_000 }, isImpatient: true },
     actions: [{ kind: "move", name: "shop", to: "host3" }],
   },
+  "a folder was moved by hand, and its service removed": {
+    first: { shop: { data: "folder" } },
+    actions: [
+      { kind: "move", name: "shop", to: "host3" },
+      { kind: "remove", name: "shop" },
+    ],
+  },
   "a volume has moved twice, and a manager that was behind forces a new cluster": {
     first: { solo: { data: "volume", isBackedUp: true }, isForced: true },
     actions: (["host3", "host4"] as const).map((to) => ({ kind: "move", name: "solo", to })),

@@ -11,25 +11,34 @@ import {
 import { groupBy } from "../../../../async/get-or-add.js";
 import { parseAddress } from "../../../../model/network/address.js";
 import { hasSchedule } from "../../../../model/schedules/labels.js";
+import { isWanted } from "../../../../model/task-states.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import { pinnedUses } from "../../storage/volumes/exclusive-slots.js";
 import { including, PINS } from "../../storage/volumes/records.js";
 import { heldService } from "./begin.js";
 import { digestOf, readDigest } from "./service-digest.js";
 
-/** These limits keep the record within one entry of the log, whatever a faulty node reports. */
-const MAX_UNKNOWN_SERVICES = 1000;
-const MAX_ADDRESSES = 8000;
+/** These limits keep the record within one entry of the log. A faulty node cannot use up the room of the others. */
+const MAX_UNKNOWN_SERVICES = { ofNode: 1000, ofAll: 1500 } as const;
+const MAX_ADDRESSES = { ofNode: 8000, ofAll: 10_000 } as const;
 const NAME = /^\w[\w.-]{0,127}$/;
 const ID = /^\w{1,64}$/;
 
 /** Returns the record with what one node has reported. */
-export function withReport(recovery: Recovery, nodeId: string, report: SurvivorReport, read: StoreReader): Recovery {
+export function withReport(recovery: Recovery, nodeId: string, claimed: SurvivorReport, read: StoreReader): Recovery {
+  const report = { ...claimed, tasks: claimed.tasks.filter((task) => isPossible(task, nodeId, read)) };
+  const confirmed = new Set(recovery.confirmedServiceIds);
   const held = new Map(recovery.services.map((one) => [one.id, one]));
   const copies = usedCopies(recovery, nodeId, report, read);
-  let unknownCount = recovery.services.filter(({ id }) => !read.get("service", id)).length;
-  let room = MAX_ADDRESSES - recovery.services.reduce((sum, { addresses }) => sum + addresses.length, 0);
-  for (const [id, tasks] of groupBy(report.tasks.filter(isWellFormed), ({ serviceId }) => serviceId)) {
+  let serviceRoom = roomOf(
+    MAX_UNKNOWN_SERVICES,
+    recovery.services.filter(({ id }) => !read.get("service", id)),
+  );
+  let room = roomOf(
+    MAX_ADDRESSES,
+    recovery.services.flatMap(({ addresses }) => addresses),
+  );
+  for (const [id, tasks] of groupBy(report.tasks, ({ serviceId }) => serviceId)) {
     const service = read.get("service", id);
     const { serviceName: name, stack, isOfProject } = tasks[0]!;
     const before =
@@ -43,10 +52,14 @@ export function withReport(recovery: Recovery, nodeId: string, report: SurvivorR
       .filter((volume) => copies.some((one) => one.volume === volume && one.nodeId === nodeId))
       .filter((volume) => PINS.get(read, volume)?.nodeId !== nodeId);
     if (!isNewer && strays.length === 0) {
-      if (held.has(id) && tasks.some(({ isWanted }) => isWanted)) held.set(id, { ...before, isUnconfirmed: false });
+      if (!tasks.some((task) => task.isWanted)) continue;
+      // A node cannot answer for another one on which the state has the service.
+      const hosts = awaitedHosts(recovery, id, read);
+      if (hosts.includes(nodeId)) confirmed.add(id);
+      if (held.has(id) && (hosts.length === 0 || confirmed.has(id))) held.set(id, { ...before, isUnconfirmed: false });
       continue;
     }
-    if (!service && !held.has(id) && ++unknownCount > MAX_UNKNOWN_SERVICES) continue;
+    if (!service && !held.has(id) && --serviceRoom < 0) continue;
     const ofService = report.services.find((one) => one.id === id)?.addresses ?? [];
     const addresses = [...ofService, ...tasks.flatMap((task) => (task.isWanted ? task.addresses : []))]
       .filter((one) => read.get("network", one.networkId) && parseAddress(one.address) && !hasAddress(before, one))
@@ -66,9 +79,30 @@ export function withReport(recovery: Recovery, nodeId: string, report: SurvivorR
     ...recovery,
     awaitedNodeIds: recovery.awaitedNodeIds.filter((id) => id !== nodeId),
     services: [...held.values()],
-    unknownServiceIds: [...new Set([...recovery.unknownServiceIds, ...unknown])].slice(0, MAX_UNKNOWN_SERVICES),
+    unknownServiceIds: [
+      ...recovery.unknownServiceIds,
+      ...[...new Set(unknown)]
+        .filter((id) => !recovery.unknownServiceIds.includes(id))
+        .slice(0, roomOf(MAX_UNKNOWN_SERVICES, recovery.unknownServiceIds)),
+    ],
+    confirmedServiceIds: [...confirmed],
     copies: [...copies],
   };
+}
+
+/** Returns the copy of a volume that has been used last, as far as the nodes have reported. */
+export function lastCopy({ copies }: Pick<Recovery, "copies">, volume: string): UsedCopy | undefined {
+  return copies.find((one) => one.volume === volume);
+}
+
+function roomOf(limit: { readonly ofNode: number; readonly ofAll: number }, taken: readonly unknown[]): number {
+  return Math.max(0, Math.min(limit.ofNode, limit.ofAll - taken.length));
+}
+
+/** Lists the nodes that have yet to report, and on which the state has a service. */
+function awaitedHosts({ awaitedNodeIds }: Recovery, serviceId: string, read: StoreReader): readonly string[] {
+  const tasks = read.find("task", "service", serviceId).filter((task) => isWanted(task));
+  return awaitedNodeIds.filter((id) => tasks.some(({ nodeId }) => nodeId === id));
 }
 
 /** Notes what an update has to repeat, so that it counts as a deployment of what the nodes have. */
@@ -86,7 +120,10 @@ function newerParts(
   };
 }
 
-function isWellFormed({ serviceId, serviceName, stack }: SurvivingTask): boolean {
+/** A task never changes its service, nor its node once it has one. */
+function isPossible({ id, serviceId, serviceName, stack }: SurvivingTask, nodeId: string, read: StoreReader): boolean {
+  const stored = read.get("task", id);
+  if (stored && (stored.serviceId !== serviceId || ![nodeId, ""].includes(stored.nodeId))) return false;
   return ID.test(serviceId) && NAME.test(serviceName) && (stack === "" || NAME.test(stack));
 }
 
@@ -129,7 +166,7 @@ function pinnedVolumes({ serviceId, slot, volumes }: SurvivingTask, read: StoreR
   return volumes.filter((name) => PINS.get(read, name)?.nodeId && isBound(name));
 }
 
-/** Returns the copy of each volume that has been used last, as far as the nodes have reported. */
+/** Returns each volume's last copy, and then its others that are in use, so that no report wipes out another. */
 function usedCopies(
   recovery: Recovery,
   nodeId: string,
@@ -149,11 +186,12 @@ function usedCopies(
   const reported = [...ofTasks, ...arrivals].filter(
     ({ volume, sinceMs }) => holderOf(volume) === nodeId || (holderOf(volume) !== "" && sinceMs >= recovery.stateMs),
   );
-  const best = new Map<string, UsedCopy>();
-  for (const copy of [...recovery.copies, ...reported]) {
-    const other = best.get(copy.volume);
-    const isBetter = !other || (copy.isInUse === other.isInUse ? copy.sinceMs > other.sinceMs : copy.isInUse);
-    if (isBetter) best.set(copy.volume, copy);
-  }
-  return [...best.values()];
+  const ranked = [...recovery.copies, ...reported].sort(
+    (a, b) => Number(b.isInUse) - Number(a.isInUse) || b.sinceMs - a.sinceMs,
+  );
+  return [...groupBy(ranked, ({ volume }) => volume).values()].flatMap((copies) =>
+    [...groupBy(copies, (copy) => copy.nodeId).values()]
+      .map((ofNode) => ofNode[0]!)
+      .filter(({ isInUse }, rank) => rank === 0 || isInUse),
+  );
 }

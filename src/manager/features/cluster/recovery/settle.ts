@@ -10,7 +10,7 @@ import { RECOVERIES, RECOVERY_KEY, recoveryOf } from "../../../recovery-holds.js
 import { MOVES, PINS } from "../../storage/volumes/records.js";
 import { unlocked } from "../../storage/volumes/volume-lock.js";
 import { canReport } from "./begin.js";
-import { withReport } from "./judge-report.js";
+import { lastCopy, withReport } from "./judge-report.js";
 
 /** It bounds the record while a node stays away, and services are created and removed. */
 const MAX_DECIDED = 2000;
@@ -21,6 +21,7 @@ export function takeReport(tx: Transaction, nodeId: string, report: SurvivorRepo
   if (!before) return;
   const recovery = withReport(before, nodeId, report, tx);
   for (const copy of recovery.copies.filter((one) => one.nodeId === nodeId && !before.copies.includes(one))) {
+    if (copy !== lastCopy(recovery, copy.volume)) continue;
     const pin = PINS.get(tx, copy.volume)!;
     if (pin.nodeId !== nodeId) {
       forgetMove(tx, pin.moveId);
@@ -80,18 +81,26 @@ export function settle(tx: Transaction, recovery: Recovery | undefined = recover
   const exists = (id: string): boolean => tx.get("node", id) !== undefined;
   const awaitedNodeIds = recovery.awaitedNodeIds.filter((id) => canReport(tx.get("node", id)));
   const isWaiting = awaitedNodeIds.length > 0;
+  // The word of a node that was removed counts until a remaining node contradicts it. Otherwise a person decides.
+  const running = { copies: recovery.copies.filter(({ nodeId, isInUse }) => isInUse && exists(nodeId)) };
+  const copies = recovery.copies.filter(({ nodeId, volume }) => exists(nodeId) || !lastCopy(running, volume));
+  const mayLackProtection = (id: string): boolean =>
+    tx.get("service", id) !== undefined && !recovery.confirmedServiceIds.includes(id);
   for (const pin of PINS.all(tx).filter(({ recoveryDoubt }) => recoveryDoubt)) {
     const { nodeId } = pin.recoveryDoubt!;
-    // The newer copy of a node that was removed still must not be passed over unasked, so only waits end here.
     if (nodeId === "" && !isWaiting) PINS.put(tx, { ...pin, recoveryDoubt: undefined });
+    const next = nodeId !== "" && !exists(nodeId) && lastCopy(running, pin.name)?.nodeId;
+    if (next) PINS.put(tx, { ...pin, recoveryDoubt: next === pin.nodeId ? undefined : { nodeId: next } });
   }
+  const isGone = ({ id, newerNodeIds }: HeldService): boolean =>
+    !tx.get("service", id) && newerNodeIds.length > 0 && !newerNodeIds.some(exists);
   const services = recovery.services
+    .filter((one) => !isGone(one))
     .map(
       (one): HeldService => ({
         ...one,
         isUnconfirmed: one.isUnconfirmed && isWaiting && tx.get("service", one.id) !== undefined,
-        // The managers' specification of a service may lack a protection, also when its node is gone.
-        newerNodeIds: tx.get("service", one.id) ? one.newerNodeIds : one.newerNodeIds.filter(exists),
+        newerNodeIds: mayLackProtection(one.id) ? one.newerNodeIds : one.newerNodeIds.filter(exists),
         volumes: one.volumes.filter((name) => PINS.get(tx, name)?.recoveryDoubt?.nodeId),
       }),
     )
@@ -100,6 +109,7 @@ export function settle(tx: Transaction, recovery: Recovery | undefined = recover
     ...recovery,
     awaitedNodeIds,
     services,
+    copies,
     unheardNodeIds: recovery.unheardNodeIds.filter(exists),
     keepingNodeIds: recovery.keepingNodeIds.filter(exists),
     unknownServiceIds: isWaiting ? recovery.unknownServiceIds : [],
