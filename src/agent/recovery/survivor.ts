@@ -24,8 +24,6 @@ import { volumeUses } from "../../model/volumes/volume-use.js";
 import { replaceFile } from "../../security/at-rest/replace-file.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { readStateFile } from "../state-file.js";
-import type { VolumeList } from "../volumes/node-volumes.js";
-import { MOVED_IN_LABEL } from "../volumes/transfer/move-marks.js";
 
 export const KEPT_FILE = "kept-services.json";
 
@@ -96,18 +94,6 @@ export class Survivor {
       ),
     };
   }
-}
-
-/** A volume that is gone is left out, unless the list may be incomplete. */
-export function arrivalsOf(
-  { volumes, problem }: VolumeList,
-  lastUses: ReadonlyMap<string, number>,
-): readonly Arrival[] {
-  const names = new Set(volumes.map(({ name }) => name));
-  const times = new Map([...lastUses].filter(([name]) => problem !== undefined || names.has(name)));
-  for (const { name, labels, createdMs } of volumes)
-    if (labels[MOVED_IN_LABEL] !== undefined) times.set(name, Math.max(Math.floor(createdMs), times.get(name) ?? 0));
-  return [...times].map(([volume, sinceMs]) => ({ volume, sinceMs }));
 }
 
 function survivingTask(task: Task): SurvivingTask {

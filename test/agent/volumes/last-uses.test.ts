@@ -2,10 +2,10 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { arrivalsOf } from "../../../src/agent/recovery/survivor.js";
 import { NodeVolumes } from "../../../src/agent/volumes/node-volumes.js";
 import { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { arrivalsOf } from "../../../src/daemon/agent/parts/recovery.js";
 import { EXISTING_VOLUMES_LABEL } from "../../../src/model/labels/task-label.js";
 import { directoryVolumeName } from "../../../src/model/volumes/volume-directories.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
