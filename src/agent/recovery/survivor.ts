@@ -32,13 +32,15 @@ export interface Keeper {
   keep(serviceIds: ReadonlySet<string>): void;
 }
 
+/** A volume, and the last time at which a move or a restore has brought it, or a task has got it. */
+export type Arrival = Pick<UsedCopy, "volume" | "sinceMs">;
+
 export interface SurvivorOptions {
   /** Without it, what is kept is forgotten when the agent restarts. */
   readonly stateDir?: string;
   readonly tasks: () => readonly Task[];
   readonly serviceRows: () => Iterable<ServiceRow>;
-  /** Lists the volumes that a move or a restore has brought, with the time of their creation. */
-  readonly arrivals: () => Promise<readonly Pick<UsedCopy, "volume" | "sinceMs">[]>;
+  readonly arrivals: () => Promise<readonly Arrival[]>;
   readonly keepers: () => readonly Keeper[];
 }
 
