@@ -49,9 +49,13 @@ const EDITS: readonly (readonly [object, object, Record<string, string> | RegExp
     { allowFromRm: ["10.0.0.1"] },
     /^--allow-from-rm: the label tswarm.allow-from has no entry 10.0.0.1$/,
   ],
-  [{}, { allowToAdd: ["example.com"] }, /^--allow-to-add: "example.com" is a name/],
+  [{}, { allowToAdd: ["example"] }, /^--allow-to-add: "example" is no full host name/],
   [{ allowFrom: [""] }, {}, /^--allow-from: it is empty/],
-  [{ label: [`${TO}=nonsense`] }, { allowToAdd: ["public"] }, /^label tswarm.allow-to: "nonsense" is a name/],
+  [
+    { label: [`${TO}=nonsense`] },
+    { allowToAdd: ["public"] },
+    /^label tswarm.allow-to: "nonsense" is no full host name/,
+  ],
 ];
 
 for (const [create, update, expected] of EDITS) {

@@ -121,6 +121,7 @@ export const FEATURES = [
   "refused-gateways",
   "shared-addresses",
   "recovery-holds",
+  "allow-list-names",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

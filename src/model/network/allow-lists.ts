@@ -1,19 +1,21 @@
 /**
  * The two lists of addresses that a service may have: the clients of its published ports, and the destinations of its
  * tasks outside of its networks. They share one syntax: `203.0.113.0/24, 192.0.2.7:5432, [2001:db8::/32]:53/udp`.
- * The module is pure.
+ * Destinations may also be host names: see listed-names.ts. The module is pure.
  */
 import { getOrAdd, groupBy } from "../../async/get-or-add.js";
 import { LastResult } from "../../async/last-result.js";
 import { MAX_PORT, PROTOCOLS, rangeEnds } from "../ports/ports.js";
 import { entryTexts } from "../text/split-words.js";
-import { formatRange, parseAddress, rangeOf } from "./address.js";
+import { formatRange, type IpRange, parseAddress, rangeOf } from "./address.js";
+import { HOST_GATEWAY } from "./extra-hosts.js";
 import { type AddressRun, mergeRuns, subtractRuns } from "./ip-ranges.js";
+import { nameMistake, namePattern } from "./name-patterns.js";
 import { publicRuns } from "./public-address.js";
 
 export const ALLOW_FROM_LABEL = "tswarm.allow-from";
 export const ALLOW_TO_LABEL = "tswarm.allow-to";
-/** The dispatcher adds these two to a task whose destinations include `public`: see {@link clusterEdgeOf}. */
+/** The dispatcher adds these two to a task whose destinations include `public` or a name: see {@link clusterEdgeOf}. */
 export const NODE_ADDRESSES_LABEL = "tswarm.node-addresses";
 export const PROXY_PORTS_LABEL = "tswarm.proxy-ports";
 
@@ -24,6 +26,8 @@ type TransportProtocol = keyof typeof PROTOCOLS;
 export const MAX_ENTRIES = 16_384;
 /** Each different port or range of ports costs a node a rule for each family. */
 export const MAX_PORT_GROUPS = 64;
+/** Each name can cost a node some thousand addresses in the kernel. */
+export const MAX_NAMES = 256;
 /** Parsing a long list takes time, and many steps ask about the same one. */
 const CACHED_LISTS = 256;
 /** `[ADDRESS]`, a word, or an IPv4 address or prefix; then optionally `:PORTS` or `:PORTS/PROTOCOL`. */
@@ -39,7 +43,9 @@ export interface PortScope {
 export interface AllowEntry {
   /** The entry as it was written. */
   readonly text: string;
-  readonly addresses: AddressRun | "public" | "none";
+  readonly addresses: AddressRun | "public" | "none" | "host-gateway" | "name";
+  /** For a name, its pattern: see name-patterns.ts. */
+  readonly name?: string;
   /** Absent for all ports and protocols. */
   readonly ports?: PortScope;
 }
@@ -57,7 +63,7 @@ export interface TransportPort {
   readonly port: number;
 }
 
-/** What the word `public` depends on. */
+/** What names and the word `public` depend on. */
 export interface ClusterEdge {
   /** All known addresses of all nodes. */
   readonly nodeAddresses: readonly string[];
@@ -121,15 +127,22 @@ export function allowsClient(list: AllowList | undefined, port: TransportPort, a
   return !clients || hasAddress(clients, address);
 }
 
-/** Returns what a list of destinations allows, with one grant for each scope of ports. */
-export function grantsOf(list: AllowList, edge: ClusterEdge): readonly Grant[] {
-  return getOrAdd(knownGrants, list, () => new LastResult()).get([JSON.stringify(edge)], () => newGrants(list, edge));
+/**
+ * Returns what a list of destinations allows apart from its names, with one grant for each scope of ports.
+ * @param hostAddresses what `host-gateway` stands for
+ */
+export function grantsOf(list: AllowList, edge: ClusterEdge, hostAddresses: readonly string[] = []): readonly Grant[] {
+  return getOrAdd(knownGrants, list, () => new LastResult()).get([JSON.stringify([edge, hostAddresses])], () =>
+    newGrants(list, edge, hostAddresses),
+  );
 }
 
-function newGrants(list: AllowList, { nodeAddresses, proxyPorts }: ClusterEdge): readonly Grant[] {
+function newGrants(list: AllowList, edge: ClusterEdge, hostAddresses: readonly string[]): readonly Grant[] {
+  const { nodeAddresses, proxyPorts } = edge;
   const nodes = nodeAddresses.flatMap((address) => rangeOf(address) ?? []);
   const parts = list.entries.flatMap((entry): Grant[] => {
     const { addresses, ports } = entry;
+    if (addresses === HOST_GATEWAY) return [{ addresses: hostAddresses.flatMap((one) => rangeOf(one) ?? []), ports }];
     if (addresses !== "public") return [{ addresses: ownRun(entry), ports }];
     const proxies = proxyPorts
       .filter((port) => coversPort(ports, port))
@@ -187,6 +200,9 @@ function parseList(label: AllowLabel, text: string): AllowList {
     if (new Set(entries.map(({ ports }) => scopeText(ports))).size > MAX_PORT_GROUPS) {
       throw new ListError(`it has more than ${MAX_PORT_GROUPS} different ports: use ranges such as 8000-8010`);
     }
+    if (new Set(entries.flatMap(({ name }) => name ?? [])).size > MAX_NAMES) {
+      throw new ListError(`it has more than ${MAX_NAMES} names: use wildcards such as *.example.com`);
+    }
     return { entries };
   } catch (error) {
     if (!(error instanceof ListError)) throw error;
@@ -200,11 +216,12 @@ function parseEntry(label: AllowLabel, text: string): AllowEntry {
   const wrong = (reason: string) => new ListError(`${JSON.stringify(text.slice(0, 80))} ${reason}`);
   // An IPv6 address needs no brackets unless a port follows.
   const [, six, other, portText, protocol] = ENTRY.exec(text) ?? ["", text];
-  const addresses = parseAddresses(six ?? other!, wrong);
+  const target = parseTarget(label, six ?? other!, wrong);
+  const { addresses } = target;
   if (addresses === "public" && label === ALLOW_FROM_LABEL) {
     throw wrong("is only for destinations: write 0.0.0.0/0 and ::/0 for all clients");
   }
-  if (portText === undefined) return { text, addresses };
+  if (portText === undefined) return { text, ...target };
   if (addresses === "none" && label === ALLOW_TO_LABEL) throw wrong("takes no port: list only what is allowed");
   const [first, last] = rangeEnds(portText) ?? [0, 0];
   if (first < 1 || last < first || last > MAX_PORT) {
@@ -213,21 +230,36 @@ function parseEntry(label: AllowLabel, text: string): AllowEntry {
   const name = protocol?.toLowerCase();
   if (name !== undefined && !Object.hasOwn(PROTOCOLS, name))
     throw wrong("has an unknown protocol: use tcp, udp or sctp");
-  return { text, addresses, ports: { first, last, ...(name && { protocol: name as TransportProtocol }) } };
+  return { text, ...target, ports: { first, last, ...(name && { protocol: name as TransportProtocol }) } };
 }
 
-function parseAddresses(text: string, wrong: (reason: string) => Error): AllowEntry["addresses"] {
+function parseTarget(
+  label: AllowLabel,
+  text: string,
+  wrong: (reason: string) => Error,
+): Pick<AllowEntry, "addresses" | "name"> {
   const word = text.toLowerCase();
-  if (word === "none" || word === "public") return word;
+  if (word === "none" || word === "public") return { addresses: word };
   if (["any", "all", "*"].includes(word)) throw wrong("is no address: write 0.0.0.0/0,::/0 for all");
   const range = rangeOf(text);
-  if (!range) {
+  if (range) return { addresses: checkedRange(range, text, wrong) };
+  const forms = "such as 192.0.2.7, 203.0.113.0/24:5432 or [2001:db8::/32]:53/udp";
+  if (label === ALLOW_FROM_LABEL) {
     const isName = /^[a-z*][\w.*-]*$/.test(word);
-    const forms = "such as 192.0.2.7, 203.0.113.0/24:5432 or [2001:db8::/32]:53/udp";
     throw wrong(
-      isName ? `is a name: only addresses are supported, ${forms}` : `is not an address or a prefix, ${forms}`,
+      isName ? `is a name: clients can only be addresses, ${forms}` : `is not an address or a prefix, ${forms}`,
     );
   }
+  if (word === HOST_GATEWAY) return { addresses: word };
+  const name = namePattern(text);
+  if (name !== undefined) return { addresses: "name", name };
+  throw wrong(
+    nameMistake(text) ??
+      "is not an address, a prefix or a host name, such as 203.0.113.0/24:5432, [2001:db8::7]:53/udp or api.example.com:443",
+  );
+}
+
+function checkedRange(range: IpRange, text: string, wrong: (reason: string) => Error): AddressRun {
   if (range.first !== parseAddress(text)?.value) {
     throw wrong(`has host bits set: use ${formatRange(range)}, or the address alone`);
   }

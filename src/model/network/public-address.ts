@@ -1,6 +1,6 @@
 /** Tells the addresses of the internet from those of private networks. */
 import { contains, type IpRange, includes, parseAddress, parseRange, scopeOf } from "./address.js";
-import { type AddressRun, subtractRuns } from "./ip-ranges.js";
+import { type AddressRun, mergeRuns, subtractRuns } from "./ip-ranges.js";
 
 const CARRIERS = "100.64.0.0/10";
 /** The ranges of RFC 1918, that of carriers' NAT which Tailscale uses too (RFC 6598), and the unique local addresses of IPv6 (RFC 4193). */
@@ -15,6 +15,11 @@ const UNROUTED = ["0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"];
 export function publicRuns(): readonly AddressRun[] {
   const ranges = (texts: readonly string[]) => texts.map((text) => parseRange(text)!);
   return subtractRuns(ranges(UNICAST), ranges([...PRIVATE, ...UNROUTED]));
+}
+
+/** Returns the addresses of private networks. */
+export function privateRuns(): readonly AddressRun[] {
+  return mergeRuns(PRIVATE.map((text) => parseRange(text)!));
 }
 
 /** Whether strangers may reach an address, or see its packets. Every range that is not known to be private counts as public. */

@@ -2,6 +2,7 @@
 import {
   ALLOW_FROM_LABEL,
   ALLOW_TO_LABEL,
+  type AllowList,
   type ClusterEdge,
   clientsOf,
   clusterEdgeOf,
@@ -37,10 +38,23 @@ export function withLists<Task extends TaskLists>(task: Task, lists: TaskLists):
 }
 
 /** @returns undefined for a task that may call every destination */
-export function taskGrants({ allowTo }: TaskLists): readonly Grant[] | undefined {
+export function destinationList({ allowTo }: TaskLists): AllowList | undefined {
+  return allowTo && readAllowList(ALLOW_TO_LABEL, allowTo.list);
+}
+
+/**
+ * Returns what a task may call apart from the addresses of names; undefined if it may call every destination.
+ * @param hostAddresses what `host-gateway` stands for
+ */
+export function taskGrants({ allowTo }: TaskLists, hostAddresses?: readonly string[]): readonly Grant[] | undefined {
   if (!allowTo) return undefined;
   const { list, ...edge } = allowTo;
-  return grantsOf(readAllowList(ALLOW_TO_LABEL, list), edge);
+  return grantsOf(readAllowList(ALLOW_TO_LABEL, list), edge, hostAddresses);
+}
+
+/** Returns who shares the addresses of a task's names on a node: its service, or else the task alone. */
+export function nameOwnerOf({ id, serviceId }: { readonly id: string; readonly serviceId?: string }): string {
+  return serviceId || id;
 }
 
 /** @returns a function that gives the clients of a port, or undefined for one that admits all */

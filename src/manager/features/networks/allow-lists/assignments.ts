@@ -9,7 +9,12 @@ import { getOrAdd } from "../../../../async/get-or-add.js";
 import { PROXY_PORTS } from "../../../../model/ingress/proxy-ports.js";
 import { lacksFeature } from "../../../../model/labels/node-labels.js";
 import { allowLabelOf, listObstacle, listsIn, withLabelValues } from "../../../../model/network/allow-list-labels.js";
-import { ALLOW_TO_LABEL, NODE_ADDRESSES_LABEL, PROXY_PORTS_LABEL } from "../../../../model/network/allow-lists.js";
+import {
+  ALLOW_TO_LABEL,
+  NODE_ADDRESSES_LABEL,
+  PROXY_PORTS_LABEL,
+  readAllowList,
+} from "../../../../model/network/allow-lists.js";
 import { addressesOf } from "../../../../model/network/node-addresses.js";
 import type { StoreEvent } from "../../../../store/change.js";
 import type { StoreReader } from "../../../../store/tables.js";
@@ -41,11 +46,11 @@ function amend(task: Task, read: StoreReader, last: Task | undefined): Task {
   if (!task.serviceAnnotations) return task;
   // The task of a removed service keeps what it had while it stops.
   const lists = wantedLists(task, read) ?? listsIn((last ?? task).serviceAnnotations?.labels);
-  const isPublic = namesPublic(lists[ALLOW_TO_LABEL]);
+  const hasEdge = needsEdge(lists[ALLOW_TO_LABEL]);
   const serviceAnnotations = withLabelValues(task.serviceAnnotations, {
     ...lists,
-    [NODE_ADDRESSES_LABEL]: isPublic ? clusterAddresses(read.all("node")) : undefined,
-    [PROXY_PORTS_LABEL]: isPublic && ingressSettings(read).isEnabled ? PROXY_PORTS_TEXT : undefined,
+    [NODE_ADDRESSES_LABEL]: hasEdge ? clusterAddresses(read.all("node")) : undefined,
+    [PROXY_PORTS_LABEL]: hasEdge && ingressSettings(read).isEnabled ? PROXY_PORTS_TEXT : undefined,
   });
   const amended = serviceAnnotations === task.serviceAnnotations ? task : { ...task, serviceAnnotations };
   return whyUnenforced(amended, read) === undefined ? amended : stopped(amended);
@@ -65,29 +70,32 @@ function stopped(task: Task): Task {
 function concerned(event: StoreEvent, read: StoreReader): readonly Task[] {
   const service = changedService(event);
   if (service) return followers(service, read);
-  if (event.kind === "resource") return publicTasks(read);
+  if (event.kind === "resource") return tasksWithEdge(read);
   if (event.kind !== "node") return [];
   const { object, previous, action } = event;
   const hasMoved = action === "remove" || addressesOf(object).join() !== (previous ? addressesOf(previous).join() : "");
   return [
-    ...(hasMoved ? publicTasks(read) : []),
+    ...(hasMoved ? tasksWithEdge(read) : []),
     ...(lacksLists(object) === lacksLists(previous) ? [] : read.find("task", "node", object.id)),
   ];
 }
 
-function publicTasks(read: StoreReader): readonly Task[] {
-  const isPublic = ({ spec }: Service) => namesPublic(spec?.annotations?.labels[ALLOW_TO_LABEL]);
+function tasksWithEdge(read: StoreReader): readonly Task[] {
+  const hasEdge = ({ spec }: Service) => needsEdge(spec?.annotations?.labels[ALLOW_TO_LABEL]);
   // One-off tasks may outlive their service.
   const unowned = read.find("task", "service", "");
   return [
-    ...read.all("service").flatMap((service) => (isPublic(service) ? followers(service, read) : [])),
+    ...read.all("service").flatMap((service) => (hasEdge(service) ? followers(service, read) : [])),
     ...unowned.filter((task) => allowLabelOf(task.serviceAnnotations)),
   ];
 }
 
-/** No address contains the word, so the list need not be parsed. */
-function namesPublic(list: string | undefined): boolean {
-  return list !== undefined && /public/i.test(list);
+/** Whether a list has `public` or a name, which both leave out the nodes' addresses. */
+function needsEdge(list: string | undefined): boolean {
+  if (list === undefined) return false;
+  return readAllowList(ALLOW_TO_LABEL, list).entries.some(
+    ({ addresses }) => addresses === "public" || addresses === "name",
+  );
 }
 
 function clusterAddresses(nodes: readonly Node[]): string {
