@@ -21,6 +21,7 @@ const GROUPS = [
   "route-checks",
   "project-releases",
   "dns",
+  "listed-names",
   "store",
   "cluster",
   "raft",

@@ -84,6 +84,8 @@ man man-db
 chromium chromium
 pebble pebble
 nsd nsd
+musl-gcc musl-tools
+/usr/bin/python3 python3
 libnsl.so.2 libnsl2
 restic restic
 sqlite3 sqlite3

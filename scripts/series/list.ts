@@ -152,6 +152,7 @@ export const DEEPER: readonly string[] = [
   "agent/ingress/haproxy/path-matches",
   "agent/ingress/haproxy/paths",
   "agent/mesh/allow-lists/generated",
+  "agent/mesh/allow-lists/names",
   "agent/mesh/differential",
   "agent/other-distributions",
   "cluster/database",

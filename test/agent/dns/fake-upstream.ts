@@ -1,12 +1,16 @@
 /** A fake upstream name server in the host's namespace, over UDP and TCP, whose answers the test chooses. */
 import type { Socket as UdpSocket } from "node:dgram";
 import type { Server } from "node:net";
-import type { ExecutionContext } from "ava";
 import { listenTcp, type Namespace, openUdpSocket } from "../../../netns/index.js";
 import type { DnsMessage } from "../../../src/agent/dns/message.js";
 import { parseMessage } from "../../../src/agent/dns/message-reader.js";
 import { encodeMessage } from "../../../src/agent/dns/message-writer.js";
 import { FrameReader, frame } from "../../../src/agent/dns/tcp-framing.js";
+
+/** What a test's context and a benchmark have in common. */
+export interface Teardown {
+  teardown(close: () => void): void;
+}
 
 export interface Asked {
   readonly transport: "udp" | "tcp";
@@ -16,13 +20,13 @@ export interface Asked {
 /** Chooses the response to a query, or returns undefined to send none. */
 export type Respond = (
   asked: Asked,
-) => (Partial<Pick<DnsMessage, "answers">> & Partial<DnsMessage["header"]>) | undefined;
+) => (Partial<Pick<DnsMessage, "answers" | "additionals">> & Partial<DnsMessage["header"]>) | undefined;
 
 export class FakeUpstream {
   readonly asked: Asked[] = [];
   readonly #respond: Respond;
 
-  static async open(t: ExecutionContext, host: Namespace, address: string, respond: Respond): Promise<FakeUpstream> {
+  static async open(t: Teardown, host: Namespace, address: string, respond: Respond): Promise<FakeUpstream> {
     const upstream = new FakeUpstream(respond);
     const udp: UdpSocket = await openUdpSocket(host, { address, port: 53 });
     udp.on("message", (bytes, client) => {
@@ -58,11 +62,12 @@ export class FakeUpstream {
     this.asked.push({ transport, query });
     const response = this.#respond({ transport, query });
     if (!response) return undefined;
-    const { answers = [], ...header } = response;
+    const { answers = [], additionals = query.additionals, ...header } = response;
     return encodeMessage({
       ...query,
       header: { ...query.header, response: true, recursionAvailable: true, ...header },
       answers,
+      additionals,
     });
   }
 }

@@ -11,6 +11,9 @@ import type { LocalTask } from "../../../src/agent/network/local-task.js";
 import { RowTable } from "../../../src/agent/network/rows/row-table.js";
 
 const [nodeId = "", stateDir = "", options = ""] = process.argv.slice(2);
+const { resolvConfPath, ...ownOptions } = JSON.parse(options) as Partial<DataPlaneOptions> & {
+  resolvConfPath?: string;
+};
 const { client, facts } = await DataPlaneClient.start(
   {
     nodeId,
@@ -19,7 +22,7 @@ const { client, facts } = await DataPlaneClient.start(
     underlayMtu: 1500,
     bridgeName: "tswarm0",
     loadBalancer: "auto",
-    ...(JSON.parse(options) as Pick<DataPlaneOptions, "packetFilter" | "lookIntervalMs">),
+    ...(ownOptions as Pick<DataPlaneOptions, "packetFilter" | "lookIntervalMs">),
   },
   (line) => process.stderr.write(`${nodeId}: ${line}\n`),
   (error) => {
@@ -44,6 +47,11 @@ const relay = new Ipv6Clients({
   log: (line) => process.stderr.write(`${nodeId}: ${line}\n`),
 });
 
+// Most hosts have no resolver, and need not load it.
+const resolver = resolvConfPath
+  ? new (await import("./host-resolver.js")).HostResolver(nodeId, client, resolvConfPath)
+  : undefined;
+
 async function answer(line: string): Promise<unknown> {
   const question = JSON.parse(line, reviveBuffer) as
     | DataPlaneChange
@@ -59,10 +67,11 @@ async function answer(line: string): Promise<unknown> {
   if (question.kind === "task") tasks.set(question.task.id, question.task);
   if (question.kind === "observe") return client.observe({ requestId: 1, networkId: "", serviceId: "" });
   if (question.kind === "teardown") {
+    await resolver?.stop();
     await client.teardown();
     return [];
   }
-  return client.change(question);
+  return (resolver ?? client).change(question);
 }
 
 process.stdout.write(`${JSON.stringify(facts)}\n`);
@@ -70,4 +79,5 @@ for await (const line of createInterface({ input: process.stdin })) {
   // The next question may come before this answer; answers keep the order of the questions.
   process.stdout.write(`${JSON.stringify(await answer(line))}\n`);
 }
+await resolver?.stop();
 await Promise.all([client.stop(), relay.stop()]);

@@ -24,8 +24,8 @@ const CHILD = join(import.meta.dirname, "data-plane-host-child.js");
 /** The interval of each host's drift check. In User-Mode Linux a check takes seconds, so a short interval would keep one running constantly. */
 const LOOK_INTERVAL_MS = probe("native-speed") === undefined ? 3000 : 600_000;
 
-/** A host's packet filter, or any options of its data plane. */
-type HostSetting = PacketFilterSetting | Partial<DataPlaneOptions>;
+/** A host's packet filter, or any options of its data plane. With a resolv.conf, the host also has a resolver. */
+type HostSetting = PacketFilterSetting | (Partial<DataPlaneOptions> & { readonly resolvConfPath?: string });
 
 export class MeshHost {
   readonly nodeId: string;
@@ -55,6 +55,19 @@ export class MeshHost {
     await this.#stop();
     this.#start(build ? join(build, "test/agent/mesh/data-plane-host-child.js") : CHILD);
     await this.ready();
+  }
+
+  /** Does the same after a SIGKILL. */
+  async crash(): Promise<void> {
+    const ended = once(this.#process, "exit");
+    this.#process.kill("SIGKILL");
+    await ended;
+    this.#start(CHILD);
+    await this.ready();
+  }
+
+  get pid(): number {
+    return this.#process.pid!;
   }
 
   async #stop(): Promise<void> {

@@ -7,7 +7,8 @@ import { ItemState } from "../../../../src/api/generated/tswarm/v1/link.js";
 import { kernelTest } from "../../../kernel/kernel-test.js";
 import { ip, nft } from "../differential/internet.js";
 import { SERVICES } from "../differential/services.js";
-import { type Call, LISTED, type Lists, type Site, withSite } from "./site.js";
+import type { Call } from "./calls.js";
+import { LISTED, type Lists, type Site, withSite } from "./site.js";
 
 const NEEDS = { needs: ["nftables", "vxlan"] } as const;
 const FRIEND = { 4: "198.18.0.1", 6: "2001:db8:f::1" } as const;

@@ -1,21 +1,15 @@
 /** Compares the real kernel with a plain model of the allow lists, which shares no code with the product. */
-import { BlockList } from "node:net";
 import type { ExecutionContext } from "ava";
-import { seededRandom } from "../../../chance.js";
 import { kernelTest } from "../../../kernel/kernel-test.js";
 import { rounds } from "../../../soak.js";
 import type { Family } from "../differential/internet.js";
 import { SERVICES } from "../differential/services.js";
-import { type Call, LISTED, type Protocol, type Site, WORLD, WORLD_PORTS, withSite } from "./site.js";
-
-interface Entry {
-  /** A prefix, or a word. */
-  readonly addresses: string;
-  readonly ports?: readonly [number, number];
-  readonly protocol?: Protocol;
-}
-
-type Choose = <const Value>(...values: readonly Value[]) => Value;
+import type { Call } from "./calls.js";
+import { type Choose, seededChoice } from "./choice.js";
+import { compareNames } from "./generated-names.js";
+import { admits, type Entry, label, reaches } from "./model.js";
+import { PROXY_PORT, withNameSite } from "./name-site.js";
+import { LISTED, type Site, WORLD, WORLD_PORTS, withSite } from "./site.js";
 
 const CALLS_PER_LIST = 20;
 const PREFIXES = [
@@ -24,34 +18,6 @@ const PREFIXES = [
   ...["192.168.99.0/24", "0.0.0.0/0", "128.0.0.0/1", "2001:db8:f::/128", "2001:db8:f::/127", "2001:db8:f::/64"],
   ...["2001:db8:f::8000/113", "2001:db8:f::/48", "2001:db8::12/128", "2001:db8::/32", "fd99::/16", "::/0"],
 ];
-const NOT_PUBLIC = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"];
-const PROXY_PORT = 443;
-
-function isIn(prefix: string, address: string): boolean {
-  const [network, length] = prefix.split("/") as [string, string];
-  if (network.includes(":") !== address.includes(":")) return false;
-  const [list, type] = [new BlockList(), address.includes(":") ? "ipv6" : "ipv4"] as const;
-  list.addSubnet(network, Number(length), type);
-  return list.check(address, type);
-}
-
-function isAbout({ ports, protocol }: Entry, call: Call): boolean {
-  return !ports || (call.port >= ports[0] && call.port <= ports[1] && (protocol ?? call.protocol) === call.protocol);
-}
-
-function admits(list: readonly Entry[], call: Call, client: string): boolean {
-  const own = list.filter((entry) => isAbout(entry, call));
-  return own.length === 0 || own.some(({ addresses }) => addresses !== "none" && isIn(addresses, client));
-}
-
-function reaches(list: readonly Entry[], call: Call, nodes: readonly string[]): boolean {
-  const isPublic = nodes.includes(call.to)
-    ? call.port === PROXY_PORT && call.protocol === "tcp"
-    : !NOT_PUBLIC.some((prefix) => isIn(prefix, call.to));
-  const covers = ({ addresses }: Entry) =>
-    addresses === "public" ? isPublic : addresses !== "none" && isIn(addresses, call.to);
-  return list.some((entry) => isAbout(entry, call) && covers(entry));
-}
 
 function randomList(pick: Choose, word: string, ports: readonly (readonly [number, number])[]): readonly Entry[] {
   if (pick(0, 1, 2, 3, 4, 5, 6, 7) === 0) return [{ addresses: "none" }];
@@ -60,14 +26,6 @@ function randomList(pick: Choose, word: string, ports: readonly (readonly [numbe
     const isForAll = addresses !== "none" && pick(true, false);
     return isForAll ? { addresses } : { addresses, ports: pick(...ports), protocol: pick(undefined, "tcp", "udp") };
   });
-}
-
-function label(list: readonly Entry[]): string {
-  const text = ({ addresses, ports, protocol }: Entry) => {
-    if (!ports) return addresses;
-    return `${addresses.includes(":") ? `[${addresses}]` : addresses}:${ports.join("-")}${protocol ? `/${protocol}` : ""}`;
-  };
-  return list.map(text).join(", ");
 }
 
 /** Returns a call of a published port on the first host, with the address by which its list judges it. */
@@ -100,8 +58,7 @@ function outgoing(site: Site, pick: Choose): Call {
 }
 
 async function compare(t: ExecutionContext, site: Site): Promise<void> {
-  const random = seededRandom();
-  const pick: Choose = (...values) => values[Math.floor(random() * values.length)]!;
+  const pick = seededChoice();
   const nodeAddresses = ([4, 6] as const).flatMap((family) =>
     site.mesh.hosts.map((host) => site.addressOf(host, family)),
   );
@@ -154,4 +111,9 @@ const TITLE = "the kernel agrees with a plain model of the lists";
 kernelTest.serial(TITLE, { needs: ["nftables", "vxlan"] }, (t) => withSite(t, "la", {}, (site) => compare(t, site)));
 kernelTest.serial(`${TITLE}, with IPVS`, { needs: ["ipvs-nftables", "nftables", "vxlan"], long: true }, (t) =>
   withSite(t, "lb", { loadBalancer: "ipvs" }, (site) => compare(t, site)),
+);
+kernelTest.serial(
+  "the kernel and the resolver agree with a plain model of lists with names",
+  { needs: ["nftables", "ipv6", "native-speed"] },
+  (t) => withNameSite(t, "li", (site) => compareNames(t, site, rounds(400, 2000))),
 );

@@ -1,12 +1,8 @@
 /** Two hosts with the services of the differential test, and a third namespace that stands for all the rest of the world. */
-import { once } from "node:events";
-import type { Socket } from "node:net";
 import type { ExecutionContext } from "ava";
-import { connectTcp, listenTcp, openNamespace, openUdpSocket } from "../../../../netns/index.js";
 import type { DataPlaneOptions } from "../../../../src/agent/network/data-plane/data-plane-protocol.js";
 import type { LocalTask } from "../../../../src/agent/network/local-task.js";
 import type { TaskLists } from "../../../../src/model/network/task-allow-lists.js";
-import { anyAddress, nextSourcePort } from "../../../kernel/source-port.js";
 import { type Family, ip } from "../differential/internet.js";
 import {
   hostsOf,
@@ -20,8 +16,7 @@ import {
 import { type MeshHost, type MeshHosts, withMeshHosts } from "../mesh-hosts.js";
 import { address6 } from "../native-web.js";
 import { INGRESS } from "../web-mesh.js";
-
-export type Protocol = "tcp" | "udp";
+import { Calls } from "./calls.js";
 
 /** Public and private addresses, many of them at the edge of a prefix. */
 export const WORLD = {
@@ -37,29 +32,18 @@ export const CALLER: LocalTask = {
   ...{ attachments: [], ingressPorts: [], hostPorts: [], ipv6Egress: "all-hosts" },
 };
 
-export interface Call {
-  readonly namespace: string;
-  readonly from?: string;
-  readonly protocol: Protocol;
-  readonly to: string;
-  readonly port: number;
-}
-
 export interface Lists extends TaskLists, Partial<Placement> {}
 
-export class Site {
+export class Site extends Calls {
   readonly first: MeshHost;
   readonly second: MeshHost;
   readonly world: string;
-  /** All that any server has received. */
-  readonly received: string[] = [];
-  /** The servers' ends of TCP connections, by the last message on them. */
-  readonly accepted = new Map<string, Socket>();
 
   constructor(
-    readonly t: ExecutionContext,
+    t: ExecutionContext,
     readonly mesh: MeshHosts,
   ) {
+    super(t);
     [this.first, this.second] = mesh.hosts as [MeshHost, MeshHost];
     this.world = mesh.client.namespace;
   }
@@ -84,13 +68,13 @@ export class Site {
     for (const host of mesh.hosts) await host.change({ kind: "task", task: CALLER });
     for (const name of LISTED) {
       for (const host of hostsOf(mesh, name)) {
-        for (const address of ["0.0.0.0", "::"]) await this.#serve(host.sandbox(name), address, TARGET_PORT);
+        for (const address of ["0.0.0.0", "::"]) await this.serve(host.sandbox(name), address, TARGET_PORT);
       }
     }
     for (const family of [4, 6] as const) {
       for (const port of WORLD_PORTS) {
-        for (const address of WORLD[family]) await this.#serve(world, address, port);
-        for (const node of mesh.hosts) await this.#serve(node.host.namespace, this.addressOf(node, family), port);
+        for (const address of WORLD[family]) await this.serve(world, address, port);
+        for (const node of mesh.hosts) await this.serve(node.host.namespace, this.addressOf(node, family), port);
       }
     }
   }
@@ -116,37 +100,6 @@ export class Site {
     await this.first.startRelay();
   }
 
-  /** Sends a message on a new connection. @returns "answered", "silent", or the code of an error */
-  async ask(call: Call, message = "?", patienceMs = 10_000): Promise<string> {
-    const { socket, send } = await this.open(call);
-    const answer = once(socket, call.protocol === "tcp" ? "data" : "message", {
-      signal: AbortSignal.timeout(patienceMs),
-    });
-    send(message);
-    try {
-      return await answer.then(
-        () => "answered",
-        ({ code }: NodeJS.ErrnoException) => (code === "ABORT_ERR" ? "silent" : String(code)),
-      );
-    } finally {
-      if ("destroy" in socket) socket.destroy();
-      else socket.close();
-    }
-  }
-
-  async open({ namespace: name, from, protocol, to, port }: Call) {
-    using namespace = openNamespace(name);
-    const local = { address: from ?? anyAddress(to), port: nextSourcePort() };
-    if (protocol === "tcp") {
-      const socket = connectTcp(namespace, { address: to, port }, local).on("error", () => {});
-      return { socket, send: (message: string) => void socket.write(message) };
-    }
-    const socket = (await openUdpSocket(namespace, local)).on("error", () => {});
-    const failure = await new Promise<Error | undefined>((done) => socket.connect(port, to, done as () => void));
-    const fail = (error: Error | null | undefined) => error && socket.emit("error", error);
-    return { socket, send: (message: string) => void (failure ? fail(failure) : socket.send(message, fail)) };
-  }
-
   #rows({ allowFrom, tasks = "both", prefersSameNode = false }: Lists) {
     return rowsOf(this.mesh, { tasks, prefersSameNode, allowFrom });
   }
@@ -158,30 +111,6 @@ export class Site {
       const hasList = at === 0 && ["caller", "mesh"].includes(task.id);
       const isHandedOver = task.administersNetwork;
       return { kind: "task", task: { ...task, isHandedOver, ...(hasList && { allowTo }) } } as const;
-    });
-  }
-
-  async #serve(name: string, address: string, port: number): Promise<void> {
-    using namespace = openNamespace(name);
-    const sockets = new Set<Socket>();
-    const tcp = await listenTcp(namespace, { address, port }, (socket) => {
-      sockets.add(socket);
-      socket.on("error", () => {}).on("close", () => sockets.delete(socket));
-      socket.on("data", (message) => {
-        this.received.push(String(message));
-        this.accepted.set(String(message), socket);
-        socket.write("!");
-      });
-    });
-    const udp = await openUdpSocket(namespace, { address, port });
-    udp.on("message", (message, peer) => {
-      this.received.push(String(message));
-      udp.send("!", peer.port, peer.address, () => {});
-    });
-    this.t.teardown(() => {
-      for (const socket of sockets) socket.destroy();
-      tcp.close();
-      udp.close();
     });
   }
 }
