@@ -1,5 +1,6 @@
 /** The sets that rules name: long lists of addresses, and the records of refused packets. Only nf_tables has them. */
 import { createHash } from "node:crypto";
+import { ipToBytes } from "../../native-bindings/address-text.js";
 import * as nft from "../../native-bindings/nftables/constants.js";
 import { concatenatedType, type SetDefinition, type SetElement } from "../../native-bindings/nftables/objects.js";
 
@@ -46,6 +47,25 @@ export class AddressSet {
     ]);
     const flags = nft.NFT_SET_CONSTANT | nft.NFT_SET_INTERVAL;
     return { name: this.name, ...ADDRESS_KEYS[this.#family], flags, elements };
+  }
+}
+
+/** Single addresses that come and go while rules use them: see nftables-sets.ts. Rules are compared by its name alone. */
+export class ChangingSet {
+  readonly name: string;
+  readonly family: SetFamily;
+  readonly #addresses: () => readonly string[];
+
+  /** @param addresses returns those that the set is to have now */
+  constructor(family: SetFamily, id: string, addresses: () => readonly string[]) {
+    this.name = `changing-${digest(id)}`;
+    this.family = family;
+    this.#addresses = addresses;
+  }
+
+  definition(): NamedSet {
+    const elements = this.#addresses().map((address) => ({ key: ipToBytes(address) }));
+    return { name: this.name, ...ADDRESS_KEYS[this.family], flags: 0, elements };
   }
 }
 

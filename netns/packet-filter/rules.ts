@@ -2,7 +2,7 @@
  * Describes packet filter rules as data. There are two back-ends: nf_tables over netlink, and iptables-restore.
  * Both write only to tables or chains of their own, and leave all other rules of the machine alone.
  */
-import type { AddressSet } from "./address-set.js";
+import type { AddressSet, ChangingSet } from "./address-set.js";
 import type { PortRun } from "./port-runs.js";
 
 /** The ICMPv6 types of a neighbour solicitation and a neighbour advertisement (RFC 4861). */
@@ -73,7 +73,7 @@ export interface ConnectionMatch {
   /** The address or prefix to which the connection leads after all translations. */
   readonly leadsTo?: string;
   readonly callerNotIn?: AddressSet;
-  readonly destinationIn?: AddressSet;
+  readonly destinationIn?: AddressSet | ChangingSet;
 }
 
 /** The kinds of rules, in the order in which a hook evaluates them: see stage.ts. */

@@ -15,6 +15,8 @@ export interface LookUp {
   readonly taskId: string;
   readonly name: string;
   readonly isFound: boolean;
+  /** Whether it was refused because the task's list of destinations does not have it. */
+  readonly isUnlisted?: boolean;
 }
 
 interface Misses {
@@ -70,6 +72,13 @@ export class MissedNames {
     this.#services.delete(serviceId);
     this.#services.set(serviceId, names);
     if (this.#services.size > MAX_SERVICES) this.#services.delete(this.#services.keys().next().value!);
+  }
+
+  /** Announces a name that the task's list refuses. @returns false if an operator's check has asked for it */
+  unlisted({ taskId }: QuerySource, name: string): boolean {
+    for (const check of this.#checks) if (check.name === name) return false;
+    for (const listener of this.#listeners) listener({ taskId, name, isFound: false, isUnlisted: true });
+    return true;
   }
 
   /** Forgets a name that an upstream server knows after all, as with the next search domain. */

@@ -10,19 +10,25 @@ import type { MissedName } from "../../api/generated/tswarm/v1/network_report.js
 import { attempt } from "../../async/attempt.js";
 import { KeyedQueue } from "../../async/keyed-queue.js";
 import type { Log } from "../../log/log.js";
+import type { AllowList } from "../../model/network/allow-lists.js";
+import { patternsFor, refusesOtherNames } from "../../model/network/listed-names.js";
+import { destinationList, nameOwnerOf, type TaskLists } from "../../model/network/task-allow-lists.js";
 import type { ClusterView } from "../cluster-view.js";
+import { answeredAddresses } from "./answered-addresses.js";
 import { RCODE, RESOLVER_ADDRESS, TYPE } from "./constants.js";
 import { Forwarder, type ForwarderStats } from "./forwarder.js";
 import { SocketKeeper, type SocketKeeperOptions } from "./keeper/socket-keeper.js";
-import { type LookUp, MissedNames } from "./missed-names.js";
+import { isWorthRemembering, ListedNames, type NameEnforcer } from "./listed-names.js";
+import { type LookUp, MissedNames, type QuerySource } from "./missed-names.js";
 import { nameKey } from "./name.js";
+import { lookUpAll, newNames } from "./new-names.js";
 import type { Query } from "./query.js";
-import { hostResolverConfig, ResolvConfFile } from "./resolv-conf.js";
+import { hostResolverConfig, ResolvConfFile, type Upstream } from "./resolv-conf.js";
 import { type DnsTransport, decide } from "./resolver.js";
 import { emptyResponse, type RandomIndex } from "./response.js";
 import { SandboxListener, type SandboxListenerOptions } from "./sandbox-listener.js";
 import { SandboxNames } from "./sandbox-names.js";
-import { type NamedSandbox, sandboxServers } from "./sandbox-servers.js";
+import { type NamedSandbox, sandboxServers, trustedServers } from "./sandbox-servers.js";
 import { exchange, type UpstreamExchange } from "./upstream-exchange.js";
 import { UpstreamHealth } from "./upstream-health.js";
 import { ZoneTable } from "./zone-table.js";
@@ -43,6 +49,8 @@ export interface NameServerOptions {
   readonly resolvConfPath?: string;
   /** The node's folders. With them, the sockets stay open for the next name server when this one stops or dies. */
   readonly folders?: Omit<SocketKeeperOptions, "log">;
+  /** Without it, the names in a list of destinations open nothing. */
+  readonly listedNames?: NameEnforcer;
   readonly log: Log;
   readonly random?: RandomIndex;
   /** Returns monotonic time in milliseconds. */
@@ -74,6 +82,7 @@ const ANSWER_COUNT_OFFSET = 6;
 interface ServedSandbox {
   /** The inode number of the namespace that the listener is in. */
   readonly inode: number;
+  readonly ownerId: string;
   readonly listener: SandboxListener;
 }
 
@@ -82,10 +91,13 @@ export class NameServer {
   readonly #missed = new MissedNames();
   readonly #ambiguous = new MissedNames();
   readonly #resolvConf: ResolvConfFile;
-  readonly #options: Required<Omit<NameServerOptions, "directory" | "folders" | "exchange" | "upstreamTimeoutMs">>;
+  readonly #options: Required<
+    Omit<NameServerOptions, "directory" | "folders" | "listedNames" | "exchange" | "upstreamTimeoutMs">
+  >;
   readonly #zones: ZoneTable;
   readonly #forwarder: Forwarder;
   readonly #keeper: SocketKeeper | undefined;
+  readonly #listed: ListedNames | undefined;
   readonly #served = new Map<string, ServedSandbox>();
   /** The additions and removals by task id, because two listeners cannot share a sandbox's port. */
   readonly #operations = new KeyedQueue();
@@ -113,7 +125,8 @@ export class NameServer {
       log: options.log,
       ...(options.upstreamTimeoutMs === undefined ? {} : { timeoutMs: options.upstreamTimeoutMs }),
     });
-    const { directory, folders, log } = options;
+    const { directory, folders, listedNames, log } = options;
+    this.#listed = listedNames && new ListedNames(listedNames, log);
     this.#keeper = folders && new SocketKeeper({ ...folders, log });
     this.#zones.reconcile(directory.view());
     this.#unsubscribe = directory.onChange((update) => this.#zones.apply(update, directory.view()));
@@ -129,11 +142,25 @@ export class NameServer {
       const inode = statSync(sandbox.namespacePath).ino;
       const options = this.#listenerOptions(sandbox);
       const before = this.#served.get(sandbox.task.id);
+      const ownerId = nameOwnerOf(sandbox.task);
+      this.#listed?.forget(ownerId);
       if (before?.inode === inode) return before.listener.update(options);
       await this.#close(sandbox.task.id);
       const listener = await SandboxListener.open(options, await this.#keeper?.take(inode));
-      this.#served.set(sandbox.task.id, { inode, listener });
+      this.#served.set(sandbox.task.id, { inode, ownerId, listener });
       this.#keeper?.keep(inode, listener.sockets);
+    });
+  }
+
+  /** Allows today's addresses of the names that a task's next lists add. It must be called before those apply. */
+  async lookUpNewNames(sandbox: NamedSandbox, lists: TaskLists): Promise<void> {
+    const [names, servers] = [newNames(sandbox.task, lists), trustedServers(sandbox)];
+    if (names.length === 0 || !servers) return;
+    await lookUpAll(names, async (query, transport) => {
+      // These queries have a quota of their own, so that those of the task do not fail meanwhile.
+      const response = await this.#forwarder.forward(query, transport, `${sandbox.task.id}/new-names`, servers);
+      await this.#allow(sandbox, [query.key], query, response);
+      return response;
     });
   }
 
@@ -207,16 +234,25 @@ export class NameServer {
       : { ownerId: "", servers: () => this.#resolvConf.servers() };
     const onMiss = ({ key }: Query) => this.#missed.missed(source, key, now());
     const onAmbiguous = ({ key }: Query) => this.#ambiguous.missed(source, key, now());
-    const forward = async (query: Query, transport: DnsTransport) => {
-      // The forwarder takes an empty list for the host's.
-      const [servers, first] = own ? [[...engine, ...own()], []] : [undefined, engine];
+    const [destinations, trusted] = [destinationList(sandbox.task), trustedServers(sandbox)];
+    const isClosedToOthers = refusesOtherNames(destinations);
+    // The forwarder takes an empty list for the host's.
+    const ask = (query: Query, transport: DnsTransport, servers?: readonly Upstream[], first?: readonly Upstream[]) =>
+      this.#forwarder.forward(query, transport, id, servers, first, (server, result) => {
+        if (server !== engine[0]) this.upstreams.record(list, server, serviceId, query.key, result);
+      });
+    const askAsUsual = (query: Query, transport: DnsTransport): Buffer | Promise<Buffer> => {
+      if (!own) return ask(query, transport, [], engine);
+      const servers = [...engine, ...own()];
       // Unlike SERVFAIL, NXDOMAIN lets every C library go on at once.
-      const response =
-        servers?.length === 0
-          ? emptyResponse(query, RCODE.NXDOMAIN)
-          : await this.#forwarder.forward(query, transport, id, servers, first, (server, result) => {
-              if (server !== engine[0]) this.upstreams.record(list, server, serviceId, query.key, result);
-            });
+      return servers.length === 0 ? emptyResponse(query, RCODE.NXDOMAIN) : ask(query, transport, servers);
+    };
+    const forward = async (query: Query, transport: DnsTransport): Promise<Buffer> => {
+      const patterns = patternsFor(destinations, query.key);
+      if (patterns.length === 0 && isClosedToOthers) return this.#refuse(query, source, destinations!);
+      const opens = patterns.length > 0 && trusted !== undefined;
+      const response = await (opens ? ask(query, transport, trusted) : askAsUsual(query, transport));
+      if (opens) await this.#allow(sandbox, patterns, query, response);
       if (response.readUInt16BE(ANSWER_COUNT_OFFSET) > 0) this.#missed.found(source, query.key);
       else if (query.type === TYPE.A) onMiss(query);
       return response;
@@ -231,10 +267,25 @@ export class NameServer {
     };
   }
 
+  async #allow({ task }: NamedSandbox, patterns: readonly string[], query: Query, response: Buffer): Promise<void> {
+    const addresses = answeredAddresses(response, query);
+    if (addresses.length > 0) await this.#listed?.allow({ ownerId: nameOwnerOf(task), patterns, addresses });
+  }
+
+  /** Answers a name that a list of names does not have. One without a dot is more likely that of a missing service. */
+  #refuse(query: Query, source: QuerySource, list: AllowList): Buffer {
+    const { key, type } = query;
+    if (isWorthRemembering(key, list, source.search)) {
+      if (this.#missed.unlisted(source, key)) this.#listed?.refuse(source, key);
+    } else if (type === TYPE.A && !key.includes(".")) this.#missed.missed(source, key, this.#options.now());
+    return emptyResponse(query, RCODE.NXDOMAIN);
+  }
+
   async #close(taskId: string): Promise<void> {
     const served = this.#served.get(taskId);
     if (!served) return;
     this.#served.delete(taskId);
+    this.#listed?.forget(served.ownerId);
     await Promise.all([this.#keeper?.release(served.inode), served.listener.close()]);
   }
 

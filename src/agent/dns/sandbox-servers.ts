@@ -2,7 +2,7 @@
 import { isIPv4 } from "node:net";
 import { contains, parseAddress, rangeAround, scopeOf } from "../../model/network/address.js";
 import { allowsDestination } from "../../model/network/allow-lists.js";
-import { taskGrants } from "../../model/network/task-allow-lists.js";
+import { destinationList, taskGrants } from "../../model/network/task-allow-lists.js";
 import { RESOLVER_ADDRESS } from "./constants.js";
 import { seenFromSandbox, type Upstream, upstreamsAt } from "./resolv-conf.js";
 import type { SandboxNetwork, SandboxTask } from "./sandbox-names.js";
@@ -31,9 +31,25 @@ export function sandboxServers(
   return () => seenFromSandbox(inherited(), namespacePath).filter((one) => one.namespacePath || !isClosed(task));
 }
 
+/**
+ * Returns the servers that the host asks for a name in the task's list; none stands for the host's own. An answer that
+ * passes the sandbox opens nothing, because the task can read the query there and forge the answer.
+ * @returns undefined if the task's queries have to leave from its sandbox
+ */
+export function trustedServers({ task, networks }: NamedSandbox): readonly Upstream[] | undefined {
+  if (task.administersNetwork || isClosed(task)) return undefined;
+  const named = upstreamsAt((task.nameServers ?? []).filter((one) => one !== RESOLVER_ADDRESS));
+  const outside = named.filter(
+    ({ address }) =>
+      (isOutside(address) || address.includes("%")) && !networks.some((one) => !one.ingress && isOn(one, address)),
+  );
+  return named.length > 0 && outside.length === 0 ? undefined : outside;
+}
+
 /** The engine's own networks may give a standalone container a way out. */
 function isClosed(task: SandboxTask): boolean {
-  return (task.hasClosedDns === true && !task.hasWayOut) || taskGrants(task)?.length === 0;
+  const allowsNothing = destinationList(task)?.entries.every(({ addresses }) => addresses === "none");
+  return (task.hasClosedDns === true && !task.hasWayOut) || allowsNothing === true;
 }
 
 function wayTo(address: string, sandbox: NamedSandbox): Pick<Upstream, "namespacePath" | "fromHost"> {
@@ -48,8 +64,11 @@ function wayTo(address: string, sandbox: NamedSandbox): Pick<Upstream, "namespac
   // A zone names an interface of the host.
   if (address.includes("%")) return {};
   const hasDefaultRoute = task.hasWayOut && (isIPv4(address) || task.ipv6Egress === "all-hosts");
-  const isOutside = scopeOf(address) === "global" || (scopeOf(address) === "link" && isIPv4(address));
-  return { namespacePath, fromHost: hasDefaultRoute && isOutside ? "only-to-check" : "if-unreachable" };
+  return { namespacePath, fromHost: hasDefaultRoute && isOutside(address) ? "only-to-check" : "if-unreachable" };
+}
+
+function isOutside(address: string): boolean {
+  return scopeOf(address) === "global" || (scopeOf(address) === "link" && isIPv4(address));
 }
 
 function isOn({ subnet, subnet6 = "" }: SandboxNetwork, text: string): boolean {

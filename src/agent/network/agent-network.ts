@@ -7,12 +7,13 @@ import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.
 import { PortConfig_PublishMode, type PortStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { EndpointState } from "../../api/generated/tswarm/v1/link.js";
 import type { CheckResult } from "../../api/generated/tswarm/v1/route_checks.js";
+import { KeyedQueue } from "../../async/keyed-queue.js";
 import { storedResults } from "../../model/ingress/check-results.js";
 import { withPrefixLength } from "../../model/network/address.js";
 import { ALLOW_TO_LABEL } from "../../model/network/allow-lists.js";
 import { ingressAttachment } from "../../model/network/ingress-attachment.js";
 import { networkOfNode } from "../../model/network/node-local-networks.js";
-import { hasLists, listsOf, readTaskLists, withLists } from "../../model/network/task-allow-lists.js";
+import { hasLists, listsOf, readTaskLists, type TaskLists, withLists } from "../../model/network/task-allow-lists.js";
 import { assignedPorts } from "../../model/ports/publish-rows.js";
 import type { PrimaryAnswer } from "../../model/readiness/primary-claims.js";
 import type { Readiness } from "../../model/readiness/readiness.js";
@@ -65,6 +66,8 @@ export class AgentNetwork implements TaskNetwork {
   readonly #admission: RouteAdmission;
   readonly #tasks: Map<string, StoredTask>;
   readonly #rotation: OwnRotation;
+  /** The changes of lists by task id, since one that waits for a name server must not overtake a later one. */
+  readonly #listChanges = new KeyedQueue();
   #unsubscribe: () => void = () => {};
   /** Settles when the kernel has the virtual addresses of all services that the resolver knows. */
   #servicesApplied: Promise<void> = Promise.resolve();
@@ -197,10 +200,16 @@ export class AgentNetwork implements TaskNetwork {
     };
   }
 
-  async setAllowLists({ id, serviceAnnotations }: Task): Promise<void> {
+  setAllowLists({ id, serviceAnnotations }: Task): Promise<void> {
+    return this.#listChanges.run(id, () => this.#setLists(id, readTaskLists(serviceAnnotations?.labels)));
+  }
+
+  async #setLists(id: string, lists: TaskLists): Promise<void> {
+    const before = this.#tasks.get(id)?.task;
+    if (!before || isDeepStrictEqual(listsOf(before), lists)) return;
+    await this.#sandboxes.lookUpNewNames(before, lists);
     const stored = this.#tasks.get(id);
-    const lists = readTaskLists(serviceAnnotations?.labels);
-    if (!stored || isDeepStrictEqual(listsOf(stored.task), lists)) return;
+    if (!stored) return;
     const task = withLists(stored.task, lists);
     this.#tasks.set(id, { ...stored, task });
     // A restart must not bring the earlier list back once this one was in force.

@@ -2,7 +2,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { EndpointState } from "../../api/generated/tswarm/v1/link.js";
 import { bareAddress } from "../../model/network/address.js";
-import { hasLists } from "../../model/network/task-allow-lists.js";
+import { hasLists, type TaskLists } from "../../model/network/task-allow-lists.js";
 import { hostResolverConfig } from "../dns/resolv-conf.js";
 import { TaskError, type TaskSandbox } from "../runtime/contract.js";
 import type { ContainerChange, DataPlaneFacts } from "./data-plane/data-plane-protocol.js";
@@ -15,13 +15,17 @@ import type { TaskRecords, TaskRecordsOptions } from "./task-records.js";
 import { ipv6Blocker } from "./wanted/ipv6-support.js";
 import { hasExternalAccess } from "./wanted/node-wanted.js";
 
+interface ResolvedSandbox {
+  readonly task: LocalTask & { readonly ownAddress?: string; readonly hasWayOut?: boolean };
+  readonly namespacePath: string;
+  readonly networks: readonly NetworkFacts[];
+}
+
 /** The resolver as the network uses it: it answers inside sandboxes. */
 export interface SandboxResolver {
-  add(sandbox: {
-    readonly task: LocalTask & { readonly ownAddress?: string; readonly hasWayOut?: boolean };
-    readonly namespacePath: string;
-    readonly networks: readonly NetworkFacts[];
-  }): Promise<void>;
+  add(sandbox: ResolvedSandbox): Promise<void>;
+  /** Allows today's addresses of the names that a task's next lists add. */
+  lookUpNewNames?(sandbox: ResolvedSandbox, lists: TaskLists): Promise<void>;
   remove(taskId: string): Promise<void>;
 }
 
@@ -101,12 +105,20 @@ export class TaskSandboxes {
   }
 
   addNames(task: LocalTask): Promise<void> {
+    return this.#options.names.add(this.#resolved(task));
+  }
+
+  async lookUpNewNames(task: LocalTask, lists: TaskLists): Promise<void> {
+    await this.#options.names.lookUpNewNames?.(this.#resolved(task), lists);
+  }
+
+  #resolved(task: LocalTask): ResolvedSandbox {
     const networks = this.networksOf(task);
     const [ownAddress] = this.#ownAddresses(task);
-    const { names, namespacePath } = this.#options;
+    const { namespacePath } = this.#options;
     const hasWayOut =
       task.shared?.hasGateway || task.lan?.hasGateway || hasExternalAccess(task, this.#records.networks.all);
-    return names.add({ task: { ...task, ownAddress, hasWayOut }, namespacePath: namespacePath(task.id), networks });
+    return { task: { ...task, ownAddress, hasWayOut }, namespacePath: namespacePath(task.id), networks };
   }
 
   /** Returns what the task's hostname stands for, as in Docker: its addresses on its last network, or else on the gateway bridge. One in the LAN is not known yet. */

@@ -2,10 +2,11 @@
  * The rules for `tswarm.allow-to`, which exist twice. Those of the host hold against the task, and those of its sandbox
  * while the host's firewall is flushed. The latter also answer the program at once. The module is pure.
  */
-import type { PacketMatch, PacketRule, RuleFamily } from "../../../../netns/packet-filter/rules.js";
+import type { ConnectionMatch, PacketMatch, PacketRule, RuleFamily } from "../../../../netns/packet-filter/rules.js";
 import { pairedIpv6 } from "../../../../overlay/paired-ipv6.js";
-import { ALLOW_TO_LABEL, type Grant, scopeText } from "../../../model/network/allow-lists.js";
+import { ALLOW_TO_LABEL, type Grant, type PortScope, scopeText } from "../../../model/network/allow-lists.js";
 import { type ListOwner, type ListRule, listKey, OPEN_RESET, refusal, setOf } from "./list-rules.js";
+import type { NameSet } from "./name-sets.js";
 
 const PROTOCOLS = ["tcp", "udp", "sctp"] as const;
 
@@ -19,6 +20,7 @@ export interface Caller {
   /** The families that it has there. */
   readonly families: readonly RuleFamily[];
   readonly grants: readonly Grant[];
+  readonly nameSets: readonly NameSet[];
 }
 
 type Place = Pick<PacketRule, "hook" | "stage"> & { readonly family: RuleFamily };
@@ -66,16 +68,34 @@ function exempt(place: Place, otherLinks: PacketMatch): ListRule[] {
   return Object.entries(matches).map(([name, match]) => accept(place, `to/${name}`, match));
 }
 
-function granted(place: Place, name: string, match: PacketMatch, { grants }: Caller): ListRule[] {
-  return grants.flatMap(({ addresses, ports }) => {
-    const destinationIn = setOf(addresses, place.family);
-    if (!destinationIn) return [];
-    if (!ports) return [accept(place, `${name}/all`, { ...match, connection: { destinationIn } })];
-    const connection = { destinationIn, ports: [ports.first, ports.last] } as const;
-    return (ports.protocol ? [ports.protocol] : PROTOCOLS).map((protocol) =>
-      accept(place, `${name}/${protocol}/${scopeText(ports)}`, { ...match, protocol, connection }),
-    );
+function granted(place: Place, name: string, match: PacketMatch, { grants, nameSets }: Caller): ListRule[] {
+  const ofAddresses = grants.flatMap(({ addresses, ports }) => {
+    const set = setOf(addresses, place.family);
+    return set ? acceptSet(place, name, match, set, ports) : [];
   });
+  const ofNames = nameSets
+    .filter(({ set }) => set.family === place.family)
+    .flatMap(({ set, ports, isOfNodes }) => {
+      if (isOfNodes) return acceptSet(place, `${name}/proxy`, match, set, ports);
+      // The host may have addresses that the cluster does not know, such as that of docker0.
+      const outside = place.hook === "prerouting" ? { ...match, destinationLocal: false } : match;
+      return acceptSet(place, `${name}/names`, outside, set, ports);
+    });
+  return [...ofAddresses, ...ofNames];
+}
+
+function acceptSet(
+  place: Place,
+  name: string,
+  match: PacketMatch,
+  destinationIn: ConnectionMatch["destinationIn"],
+  ports: PortScope | undefined,
+): ListRule[] {
+  if (!ports) return [accept(place, `${name}/all`, { ...match, connection: { destinationIn } })];
+  const connection = { destinationIn, ports: [ports.first, ports.last] } as const;
+  return (ports.protocol ? [ports.protocol] : PROTOCOLS).map((protocol) =>
+    accept(place, `${name}/${protocol}/${scopeText(ports)}`, { ...match, protocol, connection }),
+  );
 }
 
 function accept(place: Place, name: string, match: PacketMatch): ListRule {

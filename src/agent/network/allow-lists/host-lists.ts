@@ -1,5 +1,6 @@
 /** Keeps the host's rules of all allow lists, which stay the same objects until a list or a task with one changes. */
 import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
 import { LastResult } from "../../../async/last-result.js";
 import { taskGrants } from "../../../model/network/task-allow-lists.js";
 import { guardedPorts } from "../../../model/ports/publish-rows.js";
@@ -8,13 +9,17 @@ import type { LocalTask } from "../local-task.js";
 import { transportProtocol } from "../wanted/virtual-services.js";
 import { type ClientRulesInput, clientRules, type Publisher } from "./client-rules.js";
 import { type Caller, hostDestinationRules } from "./destination-rules.js";
+import { type ListSite, nameSetsOf } from "./name-sets.js";
 
 /** A task with an allow list and a link to the gateway bridge. */
 export interface ListedTask {
   readonly task: LocalTask;
   readonly address: string;
   readonly hasIpv6: boolean;
+  readonly site: ListSite;
 }
+
+const knownCallers = new WeakMap<LocalTask, LastResult<Caller | undefined>>();
 
 export interface HostListsInput extends Omit<ClientRulesInput, "publishers"> {
   readonly meshRows: readonly ServiceRow[];
@@ -40,12 +45,14 @@ export class HostLists {
   }
 }
 
-export function callerOf({ task, address, hasIpv6 }: ListedTask): Caller | undefined {
-  const grants = taskGrants(task);
-  const families = hasIpv6 ? (["ip", "ip6"] as const) : (["ip"] as const);
-  return (
-    grants && { serviceId: task.serviceId, serviceName: task.serviceName, taskId: task.id, address, families, grants }
-  );
+export function callerOf({ task, address, hasIpv6, site }: ListedTask): Caller | undefined {
+  return getOrAdd(knownCallers, task, () => new LastResult()).get([address, hasIpv6, site], () => {
+    const { id: taskId, serviceId, serviceName } = task;
+    const grants = taskGrants(task, site.hostAddresses);
+    const families = hasIpv6 ? (["ip", "ip6"] as const) : (["ip"] as const);
+    const nameSets = nameSetsOf(task, families, site);
+    return grants && { serviceId, serviceName, taskId, address, families, grants, nameSets };
+  });
 }
 
 function meshPublisher(row: ServiceRow): Publisher {

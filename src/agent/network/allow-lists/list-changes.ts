@@ -7,6 +7,7 @@ import type { DataPlaneProblem } from "../data-plane/data-plane-protocol.js";
 import type { KernelPort } from "../kernel/kernel-port.js";
 import type { LocalTask } from "../local-task.js";
 import type { WantedState } from "../wanted/wanted-state.js";
+import { callerOf } from "./host-lists.js";
 import { refusingRules } from "./refused-flows.js";
 
 export class ListChanges {
@@ -31,7 +32,9 @@ export class ListChanges {
     return [
       ...problemsOf("host", () => this.#judge(hostRules)),
       ...changed.flatMap((one) =>
-        problemsOf(one.task.id, () => this.#kernel.endForbiddenConnections?.({ ...one, bridgeSubnet })),
+        problemsOf(one.task.id, () =>
+          this.#kernel.endForbiddenConnections?.({ ...one, bridgeSubnet, caller: callerOf(one) }),
+        ),
       ),
     ];
   }

@@ -10,34 +10,56 @@ import type { TcpEnds } from "../../../../native-bindings/socket-diagnostics.js"
 import type { TransportProtocol } from "../../../../netns/packet-filter/rules.js";
 import { PAIRED_RANGE, pairedIpv6 } from "../../../../overlay/paired-ipv6.js";
 import { isListed } from "../../../model/network/address.js";
-import { allowsDestination, hasAddress, type TransportPort } from "../../../model/network/allow-lists.js";
-import { portClients, taskGrants } from "../../../model/network/task-allow-lists.js";
+import { allowsDestination, coversPort, hasAddress, type TransportPort } from "../../../model/network/allow-lists.js";
+import { portClients } from "../../../model/network/task-allow-lists.js";
 import type { LocalTask } from "../local-task.js";
+import type { Caller } from "./destination-rules.js";
 
 /** The loopback, the addresses that stand for the relay's clients, and the cluster's own IPv6 addresses. */
 const NO_CLIENTS = ["127.0.0.0/8", "::1", "240.0.0.0/4", PAIRED_RANGE];
+/** TCP_CONNTRACK_TIME_WAIT and TCP_CONNTRACK_CLOSE of include/uapi/linux/netfilter/nf_conntrack_tcp.h. */
+const ENDED_STATES: readonly (number | undefined)[] = [7, 8];
 
 export interface ChangedTask {
   readonly task: LocalTask;
   /** Its address on the gateway bridge, and the bridge's subnet. */
   readonly address: string;
   readonly bridgeSubnet: string;
+  /** Absent for a task without a list of destinations. */
+  readonly caller?: Caller | undefined;
 }
 
 /** @param inSandbox runs a function in the task's namespace */
 export function endForbiddenConnections(changed: ChangedTask, inSandbox: (work: () => void) => void): void {
-  const { task, address } = changed;
-  const grants = taskGrants(task);
+  const { address, caller } = changed;
   using socket = ConntrackSocket.open();
   const isForbidden = ({ original }: Pick<ConntrackEntry, "original">) =>
     (original.source === address || original.source === pairedIpv6(address)) &&
-    !allowsDestination(grants!, original.destination, portOf(original.protocol, original.destinationPort));
+    !mayCall(caller!, original.destination, portOf(original.protocol, original.destinationPort));
   const calls = new Set<string>();
-  if (grants) socket.scan((flow) => void (isForbidden(flow) && calls.add(endsKey(flow.original))));
+  if (caller) socket.scan((flow) => void (isForbidden(flow) && calls.add(endsKey(flow.original))));
   const isRefusedClient = refusedClients(changed);
   inSandbox(() => abortSockets((ends) => calls.has(endsKey(ends)) || isRefusedClient(ends)));
   // Without its entry, the host no longer leads what the other side sends to the task.
   if (calls.size > 0) for (const family of kernelFamilies()) socket.deleteMatching(isForbidden, { family: AF[family] });
+}
+
+function mayCall({ grants, nameSets }: Caller, address: string, port: TransportPort | undefined): boolean {
+  return (
+    allowsDestination(grants, address, port) ||
+    nameSets.some(({ ports, has }) => coversPort(ports, port) && has(address))
+  );
+}
+
+/** Returns the addresses to which some tasks have open connections. @param sources their addresses on the bridge */
+export function connectedAddresses(sources: readonly string[]): ReadonlySet<string> {
+  const own = new Set(sources.flatMap((address) => [address, pairedIpv6(address)]));
+  const called = new Set<string>();
+  using socket = ConntrackSocket.open();
+  socket.scan(({ original, tcpState }) => {
+    if (own.has(original.source) && !ENDED_STATES.includes(tcpState)) called.add(original.destination);
+  });
+  return called;
 }
 
 export function portOf(protocolNumber: number, port = 0): TransportPort | undefined {

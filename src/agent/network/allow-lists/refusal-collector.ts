@@ -11,6 +11,8 @@ import type { RefusalHistory as Report } from "../../../api/generated/tswarm/v1/
 import { attempt } from "../../../async/attempt.js";
 import { LastResult } from "../../../async/last-result.js";
 import { ALLOW_FROM_LABEL, ALLOW_TO_LABEL } from "../../../model/network/allow-lists.js";
+import { nameOwnerOf } from "../../../model/network/task-allow-lists.js";
+import type { RefusedName } from "../../dns/listed-names.js";
 import type { RefusalTotal } from "../data-plane/data-plane-protocol.js";
 import type { KernelPort, TargetNamespace } from "../kernel/kernel-port.js";
 import type { WantedState } from "../wanted/wanted-state.js";
@@ -84,7 +86,7 @@ export class RefusalCollector {
   observe(serviceId: string): Report {
     const isAsked = (one: { readonly serviceId: string }): boolean => serviceId === "" || one.serviceId === serviceId;
     this.#collectHost();
-    return this.history.report(isAsked, MAX_OBSERVED, Date.now());
+    return this.#withNames(this.history.report(isAsked, MAX_OBSERVED, Date.now()));
   }
 
   /** Returns all destinations of some services, up to now. */
@@ -92,7 +94,27 @@ export class RefusalCollector {
     const isAsked = ({ serviceId }: { readonly serviceId: string }): boolean => serviceIds.includes(serviceId);
     for (const task of this.#wanted.tasks.values()) if (isAsked(task)) this.collectSandbox(task.id);
     this.#collectHost();
-    return this.history.report((one) => one.label === ALLOW_TO_LABEL && isAsked(one), MAX_REMEMBERED, Date.now());
+    const report = this.history.report(
+      (one) => one.label === ALLOW_TO_LABEL && isAsked(one),
+      MAX_REMEMBERED,
+      Date.now(),
+    );
+    return this.#withNames(report);
+  }
+
+  /** Remembers look-ups that the resolver has refused. */
+  addLookUps(refused: readonly RefusedName[]): void {
+    const common = { label: ALLOW_TO_LABEL, protocol: "", port: 0, isLookUp: true, lastMs: Date.now() } as const;
+    for (const { name, ...one } of refused) this.history.add({ ...one, ...common, peer: name });
+  }
+
+  #withNames(report: Report): Report {
+    const entries = report.entries.map((entry) => {
+      const ownerId = nameOwnerOf({ id: entry.taskId, serviceId: entry.serviceId });
+      const listedName = entry.label === ALLOW_TO_LABEL ? this.#wanted.names.nameOf(ownerId, entry.peer) : undefined;
+      return listedName === undefined ? entry : { ...entry, listedName };
+    });
+    return { ...report, entries };
   }
 
   #collectHost(): void {

@@ -11,6 +11,7 @@ import type {
 import { bundlePath } from "../../../host/installation.js";
 import type { Log } from "../../../log/log.js";
 import { stackOf } from "../../../log/stack-trace.js";
+import type { NamedAddresses, RefusedName } from "../../dns/listed-names.js";
 import type {
   CountedTraffic,
   DataPlaneChange,
@@ -55,6 +56,7 @@ export class DataPlaneClient {
   readonly #observedItems = new Map<number, (readonly ObservedItem[])[]>();
   readonly #readings = new Map<number, Waiter<readonly RecentRefusal[]>>();
   readonly #histories = new Map<number, Waiter<RefusalHistory>>();
+  readonly #allowances = new Map<number, Waiter<readonly DataPlaneProblem[]>>();
   readonly #backends = new Map<number, Waiter<readonly PortBackend[]>>();
   /** Those that wait for a choice of a load balancer to take effect, the oldest first. */
   readonly #switches: ((facts: DataPlaneFacts | undefined) => void)[] = [];
@@ -168,6 +170,17 @@ export class DataPlaneClient {
     return this.#ask(this.#histories, sequence, { kind: "refused-destinations", sequence, serviceIds });
   }
 
+  /** Resolves once the addresses are allowed. @returns what has failed, one line each */
+  async allowAddresses(named: NamedAddresses): Promise<readonly string[]> {
+    const sequence = ++this.#sequence;
+    const problems = await this.#ask(this.#allowances, sequence, { kind: "allow", sequence, named });
+    return problems.map(({ place, text }) => `${place}: ${text}`);
+  }
+
+  noteRefusedNames(refused: readonly RefusedName[]): void {
+    if (!this.#closed) this.#worker.postMessage({ kind: "refused-names", refused } satisfies ToDataPlane);
+  }
+
   backendsOf(port: MeshPort): Promise<readonly PortBackend[]> {
     const sequence = ++this.#sequence;
     return this.#ask(this.#backends, sequence, { kind: "backends", sequence, port });
@@ -245,6 +258,10 @@ export class DataPlaneClient {
         this.#histories.get(message.sequence)?.resolve(message.history);
         this.#histories.delete(message.sequence);
         return;
+      case "allowed":
+        this.#allowances.get(message.sequence)?.resolve(message.problems);
+        this.#allowances.delete(message.sequence);
+        return;
       case "balanced":
         this.#backends.get(message.sequence)?.resolve(message.backends);
         this.#backends.delete(message.sequence);
@@ -263,7 +280,8 @@ export class DataPlaneClient {
     for (const resolve of this.#counts.splice(0)) resolve(NOTHING_COUNTED);
     if (this.#closed) return;
     this.#closed = error;
-    for (const waiters of [this.#changes, this.#observations, this.#readings, this.#histories, this.#backends]) {
+    const all = [this.#changes, this.#observations, this.#readings, this.#histories, this.#allowances, this.#backends];
+    for (const waiters of all) {
       for (const waiter of waiters.values()) waiter.reject(error);
       waiters.clear();
     }

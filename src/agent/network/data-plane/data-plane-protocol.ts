@@ -14,6 +14,7 @@ import type { ClosedPort } from "../../../api/generated/tswarm/v1/network_report
 import type { MeshBackend } from "../../../api/generated/tswarm/v1/probe.js";
 import type { Encryption } from "../../../model/encryption/network-encryption.js";
 import type { AllowLabel } from "../../../model/network/allow-lists.js";
+import type { NamedAddresses, RefusedName } from "../../dns/listed-names.js";
 import type { NetworkKey } from "../encryption/network-key-ring.js";
 import type { ContainerNamespace, LocalTask } from "../local-task.js";
 import type { NetworkFacts } from "../network-facts.js";
@@ -97,6 +98,9 @@ export type ToDataPlane =
   | { readonly kind: "refusals"; readonly sequence: number; readonly serviceId: string }
   /** Answered by `remembered`. */
   | { readonly kind: "refused-destinations"; readonly sequence: number; readonly serviceIds: readonly string[] }
+  /** Answered by `allowed`. */
+  | { readonly kind: "allow"; readonly sequence: number; readonly named: NamedAddresses }
+  | { readonly kind: "refused-names"; readonly refused: readonly RefusedName[] }
   /** Answered by `balanced`. */
   | { readonly kind: "backends"; readonly sequence: number; readonly port: MeshPort }
   /** Answered by `counted`. */
@@ -159,6 +163,7 @@ export interface RefusalTotal {
 }
 
 export type FromDataPlane =
+  | { readonly kind: "allowed"; readonly sequence: number; readonly problems: readonly DataPlaneProblem[] }
   | { readonly kind: "remembered"; readonly sequence: number; readonly history: RefusalHistory }
   | { readonly kind: "refused"; readonly sequence: number; readonly refusals: readonly RecentRefusal[] }
   | { readonly kind: "ready"; readonly facts: DataPlaneFacts }

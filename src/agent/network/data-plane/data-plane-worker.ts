@@ -219,6 +219,13 @@ function start(): void {
           history: plane.listRefusals.destinationsOf(message.serviceIds),
         });
         return;
+      case "allow":
+        flush();
+        post({ kind: "allowed", sequence: message.sequence, problems: plane.allowAddresses(message.named) });
+        return;
+      case "refused-names":
+        plane.listRefusals.addLookUps(message.refused);
+        return;
       case "backends":
         flush();
         post({

@@ -10,7 +10,9 @@ import type { LoadBalancer, VirtualService } from "../../../../ipvs/load-balance
 import type { NodeWanted, Sandbox } from "../../../../overlay/wanted.js";
 import { hasLists } from "../../../model/network/task-allow-lists.js";
 import type { ServiceRow } from "../../cluster-view.js";
+import type { NamedAddresses } from "../../dns/listed-names.js";
 import { ListChanges } from "../allow-lists/list-changes.js";
+import { ListedAddresses } from "../allow-lists/listed-addresses.js";
 import { RefusalCollector } from "../allow-lists/refusal-collector.js";
 import { ENCRYPTION, EncryptedNetworks } from "../encryption/encrypted-networks.js";
 import type { NetworkKeyStore } from "../encryption/network-key-store.js";
@@ -54,6 +56,7 @@ export class DataPlane {
   /** The changes of containers that are still to be made, by sandbox id. */
   readonly #containerChanges = new Map<string, ContainerChange>();
   readonly #listChanges: ListChanges;
+  readonly #listedAddresses: ListedAddresses;
   /** The wanted links of the last pass. */
   #lastPass: NodeWanted | undefined;
   #dirty = new DirtyState();
@@ -70,6 +73,7 @@ export class DataPlane {
     this.wanted = new WantedState(options, kernel, addresses, keys);
     this.#sandboxes = new SandboxBalancers(kernel, this.wanted, options.nodeId);
     this.#host = new AppliedHostRules(kernel);
+    this.#listedAddresses = new ListedAddresses(kernel, this.wanted, options.stateDir);
     this.listRefusals = new RefusalCollector(kernel, this.wanted, () => this.#host.rules);
   }
 
@@ -208,7 +212,23 @@ export class DataPlane {
 
   /** Restores the host's rules as they were last applied, which a reload of its firewall may have removed. */
   repairHostRules(): readonly DataPlaneProblem[] {
-    return this.#host.rules.length === 0 ? [] : this.#host.apply(this.#host.rules, true);
+    if (this.#host.rules.length === 0) return [];
+    // A pass that is due may bring sets that the host does not have yet.
+    return [...this.#host.apply(this.#host.rules, true), ...(this.isDirty ? [] : this.#listedAddresses.repairHost())];
+  }
+
+  /** Allows the addresses that the resolver has got for a listed name. All changes must have been flushed. */
+  allowAddresses(named: NamedAddresses): readonly DataPlaneProblem[] {
+    if (this.#phase !== "running") return [{ place: "host", text: "the data plane is not running" }];
+    const problems = this.#listedAddresses.allow(named);
+    // A flush of the firewall takes the sets with it.
+    const damaged = problems.filter(({ place }) => place === "host" || this.hasSandbox(place));
+    if (damaged.length === 0) return problems;
+    for (const { place } of damaged) {
+      if (place === "host") this.repairHostRules();
+      else this.resyncSandbox(place);
+    }
+    return this.#listedAddresses.allow(named);
   }
 
   /** Does the same for the limits on forwarding, and for our rules in the chains of others. */
@@ -242,6 +262,7 @@ export class DataPlane {
       problemsOf("host", () => this.#kernel.inside("host", () => rules?.clear())),
     );
     this.#host.rules = [];
+    this.#listedAddresses.clear();
     for (const id of this.sandboxIds()) this.#sandboxes.delete(id);
     problems.push(...this.#releaseContainers(() => false));
     problems.push(...this.#kernel.overlay.removeAll(this.wanted.node()));
@@ -252,6 +273,7 @@ export class DataPlane {
 
   #beginRunning(): void {
     this.#phase = "running";
+    this.#listedAddresses.releaseUnlisted();
     this.#host.inherited = this.wanted.meshGatewayAddresses();
     for (const task of this.wanted.meshTasks()) this.traffic.collectDirect(task, true);
   }
@@ -319,8 +341,10 @@ export class DataPlane {
   }
 
   #setTask(task: LocalTask): void {
-    this.#listChanges.noteTask(this.wanted.tasks.get(task.id), task);
+    const before = this.wanted.tasks.get(task.id);
+    this.#listChanges.noteTask(before, task);
     this.wanted.setTask(task);
+    if (before) this.#listedAddresses.release(before);
     this.#touchSandbox(
       task.id,
       task.attachments.map(({ networkId }) => networkId),
@@ -334,6 +358,7 @@ export class DataPlane {
     this.traffic.forget(taskId);
     this.listRefusals.releaseSandbox(taskId);
     this.wanted.tasks.delete(taskId);
+    this.#listedAddresses.release(task);
     this.#sandboxes.delete(taskId);
     this.#containerChanges.delete(taskId);
     this.#dirty.sandboxIds.add(taskId);
@@ -377,6 +402,7 @@ export class DataPlane {
     if (!verify) problems.push(...this.#sandboxes.reconcile(dirty));
     problems.push(
       ...this.#blamingListed(this.#host.apply(hostWanted, verify)),
+      ...(dirty.everything || verify ? this.#listedAddresses.repairHost() : []),
       ...this.#host.endDirectFlows(this.wanted),
     );
     if (!verify) problems.push(...this.#listChanges.endConnections(this.wanted, this.#host.rules));

@@ -2,7 +2,9 @@
 
 import { NftSocket } from "../../../../native-bindings/nftables/socket.js";
 import { legacyIptablesNames, nftablesNames } from "../../../../netns/host-firewall/named-addresses.js";
+import type { ChangingSet } from "../../../../netns/packet-filter/address-set.js";
 import { DEFAULT_TABLE } from "../../../../netns/packet-filter/nftables-filter.js";
+import { changeSets, restoreSet, type SetChange } from "../../../../netns/packet-filter/nftables-sets.js";
 import { updateRules } from "../../../../netns/packet-filter/nftables-update.js";
 import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
 import { attempt } from "../../../async/attempt.js";
@@ -34,6 +36,16 @@ export class HostRuleset {
   /** Changes a few of our rules without reading the others. @returns false when all have to be compared after all */
   update(before: PacketRules, wanted: PacketRules): boolean {
     return attempt(() => updateRules(this.#socket, DEFAULT_TABLE, before, wanted)) ?? false;
+  }
+
+  /** @throws NftTransactionError */
+  changeSets(changes: readonly SetChange[]): void {
+    changeSets(this.#socket, DEFAULT_TABLE, changes);
+  }
+
+  /** @returns the number of addresses that were wrong @throws NetlinkError, NftTransactionError */
+  restoreSet(set: ChangingSet): number {
+    return restoreSet(this.#socket, DEFAULT_TABLE, set);
   }
 
   close(): void {

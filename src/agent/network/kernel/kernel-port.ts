@@ -159,7 +159,7 @@ export interface KernelPort {
   readonly packetFilter?: PacketFilter;
   readonly hostFirewall: HostFirewallPort;
   /** Absent unless the packet filter is nf_tables. */
-  readonly hostRuleset?: Pick<HostRuleset, "version" | "noteCommit" | "update" | "names">;
+  readonly hostRuleset?: Pick<HostRuleset, "version" | "noteCommit" | "update" | "names" | "changeSets" | "restoreSet">;
   /** Absent where no container is attached. */
   readonly containers?: ContainerPort;
   readonly ipsec: IpsecPort;

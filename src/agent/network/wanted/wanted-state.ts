@@ -20,6 +20,8 @@ import { rowPorts } from "../../../model/ports/publish-rows.js";
 import type { ServiceRow } from "../../cluster-view.js";
 import { sandboxDestinationRules } from "../allow-lists/destination-rules.js";
 import { callerOf, HostLists, type ListedTask } from "../allow-lists/host-lists.js";
+import { NameAddresses } from "../allow-lists/name-addresses.js";
+import { type ListSite, listSite } from "../allow-lists/name-sets.js";
 import type { DataPlaneFacts, DataPlaneOptions, IngressFacts } from "../data-plane/data-plane-protocol.js";
 import { type DirectPaths, directPaths, type MeshTask } from "../direct/direct-paths.js";
 import type { Detour } from "../direct/direct-plan.js";
@@ -79,6 +81,7 @@ export class WantedState {
   readonly rows = new RowTable();
   readonly networks = new Map<string, NetworkFacts>();
   readonly tasks = new Map<string, LocalTask>();
+  readonly names = new NameAddresses();
   ingress: IngressFacts | undefined;
   /** As of the last call of {@link followDirect}. */
   direct: DirectPaths = new Map();
@@ -96,6 +99,7 @@ export class WantedState {
   #hostReach: HostReach | undefined;
   readonly #hostRules = new HostRulesCache();
   readonly #hostLists = new HostLists();
+  readonly #listSite = new LastResult<ListSite>();
   readonly #allPorts = new PortLists();
   readonly #nativePorts = new PortLists();
 
@@ -264,7 +268,9 @@ export class WantedState {
     const task = this.tasks.get(taskId);
     if (!task || !hasLists(task) || !this.#holdsLists || !hasExternalAccess(task, this.networks)) return undefined;
     const [address] = this.#bridgeAddressOf(task);
-    return address === undefined ? undefined : { task, address, hasIpv6: hasGatewayIpv6(task, this.#nodeState) };
+    const { bridgePrefix } = this.#addresses;
+    const site = this.#listSite.get([bridgePrefix], () => listSite(this.#options, this.#addresses, this.names));
+    return address === undefined ? undefined : { task, address, site, hasIpv6: hasGatewayIpv6(task, this.#nodeState) };
   }
 
   /** Lists the TCP and UDP ports that the host publishes on all of its addresses; of a range, only the first. */

@@ -64,10 +64,11 @@ export function network({ options, dataPlane, facts, parts }: PartContext): Part
   };
 }
 
-export function names({ options: { runDir, settings, log }, facts, parts }: PartContext): Part<NameServer> {
+export function names({ options: { runDir, settings, log }, dataPlane, facts, parts }: PartContext): Part<NameServer> {
   const offers = new NameServer({
     directory: parts.gossip.directory,
     balancesIpv6: facts().balancesIpv6,
+    listedNames: dataPlane,
     folders: { runDir, stateDir: settings.stateDir },
     log,
   });
