@@ -105,6 +105,23 @@ const FIRST: readonly (readonly [string, files: string[], Mounts, expected: stri
     ["a:/f /srv/f", "node.id==n2"],
     onNodes({ "/srv/f": "missing" }, { "/srv/f": "file" }),
   ],
+  ...(["file", "shared"] as const).map((state): (typeof FIRST)[number] => [
+    `a path (${state}) that only one node has in its tmpfs keeps the service there`,
+    [],
+    { a: ["/ram/f:/f"] },
+    ["a:/f /ram/f", "node.id==n2"],
+    onNodes({ "/ram/f": "missing-shared" }, { "/ram/f": state }),
+  ]),
+  [
+    "a path in a tmpfs that all nodes have, or none, binds no service",
+    [],
+    { a: ["/ram/all:/a", "/ram/none:/b", "/run/x:/c", "/tmp:/d"] },
+    ["a:/a /ram/all", "a:/b /ram/none", "a:/c /run/x", "a:/d /tmp"],
+    onNodes(
+      { "/ram/all": "shared", "/ram/none": "missing-shared", "/run/x": "missing-shared", "/tmp": "file" },
+      { "/ram/all": "shared", "/ram/none": "missing-shared", "/run/x": "file", "/tmp": "file" },
+    ),
+  ],
 ];
 
 for (const [title, files, mounts, expected, given] of FIRST) {

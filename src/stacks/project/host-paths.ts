@@ -129,11 +129,16 @@ function joinsOuter({ service, mount, path }: Bind, outer: string, facts: PathFa
 /** Returns the one node that has what cannot be pinned. Any other would create an empty directory in its place. */
 function onlyNodeWithPath({ service, path }: Bind, facts: PathFacts): string | undefined {
   const constraints = facts.live.get(nameOf(service))?.task?.placement?.constraints ?? [];
-  const nodeIds = nodesWith(facts, path, "file", "unpinnable", "shared", "missing-shared");
+  const holders = nodesWith(facts, path, "file", "unpinnable", "shared");
+  // These nodes have a share or a tmpfs above the path, which counts only while no node has the path itself.
+  const mounters = nodesWith(facts, path, "missing-shared");
+  const nodeIds = [...holders, ...mounters];
   const isLacking = nodesWith(facts, path, "missing", "barred").length > 0;
   if (service.spec.task?.placement?.constraints.length) return undefined;
   const earlier = [...nodeIds, ...silentNodes(facts)].find((id) => constraints.includes(nodeConstraint(id)));
-  return earlier ?? (isLacking ? onlyOne(nodeIds) : undefined);
+  if (earlier) return earlier;
+  if (holders.length > 0) return isLacking || mounters.length > 0 ? onlyOne(holders) : undefined;
+  return isLacking ? onlyOne(mounters) : undefined;
 }
 
 function onlyOne(ids: readonly string[]): string | undefined {
