@@ -186,22 +186,66 @@ test.serial("a database that is taken over, or sent to a volume, is backed up wi
   });
 });
 
-test.serial("the dump of a single file is loaded into a new one", async (t) => {
-  await withCluster(t, "sd", SETTING, async (cluster) => {
-    const { tsctl, disk, shell, sql } = await prepare(t, cluster);
-    const name = directoryVolumeName(join(disk, "app.db"));
-    shell("host2", ": >app.db; chown 7:8 app.db");
-    const labels = ["volume.pin=/app.db", "backup.dump=sqlite3 /app.db .dump", "backup.load=sqlite3 /app.db"];
-    await tsctl(
-      `service create --name db --image ${IMAGE} --stop-signal SIGKILL --mount type=bind,source=${disk}/app.db,target=/app.db`,
-      ...labels.flatMap((label) => ["--label", `tswarm.${label}`]),
-      ...["--", "sleep", "1000000"],
-    );
-    await sql("db", "CREATE TABLE rows (n); INSERT INTO rows VALUES (1)");
-    await tsctl("backup create", name);
-    await tsctl(`backup restore ${name} --to host1 --force`);
-    await cluster.until("db runs on host1", () => running(cluster, "db")[0]?.node === "host1");
-    t.is(await sql("db", ROWS), "1");
-    await cluster.until("only the file is left", () => shell("host1", "stat -c %n:%u:%g *") === "app.db:7:8");
-  });
-});
+test.serial(
+  "a single file is loaded from its dump, holds its service on a tmpfs, and stays a file if lost",
+  async (t) => {
+    await withCluster(t, "sd", SETTING, async (cluster) => {
+      const { tsctl, pathOf, disk, shell, sql } = await prepare(t, cluster);
+      const name = directoryVolumeName(join(disk, "app.db"));
+      shell("host2", ": >app.db; chown 7:8 app.db");
+      const labels = ["volume.pin=/app.db", "backup.dump=sqlite3 /app.db .dump", "backup.load=sqlite3 /app.db"];
+      await tsctl(
+        `service create --name db --image ${IMAGE} --stop-signal SIGKILL --mount type=bind,source=${disk}/app.db,target=/app.db`,
+        ...labels.flatMap((label) => ["--label", `tswarm.${label}`]),
+        ...["--", "sleep", "1000000"],
+      );
+      await sql("db", "CREATE TABLE rows (n); INSERT INTO rows VALUES (1)");
+      await tsctl("backup create", name);
+      await tsctl(`backup restore ${name} --to host1 --force`);
+      await cluster.until("db runs on host1", () => running(cluster, "db")[0]?.node === "host1");
+      t.is(await sql("db", ROWS), "1");
+      await cluster.until("only the file is left", () => shell("host1", "stat -c %n:%u:%g *") === "app.db:7:8");
+
+      // Both hosts have a tmpfs, and only host2 has anything in it.
+      shell("host1", "mkdir ram; mount -t tmpfs ram ram");
+      shell("host2", "mkdir ram; mount -t tmpfs ram ram; mkdir ram/d; echo a >ram/d/a; echo b >ram/b");
+      shell("host2", "mkdir d e; echo old | tee d/s.json >e/s.json");
+      const idle = { image: IMAGE, command: "sleep 1000000", stop_signal: "SIGKILL", restart: "always" };
+      const up = (project: string, mounts: Record<string, string>) => {
+        const services = Object.entries(mounts).map(([key, mount]) => [
+          key,
+          { ...idle, volumes: [`${disk}/${mount}`] },
+        ]);
+        writeFileSync(
+          pathOf("compose.yaml"),
+          JSON.stringify({ name: project, services: Object.fromEntries(services) }),
+        );
+        return tsctl("up --verify 0s -f", pathOf("compose.yaml"));
+      };
+      t.is((await up("ram", { folder: "ram/d:/d", file: "ram/b:/b" })).match(/own, only on node host2/g)?.length, 2);
+      t.deepEqual([await tsctl("exec ram_folder cat /d/a"), await tsctl("exec ram_file cat /b")], ["a", "b"]);
+      await tsctl("down -p ram");
+
+      await up("shop", { app: "d/s.json:/s.json", other: "e/s.json:/s.json" });
+      shell("host1", "mkdir -p e/s.json");
+      await cluster.powerOff("host2");
+      await cluster.until("host2 is down", () => /host2 +Down/.test(cluster.control(["node", "ls"])));
+      await tsctl("service scale --detach shop_other=0");
+      const losses = ["d", "e"].flatMap((folder) => ["--accept-loss", `${disk}/${folder}/s.json`]);
+      const retire = (...more: string[]) => ["node", "retire", "--restore", "host2", ...losses, ...more];
+      await cluster.until(
+        "host2 is silent",
+        async () => (await cluster.outcomeMeanwhile(retire("--dry-run"))).status === 0,
+      );
+      t.regex(await tsctl(retire("--yes").join(" ")), /it starts empty/);
+      t.is(await tsctl("exec shop_app stat -c %F:%a /s.json"), "regular empty file:644");
+      await tsctl("service scale --detach shop_other=1");
+      await cluster.until("the task says why it cannot start", () =>
+        /s\.json is a directory on this node/.test(cluster.control(["service", "ps", "--no-trunc", "shop_other"])),
+      );
+      shell("host1", "rmdir e/s.json");
+      await cluster.until("it runs", () => running(cluster, "shop_other").some(({ node }) => node === "host1"));
+      t.is(await tsctl("exec shop_other stat -c %F /s.json"), "regular empty file");
+    });
+  },
+);

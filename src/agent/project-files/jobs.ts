@@ -34,7 +34,7 @@ export interface DeliveryJob {
 }
 
 const [check, compare, record] = [inFolder(checkFiles), inFolder(compareFiles), inFolder(recordFiles)];
-export const JOBS = { prepare, deliver, unstage, check, compare, record, replace, makeDirectory };
+export const JOBS = { prepare, deliver, unstage, check, compare, record, replace, makePath };
 
 /** Makes a task's stage (see stage.ts). @param trees for each mount; one without a tree gets a placeholder */
 function prepare(taskId: string, trees: readonly Parts[], user: RootIds): void {
@@ -112,9 +112,11 @@ function replace(path: string, records: string, place: InPlacePath, parts: reado
   return copies;
 }
 
-function makeDirectory(path: string): void {
+function makePath(path: string, kind: "file" | "folder"): void {
   using root = new SafeFolder("/");
-  root.ensure(relative("/", path), "folder");
+  const name = relative("/", path);
+  if (kind === "folder") root.ensure(name, kind);
+  else if (!root.stats(name)) root.write({ path: name, kind, mode: 0o644, data: Buffer.alloc(0) });
 }
 
 export function unpacked(job: VolumeJob): FilesDelivery {

@@ -2,6 +2,7 @@
 import { realpath } from "node:fs/promises";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Mount } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { NEW_FILES_LABEL } from "../../model/labels/task-label.js";
 import { volumeHostAccess } from "../../model/privileges/host-access.js";
 import { createdDirectories, directoryOf } from "../../model/volumes/volume-directories.js";
 import { VolumeError } from "../volumes/contract.js";
@@ -21,9 +22,23 @@ export async function volumeFolder(volumes: NodeVolumes, name: string): Promise<
   return realpath(found[0].mountpoint);
 }
 
-/** The engine would create a pinned directory only when the container starts, too late to record it. @throws VolumeError */
+/**
+ * The engine would create a pinned directory only when the container starts, too late to record it. It would also
+ * create a directory in place of a single file whose data was given up.
+ * @throws VolumeError
+ */
 export async function createDirectories(volumes: NodeVolumes, task: Task, mounts: readonly Mount[]): Promise<void> {
+  const files = task.annotations?.labels[NEW_FILES_LABEL]?.split(",") ?? [];
   for (const name of createdDirectories(task.serviceAnnotations, mounts)) {
-    if ((await volumeFolder(volumes, name)) === undefined) await runJob("makeDirectory", directoryOf(name)!);
+    if ((await volumeFolder(volumes, name)) !== undefined) continue;
+    await runJob("makePath", directoryOf(name)!, files.includes(name) ? "file" : "folder");
+  }
+  for (const name of files.filter((one) => directoryOf(one) !== undefined)) {
+    const found = await volumes.directories.find(name);
+    if (typeof found === "object" && found.isFile) continue;
+    const problem = found
+      ? "is a directory on this node: replace it with a file"
+      : "does not exist on this node: create it";
+    throw new VolumeError(`the single file ${directoryOf(name)} ${problem}`, "refused");
   }
 }

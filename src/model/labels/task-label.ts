@@ -17,6 +17,9 @@ export const RAN_WELL_LABEL = "tswarm.ran-well";
 export const CHECK_RESULTS_LABEL = "tswarm.check-results";
 /** The label of a task whose pinned volumes hold data already. It lists their names, separated by commas; the node must not create them anew. */
 export const EXISTING_VOLUMES_LABEL = "tswarm.existing-volumes";
+
+/** The label of a task whose pinned single files start empty. It lists the names of their volumes, with commas. */
+export const NEW_FILES_LABEL = "tswarm.new-files";
 /** A task has this label when its replacement starts as soon as it is reported to have ended, and must never run beside it. */
 export const EXCLUSIVE_LABEL = "tswarm.exclusive";
 /** The label of a server's task whose data is not pinned, but in the copy of whichever node it runs on. */

@@ -5,6 +5,7 @@ import { VolumeCopy_Kind as CopyKind, type VolumePin } from "../../../../api/gen
 import {
   EXCLUSIVE_LABEL,
   EXISTING_VOLUMES_LABEL,
+  NEW_FILES_LABEL,
   OWN_COPY_LABEL,
   taskLabel,
   VOLUMES_FROM_LABEL,
@@ -207,6 +208,8 @@ export function claimVolumes(
   }
   const labels: Record<string, string> = {};
   if (existing.length > 0) labels[EXISTING_VOLUMES_LABEL] = existing.join();
+  const newFiles = demand.volumes.flatMap(({ pin }) => (pin.isFile && !pin.hasData ? pin.name : []));
+  if (newFiles.length > 0) labels[NEW_FILES_LABEL] = newFiles.join();
   const served = serverVolumes(task, tx.get("service", task.serviceId));
   if (demand.isExclusive || served.length > 0) labels[EXCLUSIVE_LABEL] = "true";
   if (served.some(({ name }) => !demand.volumes.some(({ pin }) => pin.name === name))) labels[OWN_COPY_LABEL] = "true";
