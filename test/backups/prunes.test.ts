@@ -9,7 +9,7 @@ import { makeImage } from "../../scripts/fabric/image.js";
 import { until } from "../../scripts/fabric/poll.js";
 import { DAEMON } from "../../scripts/fabric/programs.js";
 import { localSockets } from "../../src/model/nodes/local-sockets.js";
-import { pruneAll } from "../agent/volumes/prune.js";
+import { pruneAll, pruneVolumesInLoop } from "../agent/volumes/prune.js";
 import { running, STEADY_LEADER, withCluster } from "../cluster/with-cluster.js";
 
 const KEY = "0123456789abcdef".repeat(4);
@@ -55,7 +55,29 @@ test("no prune deletes the volumes of a task that a backup has stopped, and up m
     await cluster.untilLeader();
     await until("it runs again", () => running(cluster, "db").some(({ id }) => id !== first!.id), WAIT);
     t.is(tsctl(`exec db cat ${files.join(" ")}`), "row\n".repeat(3));
-    await until("the guards are gone", () => docker("ps -aq --filter name=tswarm-guard") === "", WAIT);
+    const guardsEnd = () =>
+      until("the guards are gone", () => docker("ps -aq --filter name=tswarm-guard") === "", WAIT);
+    await guardsEnd();
+
+    writeFileSync(join(data, "go"), "");
+    tsctl("backup create data");
+    await until("it runs again", () => running(cluster, "db").length === 1, WAIT);
+    cluster.control(["exec", "db", "sh", "-c", "echo later >/data/rows; touch /data/go"]);
+    const stopPruning = pruneVolumesInLoop(cluster.engines.of("host1").socket);
+    try {
+      const restored = await cluster.outcomeMeanwhile(["backup", "restore", "data", "--force"]);
+      t.is(restored.status, 0, restored.stderr);
+      await until("it runs again", () => running(cluster, "db").length === 1, WAIT);
+    } finally {
+      await stopPruning();
+    }
+    t.is(tsctl("exec db cat /data/rows"), "row\n");
+    await guardsEnd();
+    tsctl("backup restore data --as copy");
+    await until("the copy has no guard", () => docker("ps -aq --filter volume=copy") === "", {
+      ...WAIT,
+      limitMs: 30_000,
+    });
     writeFileSync(join(data, "go"), "");
     tsctl("service rm db");
 

@@ -9,6 +9,7 @@ import type {
 } from "../../api/generated/tswarm/v1/restores.js";
 import { isDump } from "../../model/backups/health.js";
 import { directoryNameReason, directoryOf } from "../../model/volumes/volume-directories.js";
+import { usesVolume } from "../../model/volumes/volume-use.js";
 import { unavailable } from "../../rpc/status-error.js";
 import { VolumeError } from "../volumes/contract.js";
 import { mountPoints, notPlainReason } from "../volumes/plain-volume.js";
@@ -40,6 +41,8 @@ export class NodeRestore {
   #load: DumpLoad | undefined;
   /** The staged file that becomes the volume, if that is a single file of the host. */
   #file: string | undefined;
+  /** Set if the restore stops no task on this node, for whose return its guard would have to stay. */
+  #isUnused = false;
 
   constructor(
     readonly context: TransferContext,
@@ -89,7 +92,9 @@ export class NodeRestore {
         await this.#begin();
         return {};
       case "fill":
+        this.#isUnused = !this.#hasTasks();
         await this.#fill(step.value).finally(() => context.removeFolder());
+        this.#isUnused &&= !this.#hasTasks();
         await context.node.volumes.guards?.guardUsers(context.key, this.#name);
         return {};
       case "switch":
@@ -107,9 +112,14 @@ export class NodeRestore {
         if (step.$case === "discard") await this.#swap.undo();
         await context.endClaim();
         await this.#swap.remove(stagingName(context.id));
-        await context.node.volumes.guards?.end(context.key);
+        if (this.#isUnused) await context.node.volumes.guards?.release(context.key);
+        else await context.node.volumes.guards?.end(context.key);
         return {};
     }
+  }
+
+  #hasTasks(): boolean {
+    return this.context.node.tasks().some((task) => usesVolume(task, this.#name));
   }
 
   async #begin(): Promise<void> {

@@ -56,6 +56,8 @@ export class RestoreSwap {
       await this.undo().catch(() => undefined);
       throw error;
     }
+    // The old copy is superseded now. A guard that cannot be removed yet ends with the restore's others.
+    await volumes.guards?.drop(oldCopyName).catch(() => undefined);
   }
 
   /** Gives the node's own copy its name back, unless the restore has finished or a task has been given the volume. @throws VolumeError */

@@ -26,7 +26,6 @@ import {
 import { isPruneGuard } from "./guards/guard-container.js";
 import type { PruneGuards } from "./guards/prune-guards.js";
 import { type ContainerUse, describeStandalone, type UseQuestion } from "./standalone-containers.js";
-import { MOVED_OUT_LABEL } from "./transfer/move-marks.js";
 import { heldTaskId, holdVolumes, releaseVolumes } from "./volume-holder.js";
 
 interface EngineVolume {
@@ -81,10 +80,13 @@ export class EngineVolumes implements VolumeStore {
   }
 
   async remove(name: string): Promise<void> {
+    // A prune may delete the volume as soon as its guard is gone, which is what the caller wants.
+    const wasGuarded = this.#guards?.has(name) && (await this.has(name));
     try {
       await this.#guards?.drop(name);
       await this.#client.json({ method: "DELETE", path: `/volumes/${encodeURIComponent(name)}` });
     } catch (error) {
+      if (wasGuarded && isStatus(error, 404)) return;
       if (isStatus(error, 404)) throw noSuchVolume(name);
       const users = isStatus(error, 409) ? (await this.#users()).get(name) : undefined;
       throw users ? volumeInUse(name, users) : volumeError(error);
@@ -170,8 +172,7 @@ export class EngineVolumes implements VolumeStore {
     if (!isDeepStrictEqual(target.Labels ?? {}, { ...labels })) {
       throw new VolumeError(`volume ${to} already exists on this node`, "refused");
     }
-    // An old copy has been superseded, and needs no guard.
-    if (labels[MOVED_OUT_LABEL] === undefined) await this.#guards?.extend(from, to);
+    await this.#guards?.extend(from, to, labels);
     if (existsSync(source.Mountpoint) && (hasEntries(source.Mountpoint) || !hasEntries(target.Mountpoint))) {
       await renameFolder(source.Mountpoint, target.Mountpoint);
     }

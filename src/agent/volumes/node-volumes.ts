@@ -137,6 +137,13 @@ export class NodeVolumes {
       : this.#withEngine((engine) => engine.create(draft));
   }
 
+  /** Creates a plain volume that an operation fills, and that no prune deletes meanwhile. @throws VolumeError */
+  async createGuarded(key: string, name: string, labels: Volume["labels"]): Promise<Volume> {
+    const volume = await this.create({ name, driver: "", options: {}, labels });
+    if (!this.#folder.has(name)) await this.guards?.guardNew(key, name, volume.labels);
+    return volume;
+  }
+
   /** Lists the volumes. @param name lists only this one. @throws VolumeError */
   async list(name?: string): Promise<VolumeList> {
     const recorded = this.directories.names.filter((one) => name === undefined || one === name);

@@ -6,7 +6,7 @@ import { MOVED_IN_LABEL, MOVED_OUT_LABEL, stagingName } from "../../../src/agent
 import { Mount, Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { EngineBed, IMAGE } from "../runtime/engine-bed.js";
 import { draft, uniqueName } from "./compliance.js";
-import { pruneAll } from "./prune.js";
+import { pruneAll, pruneVolumesInLoop } from "./prune.js";
 import { BedMove, BedNode, describeTree, VARIED_FILES } from "./transfer-bed.js";
 
 const engines: EngineBed[] = [];
@@ -165,4 +165,19 @@ test.serial("prunes on both engines delete nothing between the stop of a task an
   t.is(readFileSync(join((await target.volume(name))!.mountpoint, "table"), "utf8"), "rows\n");
   await target.volumes.remove(name);
   t.deepEqual(await target.namesLike(name), []);
+});
+
+test.serial("a move outlasts a loop of prunes on its target", async (t) => {
+  const move = await betweenEngines(t);
+  const stopPruning = pruneVolumesInLoop(engines[1]!.engine.socket);
+  try {
+    await move.begin();
+    await move.copy("final");
+    await move.commit();
+  } finally {
+    await stopPruning();
+  }
+  const moved = (await move.target.volume(move.name))!;
+  t.is(readFileSync(join(moved.mountpoint, "table"), "utf8"), "rows\n");
+  t.is(moved.labels.tier, "db");
 });

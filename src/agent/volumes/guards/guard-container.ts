@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import { NODE_LABEL } from "../../../model/labels/spec-labels.js";
 import type { EngineClient } from "../../engine/engine-client.js";
 import { ignoreGone, isStatus } from "../../engine/engine-error.js";
-import { LOCAL_DRIVER } from "../contract.js";
+import { LOCAL_DRIVER, type Volume } from "../contract.js";
 import { createHolder, holderConfig } from "../volume-holder.js";
 
 const GUARD_LABEL = "com.tswarm.guards-volume";
@@ -23,11 +23,22 @@ export function isPruneGuard({ Labels }: { readonly Labels?: Readonly<Record<str
   return Labels?.[GUARD_LABEL] !== undefined;
 }
 
-/** Starts a volume's guard, unless it runs. Only plain volumes get one: no prune deletes others. @throws EngineError */
-export async function startGuard(client: EngineClient, nodeId: string, name: string): Promise<void> {
+/**
+ * Starts a volume's guard, unless it runs. Only plain volumes get one: no prune deletes others.
+ * @param newLabels those of a volume that was just created, and is still empty. If a prune has deleted it, the engine
+ * creates it again together with the guard, so that it is in use from its first moment.
+ * @throws EngineError
+ */
+export async function startGuard(
+  client: EngineClient,
+  nodeId: string,
+  name: string,
+  newLabels?: Volume["labels"],
+): Promise<void> {
   const guard = guardName(nodeId, name);
   for (let attempt = 1; ; attempt++) {
-    const volume = await client.json<EngineVolume>({ path: `/volumes/${encodeURIComponent(name)}` }).catch(ignoreGone);
+    const found = await client.json<EngineVolume>({ path: `/volumes/${encodeURIComponent(name)}` }).catch(ignoreGone);
+    const volume: EngineVolume | undefined = found ?? (newLabels && { Driver: LOCAL_DRIVER, Labels: newLabels });
     if (volume?.Driver !== LOCAL_DRIVER || Object.keys(volume.Options ?? {}).length > 0) return;
     const draft = { name, driver: LOCAL_DRIVER, options: {}, labels: volume.Labels ?? {} };
     try {

@@ -19,6 +19,7 @@ import { replaceFileSync } from "../../../security/at-rest/replace-file.js";
 import { Semaphore } from "../../concurrency.js";
 import { anonymousVolumesOf, type EngineAnonymousVolume } from "../../engine/anonymous-volumes.js";
 import type { EngineClient } from "../../engine/engine-client.js";
+import type { Volume } from "../contract.js";
 import type { ContainerUse } from "../standalone-containers.js";
 import { heldTaskId } from "../volume-holder.js";
 import { removeGuard, startGuard } from "./guard-container.js";
@@ -67,19 +68,23 @@ export class PruneGuards {
     });
   }
 
-  /** Guards a volume that has no task yet. */
-  async guard(key: string, volume: string): Promise<void> {
-    await this.#trying(volume, () => this.#add(key, [volume]));
+  /** Guards a volume that was just created in the engine, and creates it again if a prune was faster. */
+  async guardNew(key: string, volume: string, labels: Volume["labels"]): Promise<void> {
+    await this.#trying(volume, () => this.#add(key, [volume], {}, labels));
   }
 
   /** Guards a volume that is about to get the data of another, if that one is guarded. */
-  async extend(from: string, to: string): Promise<void> {
-    for (const { key } of this.#recordsOf(from)) await this.guard(key, to);
+  async extend(from: string, to: string, labels: Volume["labels"]): Promise<void> {
+    for (const { key } of this.#recordsOf(from)) await this.guardNew(key, to, labels);
+  }
+
+  has(volume: string): boolean {
+    return this.#recordsOf(volume).length > 0;
   }
 
   /** Removes the guard of a volume that is removed on purpose. @throws EngineError */
   async drop(volume: string): Promise<void> {
-    if (this.#recordsOf(volume).length > 0) await this.#turns.run(() => this.#keepOnly((_, name) => name !== volume));
+    if (this.has(volume)) await this.#turns.run(() => this.#keepOnly((_, name) => name !== volume));
   }
 
   /** Notes the end of an operation. Its guards stay until the tasks run again. */
@@ -90,7 +95,7 @@ export class PruneGuards {
     await this.sweep();
   }
 
-  /** Removes the guards of an operation whose tasks go on at another node. @throws EngineError */
+  /** Removes the guards of an operation for which no task returns to this node. @throws EngineError */
   async release(key: string): Promise<void> {
     if (!this.#records.some((one) => one.key === key)) return;
     await this.#turns.run(() => this.#keepOnly((record) => record.key !== key));
@@ -148,7 +153,12 @@ export class PruneGuards {
   }
 
   /** The record comes first, so that no crash leaves a guard that nothing removes. */
-  async #add(key: string, names: readonly string[], anonymous: GuardRecord["anonymous"] = {}): Promise<void> {
+  async #add(
+    key: string,
+    names: readonly string[],
+    anonymous: GuardRecord["anonymous"] = {},
+    newLabels?: Volume["labels"],
+  ): Promise<void> {
     const { client, nodeId } = this.#options;
     const added = [...new Set(names)].filter((name) => directoryOf(name) === undefined);
     if (added.length === 0) return;
@@ -162,7 +172,7 @@ export class PruneGuards {
       hasEnded: false,
     };
     this.#save([...this.#records.filter((one) => one !== before), record]);
-    for (const name of added) await startGuard(client, nodeId, name);
+    for (const name of added) await startGuard(client, nodeId, name, newLabels);
   }
 
   /** Operations may share a volume, whose guard then stays for the last of them. */

@@ -115,7 +115,7 @@ export class TransferContext {
   create(name: string, labels: Record<string, string>, signal: AbortSignal): Promise<Volume> {
     const { volumes } = this.node;
     const path = directoryOf(name);
-    if (path === undefined) return volumes.create({ name, driver: "", options: {}, labels });
+    if (path === undefined) return volumes.createGuarded(this.key, name, labels);
     return volumes.directories.make(name, labels, this.#asRoot(`create ${path}`, signal));
   }
 

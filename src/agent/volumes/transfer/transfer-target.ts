@@ -33,9 +33,8 @@ export class TransferTarget {
     await context.scripts.stopUnits();
     await this.#removeOwn(stagingName(id));
     const marked = { ...ownLabels({ labels }), [MOVED_IN_LABEL]: id.moveId };
-    const staging = await node.volumes.create({ name: stagingName(id), driver: "", options: {}, labels: marked });
+    const staging = await node.volumes.createGuarded(context.key, stagingName(id), marked);
     if (!this.#isOwn(staging)) throw new VolumeError(`volume ${staging.name} already exists on this node`, "refused");
-    await node.volumes.guards?.guard(context.key, staging.name);
     await context.checkRsync(staging, signal);
     await checkSpace(this.#name, staging, sizeBytes);
     for (const task of tasks) await node.fetchImages(task, signal);
