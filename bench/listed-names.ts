@@ -17,7 +17,7 @@ const ADDRESSES = 10_000;
 const ADDRESSES_PER_LESSON = 50;
 const ADDRESSES_PER_ANSWER = 4;
 const LOOK_UPS = { perRound: 50, warmUpRounds: 100, rounds: 300 };
-const CONNECTION_ROUNDS = 150;
+const CONNECTION_ROUNDS = 300;
 
 /** The host without a list, and the host with one. */
 type Sites = readonly [NameSite, NameSite];
@@ -96,13 +96,13 @@ async function compare(sites: Sites): Promise<void> {
   // Each round calls another of the learned addresses.
   const connections = await alternate(sites, CONNECTION_ROUNDS, (site, round) => {
     const number = Math.floor((round * ADDRESSES) / CONNECTION_ROUNDS);
-    return measure(callOf(site, number), 1)[0]!.connections;
+    return measure(callOf(site, number), 1)[0]!.connectionsPerCpuSecond;
   });
   const ofLookUps = (field: "waitUs" | "cpuUs") => lookUps.map((pair) => pair.map((round) => round[field]));
   printFigures([
     ...compared("a look-up of allowed addresses, µs", ofLookUps("waitUs"), "target ≤ 1.2"),
     ...compared("CPU of the resolver's process for it, µs", ofLookUps("cpuUs"), ""),
-    ...compared(`new connections a second, ${ADDRESSES} addresses`, connections, "target ≥ 0.95"),
+    ...compared(`new connections a CPU second, ${ADDRESSES} addresses`, connections, "target ≥ 0.95"),
   ]);
 }
 

@@ -35,10 +35,14 @@ static long check(long result, const char *call) {
   return result;
 }
 
-static double now(void) {
+static double seconds_on(clockid_t clock) {
   struct timespec time;
-  clock_gettime(CLOCK_MONOTONIC, &time);
+  clock_gettime(clock, &time);
   return time.tv_sec + time.tv_nsec / 1e9;
+}
+
+static double now(void) {
+  return seconds_on(CLOCK_MONOTONIC);
 }
 
 static void enter(const char *namespace) {
@@ -169,6 +173,10 @@ int main(int count, char **words) {
     printf("{\"upload\": %f, ", gigabits / seconds_of(upload));
     printf("\"download\": %f, ", gigabits / seconds_of(download));
     printf("\"roundTrips\": %f, ", ROUND_TRIPS * length / seconds_of(round_trips));
-    printf("\"connections\": %f}\n", CONNECTIONS * length / seconds_of_connections());
+    double cpu_before = seconds_on(CLOCK_THREAD_CPUTIME_ID);
+    double seconds = seconds_of_connections();
+    double cpu_seconds = seconds_on(CLOCK_THREAD_CPUTIME_ID) - cpu_before;
+    printf("\"connections\": %f, ", CONNECTIONS * length / seconds);
+    printf("\"connectionsPerCpuSecond\": %f}\n", CONNECTIONS * length / cpu_seconds);
   }
 }

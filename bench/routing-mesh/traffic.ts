@@ -7,6 +7,11 @@ import { BUILD } from "../../scripts/fabric/programs.js";
 /** A round of traffic.c: Gbit/s in each direction, and round trips and connections a second. */
 export type Rates = Readonly<Record<"upload" | "download" | "roundTrips" | "connections", number>>;
 
+export interface Round extends Rates {
+  /** Unlike `connections`, it leaves out the time in which other programs ran. */
+  readonly connectionsPerCpuSecond: number;
+}
+
 /** Who calls what, and who answers. The client and the tasks are paths of network namespaces. */
 export interface Call {
   readonly client: string;
@@ -36,10 +41,10 @@ export function answeringTasks(call: Call): number {
 }
 
 /** @param length multiplies the work of each round */
-export function measure(call: Call, rounds: number, length = 1): readonly Rates[] {
+export function measure(call: Call, rounds: number, length = 1): readonly Round[] {
   const output = execFileSync(TRAFFIC, argumentsOf(call, rounds, length), { encoding: "utf8" });
   const lines = output.trim().split("\n");
-  return lines.map((line) => JSON.parse(line) as Rates);
+  return lines.map((line) => JSON.parse(line) as Round);
 }
 
 /** Stops all programs of the hosts during `work`, so that only the kernel's path counts. */

@@ -7,6 +7,7 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
+import type { Socket } from "node:net";
 import { join, resolve } from "node:path";
 import type { ExecutionContext } from "ava";
 import { connectTcp, listenTcp, openNamespace } from "../../netns/index.js";
@@ -72,9 +73,14 @@ async function startInternet(t: ExecutionContext, cluster: Cluster): Promise<Fak
   cluster.run("host1", ["ip", "route", "add", "default", "via", router.address]);
   cluster.run("host1", ["sh", "-c", `echo nameserver ${router.address} >/etc/resolv.conf`]);
   const server = createServer({ keepAliveTimeout: 0, requestTimeout: 0, headersTimeout: 0 }, web);
+  const sockets: Socket[] = [];
+  t.teardown(() => {
+    for (const socket of sockets) socket.destroy();
+  });
   for (const host of [router, cluster.host("host1")]) {
     using namespace = openNamespace(host.namespace);
     const listener = await listenTcp(namespace, { address: "0.0.0.0", port: 80 }, (socket) => {
+      sockets.push(socket);
       server.emit("connection", socket);
     });
     t.teardown(() => void listener.close());
