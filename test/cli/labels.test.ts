@@ -5,6 +5,8 @@ import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import { startApi } from "../engine-api/swarm/api-user.js";
+import { storeUnchecked } from "../manager/allow-lists/bed.js";
+import { app, startShop } from "../manager/deployments/shop.js";
 import { nodeId, TestCluster } from "../manager/test-cluster.js";
 import { execute, type Outcome } from "./run.js";
 
@@ -139,4 +141,99 @@ test("the Engine API returns the warnings", async (t) => {
   });
   const network = await user.ask("POST /networks/create", { body: { Name: "back", Driver: "overlay", Labels } });
   t.regex((network.body as { Warning: string }).Warning, /^label tswarm.pre_start is unknown/);
+});
+
+const PASTED = "\u200btswarm.allow-from";
+const PASTED_TEXT =
+  'label "\\u200btswarm.allow-from" has spaces, quotes or special characters in its name: write tswarm.allow-from';
+const MASKED = "10.1.0.0,255.255.0.0";
+const MASK_TEXT = "10.1.0.0 is followed by the netmask 255.255.0.0, which is not read as one: write 10.1.0.0/16";
+
+test("a pasted restriction is refused for every client, before the first change", async (t) => {
+  const tsctl = userOf(await TestCluster.start(t, 0));
+  for (const keys of [
+    `deploy:\n      labels:\n        \u00a0\u00a0tswarm.allow-from: none`,
+    "deploy:\n      labels:\n        - “tswarm.allow-from=none”",
+    "labels:\n      “tswarm.publish-on”: lo:80",
+    "labels:\n      - \u200btswarm.allow-to=none",
+    "deploy:\n      labels:\n        tswarm.deny-from: 192.0.2.7",
+    "deploy:\n      labels:\n        tswarm.allow-to: 10.1.0.0 255.255.0.0",
+  ]) {
+    const file = fileWith(t, `services:\n  db:\n    image: ${IMAGE}\n    ${keys}\n`);
+    for (const line of [`stack deploy -d -c ${file} shop`, `up -d -f ${file} -p shop`]) {
+      const { status, stderr } = await tsctl(line);
+      t.is(status, 1, stderr);
+      t.regex(stderr, /^tsctl: nothing was changed: service shop_db: label .*\n$/m, `${line}: ${keys}`);
+    }
+  }
+  t.is((await tsctl("service ls -q")).stdout + (await tsctl("network ls -q --filter name=shop")).stdout, "");
+  for (const [line, text] of [
+    [`service create -d -l ${PASTED}=none -- true`, PASTED_TEXT],
+    [
+      "service create -d -l \u00a0tswarm.allow-to=none -- true",
+      '--label: "\\u00a0tswarm.allow-to=none" is not KEY=VALUE',
+    ],
+    [`service create -d --allow-to ${MASKED} -- true`, `--allow-to: ${MASK_TEXT}`],
+    [`ingress enable --email a@shop.test --trusted-proxy ${MASKED}`, `--trusted-proxy: ${MASK_TEXT}`],
+    [`ingress policy set office allow=${MASKED}`, `policy office: allow: ${MASK_TEXT}`],
+  ] as const) {
+    const { status, stderr } = await tsctl(line);
+    t.not(status, 0, line);
+    t.is(stderr.split("\n")[0], `tsctl: ${text}`);
+  }
+  const { user } = await startApi(t);
+  const body = { Name: "db", Labels: { [PASTED]: "none" }, TaskTemplate: { ContainerSpec: { Image: IMAGE } } };
+  t.like(await user.ask("POST /services/create", { body }), {
+    status: 400,
+    body: `rpc error: code = InvalidArgument desc = ${PASTED_TEXT}`,
+  });
+});
+
+test("a service that has a pasted restriction is named, and can be scaled, rolled back and removed", async (t) => {
+  const cluster = await TestCluster.start(t, 0);
+  const tsctl = userOf(cluster);
+  const succeeds = async (line: string): Promise<void> => {
+    const { status, stderr } = await tsctl(line);
+    t.is(status, 0, `${line}: ${stderr}`);
+  };
+  const id = (await tsctl("service create -d --name db --replicas 0 -- true")).stdout.trim();
+  const labels = { [PASTED]: "none", "tswarm.allow-to": MASKED };
+  await storeUnchecked(cluster, id, labels);
+  const named = [PASTED_TEXT, `label tswarm.allow-to: ${MASK_TEXT}`];
+  t.deepEqual((await causes(tsctl)).toSorted(), named);
+  await succeeds("service scale -d db=1");
+  await succeeds("service scale -d db=0");
+  const correction = `service update -d --label-rm ${PASTED} --allow-to-rm 255.255.0.0 db`;
+  await succeeds(correction);
+  t.deepEqual(await causes(tsctl), []);
+  await succeeds("service rollback -d db");
+  t.deepEqual(cluster.service(id)!.spec!.annotations!.labels, labels);
+
+  await succeeds(correction);
+  // The manager accepts these labels now, as an older one always does, so this refusal is tsctl's own.
+  const again = await tsctl(`service update -d --label-add ${PASTED}=none db`);
+  t.like(again, { status: 1, stderr: `tsctl: ${PASTED_TEXT}\n` });
+  const withLabels = (wanted: Record<string, string>): Promise<unknown> =>
+    cluster.updateService(id, (spec) => ({ ...spec, annotations: { ...spec.annotations!, labels: wanted } }));
+  await t.throwsAsync(withLabels({ [PASTED]: "192.0.2.7" }), { message: /special characters/ });
+  await withLabels(labels);
+  t.deepEqual((await causes(tsctl)).toSorted(), named, "an undo writes the previous labels as an update");
+  await succeeds("service rm db");
+});
+
+test("a stack that has a pasted restriction can be deployed again, and its correction rolled back", async (t) => {
+  const { cluster, deploy, run, outcome } = await startShop(t);
+  const web = () => cluster.manager.store.view((read) => read.all("service"))[0]!;
+  const labels = () => web().spec!.annotations!.labels;
+  const withLabel = (image: string): string => deploy({ web: app(image, {}, { [PASTED]: "none" }) });
+  await run(deploy({ web: app("web:1") }));
+  await storeUnchecked(cluster, web().id, { ...labels(), [PASTED]: "none" });
+  await run(withLabel("web:2"));
+  await run(deploy({ web: app("web:3") }));
+  t.false(PASTED in labels());
+  // The manager accepts the previous labels, as an older one accepts any, so this refusal is tsctl's own.
+  const stderr = `tsctl: nothing was changed: service shop_web: ${PASTED_TEXT}\n`;
+  t.like(await outcome(withLabel("web:4")), { status: 1, stderr });
+  await run("stack rollback --yes --verify 0s shop");
+  t.is(labels()[PASTED], "none");
 });

@@ -4,8 +4,9 @@ import test from "ava";
 import { LABEL_NAMES_FILE, labelNamesSource } from "../../scripts/manual/label-reference.js";
 import { labelRegistry } from "../../src/manager/control/validation/service-labels.js";
 import { FEATURES } from "../../src/manager/features.js";
+import { httpRoutingOf } from "../../src/model/ingress/http-routes.js";
 import { type LabelPlace, oneOf, serviceLabel } from "../../src/model/labels/label.js";
-import { labelFaults, type PlacedLabel } from "../../src/model/labels/label-faults.js";
+import { clientRefusals, labelFaults, type PlacedLabel } from "../../src/model/labels/label-faults.js";
 import { projectFiles, sourceText } from "../sources.js";
 
 const LABELS = labelRegistry(FEATURES);
@@ -68,6 +69,30 @@ const WRONG_NAMES: readonly (readonly [LabelPlace, name: string, "warned" | "ref
   ["service", "com.tswarm.docker-socket.read-only", "refused", ON_CONTAINER],
   ["mount", "com.tswarm.docker-socket.read-only", "refused", ON_CONTAINER],
   ["container", "tswarm.docker-socket.readonly", "refused", "did you mean com.tswarm.docker-socket.read-only\\?"],
+  ["service", "tswarm.ports.allow-from", "refused", "did you mean tswarm.allow-from\\?"],
+  ["service", "tswarm.network.allow_to", "refused", "did you mean tswarm.allow-to\\?"],
+  ["service", "tswarm.ports.publish-on", "refused", "did you mean tswarm.publish-on\\?"],
+  ["service", "tswarm.ingress.basicauth", "refused", "did you mean tswarm.http.basic-auth\\?"],
+  ["container", "tswarm.ports.allow-from", "refused", `did you mean tswarm.allow-from ${ON_SERVICE}\\?`],
+  ...["deny-from", "deny-to", "denyFrom", "block-from", "ports.allow", "ip-whitelist", "firewall"].map(
+    (rest) => ["service", `tswarm.${rest}`, "refused", "allowed destinations in tswarm.allow-to"] as const,
+  ),
+  ["container", "TSWARM_DENY_FROM", "refused", "allowed destinations in tswarm.allow-to"],
+  ["service", "tswarm.rehearsal.alow", "warned", "did you mean tswarm.rehearsal.allow\\?"],
+  ["service", "tswarm.restart.policy", "warned", "use one of those in docs/labels.md"],
+  ["service", "\u00a0\u00a0tswarm.allow-from", "refused", '^label "\\\\u00a0\\\\u00a0tswarm.allow-from" has .*'],
+  ["service", "tswarm.allow\u2011to", "refused", '^label "tswarm.allow\\\\u2011to" has .*: write tswarm.allow-to'],
+  ["service", "\u{e0020}tswarm.allow-to", "refused", '^label "\\\\udb40\\\\udc20tswarm.*'],
+  ["service", "-\u00a0tswarm.allow-to", "refused", "write tswarm.allow-to"],
+  ["service", "“tswarm.http.routes.api.allow", "refused", "write tswarm.http.routes.api.allow"],
+  ["container", "“tswarm.publish-on”", "refused", `write tswarm.publish-on ${ON_SERVICE}`],
+  ["service", "\u00a0tswarm.allow_from", "refused", "did you mean tswarm.allow-from\\?"],
+  ["service", "\u00a0tswarm.deny-from", "refused", "allowed destinations in tswarm.allow-to"],
+  ["service", "\u00a0tswarm.backup.schedule", "warned", "write tswarm.backup.schedule"],
+  ["service", "tswarm.http.host\u00a0", "refused", "write tswarm.http.host"],
+  ["service", "\u00a0traefik.http.routers.a.middlewares", "refused", "write traefik.http.routers.a.middlewares"],
+  ["service", "traefik.http.routers.a\u200b.middlewares", "refused", "write traefik.http.routers.a.middlewares"],
+  ["container", "“traefik.http.middlewares.a.ipAllowList.sourceRange", "refused", "write traefik.*sourceRange"],
 ];
 
 for (const [place, name, outcome, ending] of WRONG_NAMES) {
@@ -92,6 +117,10 @@ test("nothing is said of labels in their places, nor of those of other programs"
     "com.docker.swarm.task.id",
     "traefik.http.routers.a.rule",
     "swarmpit.service.deployment.autoredeploy",
+    "traefik.http.routers.my app.middlewares",
+    "\u00a0traefik.http.routers.a.rule",
+    "swarm.deny-from",
+    "“my label”",
     "backup.schedule",
     "tswarm",
     "tswarm-test",
@@ -126,4 +155,54 @@ test("a label is checked by its declaration alone", (t) => {
   t.deepEqual(textsOf("service", "tswarm.color", "red"), [
     "label tswarm.color is unknown: did you mean tswarm.colour?",
   ]);
+});
+
+test("every label that restricts access is refused with odd characters anywhere in its name", (t) => {
+  const names = LABELS.filter(({ restrictsAccess }) => restrictsAccess).map(({ name }) => name.replace(/\.$/, ".A"));
+  const accepted = names.flatMap((name) =>
+    [..." \t\u00a0\u00ad\u200b\u200e\u202f\u2060\u3000\u3164\ufe0f\ufeff\"'`´“”„‘’«»"]
+      .flatMap((odd) => [odd + name, odd + name + odd, name.replace("swarm", `${odd}swarm`)])
+      .flatMap((pasted) => (["service", "container"] as const).map((place): PlacedLabel => [place, pasted, "x"]))
+      .filter((label) => clientRefusals([label]).length !== 1 || !labelFaults([label], [], LABELS)[0]?.isRefused),
+  );
+  t.true(names.length > 10);
+  t.deepEqual(accepted, []);
+});
+
+test("a client leaves the labels that a later leader may know to that leader", (t) => {
+  t.deepEqual(clientRefusals([["service", "tswarm.http.later", "true"]]), []);
+});
+
+const NETMASKS: readonly (readonly [name: string, list: string, prefix: string | undefined])[] = [
+  ["allow-from", "10.1.0.0 255.255.0.0", "10.1.0.0/16"],
+  ["allow-from", "192.0.2.7, 10.1.2.3\u00a0255.255.255.0, 192.0.2.8", "10.1.2.0/24"],
+  ["allow-from", "10.1.0.0/255.255.0.0", "10.1.0.0/16"],
+  ["allow-from", "10.1.0.0/16 255.255.0.0", "10.1.0.0/16"],
+  ["allow-from", "10.1.0.0 netmask 255.255.254.0", "10.1.0.0/23"],
+  ["allow-from", "10.1.0.0 0.0.0.255", "10.1.0.0/24"],
+  ["allow-from", "192.0.2.7 255.255.255.255", "192.0.2.7/32"],
+  ["allow-to", "10.1.0.0 255.255.0.0:53/udp", "10.1.0.0/16:53/udp"],
+  ["allow-to", "10.1.0.0:443 255.255.0.0", "10.1.0.0/16:443"],
+  ["publish-on", "10.1.0.0 255.255.0.0:80", "10.1.0.0/16:80"],
+  ["http.allow", "10.1.0.0,255.255.0.0", "10.1.0.0/16"],
+  ["http.allow", "10.1.0.0 255.255.0.0", "10.1.0.0/16"],
+  ["http.routes.api.listen", "10.1.0.0, 255.255.0.0", "10.1.0.0/16"],
+  ["allow-from", "10.1.0.1 10.1.0.2 128.0.0.0/1 224.0.0.0/4 127.255.255.255", undefined],
+  ["allow-to", "10.1.0.1,255.255.255.255 10.1.0.2 255.255.255.255:9/udp", undefined],
+  ["http.header.X-Net", "10.1.0.0 255.255.0.0", undefined],
+];
+
+for (const [name, list, prefix] of NETMASKS) {
+  test(`${name}=${list} ${prefix ? `is refused in favour of ${prefix}` : "has no netmask"}`, (t) => {
+    const labels: readonly PlacedLabel[] = [["service", `tswarm.${name}`, list]];
+    const advice = clientRefusals(labels).map((text) => text.split(": write ")[1]);
+    t.deepEqual(advice, prefix ? [prefix] : []);
+    t.deepEqual(labelFaults(labels, [], LABELS), labelFaults(labels));
+    t.deepEqual(labelFaults(labels, labels, LABELS), []);
+  });
+}
+
+test("a stored route whose list has a netmask is still routed", (t) => {
+  const labels = { "tswarm.http.host": "a.test", "tswarm.http.port": "80", "tswarm.http.allow": "10.0.0.0,255.0.0.0" };
+  t.deepEqual(httpRoutingOf(labels)?.hosts, ["a.test"]);
 });

@@ -1,4 +1,5 @@
 import { DnsSettings, type IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
+import { netmaskMistake } from "../../model/network/netmasks.js";
 import { changeIngress, type SettingsChange } from "../../operations/ingress/configure.js";
 import { requireIngress } from "../../operations/ingress/status.js";
 import { nameList } from "../../operations/name-list.js";
@@ -68,14 +69,14 @@ const enableIngress: Action = async (invocation) => {
 
 /** Reads the settings that the command line names. The manager validates them. @throws UsageError */
 function readNamedSettings(flags: FlagReader): Partial<IngressSettings> {
-  const senders = listOf(flags, "--proxy-protocol-from");
+  const senders = addressesOf(flags, "--proxy-protocol-from");
   return withoutUndefined({
     email: flags.value("--email", nonEmpty),
     constraints: listOf(flags, "--constraint", (text, flag) => [parseConstraint(text, flag)]),
     acmeDirectory: flags.value("--acme-directory", (text) => text),
     acmeRoots: flags.value("--acme-roots", (path, flag) => path && readCertificates(path, flag)),
     skipsUrlTest: flags.switched("--skip-url-test"),
-    trustedProxies: listOf(flags, "--trusted-proxy"),
+    trustedProxies: addressesOf(flags, "--trusted-proxy"),
     proxyProtocol: senders && { senders },
     ...readAccessLogFlags(flags),
   });
@@ -87,7 +88,7 @@ function readNamedDns(flags: FlagReader): Partial<DnsSettings> {
     secret: flags.value("--dns-secret", (text) => text),
     endpoint: flags.value("--dns-endpoint", (text) => text),
     domains: listOf(flags, "--dns-domain"),
-    resolvers: listOf(flags, "--dns-resolver"),
+    resolvers: addressesOf(flags, "--dns-resolver"),
   });
 }
 
@@ -106,6 +107,13 @@ function listOf(
   parse: (text: string, flag: string) => readonly string[] = (text) => text.trim().split(/[\s,]+/),
 ): readonly string[] | undefined {
   return flags.valuesIfGiven(flag, (text) => (text === "" ? [] : parse(text, flag)))?.flat();
+}
+
+/** @throws UsageError */
+function addressesOf(flags: FlagReader, flag: string): readonly string[] | undefined {
+  const mistake = netmaskMistake(flags.texts(flag).join());
+  if (mistake !== undefined) throw new UsageError(`${flag}: ${mistake}`);
+  return listOf(flags, flag);
 }
 
 /** Reads the certificates of a PEM file, so that a key beside them stays on this host. @throws UsageError */

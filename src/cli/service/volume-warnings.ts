@@ -2,6 +2,7 @@
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { clusterDigest, isClusterImage } from "../../model/images/cluster-images.js";
+import { clientRefusals, labelsOfService } from "../../model/labels/label-faults.js";
 import { specWarnings } from "../../model/spec-warnings.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError, unlessFailed } from "../../operations/failure.js";
@@ -22,6 +23,10 @@ export async function warnOfVolumes(
   connection: Connection,
   change: ServiceChange & { readonly current: Partial<Pick<Service, "previousSpec">> | undefined },
 ): Promise<readonly string[]> {
+  const [pasted] = change.isRollback
+    ? []
+    : clientRefusals(labelsOfService(change.spec), labelsOfService(change.current?.spec));
+  if (pasted !== undefined) throw new ClientError(pasted);
   const networks = await networksToCheck(connection, change.spec);
   const ofVolumes = checkChange(connection, change, checkOptions(invocation)).then(({ warnings }) => warnings);
   const found = [ofVolumes, routeWarnings(connection, change)];

@@ -10,6 +10,7 @@ import type { Connection } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
 import { previewImages } from "../../operations/image/service-writes.js";
 import { findByNames } from "../../operations/image/short-names.js";
+import { checkPastedLabels } from "../../rollout/checks/check-labels.js";
 import { runPlanChecks } from "../../rollout/checks/plan-checks.js";
 import { withHandovers } from "../../rollout/plan/handover-plan.js";
 import { type LiveObjects, readLiveObjects } from "../../rollout/plan/live-stack.js";
@@ -193,6 +194,7 @@ export async function planStack(
     request && ignored.length > 0 ? readOrRefuse(() => loadStack({ ...request, ignoredKeys: ignored })) : loaded;
   checkNewKeys(stack);
   const ofKeys = ignored.map(({ warning }) => warning);
+  checkPastedLabels(stack, live);
   printWarnings(terminal, [...stack.warnings, ...ofKeys]);
   checkConflicts(stack, live);
   await checkStackFeatures(connection, stack, live);

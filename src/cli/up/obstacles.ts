@@ -3,6 +3,7 @@
 import type { Connection } from "../../operations/connection.js";
 import { listNodes } from "../../operations/objects.js";
 import { checkChanges } from "../../rollout/checks/check-changes.js";
+import { checkPastedLabels } from "../../rollout/checks/check-labels.js";
 import { missingBinds, privilegeObstacles } from "../../rollout/checks/node-obstacles.js";
 import { Refusal, reasonsOf } from "../../rollout/checks/refusal.js";
 import { withHandovers } from "../../rollout/plan/handover-plan.js";
@@ -32,11 +33,13 @@ export async function refuseObstacles(
   const isGranted = flags.isSet("--allow-privileges") || flags.isSet("--dry-run");
   const gains = isGranted ? [] : newRights(plan, live).filter(({ isPrivilege }) => isPrivilege);
   const conflicts = await reasonsOf(() => checkConflicts(stack, live));
+  const ofLabels = await reasonsOf(() => checkPastedLabels(stack, live));
   const nodes = await listNodes(connection);
   const found = [
     ...(stack.obstacles ?? []),
     ...(flags.isSet(OVERRIDES_FLAG) ? [] : await readCorrections(connection, stack)),
     ...conflicts,
+    ...ofLabels,
     ...privilegeObstacles(plan, nodes),
     ...(await dataApartFromDevices(connection, plan, nodes)),
     ...rightsTexts(gains).map((text) => `${text}: add --allow-privileges to grant that`),
@@ -45,8 +48,8 @@ export async function refuseObstacles(
   // An obstacle of the project's paths has better advice for the same data.
   if (!flags.isSet("--detach") && !stack.obstacles?.length)
     found.push(...(await lostNodeObstacles(connection, plan, nodes)));
-  // The leader's check would repeat the conflicts. With nothing to refuse or build, it follows at once anyway.
-  if (conflicts.length === 0 && (found.length > 0 || stack.services.some(({ build }) => build))) {
+  // The leader's check would repeat these. With nothing to refuse or build, it follows at once anyway.
+  if (conflicts.length + ofLabels.length === 0 && (found.length > 0 || stack.services.some(({ build }) => build))) {
     const prunes = flags.isSet("--prune");
     found.push(
       ...(await reasonsOf(() => checkChanges(connection, withHandovers(plan, live, prunes).plan, live, false, prunes))),

@@ -1,3 +1,4 @@
+import { showInvisible } from "../../model/labels/pasted-names.js";
 import { UsageError } from "../failure.js";
 
 /** Reads `KEY=VALUE` labels; the value may be empty or absent. @throws UsageError */
@@ -5,7 +6,7 @@ export function parseLabels(texts: readonly string[], flag: string): Record<stri
   const labels: Record<string, string> = {};
   for (const text of texts) {
     const [key, value] = splitPair(text);
-    if (key === "" || /\s/.test(key)) throw new UsageError(`${flag}: "${text}" is not KEY=VALUE`);
+    if (key === "" || /\s/.test(key)) throw new UsageError(`${flag}: "${showInvisible(text)}" is not KEY=VALUE`);
     if (Object.hasOwn(labels, key)) throw new UsageError(`${flag}: label ${key} is specified twice`);
     labels[key] = value ?? "";
   }

@@ -1,7 +1,13 @@
-/** Finds the labels of tswarm that have no effect, because they are unknown or misplaced. This module is pure. */
+/** Finds the labels of tswarm that have no effect, because they are unknown or misplaced, or that are misread. This module is pure. */
 
 import type { Network, Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { labelFaults, labelsAt, labelsOfService, type PlacedLabel } from "../../model/labels/label-faults.js";
+import {
+  type LabelFault,
+  labelFaults,
+  labelsAt,
+  labelsOfService,
+  type PlacedLabel,
+} from "../../model/labels/label-faults.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import type { ServiceCase } from "../facts.js";
 import type { Problem, Subject } from "../problem.js";
@@ -15,15 +21,20 @@ function labelProblems(subject: Subject, labels: readonly PlacedLabel[]): readon
   const faults = [...new Map(labelFaults(labels).map((fault) => [fault.text, fault])).values()];
   faults.sort((a, b) => Number(b.restrictsAccess ?? false) - Number(a.restrictsAccess ?? false));
   const more = faults.length > MAX_LABELS ? `; ${faults.length - MAX_LABELS} more are ignored` : "";
-  return faults.slice(0, MAX_LABELS).map(({ text, restrictsAccess }, at) => ({
+  return faults.slice(0, MAX_LABELS).map((fault, at) => ({
     kind: "ignored-label",
     key: `labels/${subject.id}/${at}`,
     severity: "warning",
     subject,
-    summary: restrictsAccess ? "a label that restricts access is ignored" : "one of its labels is ignored",
-    cause: at === MAX_LABELS - 1 ? text + more : text,
+    summary: summaryOf(fault),
+    cause: at === MAX_LABELS - 1 ? fault.text + more : fault.text,
     command: tsctl(`${subject.kind} inspect`, subject.name),
   }));
+}
+
+function summaryOf({ mistake, restrictsAccess }: LabelFault): string {
+  if (mistake === "netmask") return "a list of addresses has a netmask in place of a prefix";
+  return restrictsAccess ? "a label that restricts access is ignored" : "one of its labels is ignored";
 }
 
 export function serviceLabelProblems({ service }: ServiceCase): readonly Problem[] {

@@ -25,7 +25,8 @@ const changeOf = ({ spec, stored, context }: ServiceWrite) => ({
 const CORE_STEPS: readonly AdmissionStep[] = [
   {
     paths: WRITTEN,
-    check: ({ spec, stored, context }) => checkServiceSpec(spec, context.clusterPorts, stored?.spec, context.features),
+    check: ({ spec, stored, context }) =>
+      checkServiceSpec(spec, context.clusterPorts, stored?.spec, context.features, stored?.previousSpec),
   },
   {
     paths: [...WITH_ROLLBACK, "docker-rollback", "advice"],

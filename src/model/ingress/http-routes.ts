@@ -6,7 +6,7 @@ import type { HttpTarget } from "../../api/generated/tswarm/v1/ingress.js";
 import type { Redirect, Upstream } from "../../api/generated/tswarm/v1/route_rules.js";
 import { attempt } from "../../async/attempt.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { labelFaults, quoted } from "../labels/label-faults.js";
+import { quoted, readingFault } from "../labels/label-faults.js";
 import { isJob } from "../service-spec.js";
 import { HTTP_LABEL_PREFIX, HTTP_LABELS, HTTP_NAME, NAMED_ROUTE_PREFIX } from "./http-labels.js";
 import {
@@ -129,7 +129,7 @@ function groupByRoute(labels: Labels): ReadonlyMap<string, Labels> {
     if (label.startsWith(NAMED_ROUTE_PREFIX) && (!HTTP_NAME.test(name) || key.startsWith("routes."))) {
       throw refuse(`write a name of letters, digits, - and _, and then a key, as in ${routeLabel("api", "path")}`);
     }
-    const [fault] = labelFaults([["service", HTTP_LABEL_PREFIX + key, text]], [], HTTP_LABELS);
+    const fault = readingFault(["service", HTTP_LABEL_PREFIX + key, text], HTTP_LABELS);
     if (fault)
       throw new HttpLabelError(fault.text.replace(/(?<=^label |did you mean )tswarm\.http\./g, routeLabel(name, "")));
     const problem = isHeaderKey(key) && settingProblem(key, text);

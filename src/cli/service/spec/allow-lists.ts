@@ -10,6 +10,7 @@ import {
   scopeText,
 } from "../../../model/network/allow-lists.js";
 import { idleNones, isAbout, transportPort } from "../../../model/network/list-ports.js";
+import { netmaskMistake } from "../../../model/network/netmasks.js";
 import { portKey } from "../../../model/ports/publish-label.js";
 import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
@@ -44,7 +45,12 @@ export function readAllowEdit(flags: FlagReader): (spec: ServiceSpec) => Service
   const edits = ALLOW_LABELS.map((label): ListEdit => {
     const flag = label.replace("tswarm.", "--");
     const given = (name: string) => flags.texts(name).flatMap((text) => entriesOf(label, text, name));
-    return { label, flag, added: [...given(flag), ...given(`${flag}-add`)], removed: given(`${flag}-rm`) };
+    const added = [flag, `${flag}-add`].flatMap((name) => {
+      const mistake = netmaskMistake(flags.texts(name).join());
+      if (mistake !== undefined) throw new UsageError(`${name}: ${mistake}`);
+      return given(name);
+    });
+    return { label, flag, added, removed: given(`${flag}-rm`) };
   }).filter(({ added, removed }) => added.length + removed.length > 0);
   return (spec) => {
     const lists = Object.fromEntries(edits.map((edit) => [edit.label, editList(spec, edit)]));

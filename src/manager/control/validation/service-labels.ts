@@ -9,14 +9,20 @@ import { CORE_LABELS } from "./core-labels.js";
 /**
  * @param stored the labels that the object has, which an earlier version may have accepted
  * @param labels the registry; it can be left out for a place in which no label has a value to check
+ * @param previous the labels of a service's previous specification. A stack's rollback and the undo of a failed
+ * deployment write them as an update, and may bring back a mistake that an earlier version has accepted.
  * @throws StatusError (INVALID_ARGUMENT)
  */
 export function checkLabels(
   given: readonly PlacedLabel[],
   stored: readonly PlacedLabel[],
   labels?: readonly Label[],
+  previous: readonly PlacedLabel[] = [],
 ): void {
-  const refused = labelFaults(given, stored, labels).find(({ isRefused }) => isRefused);
+  const hasRefusedMistake = (): boolean =>
+    labelFaults(given, [...stored, ...previous], labels).some(({ isRefused, mistake }) => isRefused && mistake);
+  const faults = labelFaults(given, stored, labels).filter(({ isRefused }) => isRefused);
+  const refused = faults.length === 0 || hasRefusedMistake() ? faults[0] : faults.find(({ mistake }) => !mistake);
   if (refused) throw invalidArgument(refused.text);
 }
 

@@ -27,6 +27,7 @@ const MAX_REPLICAS = 1_000_000;
 /**
  * Validates the parts of a service specification that do not depend on other objects.
  * @param stored the specification that the service has now, if it exists
+ * @param previous the one that it had before
  * @throws StatusError: INVALID_ARGUMENT, or UNIMPLEMENTED for what this version cannot run
  */
 export function checkServiceSpec(
@@ -34,9 +35,10 @@ export function checkServiceSpec(
   clusterPorts: readonly ClusterPort[],
   stored: ServiceSpec | undefined,
   features: SpecFeatures,
+  previous?: ServiceSpec,
 ): void {
   checkName(spec.annotations);
-  checkLabels(labelsOfService(spec), labelsOfService(stored), labelRegistry(features));
+  checkLabels(labelsOfService(spec), labelsOfService(stored), labelRegistry(features), labelsOfService(previous));
   for (const feature of features.all) feature.checkSpec?.(spec, stored);
   checkMode(spec);
   if (!spec.task) throw invalidArgument("TaskSpec: missing task specification");

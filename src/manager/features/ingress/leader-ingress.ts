@@ -25,7 +25,7 @@ import { ProxyFeed } from "./proxy-feed.js";
 import { nameOf, routeStatuses } from "./route-status.js";
 import { policyWarnings } from "./route-warnings.js";
 import { ingressSettings, SETTINGS, storeSettings } from "./settings.js";
-import { checkAgainstCluster, checkedSettings, unnamedSettings } from "./settings-checks.js";
+import { checkAgainstCluster, checkedSettings, checkNetmasks, unnamedSettings } from "./settings-checks.js";
 
 export interface LeaderIngressOptions extends Dependencies<"store" | "nodeId" | "causeOf" | "log"> {
   /** The clock of this host, which decides the validity of certificates. */
@@ -90,6 +90,7 @@ export class LeaderIngress {
     if (!asked) throw invalidArgument("invalid argument: the settings of the HTTPS proxy are missing");
     const checked = checkedSettings(asked);
     await store.update((tx) => {
+      checkNetmasks(asked, ingressSettings(tx));
       const kept = unnamedSettings(asked, ingressSettings(tx));
       const settings = { ...checked, ...kept };
       if (previous && !isSame({ ...previous, ...kept }, ingressSettings(tx)))

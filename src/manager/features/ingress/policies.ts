@@ -13,6 +13,7 @@ import {
 } from "../../../model/ingress/http-settings.js";
 import { isConditionKey } from "../../../model/ingress/route-conditions.js";
 import { quoted } from "../../../model/labels/label-faults.js";
+import { netmaskMistake } from "../../../model/network/netmasks.js";
 import { isNear } from "../../../model/text/is-near.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../../rpc/status-error.js";
 import type { StoreReader } from "../../../store/tables.js";
@@ -53,7 +54,8 @@ export function setPolicy(
       throw refuse(
         `${quoted(key)} is no key of a policy: ${meant ? `did you mean ${meant}?` : `use ${KEYS.join(", ")}`}`,
       );
-    const problem = settingProblem(key, text);
+    const isNewList = (key === "allow" || key === "listen") && text !== before?.settings[key];
+    const problem = (isNewList && netmaskMistake(text)) || settingProblem(key, text);
     if (problem) throw refuse(`${key.slice(0, 80)}: ${problem}`);
     if (isConditionKey(key)) checkManagers(tx, selfId, "route-conditions", `the key ${key}`);
     settings.set(canonicalKey(key), text);

@@ -6,6 +6,7 @@ import { ConstraintError, parseConstraints } from "../../../model/constraint.js"
 import { contactRefusal, isEmailAddress } from "../../../model/ingress/email-address.js";
 import { quoted } from "../../../model/labels/label-faults.js";
 import { formatIp, formatRange, parseAddress, rangeOf } from "../../../model/network/address.js";
+import { netmaskMistake } from "../../../model/network/netmasks.js";
 import { failedPrecondition, invalidArgument } from "../../../rpc/status-error.js";
 import type { StoreReader } from "../../../store/tables.js";
 import { hostnameOf } from "../../calls/names.js";
@@ -52,6 +53,17 @@ export function checkedSettings(settings: IngressSettings): IngressSettings {
     dns: checkedDns(settings.dns),
     proxyProtocol: senders.length > 0 ? { senders } : undefined,
   };
+}
+
+/** Refuses a netmask in a list of addresses that has changed. @throws StatusError (INVALID_ARGUMENT) */
+export function checkNetmasks(asked: IngressSettings, stored: IngressSettings): void {
+  for (const [what, list = [], before = []] of [
+    ["trusted proxies", asked.trustedProxies, stored.trustedProxies],
+    ["PROXY protocol senders", asked.proxyProtocol?.senders, stored.proxyProtocol?.senders],
+  ] as const) {
+    const mistake = list.join() === before.join() ? undefined : netmaskMistake(list.join());
+    if (mistake !== undefined) throw invalidArgument(`${what}: ${mistake}`);
+  }
 }
 
 /** Returns the stored settings that a request lacks altogether, as that of a client of an earlier release does. They stay as they are. */

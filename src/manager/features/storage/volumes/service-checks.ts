@@ -59,7 +59,8 @@ export async function checkService(
   if (!spec?.task) throw invalidArgument("invalid argument: service spec is missing");
   const stored = serviceId === "" ? undefined : store.view((read) => findService(read, serviceId));
   const write: ServiceWrite = { context, path: "advice", serviceId, spec, stored };
-  checkLabels(labelsOfService(spec), labelsOfService(stored?.spec), labelRegistry(context.features));
+  const previous = labelsOfService(stored?.previousSpec);
+  checkLabels(labelsOfService(spec), labelsOfService(stored?.spec), labelRegistry(context.features), previous);
   store.view((read) => checkWrite(write, read));
   await checkDefinitions(write, surveyor);
   const service = proposed(stored, spec);
