@@ -8,13 +8,15 @@ import {
   labelsOfService,
   type PlacedLabel,
 } from "../../model/labels/label-faults.js";
+import { netmaskMistake } from "../../model/network/netmasks.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import type { ServiceCase } from "../facts.js";
 import type { Problem, Subject } from "../problem.js";
-import { networkSubject, nodeSubject, serviceSubject, tsctl } from "../wording.js";
+import { CLUSTER, networkSubject, nodeSubject, serviceSubject, tsctl } from "../wording.js";
 
 /** The limit on the labels of one object that are named. */
 const MAX_LABELS = 20;
+const HAS_NETMASK = "a list of addresses has a netmask in place of a prefix";
 
 /** Labels that restrict access come first. The command only shows the labels: one that corrects them would need their values, which may be private. */
 function labelProblems(subject: Subject, labels: readonly PlacedLabel[]): readonly Problem[] {
@@ -33,7 +35,7 @@ function labelProblems(subject: Subject, labels: readonly PlacedLabel[]): readon
 }
 
 function summaryOf({ mistake, restrictsAccess }: LabelFault): string {
-  if (mistake === "netmask") return "a list of addresses has a netmask in place of a prefix";
+  if (mistake === "netmask") return HAS_NETMASK;
   return restrictsAccess ? "a label that restricts access is ignored" : "one of its labels is ignored";
 }
 
@@ -41,10 +43,41 @@ export function serviceLabelProblems({ service }: ServiceCase): readonly Problem
   return labelProblems(serviceSubject(service), labelsOfService(service.spec));
 }
 
-/** Looks at the labels of nodes and networks. */
-export function objectLabelProblems({ nodes, networks }: ClusterSnapshot): readonly Problem[] {
+/** The policies and settings of the HTTPS proxy have the same lists as the labels of routes. */
+function proxyListProblems(ingress: ClusterSnapshot["ingress"]): readonly Problem[] {
+  const ofPolicies = (ingress?.policies ?? []).flatMap(({ policy }) =>
+    ["allow", "listen"].map((key) => [`policy ${policy?.name}: ${key}`, policy?.settings[key], "policy ls"] as const),
+  );
+  const lists = [
+    ...ofPolicies,
+    ["trusted proxies", ingress?.settings?.trustedProxies.join(), "inspect"] as const,
+    ["PROXY protocol senders", ingress?.settings?.proxyProtocol?.senders.join(), "inspect"] as const,
+  ];
+  return lists.flatMap(([name, list = "", command]): readonly Problem[] => {
+    const mistake = netmaskMistake(list);
+    if (mistake === undefined) return [];
+    return [
+      {
+        kind: "ignored-label",
+        key: `labels/ingress/${name}`,
+        severity: "warning",
+        subject: CLUSTER,
+        summary: HAS_NETMASK,
+        cause: `${name}: ${mistake}`,
+        command: tsctl(`ingress ${command}`),
+      },
+    ];
+  });
+}
+
+/** Looks at the labels of nodes and networks, and at the lists of the HTTPS proxy. */
+export function objectLabelProblems({ nodes, networks, ingress }: ClusterSnapshot): readonly Problem[] {
   const ofNetwork = (network: Network) =>
     labelProblems(networkSubject(network), labelsAt("network", network.spec?.annotations?.labels));
   const ofNode = (node: Node) => labelProblems(nodeSubject(node), labelsAt("node", node.spec?.annotations?.labels));
-  return [...[...networks.values()].flatMap(ofNetwork), ...[...nodes.values()].flatMap(ofNode)];
+  return [
+    ...[...networks.values()].flatMap(ofNetwork),
+    ...[...nodes.values()].flatMap(ofNode),
+    ...proxyListProblems(ingress),
+  ];
 }
