@@ -6,6 +6,7 @@ import { ALLOW_LABELS, type LabelValues, withLabelValues } from "./allow-list-la
 import {
   ALLOW_FROM_LABEL,
   ALLOW_TO_LABEL,
+  type AllowEntry,
   type AllowLabel,
   type AllowList,
   allowListOf,
@@ -13,19 +14,26 @@ import {
   clientsOf,
   coversPort,
   grantsOf,
+  type PortScope,
   scopeText,
 } from "./allow-lists.js";
+import { HOST_GATEWAY } from "./extra-hosts.js";
 import { type AddressRun, subtractRuns } from "./ip-ranges.js";
 import { includesScope, scopesOf, transportPort, unpublishedScopes } from "./list-ports.js";
+import { isWildcard, matchesName } from "./name-patterns.js";
+import { privateRuns, publicRuns } from "./public-address.js";
 
 type Spec = PublishingSpec | undefined;
 
 /** Clients compare lists too, so `public` counts as all public addresses. */
-const NO_NODES: ClusterEdge = { nodeAddresses: [], proxyPorts: [] };
+export const NO_NODES: ClusterEdge = { nodeAddresses: [], proxyPorts: [] };
 const EVERYWHERE: readonly AddressRun[] = [
   { family: 4, first: 0n, last: (1n << 32n) - 1n },
   { family: 6, first: 0n, last: (1n << 128n) - 1n },
 ];
+const [PUBLIC, PRIVATE] = [publicRuns(), privateRuns()];
+/** Names in these domains are not on the internet, so they lead to private addresses. */
+const PRIVATE_DOMAIN = /\.(?:internal|local|localdomain|lan|home|corp|home\.arpa)$/;
 
 const WIDENINGS = { [ALLOW_FROM_LABEL]: widerClients, [ALLOW_TO_LABEL]: widerDestinations } as const;
 
@@ -111,17 +119,62 @@ function widerClients(
 /** Ports count as allowed before only if one range has had them all, so joining two ranges counts as widening. */
 function widerDestinations(had: AllowList, has: AllowList | undefined): string | undefined {
   if (had === has) return undefined;
-  const known = grantsOf(had, NO_NODES);
-  for (const { addresses, ports } of has ? grantsOf(has, NO_NODES) : [{ addresses: EVERYWHERE, ports: undefined }]) {
-    const [added] = subtractRuns(
-      addresses,
-      known.flatMap((grant) => (includesScope(grant.ports, ports) ? grant.addresses : [])),
-    );
-    if (!added) continue;
-    if (!has) return "its tasks may call all addresses";
-    return `its tasks may call more, such as ${firstOf(added)} at ${ports ? `port ${scopeText(ports)}` : "all ports"}`;
+  if (!has) return allowsAll(had, EVERYWHERE, undefined) ? undefined : "its tasks may call all addresses";
+  const more = (what: string, ports: PortScope | undefined): string =>
+    `its tasks may call more, such as ${what} at ${ports ? `port ${scopeText(ports)}` : "all ports"}`;
+  for (const { addresses, ports } of grantsOf(has, NO_NODES)) {
+    const [added] = subtractRuns(addresses, addressesAt(had, ports));
+    if (added) return more(firstOf(added), ports);
   }
-  return undefined;
+  const entry = addedName(had, has);
+  return entry && more(entry.name ?? HOST_GATEWAY, entry.ports);
+}
+
+/**
+ * Returns a name or `host-gateway` that allows more than an earlier list. An exact name may lead to a private address,
+ * which only a look-up tells. One that takes the place of `public` or of a wildcard is taken for a public one, or the
+ * usual way to narrow a list would warn, and an automatic rollback would keep the wider list. One that stands beside
+ * `public` can only be meant for private addresses.
+ */
+function addedName(had: AllowList, has: AllowList): AllowEntry | undefined {
+  const known = had.entries.filter(isNameOrGateway);
+  // Entries mostly have the same ports, and comparing long lists takes time.
+  const byScope = new Map<string, Readonly<Record<"hadAll" | "hadRouted" | "hadPublic" | "hasPublic", boolean>>>();
+  return has.entries.filter(isNameOrGateway).find((entry) => {
+    const { name, ports } = entry;
+    if (known.some((one) => includesScope(one.ports, ports) && standsFor(one, entry))) return false;
+    const { hadAll, hadRouted, hadPublic, hasPublic } = getOrAdd(byScope, scopeText(ports), () => ({
+      hadAll: allowsAll(had, EVERYWHERE, ports),
+      hadRouted: allowsAll(had, [...PUBLIC, ...PRIVATE], ports),
+      hadPublic: allowsPublic(had, ports),
+      hasPublic: allowsPublic(has, ports),
+    }));
+    if (name === undefined) return !hadAll;
+    const isPrivate = !isWildcard(name) && (hasPublic || PRIVATE_DOMAIN.test(name));
+    return isPrivate ? !hadRouted : !hadPublic;
+  });
+}
+
+function isNameOrGateway({ addresses }: AllowEntry): boolean {
+  return addresses === "name" || addresses === HOST_GATEWAY;
+}
+
+function standsFor({ name: outer }: AllowEntry, { name: inner }: AllowEntry): boolean {
+  return outer === undefined || inner === undefined ? outer === inner : matchesName(outer, inner);
+}
+
+/** Whether a list allows all public addresses at some ports. */
+export function allowsPublic(list: AllowList, ports: PortScope | undefined): boolean {
+  return allowsAll(list, PUBLIC, ports);
+}
+
+/** Whether a list allows all these addresses at some ports, without its names. */
+export function allowsAll(list: AllowList, addresses: readonly AddressRun[], ports: PortScope | undefined): boolean {
+  return subtractRuns(addresses, addressesAt(list, ports)).length === 0;
+}
+
+function addressesAt(list: AllowList, ports: PortScope | undefined): readonly AddressRun[] {
+  return grantsOf(list, NO_NODES).flatMap((grant) => (includesScope(grant.ports, ports) ? grant.addresses : []));
 }
 
 function firstOf({ family, first }: AddressRun): string {

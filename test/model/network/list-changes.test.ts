@@ -22,6 +22,8 @@ function spec(text: string): ServiceSpec {
   return ServiceSpec.fromPartial({ annotations: { labels: Object.fromEntries(labels) }, endpoint: { ports } });
 }
 
+const MORE = "to is widened: its tasks may call more, such as";
+
 for (const [before, after, warning] of [
   ["", "from=0.0.0.0/0 to=public", ""],
   ["from=10.0.0.0/24", "from=10.0.0.128/25,10.0.0.0/25", ""],
@@ -46,6 +48,26 @@ for (const [before, after, warning] of [
   ["to=public", "to=public,10.0.0.5:22", "to is widened: its tasks may call more, such as 10.0.0.5 at port 22"],
   ["to=10.0.0.5:53/udp", "to=10.0.0.5:53", "to is widened: its tasks may call more, such as 10.0.0.5 at port 53"],
   ["to=public:1-65535", "to=public", "to is widened: its tasks may call more, such as 1.0.0.0 at all ports"],
+  ["to=a.example:443", "to=A.Example.:443/tcp", ""],
+  ["to=*.example", "to=a.example:443,*.b.example", ""],
+  ["to=public:443", "to=a.example:443,*.b.example:443", ""],
+  ["to=public", "to=public,*.example", ""],
+  ["to=0.0.0.0/0,::/0", "to=public,db.internal,host-gateway", ""],
+  ["to=host-gateway", "to=host-gateway:5432", ""],
+  ["to=none", "to=a.example:443", `${MORE} a.example at port 443`],
+  ["to=a.example", "to=a.example,b.example", `${MORE} b.example at all ports`],
+  ["to=a.example:443", "to=a.example:80-443", `${MORE} a.example at port 80-443`],
+  ["to=a.example", "to=*.example", `${MORE} *.example at all ports`],
+  ["to=*.a.example", "to=a.example", `${MORE} a.example at all ports`],
+  ["to=*.a.example", "to=*.example", `${MORE} *.example at all ports`],
+  ["to=public:443", "to=a.example:25", `${MORE} a.example at port 25`],
+  ["to=public", "to=public,db.example:5432", `${MORE} db.example at port 5432`],
+  ["to=public", "to=db.internal", `${MORE} db.internal at all ports`],
+  ["to=a.example:443", "to=public:443", `${MORE} 1.0.0.0 at port 443`],
+  ["to=public,a.example", "to=host-gateway:5432", `${MORE} host-gateway at port 5432`],
+  ["to=host-gateway:5432", "to=host-gateway", `${MORE} host-gateway at all ports`],
+  ["to=host-gateway", "to=a.example", `${MORE} a.example at all ports`],
+  ["to=a.example", "", "to is removed: its tasks may call all addresses"],
 ] as const) {
   test(`a change from "${before}" to "${after}" ${warning ? "widens" : "widens nothing"}`, (t) => {
     t.deepEqual(wideningWarnings(spec(before), spec(after)), warning ? [`label tswarm.allow-${warning}`] : []);
@@ -80,6 +102,10 @@ for (const [previous, failed, restored] of [
   ["", "from=10.0.0.1:5433 5433:5432", undefined],
   ["from=10.0.0.1", "from=10.0.0.2", "from=10.0.0.2"],
   ["to=public:80", "to=public:443", "to=public:443"],
+  ["to=a.example:443", "to=public:443", "to=a.example:443"],
+  ["to=public:443", "to=a.example:443", "to=a.example:443"],
+  ["to=a.example", "to=a.example,b.example", "to=a.example"],
+  ["to=a.example,host-gateway", "to=a.example", "to=a.example"],
   ["from=10.0.0.1 1:1 2:2", "from=10.0.0.2:1 1:1", undefined],
 ] as const) {
   test(`an automatic rollback from "${failed}" to "${previous}" ${restored === undefined ? "pauses" : "opens nothing"}`, (t) => {
