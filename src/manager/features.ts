@@ -23,6 +23,7 @@ import { LOCAL_VIEW } from "./features/monitoring/local-view/feature.js";
 import { NOTIFICATIONS } from "./features/monitoring/notifications/feature.js";
 import { SILENCING } from "./features/monitoring/notifications/silences.js";
 import { ALLOW_LISTS } from "./features/networks/allow-lists/feature.js";
+import { ALLOW_LIST_NAMES } from "./features/networks/allow-lists/names-feature.js";
 import { ATTACHABLE_NETWORKS } from "./features/networks/attachable/feature.js";
 import { DEFAULT_ENCRYPTION } from "./features/networks/default-encryption/feature.js";
 import { HOST_GATEWAY } from "./features/networks/host-gateway/feature.js";
@@ -71,6 +72,7 @@ export const FEATURES: Features = combineFeatures([
   ATTACHABLE_NETWORKS,
   PUBLISH_ADDRESSES,
   ALLOW_LISTS,
+  ALLOW_LIST_NAMES,
   NATIVE_IPV6,
   SHARED_ADDRESSES,
   INGRESS,

@@ -13,6 +13,7 @@ import { hooksOf } from "./hooks/lifecycle-hooks.js";
 import { hasHostlessCheck, serviceRouting } from "./ingress/http-routes.js";
 import { isLanNetwork } from "./network/lan-networks.js";
 import { algorithmOf, PREFER_LABEL, prefersSameNode } from "./network/load-balancing.js";
+import { namesWithoutEffect } from "./network/name-warnings.js";
 import { PREDEFINED_NETWORKS, predefinedNetwork } from "./network/node-local-networks.js";
 import { SANDBOX_SYSCTLS, sysctlPath } from "./network/sandbox-sysctls.js";
 import { asksForNativeIpv6, hasNativeIpv6, NATIVE_IPV6_LABEL } from "./ports/native-ipv6.js";
@@ -33,6 +34,7 @@ export function settingsWithoutEffect(spec: ServiceSpec, networks: readonly Netw
     ...ofNetworks(spec, networks),
     ...ofAlgorithm(spec),
     ...ofNativePorts(spec),
+    ...namesWithoutEffect(spec),
     ...ofTask(spec),
     ...ofPreStop(spec),
     ...readinessWithoutEffect(spec),

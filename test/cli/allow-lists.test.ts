@@ -10,7 +10,7 @@ import { readServiceUpdate } from "../../src/cli/service/spec/update.js";
 import { CHANGES } from "../../src/manager/features/monitoring/history/lanes.js";
 import { checkChange } from "../../src/operations/volumes/check-service.js";
 import { OLDER_AGENT } from "../load-balancer-labels.js";
-import { database, FROM, LONG, report, TO, WITHOUT_NFTABLES } from "../manager/allow-lists/bed.js";
+import { database, FROM, LONG, report, TO, WITHOUT_NAMES, WITHOUT_NFTABLES } from "../manager/allow-lists/bed.js";
 import { app, startShop } from "../manager/deployments/shop.js";
 import type { TestCluster } from "../manager/test-cluster.js";
 
@@ -49,6 +49,14 @@ const EDITS: readonly (readonly [object, object, Record<string, string> | RegExp
     { allowFromRm: ["10.0.0.1"] },
     /^--allow-from-rm: the label tswarm.allow-from has no entry 10.0.0.1$/,
   ],
+  [{ allowTo: ["a.example,b.example,*.example"] }, {}, { [TO]: "a.example,b.example,*.example" }],
+  [{ allowTo: ["a.example:443"] }, { allowToAdd: ["A.Example.:443"] }, { [TO]: "A.Example.:443" }],
+  [
+    { allowTo: ["A.example.,b.example,host-gateway"] },
+    { allowToRm: ["a.EXAMPLE,Host-Gateway"] },
+    { [TO]: "b.example" },
+  ],
+  [{ allowTo: ["*.example,public"] }, { allowToRm: ["a.example"] }, /has no entry a.example$/],
   [{}, { allowToAdd: ["example"] }, /^--allow-to-add: "example" is no full host name/],
   [{ allowFrom: [""] }, {}, /^--allow-from: it is empty/],
   [
@@ -206,6 +214,40 @@ test("every client refuses a first list while the leader would ignore it", async
   await t.throwsAsync(checkChange(connection, change, { declaredVolumes: async () => [] }), {
     message: /tswarm.allow-to is not possible while a manager runs an earlier release/,
   });
+});
+
+test("every client explains that a leader of 0.6.0 knows no names", async (t) => {
+  const { cluster, run, deploy } = await startShop(t);
+  await report(cluster, 1, WITHOUT_NAMES);
+  const change = { current: undefined, spec: database({ [TO]: "host-gateway" }) };
+  const message = /a host name or host-gateway in the label tswarm.allow-to .* upgrade \S+ (managers )?first/;
+  await t.throwsAsync(checkChange(cluster.connect(t), change, { declaredVolumes: async () => [] }), { message });
+  await run(`${CREATE} --allow-to public`);
+  for (const line of [
+    "service update --detach db --allow-to-add a.example",
+    deploy({ db: app("db:1", {}, { [TO]: "a.example" }) }),
+  ]) {
+    t.regex((await run(line, 1)).stderr, message, line);
+  }
+});
+
+test("a write warns of a new name, of a wildcard that ends connections, and of names that open nothing", async (t) => {
+  const { cluster, run, deploy } = await startShop(t);
+  const stderr = async (line: string) => (await run(line)).stderr;
+  const web = (list: string, more: object = {}) => ({ web: app("web:1", more, { [TO]: list }) });
+  await run(deploy(web("public:443")));
+  t.notRegex(await stderr(deploy(web("a.example:443"))), /allow-to/);
+  const wildcard = await stderr(deploy(web("*.example:443")));
+  t.regex(wildcard, /allow-to is widened: .* such as \*.example at port 443/);
+  t.regex(wildcard, /\*.example opens an address only when a task looks it up/);
+  const pages = cluster.manager.store.view((read) => CHANGES.pages.all(read));
+  t.is(pages.flatMap(({ events }) => events).filter(({ action }) => action === "open").length, 1);
+  t.regex(await stderr(deploy(web("*.example:443", { cap_add: ["NET_ADMIN"] }))), /open no address, .* NET_ADMIN/);
+  const networks = { back: { ipam: { config: [{ subnet: "10.9.0.0/24" }] } } };
+  const onOverlay = web("*.example:443", { dns: ["10.9.0.53"], networks: ["back"] });
+  t.regex(await stderr(deploy(onOverlay, "", { networks })), /open no address, .* on the service's own networks/);
+  t.regex(await stderr(`${CREATE} --network shop_back --dns 10.9.0.53 --allow-to a.example`), /own networks/);
+  t.is(await stderr("service update --detach db --label-add a=b"), "");
 });
 
 test("a list among the labels of a container is treated as tswarm.publish-on is", async (t) => {

@@ -95,6 +95,7 @@ const SAMPLES: Readonly<Record<Feature, ServiceSpec | null>> = {
   // Only the node of a task needs it.
   "allow-lists": null,
   "allow-list-labels": labelled({ "tswarm.allow-to": "none" }),
+  "allow-list-names": labelled({ "tswarm.allow-to": "api.example:443" }),
   "route-fallbacks": labelled({ ...ROUTE, "tswarm.http.fallback": "sorry" }),
   "project-defaults": labelled({ "tswarm.stack.defaults": "0.7" }),
 };

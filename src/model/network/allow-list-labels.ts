@@ -9,8 +9,16 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import type { Labels } from "../labels/client-labels.js";
 import { type PublishingSpec, portKey } from "../ports/publish-label.js";
 import { ownerName } from "../sidecars.js";
-import { ALLOW_FROM_LABEL, ALLOW_TO_LABEL, type AllowLabel, allowListOf, type TransportPort } from "./allow-lists.js";
+import {
+  ALLOW_FROM_LABEL,
+  ALLOW_TO_LABEL,
+  type AllowLabel,
+  allowListOf,
+  readAllowList,
+  type TransportPort,
+} from "./allow-lists.js";
 import { enforcedClients, isAbout, scopeTexts, transportPort } from "./list-ports.js";
+import { nameOrGatewayEntry } from "./listed-names.js";
 import { nodeLocalDriver } from "./node-local-networks.js";
 
 export const ALLOW_LABELS: readonly AllowLabel[] = [ALLOW_FROM_LABEL, ALLOW_TO_LABEL];
@@ -21,6 +29,11 @@ export const MAX_LIST_BYTES = 256 * 1024;
 const MAX_STORED_LENGTH = 1024;
 /** It stands for such a list. It is no list itself, and so allows nothing if it ever reaches a node. */
 const LONG_LIST = "see-service";
+/** The same for a list that needs a node which knows names. It has no dot, so it is no name itself. */
+const LONG_LIST_WITH_NAMES = "see-service-for-names";
+
+/** What needs the capability "allow-list-names", as the subject of a sentence. */
+export const NAMES_SETTING = `a host name or host-gateway in the label ${ALLOW_TO_LABEL}`;
 
 /** Values for some labels; undefined stands for no label. */
 export type LabelValues = Readonly<Record<string, string | undefined>>;
@@ -30,6 +43,15 @@ const shortened = new WeakMap<Annotations, Annotations>();
 /** Returns the first of the two labels that is there. */
 export function allowLabelOf(annotations: Annotations | undefined): AllowLabel | undefined {
   return ALLOW_LABELS.find((label) => annotations?.labels[label] !== undefined);
+}
+
+/** Whether the labels of a service, or those that a task has of it, have a destination that 0.6.0 cannot read. */
+export function hasNameOrGateway(annotations: Annotations | undefined): boolean {
+  const labels = annotations?.labels;
+  return (
+    labels?.[ALLOW_TO_LABEL] === LONG_LIST_WITH_NAMES ||
+    nameOrGatewayEntry(allowListOf(ALLOW_TO_LABEL, labels)) !== undefined
+  );
 }
 
 export function listBytes(spec: PublishingSpec | undefined): number {
@@ -57,12 +79,14 @@ export function withLabelValues(annotations: Annotations, values: LabelValues): 
   return { ...annotations, labels };
 }
 
-export function storedList(text: string): string {
-  return text.length > MAX_STORED_LENGTH ? LONG_LIST : text;
+export function storedList(text: string, label: string = ALLOW_TO_LABEL): string {
+  if (text.length <= MAX_STORED_LENGTH) return text;
+  const hasNames = label === ALLOW_TO_LABEL && nameOrGatewayEntry(readAllowList(label, text)) !== undefined;
+  return hasNames ? LONG_LIST_WITH_NAMES : LONG_LIST;
 }
 
 export function storedLists(lists: LabelValues): LabelValues {
-  return Object.fromEntries(Object.entries(lists).map(([label, text]) => [label, text && storedList(text)]));
+  return Object.fromEntries(Object.entries(lists).map(([label, text]) => [label, text && storedList(text, label)]));
 }
 
 /** Returns a service's annotations as its stored tasks have them. */

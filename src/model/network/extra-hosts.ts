@@ -18,8 +18,15 @@ export function withGateway(line: string, nodeAddress: string): string {
 
 /** Converts lines to the `NAME:ADDRESS` of a Docker Engine, which knows {@link HOST_GATEWAY} itself. */
 export function engineHosts(lines: readonly string[]): readonly string[] {
+  return hostAddresses(lines).map(({ name, address }) => `${name}:${address}`);
+}
+
+/** Returns each name in some lines with its address, which may be {@link HOST_GATEWAY}. */
+export function hostAddresses(
+  lines: readonly string[],
+): readonly { readonly name: string; readonly address: string }[] {
   return lines.flatMap((line) => {
     const [address, ...names] = wordsOf(line.replace(/#.*/, ""));
-    return names.map((name) => `${name}:${address}`);
+    return names.map((name) => ({ name, address: address! }));
   });
 }

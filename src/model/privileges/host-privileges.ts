@@ -3,8 +3,10 @@
  * scheduler and the agents. Never throws: labels that cannot be read are reported as a problem.
  */
 
+import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { hasPrivilegedHook } from "../hooks/lifecycle-hooks.js";
 import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL, type Privilege, PULL_LABEL } from "../labels/spec-labels.js";
+import { containerOf, readWorkload } from "../workload.js";
 
 export interface HostDevice {
   readonly hostPath: string;
@@ -80,6 +82,12 @@ export function readHostPrivileges(labels: Labels): HostPrivileges {
 /** Returns whether a task or a container can change its network namespace. @param capabilities those that are added to the default ones */
 export function mayAdministerNetwork(isPrivileged: boolean, capabilities: readonly string[]): boolean {
   return isPrivileged || capabilities.some((name) => /^(ALL|(CAP_)?NET_ADMIN)$/i.test(name));
+}
+
+/** The same for the tasks of a service. */
+export function administersNetwork(task: TaskSpec | undefined): boolean {
+  const { privileged, privilegedHook = false } = readHostPrivileges(containerOf(task)?.labels ?? {});
+  return mayAdministerNetwork(privileged || privilegedHook, readWorkload(task).settings.capabilityAdd);
 }
 
 /** Returns the privileges that a node must allow. */

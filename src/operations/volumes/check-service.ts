@@ -5,8 +5,8 @@ import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Mount_Type as MountType, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type CheckServiceResponse, VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { type Feature, lacksFeature } from "../../model/labels/node-labels.js";
-import { allowLabelOf } from "../../model/network/allow-list-labels.js";
+import { type Feature, isTswarmAgent, lacksFeature } from "../../model/labels/node-labels.js";
+import { allowLabelOf, hasNameOrGateway, NAMES_SETTING } from "../../model/network/allow-list-labels.js";
 import { askedEgress } from "../../model/network/ipv6-egress.js";
 import { serverMounts } from "../../model/volumes/server-mounts.js";
 import { PIN_LABEL } from "../../model/volumes/volume-directories.js";
@@ -71,6 +71,9 @@ async function askLeader(
 ): Promise<CheckServiceResponse> {
   const unknown = unknownToOlderLeader(spec, current?.spec);
   if (unknown === undefined && !concernsVolumes(spec) && !concernsVolumes(current?.spec)) return { warnings: [] };
+  // A leader of 0.6.0 would answer that a name is a mistake, and not that an upgrade helps.
+  const isNewName = hasNameOrGateway(spec.annotations) && !hasNameOrGateway(current?.spec?.annotations);
+  if (isNewName && (await leaderLacks(connection, "allow-list-names"))) return refuseUnknown(NAMES_SETTING, isRollback);
   const call = connection.call(
     VolumePinsService.checkService,
     { serviceId: current?.id ?? "", spec, stopped },
@@ -86,9 +89,19 @@ async function askLeader(
   const isNewList = allowLabelOf(spec.annotations) && !allowLabelOf(current?.spec?.annotations);
   const needed = isNewList ? "allow-list-labels" : isNewEgress && "ipv6-egress";
   if (answer && !(needed && (await managerLacks(connection, needed)))) return answer;
-  if (unknown === undefined) return { warnings: [] };
-  if (isRollback) return { warnings: [outdatedError(unknown).message] };
-  throw outdatedError(unknown);
+  return unknown === undefined ? { warnings: [] } : refuseUnknown(unknown, isRollback);
+}
+
+/** Only warns of a rollback, which is decided later. @throws RpcError */
+function refuseUnknown(setting: string, isRollback: boolean | undefined): CheckServiceResponse {
+  if (isRollback) return { warnings: [outdatedError(setting).message] };
+  throw outdatedError(setting);
+}
+
+async function leaderLacks(connection: Connection, feature: Feature): Promise<boolean> {
+  const managers = await listNodes(connection, { roles: [NodeRole.MANAGER] });
+  const description = managers.find(({ managerStatus }) => managerStatus?.leader)?.description;
+  return isTswarmAgent(description) && lacksFeature(description, feature);
 }
 
 async function managerLacks(connection: Connection, feature: Feature): Promise<boolean> {

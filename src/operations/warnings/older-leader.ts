@@ -7,7 +7,7 @@ import { usesBackupLabels } from "../../model/backups/labels.js";
 import { BUDGET_LABEL, GROUP_LABEL, groupOf, statedBudget } from "../../model/budgets/budget-labels.js";
 import { chosenSocket, READ_ONLY_SOCKET_LABEL } from "../../model/docker/docker-socket.js";
 import { PRE_START_LABEL, preStartLabel } from "../../model/hooks/pre-start.js";
-import { allowLabelOf } from "../../model/network/allow-list-labels.js";
+import { allowLabelOf, hasNameOrGateway, NAMES_SETTING } from "../../model/network/allow-list-labels.js";
 import { ALLOW_FROM_LABEL, ALLOW_TO_LABEL } from "../../model/network/allow-lists.js";
 import { askedEgress, CONTAINER_EGRESS_LABEL } from "../../model/network/ipv6-egress.js";
 import { ALGORITHM_LABEL, algorithmOf } from "../../model/network/load-balancing.js";
@@ -20,6 +20,7 @@ import { containerOf } from "../../model/workload.js";
 /** Each has the subject of a sentence, and reads a value that is truthy where the service has the setting. */
 const SETTINGS: readonly (readonly [what: string, read: (spec: ServiceSpec | undefined) => unknown])[] = [
   ["publishing a port on one address", (spec) => spec?.annotations?.labels[PUBLISH_LABEL]],
+  [NAMES_SETTING, (spec) => hasNameOrGateway(spec?.annotations)],
   [`the label ${ALLOW_FROM_LABEL} or ${ALLOW_TO_LABEL}`, (spec) => allowLabelOf(spec?.annotations)],
   [`the label ${NATIVE_IPV6_LABEL}=native`, hasNativeIpv6],
   ["a label of backups", usesBackupLabels],

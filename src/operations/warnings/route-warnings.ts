@@ -7,6 +7,7 @@ import { HTTP_HOST_LABEL, hasSameHttpLabels } from "../../model/ingress/http-rou
 import { openedRoute } from "../../model/ingress/route-opening.js";
 import { changedList } from "../../model/network/allow-list-labels.js";
 import { newlyListedPorts } from "../../model/network/listed-ports.js";
+import { serversOfNames } from "../../model/network/name-warnings.js";
 import { newNativePorts } from "../../model/ports/native-ports.js";
 import { mayLoseProtection } from "../../model/updates/protections.js";
 import { newlyPublished, newlyWritten } from "../../model/volumes/standalone-containers.js";
@@ -27,6 +28,7 @@ export async function routeWarnings(connection: Connection, change: ServiceChang
     !mayLoseProtection(change.current?.spec, change.spec) &&
     !(change.current && changedList(change.current.spec, change.spec)) &&
     newlyListedPorts(change.current?.spec, change.spec).length === 0 &&
+    serversOfNames(change.spec).length === 0 &&
     [newNativePorts, newlyPublished, newlyWritten].every(
       (added) => added(change.spec, change.current?.spec).length === 0,
     )

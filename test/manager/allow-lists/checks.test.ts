@@ -20,7 +20,8 @@ test("a list that is wrong, or would not hold, is refused", async (t) => {
   await cluster.createService({ ...owner, annotations: { ...owner.annotations!, name: "vpn" } });
   for (const [spec, text] of [
     [database({ [FROM]: "" }), /^label tswarm.allow-from: it is empty/],
-    [database({ [TO]: "example.com" }), /^label tswarm.allow-to: "example.com" is a name/],
+    [database({ [TO]: "example" }), /^label tswarm.allow-to: "example" is no full host name/],
+    [database({ [FROM]: "example.com" }), /^label tswarm.allow-from: "example.com" is a name/],
     [database({ [FROM]: "10.0.0.1:5433" }), /"10.0.0.1:5433" names no published port/],
     [database({ [FROM]: "10.0.0.1:5432/udp" }), /names no published port/],
     [database({ [FROM]: "10.0.0.1:5432" }, [0]), /names no published port/],

@@ -104,7 +104,7 @@ const CASES: readonly (readonly [string, Survey, RegExp])[] = [
   ],
   [
     "a list that would allow nothing",
-    withService({ labels: { "tswarm.allow-to": "example.com" } }),
+    withService({ labels: { "tswarm.allow-to": "example" } }),
     /^refusal service db: .*allow no address.*tswarm.allow-to/,
   ],
 ];

@@ -28,12 +28,13 @@ export function addAllowFlags(command: Command, of: "create" | "update"): void {
       ? {
           "--allow-from": "Admit only these clients to the published ports: 203.0.113.0/24,192.0.2.7:5432, or none",
           "--allow-to":
-            "Let tasks call only these destinations outside of their networks: public:443,10.0.0.0/24, or none",
+            "Let tasks call only these destinations outside of their networks: api.example.com:443,*.example.org,10.0.0.0/24,public:443,host-gateway, or none",
         }
       : {
           "--allow-from-add": "Add clients of the published ports; the first entry for a port shuts out all others",
           "--allow-from-rm": "Remove clients of the published ports",
-          "--allow-to-add": "Add outside destinations of the tasks; the first entry forbids all others",
+          "--allow-to-add":
+            "Add outside destinations of the tasks, by host name or address; the first entry forbids all others",
           "--allow-to-rm": "Remove outside destinations of the tasks",
         };
   for (const [flag, text] of Object.entries(flags)) command.option(`${flag} <list>`, `${text} (repeatable)`, repeated);
@@ -103,7 +104,7 @@ function entriesOf(label: AllowLabel, text: string, source: string): readonly Al
 }
 
 /** Two spellings of an entry have the same key. */
-function keyOf({ addresses, ports }: AllowEntry): string {
+function keyOf({ addresses, name, ports }: AllowEntry): string {
   const own = typeof addresses === "string" ? addresses : `${addresses.family} ${addresses.first} ${addresses.last}`;
-  return `${own} ${scopeText(ports)}`;
+  return `${name ?? own} ${scopeText(ports)}`;
 }

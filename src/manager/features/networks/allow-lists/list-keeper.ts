@@ -12,7 +12,7 @@ import type { Selector } from "../../../../store/watch-hub.js";
 import type { Reconciler } from "../../../loop/control-loop.js";
 import { evict } from "../../../task-rules/eviction.js";
 import { hasEnded, isOnNode, isWanted } from "../../../task-rules/task-life.js";
-import { lacksLists, whyUnenforced } from "./assignments.js";
+import { enforcesSame, whyUnenforced } from "./assignments.js";
 import { changedService, followers, wantedLists } from "./sources.js";
 
 export class ListKeeper implements Reconciler {
@@ -65,7 +65,7 @@ export class ListKeeper implements Reconciler {
 
 function concerned(event: StoreEvent, read: StoreReader): readonly Task[] {
   if (event.kind === "node") {
-    return lacksLists(event.object) && !lacksLists(event.previous) ? read.find("task", "node", event.object.id) : [];
+    return enforcesSame(event.object, event.previous) ? [] : read.find("task", "node", event.object.id);
   }
   if (event.kind === "task") {
     // A new task may be made from an earlier version of its service.

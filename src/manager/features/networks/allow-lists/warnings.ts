@@ -1,19 +1,25 @@
-/** Finds what a list of clients leaves open or closes, as far as only the leader knows. The module is pure. */
+/** Finds what a list leaves open or closes, as far as only the leader knows. The module is pure. */
+import type { ServiceSpec } from "../../../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState } from "../../../../api/generated/docker/swarmkit/v1/types.js";
 import { groupBy } from "../../../../async/get-or-add.js";
 import { hasSameHttpLabels, serviceRouting } from "../../../../model/ingress/http-routes.js";
 import { hasFeature } from "../../../../model/labels/node-labels.js";
+import { rangeAround } from "../../../../model/network/address.js";
 import { changedList } from "../../../../model/network/allow-list-labels.js";
 import { ALLOW_FROM_LABEL } from "../../../../model/network/allow-lists.js";
 import { widening } from "../../../../model/network/list-widening.js";
 import { newlyListedPorts, portsText } from "../../../../model/network/listed-ports.js";
 import { hostnamesText } from "../../../../model/network/load-balancing.js";
+import { newWildcardWarning, overlayServersWarning } from "../../../../model/network/name-warnings.js";
 import { portKey } from "../../../../model/ports/publish-label.js";
-import type { StoreReader } from "../../../../store/tables.js";
+import { serviceNetworks } from "../../../../model/service-spec.js";
+import { nameKey, type StoreReader } from "../../../../store/tables.js";
 import { hostnameOf } from "../../../calls/names.js";
 import type { DryRun, ServiceWrite } from "../../../control/hooks.js";
+import { isOnNode, isWanted } from "../../../task-rules/task-life.js";
 import { routeTable } from "../../ingress/route-table.js";
 import { lacksLists } from "./assignments.js";
+import { followers } from "./sources.js";
 
 export function reviewLists({ writes, before, read }: DryRun): readonly string[] {
   return writes.flatMap((write) =>
@@ -22,8 +28,29 @@ export function reviewLists({ writes, before, read }: DryRun): readonly string[]
       ...openRoute(write, read),
       ...absentNodes(write, read),
       ...closingNodes(write, read),
+      ...overlayServers(write, read),
+      ...newWildcard(write, before),
     ].map((text) => `service ${write.spec.annotations?.name}: ${text}`),
   );
+}
+
+function overlayServers({ spec, stored }: ServiceWrite, read: StoreReader): readonly string[] {
+  const warningOf = (one: ServiceSpec | undefined): string | undefined => {
+    const subnets = serviceNetworks(one).flatMap(({ target }) => {
+      const network = read.get("network", target) ?? read.find("network", "name", nameKey(target))[0];
+      // A network that the same deployment creates has only the subnets that it states.
+      const configs = (network?.ipam ?? network?.spec?.ipam)?.configs ?? [];
+      return configs.flatMap(({ subnet }) => rangeAround(subnet) ?? []);
+    });
+    return overlayServersWarning(one, subnets);
+  };
+  const text = warningOf(spec);
+  return text === undefined || warningOf(stored?.spec) !== undefined ? [] : [text];
+}
+
+function newWildcard({ spec, stored }: ServiceWrite, before: StoreReader): readonly string[] {
+  const text = newWildcardWarning(stored?.spec, spec);
+  return text && followers(stored!, before).some((task) => isOnNode(task) && isWanted(task)) ? [text] : [];
 }
 
 /** The tasks and ports of a node whose daemon is away may go on serving. */

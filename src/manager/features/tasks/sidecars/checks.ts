@@ -5,10 +5,10 @@ import { stepsOf } from "../../../../model/hooks/pre-start.js";
 import { hasHostlessCheck, serviceRouting } from "../../../../model/ingress/http-routes.js";
 import { askedEgress } from "../../../../model/network/ipv6-egress.js";
 import { predefinedNetwork } from "../../../../model/network/node-local-networks.js";
-import { mayAdministerNetwork, readHostPrivileges } from "../../../../model/privileges/host-privileges.js";
+import { administersNetwork } from "../../../../model/privileges/host-privileges.js";
 import { isJob, serviceNetworks } from "../../../../model/service-spec.js";
 import { ownerName } from "../../../../model/sidecars.js";
-import { containerOf, readWorkload } from "../../../../model/workload.js";
+import { containerOf } from "../../../../model/workload.js";
 import { invalidArgument } from "../../../../rpc/status-error.js";
 import type { StoreReader } from "../../../../store/tables.js";
 import type { ServiceWrite } from "../../../control/hooks.js";
@@ -68,14 +68,9 @@ function* ofPair(sidecar: ServiceSpec, owner: ServiceSpec, read: StoreReader): I
   // The new task would wait for its ports, on which a sidecar listens only after the old task has stopped.
   if (startsFirst({ spec: owner })) yield `${name} would have the order start-first: use stop-first`;
   // The agent would undo what the sidecar sets up.
-  if (administersNetwork(sidecar) && !administersNetwork(owner)) {
+  if (administersNetwork(sidecar.task) && !administersNetwork(owner.task)) {
     yield `it may administer the network, and ${name} may not: give ${name} the capability NET_ADMIN too`;
   }
-}
-
-function administersNetwork({ task }: ServiceSpec): boolean {
-  const { privileged, privilegedHook = false } = readHostPrivileges(containerOf(task)?.labels ?? {});
-  return mayAdministerNetwork(privileged || privilegedHook, readWorkload(task).settings.capabilityAdd);
 }
 
 /** An owner is not held to these, since one of the two services has to change first. */
