@@ -28,7 +28,7 @@ export function addAllowFlags(command: Command, of: "create" | "update"): void {
       ? {
           "--allow-from": "Admit only these clients to the published ports: 203.0.113.0/24,192.0.2.7:5432, or none",
           "--allow-to":
-            "Let tasks call only these destinations outside of their networks: api.example.com:443,*.example.org,10.0.0.0/24,public:443,host-gateway, or none",
+            "Let tasks call only these destinations outside of their networks: a list of entries such as api.example.com:443, *.example.org, 10.0.0.0/24, public:443 and host-gateway, or none",
         }
       : {
           "--allow-from-add": "Add clients of the published ports; the first entry for a port shuts out all others",

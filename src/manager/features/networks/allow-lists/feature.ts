@@ -34,7 +34,7 @@ const LABELS: readonly Label[] = [
     reserves: RESERVED,
   }),
   serviceLabel(ALLOW_TO_LABEL, "the only destinations of the tasks outside of their networks", {
-    form: "none, or a list such as api.example.com:443,*.example.org,public:443,10.0.0.0/24:5432/tcp,host-gateway:5432",
+    form: "none, or a list such as api.example.com:443, *.example.org, public:443, 10.0.0.0/24:5432/tcp, host-gateway:5432",
     restrictsAccess: true,
     reserves: RESERVED,
   }),
