@@ -10,6 +10,7 @@ import {
   scopeText,
 } from "../../../model/network/allow-lists.js";
 import { idleNones, isAbout, transportPort } from "../../../model/network/list-ports.js";
+import { netmaskMistake } from "../../../model/network/netmasks.js";
 import { portKey } from "../../../model/ports/publish-label.js";
 import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
@@ -28,12 +29,13 @@ export function addAllowFlags(command: Command, of: "create" | "update"): void {
       ? {
           "--allow-from": "Admit only these clients to the published ports: 203.0.113.0/24,192.0.2.7:5432, or none",
           "--allow-to":
-            "Let tasks call only these destinations outside of their networks: public:443,10.0.0.0/24, or none",
+            "Let tasks call only these destinations outside of their networks: a list of entries such as api.example.com:443, *.example.org, 10.0.0.0/24, public:443 and host-gateway, or none",
         }
       : {
           "--allow-from-add": "Add clients of the published ports; the first entry for a port shuts out all others",
           "--allow-from-rm": "Remove clients of the published ports",
-          "--allow-to-add": "Add outside destinations of the tasks; the first entry forbids all others",
+          "--allow-to-add":
+            "Add outside destinations of the tasks, by host name or address; the first entry forbids all others",
           "--allow-to-rm": "Remove outside destinations of the tasks",
         };
   for (const [flag, text] of Object.entries(flags)) command.option(`${flag} <list>`, `${text} (repeatable)`, repeated);
@@ -44,7 +46,12 @@ export function readAllowEdit(flags: FlagReader): (spec: ServiceSpec) => Service
   const edits = ALLOW_LABELS.map((label): ListEdit => {
     const flag = label.replace("tswarm.", "--");
     const given = (name: string) => flags.texts(name).flatMap((text) => entriesOf(label, text, name));
-    return { label, flag, added: [...given(flag), ...given(`${flag}-add`)], removed: given(`${flag}-rm`) };
+    const added = [flag, `${flag}-add`].flatMap((name) => {
+      const mistake = netmaskMistake(flags.texts(name).join());
+      if (mistake !== undefined) throw new UsageError(`${name}: ${mistake}`);
+      return given(name);
+    });
+    return { label, flag, added, removed: given(`${flag}-rm`) };
   }).filter(({ added, removed }) => added.length + removed.length > 0);
   return (spec) => {
     const lists = Object.fromEntries(edits.map((edit) => [edit.label, editList(spec, edit)]));
@@ -103,7 +110,7 @@ function entriesOf(label: AllowLabel, text: string, source: string): readonly Al
 }
 
 /** Two spellings of an entry have the same key. */
-function keyOf({ addresses, ports }: AllowEntry): string {
+function keyOf({ addresses, name, ports }: AllowEntry): string {
   const own = typeof addresses === "string" ? addresses : `${addresses.family} ${addresses.first} ${addresses.last}`;
-  return `${own} ${scopeText(ports)}`;
+  return `${name ?? own} ${scopeText(ports)}`;
 }
