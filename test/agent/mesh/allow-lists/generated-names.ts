@@ -35,6 +35,12 @@ const PORTS = [
   [442, 443],
   [444, 65535],
 ] as const;
+/** A run goes on until it has had each of these, whatever its seed. */
+const NEEDED_CASES = [
+  ...["allowed by a name", "allowed by a wildcard", "allowed by host-gateway", "look-ups with NXDOMAIN"],
+  ...["refused for not given", "refused for another port", "refused for a local address"],
+  ...["refused for a node's address", "refused for a wildcard's private address"],
+];
 const CALLS_PER_LOOK_UP = 2;
 const CALLS_PER_LIST = 20;
 const CALLS_PER_FAULT = 100;
@@ -166,7 +172,8 @@ export async function compareNames(t: ExecutionContext, site: NameSite, connecti
     faults.push(`${id} to ${to} ${call.port}/${call.protocol} with ${label(list)}: ${outcome}, but is ${expected}`);
   };
 
-  while (made < connections && faults.length === 0) {
+  const isEnough = (): boolean => made >= connections && NEEDED_CASES.every((what) => what in counts);
+  while (!isEnough() && faults.length === 0) {
     if (made % CALLS_PER_LIST === 0) await changeList();
     // Each disturbance comes when a list has learned some addresses.
     if (made % CALLS_PER_FAULT === CALLS_PER_LIST / 2 + 2 * CALLS_PER_LIST) {
@@ -185,12 +192,4 @@ export async function compareNames(t: ExecutionContext, site: NameSite, connecti
   if (faults.length > 0) t.log(steps.slice(-30).join("\n"));
   t.deepEqual(faults, []);
   t.log(counts);
-  for (const what of [
-    "allowed by a name",
-    "allowed by a wildcard",
-    "refused for not given",
-    "look-ups with NXDOMAIN",
-  ]) {
-    t.true((counts[what] ?? 0) > 0, what);
-  }
 }
