@@ -30,11 +30,11 @@ const NAMES = [
 const LINK_LOCAL = "169.254.7.7";
 const LOOPBACKS = ["127.0.0.1", "::1"];
 const OUTSIDE = [...WORLD[4], ...WORLD[6], LINK_LOCAL];
-const PORTS = [
+const PORTS: readonly (readonly [number, number])[] = [
   [443, 443],
   [442, 443],
   [444, 65535],
-] as const;
+];
 /** A run goes on until it has had each of these, whatever its seed. */
 const NEEDED_CASES = [
   ...["allowed by a name", "allowed by a wildcard", "allowed by host-gateway", "look-ups with NXDOMAIN"],
