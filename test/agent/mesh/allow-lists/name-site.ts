@@ -97,8 +97,10 @@ export class NameSite extends Calls {
     const edge = { nodeAddresses, proxyPorts: [{ protocol: "tcp", port: PROXY_PORT }] } as const;
     const known = this.#tasks.get(id) ?? { ...CALLER, id, name: id, serviceId: id, serviceName: id };
     const task = { ...known, ...traits, allowTo: list === undefined ? undefined : { list, ...edge } };
+    const isFirst = this.#tasks.size === 0;
     this.#tasks.set(id, task);
     await this.host.change({ kind: "task", task });
+    if (isFirst) await this.#untilIpv6(id);
   }
 
   async removeTask(taskId: string): Promise<void> {
@@ -120,8 +122,7 @@ export class NameSite extends Calls {
 
   async untilRestored(): Promise<void> {
     await until("the rules are back", () => nft(this.host.host.namespace, "list tables").includes("ip6 tswarm\n"));
-    // This change ends after the repair that is under way.
-    await this.host.change({ kind: "networks", networks: [] });
+    await this.#settled();
   }
 
   /** Lets a name server in a namespace answer from the site's zone. */
@@ -150,6 +151,18 @@ export class NameSite extends Calls {
 
   callOf(taskId: string, to: string, port = 443, protocol: Call["protocol"] = "tcp"): Call {
     return { namespace: this.host.sandbox(taskId), protocol, to, port };
+  }
+
+  /** The host has got its IPv6 route after the start of the data plane, which sees that only at its next check. */
+  async #untilIpv6(taskId: string): Promise<void> {
+    const routes = () => this.#mesh.run(this.host.sandbox(taskId), ["ip", "-6", "route", "show", "default"]);
+    await until("the task has an IPv6 route", () => routes() !== "", { intervalMs: 100 });
+    await this.#settled();
+  }
+
+  /** An empty change ends after the pass that is under way. */
+  #settled(): Promise<void> {
+    return this.host.change({ kind: "networks", networks: [] });
   }
 
   async #start(): Promise<void> {
