@@ -375,6 +375,38 @@ test("the refusals of all nodes are summed up, and the task's own view of them i
   ]);
 });
 
+test("refused names come with the command that allows them, and stay text", (t) => {
+  const lookUp = (name: string, age: number) => ({
+    ...refused("allow-to", name, 0, 2, age),
+    protocol: "",
+    isLookUp: true,
+  });
+  const calls = [1, 2].map((at) => ({
+    ...refused("allow-to", `203.0.113.${at}`, 80, 1, 9),
+    listedName: "api.example",
+  }));
+  const entries = [lookUp("api.other.example", 3), ...calls, lookUp("\x1b[2J.example", 20)];
+  const flows = [{ protocol: "tcp", peer: "203.0.113.1", port: 80, refused: 1 }];
+  const labels = { "tswarm.allow-to": "api.example:443" };
+  const lines = linesOf(shown({ labels, refusals: { 1: { history: { entries } } }, sample: { 1: { flows } } }));
+  t.deepEqual(lines.slice(lines.findIndex((line) => line.startsWith("FROM"))), [
+    "FROM  TO                 COUNT  LAST     RESULT",
+    "web   api.other.example      2  3s ago   not in allow-to",
+    "web   api.example:80         2  9s ago   not in allow-to",
+    "web   \\x1b[2J.example        2  20s ago  not in allow-to",
+    "",
+    "web asked for api.other.example, which tswarm.allow-to does not list.",
+    "  To allow it: tsctl service update --allow-to-add api.other.example web",
+    "",
+    "api.example is in tswarm.allow-to of web, but only at port 443, not for port",
+    "  80/tcp.",
+    "  To allow it: tsctl service update --allow-to-add api.example:80 web",
+    "",
+    'web asked for "\\u001b[2J.example", which tswarm.allow-to does not list.',
+    "  That is no host name, so look at the program's settings.",
+  ]);
+});
+
 test("a node that counts refusals without remembering them is named", (t) => {
   const lists = [{ serviceId: WEB_ID, label: "tswarm.allow-to", connections: 7 }];
   t.regex(shown({ labels: LISTS, refusals: { 2: { lists } } }), /public \(7 refused; tswarm on host2 is too old/);

@@ -9,6 +9,7 @@ import {
   ConnectResult_Outcome as Outcome,
   ResolveResponse,
 } from "../../src/api/generated/tswarm/v1/connection_check.js";
+import { RefusedConnections } from "../../src/api/generated/tswarm/v1/link.js";
 import { HealthReport } from "../../src/api/generated/tswarm/v1/node_reports.js";
 import { type TaskListener, TaskSample } from "../../src/api/generated/tswarm/v1/task_traffic.js";
 import { parseDestination } from "../../src/cli/net/path/destination.js";
@@ -121,6 +122,11 @@ const verdict = FirewallVerdict.fromPartial;
 const unknown = (host: string, gives = Lookup.NOT_FOUND): Incident => ({ to: `${host}:80`, gives });
 const NO_PORT = { outcome: Outcome.NO_ROUTE, errorCode: "EADDRNOTAVAIL" };
 const allowTo = (list: string): Incident => ({ labels: { "tswarm.allow-to": list } });
+/** The node says that the list has refused the check's connection. */
+const recorded = (peer: string, listedName?: string): Incident => ({
+  more: { ofList: { gateways: [], refused: new Map([[peer, RefusedConnections.fromPartial({ peer, listedName })]]) } },
+});
+const BY_ADDRESS = { ...outside(REFUSED), to: `${OUTSIDE}:443` };
 const AT_NODE = { ...outside(REFUSED), to: "api.test:15432", gives: ["192.0.2.11"] };
 const DIVERTED = { address: "172.18.0.0/16", link: "vpn0", wantedLink: "tswarm0", rulePriority: 5270, table: 52 };
 const IS_CLOSED = { service: CLOSED, task: taskOf(CLOSED, ["10.0.3.5/24"]) };
@@ -274,6 +280,35 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "an outside name with none": [
     { ...unknown("api.test"), ...allowTo("none") },
     /^list failed: api.test is not resolved: .* \(none\) does not allow outside names/,
+  ],
+  "a name that is not listed, and begins like a service's": [
+    { ...unknown("DB.other.test."), ...allowTo("api.test") },
+    /^list failed: web asked for db.other.test, which tswarm.allow-to does not list \| .* --allow-to-add db.other.test:80 web$/,
+  ],
+  "a listed name that does not exist": [{ ...unknown("api.test"), ...allowTo("api.test") }, /does not exist/],
+  "a typo beside a list of names": [{ ...unknown("bd"), ...allowTo("api.test") }, /nearest name is db/],
+  "a listed name whose server refuses": [{ ...outside(REFUSED), ...allowTo("api.test:443") }, /nothing listens there/],
+  "a listed name at another port": [
+    { ...outside(REFUSED), ...allowTo("*.test:80") },
+    /^list failed: api.test is in .* only at port 80, not for port 443\/tcp \| .* --allow-to-add api.test:443 web$/,
+  ],
+  "a name that resolves, and is not listed": [
+    { ...outside(REFUSED), ...allowTo("other.test, 10.0.0.0/8"), ...recorded(OUTSIDE) },
+    /does not allow api.test:443 \(198.51.100.7\) \| .* --allow-to-add api.test:443 web$/,
+  ],
+  "an address that a name may have opened": [{ ...BY_ADDRESS, ...allowTo("api.test") }, /nothing listens there/],
+  "an address that no name has opened": [
+    { ...BY_ADDRESS, ...allowTo("api.test"), ...recorded(OUTSIDE) },
+    /^list failed: .* No look-up of a listed name had given that address/,
+  ],
+  "a node with an earlier list": [
+    { ...outside(REFUSED), ...allowTo("api.test"), ...recorded(OUTSIDE) },
+    /^list failed: h1 has refused 198.51.100.7:443, although tswarm.allow-to allows it/,
+  ],
+  "the caller's own node": [{ ...AT_NODE, ...allowTo("public") }, /--allow-to-add host-gateway:15432 web$/],
+  "another node, with host-gateway": [
+    { ...outside(REFUSED), to: "192.0.2.1:5432", gives: ["192.0.2.1"], ...allowTo("host-gateway") },
+    /belongs to node h2, but host-gateway stands only for .* --allow-to-add 192.0.2.1:5432 web$/,
   ],
   "a published port whose list lacks the caller's node": [
     { ...AT_NODE, labels: { "tswarm.allow-from": "203.0.113.0/24" } },

@@ -1,14 +1,17 @@
 /** Tests which causes are found in the samples of tasks, and how `net inspect` shows them. */
 import test from "ava";
 import { Network, type Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { ContainerSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { RefusalHistory, type RefusedConnections } from "../../src/api/generated/tswarm/v1/link.js";
 import { HealthReport } from "../../src/api/generated/tswarm/v1/node_reports.js";
 import { TaskSample } from "../../src/api/generated/tswarm/v1/task_traffic.js";
+import { timestampOf } from "../../src/api/time.js";
 import { renderTraffic, type ServiceTraffic, trafficJson } from "../../src/cli/net/connections.js";
 import { connectionProblems, refusedCallProblems } from "../../src/diagnosis/connections/problems.js";
 import { namedPorts } from "../../src/diagnosis/connections/settings.js";
 import { findProblems } from "../../src/diagnosis/find-problems.js";
+import { STACK_LABEL } from "../../src/model/labels/stack-labels.js";
 import { snapshotOf } from "../../src/operations/snapshot/cluster-snapshot.js";
 import { idOf, NOW_MS, node, service, task } from "./sample-cluster.js";
 
@@ -21,6 +24,10 @@ interface Incident {
   readonly web?: Fields;
   readonly db?: Fields;
   readonly env?: readonly string[];
+  /** Further settings of web's container. */
+  readonly container?: Parameters<typeof ContainerSpec.fromPartial>[0];
+  /** Whether the services were updated after all refusals. */
+  readonly isUpdated?: boolean;
   readonly missed?: string;
   /** Whether the node has not answered for db. */
   readonly isUnread?: boolean;
@@ -54,6 +61,9 @@ function member(name: string, addresses: readonly string[], env: readonly string
 function trafficOf(incident: Incident): ServiceTraffic {
   const services = { web: member("web", [WEB_VIP], incident.env), db: member("db", [DB_VIP, DB_VIP6]) };
   for (const { spec } of Object.values(services)) Object.assign(spec!.annotations!.labels, incident.labels);
+  const container = ContainerSpec.fromPartial({ image: "a:1", env: incident.env, ...incident.container });
+  Object.assign(services.web.spec!.task!, { runtime: { $case: "container", value: container } });
+  if (incident.isUpdated) Object.assign(services.web, { meta: { updatedAt: timestampOf(NODE_NOW_MS) } });
   const parts = (["web", "db"] as const).map((name) => ({
     task: task(services[name], incident[name] ? {} : { state: TaskState.FAILED, err: "task: non-zero exit (1)" }),
     sample: incident[name] && TaskSample.fromPartial(incident[name]),
@@ -69,7 +79,7 @@ function trafficOf(incident: Incident): ServiceTraffic {
     reports: new Map([[H1.id, { report, askedMs: NOW_MS, answeredMs: NOW_MS }]]),
   });
   const sampled = parts.flatMap(({ task, sample }) => (sample ? [[task.serviceId, [{ task, sample }]] as const] : []));
-  const entries = incident.refused?.map((one) => ({ serviceId: services.web.id, ...one }));
+  const entries = incident.refused?.map((one) => ({ serviceId: services.web.id, taskId: parts[0]!.task.id, ...one }));
   const refusals = [RefusalHistory.fromPartial({ entries, nowMs: NODE_NOW_MS })];
   return {
     snapshot,
@@ -97,8 +107,124 @@ function refusedCall(count: number, seconds: readonly [number, number], more: Pa
 }
 const LISTED = { web: {}, labels: { "tswarm.allow-to": "public" } };
 const EVERY_20_S = refusedCall(6, [112, 12]);
+const [OUTSIDE, NAMES] = ["203.0.113.9", "api.example:443, *.mirror.example"];
 
-const INCIDENTS: readonly (readonly [title: string, Incident, expected: RegExp | undefined])[] = [
+function named(more: Incident, list = NAMES): Incident {
+  return { web: {}, ...more, labels: { "tswarm.allow-to": list, ...more.labels } };
+}
+
+function refusedName(peer: string, count = 2, seconds = 10): Partial<RefusedConnections> {
+  return refusedCall(count, [seconds, seconds], { peer, protocol: "", port: 0, isLookUp: true });
+}
+
+function refusedAt(peer: string, port: number, listedName?: string): Incident {
+  return { refused: [{ ...EVERY_20_S, peer, port, listedName }] };
+}
+
+type Case = readonly [title: string, Incident, expected: RegExp | undefined];
+
+const WITH_NAMES: readonly Case[] = [
+  [
+    "one look-up of a name that is not listed",
+    named({ refused: [refusedName("api.other.example")] }),
+    /: web asked for api.other.example, which tswarm.allow-to does not list\. .* --allow-to-add api.other.example web:/,
+  ],
+  [
+    "a refused name that begins like a service's, and has a port in the settings",
+    named({
+      refused: [refusedName("db.other.example")],
+      missed: "db.other.example",
+      env: ["DB=db.other.example:5432"],
+    }),
+    /^connection-refused: .* --allow-to-add db.other.example:5432 web:/,
+  ],
+  [
+    "a refused name of a stack's service",
+    named({ refused: [refusedName("a.example")], labels: { [STACK_LABEL]: "shop" } }),
+    /\(also add a.example to tswarm.allow-to in the Compose file\)/,
+  ],
+  [
+    "a flood of refused names",
+    named({ refused: [1, 2, 3, 4, 5].map((at) => refusedName(`n${at}.example`, at)) }),
+    /n5.example, n4.example, n3.example and 2 more, .* --allow-to-add n5.example,n4.example,n3.example web:/,
+  ],
+  ...["*.com", "a.example,0.0.0.0/0", "$(id).example", "--force.example", "198.51.100.1"].map(
+    (name): Case => [
+      `the refused text ${name}`,
+      named({ refused: [refusedName(name)] }),
+      /asked for "[^"]+", (?!.*allow-to-add).*that is no host name/,
+    ],
+  ),
+  [
+    "Docker Desktop's refused name",
+    named({ refused: [refusedName("host.docker.internal")] }),
+    /list host-gateway:PORT/,
+  ],
+  ["a refused name that is listed by now", named({ refused: [refusedName("eu.mirror.example")] }), undefined],
+  ["a name that was refused long ago", named({ refused: [refusedName("a.example", 2, 900)] }), undefined],
+  [
+    "a listed name at another port",
+    named(refusedAt(OUTSIDE, 80, "api.example")),
+    /calls to api.example:80 keep .* only at port 443, not for port 80\/tcp\. .* --allow-to-add api.example:80 web/,
+  ],
+  ["a name whose port is listed by now", named(refusedAt(OUTSIDE, 443, "api.example")), undefined],
+  [
+    "a private address below a wildcard",
+    named(refusedAt("192.168.7.5", 80, "eu.mirror.example")),
+    /wildcard, which opens no private address such as 192.168.7.5\. .* --allow-to-add eu.mirror.example:80 web/,
+  ],
+  [
+    "a listed name with a link-local address",
+    named(refusedAt("169.254.7.7", 443, "api.example")),
+    /no name opens a link-local .* --allow-to-add 169.254.7.7:443 web/,
+  ],
+  [
+    "a listed name with the address of the task's node",
+    named(refusedAt("192.0.2.1", 5432, "eu.mirror.example")),
+    /belongs to the task's own node, where a name opens only .* --allow-to-add host-gateway:5432 web/,
+  ],
+  ["a call without a look-up", named(refusedAt(OUTSIDE, 443)), /No look-up of a listed name had given that address/],
+  ["a call that a new name may allow", named({ ...refusedAt(OUTSIDE, 443), isUpdated: true }), undefined],
+  [
+    "a listed name in the hosts file",
+    named({ ...refusedAt(OUTSIDE, 443), container: { hosts: [`${OUTSIDE} api.example`] } }),
+    /api.example is in tswarm.allow-to, but web has its address 203.0.113.9 as an extra host/,
+  ],
+  [
+    "a task with NET_ADMIN",
+    named({ ...refusedAt(OUTSIDE, 443), container: { capabilityAdd: ["CAP_NET_ADMIN"] } }),
+    /open no address for web, because it has the capability NET_ADMIN.* --allow-to-add 203.0.113.9:443 web/,
+  ],
+  [
+    "a task with a name server of its own",
+    named({ ...refusedAt(OUTSIDE, 443), container: { dnsConfig: { nameservers: ["127.0.0.1"] } } }),
+    /open no address for web, because it has only name servers in the task itself/,
+  ],
+  [
+    "a closed port at an address that a name has opened",
+    named({ web: calling(OUTSIDE, 443, { refused: 3 }) }),
+    /are refused: nothing listens there/,
+  ],
+  [
+    "a listed name that the service's outside name server does not know",
+    named({ missed: "api.example", env: ["API=api.example"], container: { dnsConfig: { nameservers: [OUTSIDE] } } }),
+    /its name servers do not know it/,
+  ],
+  [
+    "a call to the node's tswarm0",
+    named({ ...refusedAt("172.18.0.1", 5432), web: { gateways: ["172.18.0.1"] } }, "public"),
+    /--allow-to-add host-gateway:5432 web/,
+  ],
+  [
+    "a closed port that host-gateway allows",
+    named({ web: { ...calling("172.18.0.1", 5432, { refused: 3 }), gateways: ["172.18.0.1"] } }, "host-gateway:5432"),
+    /are refused: nothing listens there/,
+  ],
+  ["a call that host-gateway allows by now", named(refusedAt("192.0.2.1", 5432), "host-gateway:5432"), undefined],
+];
+
+const INCIDENTS: readonly Case[] = [
+  ...WITH_NAMES,
   [
     "a call that a list refuses every 20 s",
     { ...LISTED, refused: [EVERY_20_S] },
@@ -315,6 +441,16 @@ test("the problems of the cluster name one refused call of a service, and count 
   t.deepEqual(summaries(25, 465, 587), [
     "its calls to 192.168.7.5:25 keep being refused, as do those to 2 other ports",
   ]);
+});
+
+test("a refused name is a problem of the cluster, and has a table of its own", (t) => {
+  const traffic = trafficOf(named({ refused: [refusedName("a.example")], missed: "a.example" }));
+  t.like(refusedCallProblems(traffic.snapshot, traffic.survey.refusals!), [
+    { summary: "its look-ups of a.example are refused" },
+  ]);
+  const text = renderTraffic(traffic, { all: false, resolveNames: true, columns: 80, nowMs: NOW_MS });
+  t.regex(text, /NAME NOT IN ALLOW-TO +QUERIES +LAST\n +a.example +2 +10 seconds ago\n/);
+  t.notRegex(text, /NAME NOT FOUND/);
 });
 
 test("a fault that two services of a stack both show is one problem", (t) => {

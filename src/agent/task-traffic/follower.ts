@@ -53,17 +53,18 @@ export class Follower implements Disposable {
     this.#batch.add(event);
   }
 
-  onLookUp({ taskId: ownerId, name, isFound }: LookUp): void {
+  onLookUp({ taskId: ownerId, name, isFound, isUnlisted }: LookUp): void {
     const taskId = this.#taskIds.get(ownerId);
     if (taskId === undefined) return;
     const id = `${taskId} ${name}`;
+    const known = this.#misses.get(id);
     if (isFound) this.#misses.delete(id);
-    else if (this.#misses.has(id)) return;
+    else if (known) this.#misses.set(id, { ...known, isUnlisted: known.isUnlisted || isUnlisted });
     else if (this.#misses.size >= MAX_EVENTS) this.#batch.omit(1);
     else
       this.#misses.set(
         id,
-        ConnectionEvent.fromPartial({ taskId, atMs: Date.now(), outcome: Outcome.NAME_NOT_FOUND, name }),
+        ConnectionEvent.fromPartial({ taskId, atMs: Date.now(), outcome: Outcome.NAME_NOT_FOUND, name, isUnlisted }),
       );
   }
 

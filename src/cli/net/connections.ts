@@ -14,8 +14,10 @@ import {
   missedBy,
   totalOf,
 } from "../../diagnosis/connections/calls.js";
+import { isUnlistedName } from "../../diagnosis/connections/outside-names.js";
 import { peerFinder } from "../../diagnosis/connections/peers.js";
 import { connectionProblems } from "../../diagnosis/connections/problems.js";
+import { refusedNames } from "../../diagnosis/connections/refused-calls.js";
 import { type SampledTask, type Survey, surveyConnections } from "../../diagnosis/connections/survey.js";
 import { namesFor } from "../../diagnosis/network/service-names.js";
 import { shownTaskName } from "../../diagnosis/wording.js";
@@ -99,15 +101,8 @@ export function renderTraffic({ snapshot, service, survey }: ServiceTraffic, opt
       calls.filter(({ isIncoming }) => !isIncoming),
       "No call of its own was seen.",
     ),
-    table(
-      [
-        { title: "NAME NOT FOUND", value: ({ name }) => name },
-        { title: "QUERIES", value: ({ count }) => String(count), align: "right" },
-        { title: "LAST", value: ({ lastAgeMs }) => `${humanDuration(Math.max(1000, lastAgeMs))} ago` },
-      ],
-      unknownNamesOf(snapshot, service),
-      "",
-    ),
+    table(nameColumns("NAME NOT FOUND"), unknownNamesOf(snapshot, service), ""),
+    table(nameColumns("NAME NOT IN ALLOW-TO"), refusedNames(snapshot, service, survey.refusals ?? []), ""),
     proseLines(remarks(snapshot, tasks, survey)),
     ...problems,
   ]
@@ -120,7 +115,17 @@ export function unknownNamesOf(snapshot: ClusterSnapshot, service: Service): rea
   const resolving = [...snapshot.services.values()].flatMap((other) =>
     other.endpoint?.virtualIps.length ? namesFor(service, other) : [],
   );
-  return missedBy(snapshot, service).filter(({ name }) => !resolving.includes(name));
+  return missedBy(snapshot, service).filter(
+    ({ name }) => !resolving.includes(name) && !isUnlistedName(snapshot, service, name),
+  );
+}
+
+function nameColumns(title: string): readonly Column<Pick<MissedName, "name" | "count" | "lastAgeMs">>[] {
+  return [
+    { title, value: ({ name }) => name },
+    { title: "QUERIES", value: ({ count }) => String(count), align: "right" },
+    { title: "LAST", value: ({ lastAgeMs }) => `${humanDuration(Math.max(1000, lastAgeMs))} ago` },
+  ];
 }
 
 const COUNTS: readonly Column<Call>[] = [

@@ -133,7 +133,7 @@ class Watch {
 
   #line(nodeId: string, event: ConnectionEvent): string {
     const { format, resolveNames } = this.invocation.settings;
-    const { taskId, atMs, isIncoming, protocol, peer, port, name } = event;
+    const { taskId, atMs, isIncoming, protocol, peer, port, name, isUnlisted } = event;
     const own = this.snapshot.tasks.get(taskId);
     const task = own ? shownTaskName(this.snapshot, own) : taskId;
     const host = hostOf(this.snapshot, nodeId);
@@ -141,14 +141,14 @@ class Watch {
     const time = new Date(atMs).toISOString();
     const outcome = formatEnum(Outcome, event.outcome).replaceAll(" ", "-");
     if (format === "json") {
-      return `${JSON.stringify({ time, taskId, task, outcome, isIncoming, protocol, peer, peerName, port, name, host })}\n`;
+      return `${JSON.stringify({ time, taskId, task, outcome, isIncoming, protocol, peer, peerName, port, name, host, isUnlisted })}\n`;
     }
     const [from, to] = isIncoming ? [peerName, task || host] : [task, peerName];
     const list = isIncoming ? ALLOW_FROM_LABEL : ALLOW_TO_LABEL;
     const result = event.outcome === Outcome.NOT_ALLOWED ? `not in ${list}` : outcome;
     const text =
       event.outcome === Outcome.NAME_NOT_FOUND
-        ? `${task} -> ${name}  name not found`
+        ? `${task} -> ${name}  ${isUnlisted ? `name not in ${ALLOW_TO_LABEL}` : "name not found"}`
         : `${from} -> ${protocol === "" ? to : endText(to, port, protocol)}  ${result}`;
     return `${time.slice(11, 23)}  ${visible(text)}\n`;
   }

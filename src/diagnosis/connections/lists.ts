@@ -1,19 +1,15 @@
-/** Says when a service's list of clients or of destinations is what refuses a connection. This module is pure. */
+/** Words the refusals of a service's lists, and judges its clients. Destinations are in destinations.ts. It is pure. */
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { PROXY_PORTS } from "../../model/ingress/proxy-ports.js";
 import { outerAddress } from "../../model/labels/node-labels.js";
+import { stackOf } from "../../model/labels/stack-labels.js";
 import { scopeOf } from "../../model/network/address.js";
 import {
   ALLOW_FROM_LABEL,
-  ALLOW_TO_LABEL,
   type AllowLabel,
   type AllowList,
   allowListOf,
   allowsClient,
-  allowsDestination,
-  type ClusterEdge,
   clientsOf,
-  grantsOf,
   readAllowList,
   scopeText,
   type TransportPort,
@@ -21,23 +17,21 @@ import {
 import { unpublishedScopes } from "../../model/network/list-ports.js";
 import { addressesOf } from "../../model/network/node-addresses.js";
 import { ownerName } from "../../model/sidecars.js";
-import { readWorkload } from "../../model/workload.js";
 import { nameList } from "../../operations/name-list.js";
 import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { tsctl } from "../wording.js";
 import { endText } from "./calls.js";
-import { peerFinder } from "./peers.js";
 
 export interface ListRefusal {
   readonly found: string;
   readonly remedy: string;
+  /** The parts of a remedy that adds to the list: its command, and what else to do, which may be nothing. */
+  readonly command?: string;
+  readonly note?: string;
   /** Whether the list allows nothing because it cannot be read. */
   readonly isMistake?: boolean;
 }
-
-const PROXY_TCP_PORTS = PROXY_PORTS.map((port): TransportPort => ({ protocol: "tcp", port }));
-const DNS: TransportPort = { protocol: "udp", port: 53 };
 
 /** Whether a port is closed to the clients that its service does not list. */
 export function hasClientList(service: Service, port: TransportPort): boolean {
@@ -66,45 +60,8 @@ export function callingAddresses(node: Node, isIpv6: boolean): readonly string[]
   return all.filter((address) => address.includes(":") === isIpv6 && scopeOf(address) === "global");
 }
 
-/**
- * @param address one outside of the caller's networks
- * @param port undefined for a protocol without ports
- */
-export function destinationRefusal(
-  snapshot: ClusterSnapshot,
-  caller: Service | undefined,
-  address: string,
-  port: TransportPort | undefined,
-): ListRefusal | undefined {
-  const owner = ownerOf(snapshot, caller);
-  const list = listOf(ALLOW_TO_LABEL, owner);
-  if (!list || allowsDestination(grantsOf(list, edgeOf(snapshot)), address, port)) return undefined;
-  const entry = port ? endText(address, port.port, port.protocol) : address;
-  return refusal(ALLOW_TO_LABEL, owner!, entry, entry);
-}
-
-/** Explains why a service resolves no outside name. */
-export function nameRefusal(snapshot: ClusterSnapshot, caller: Service | undefined): ListRefusal | undefined {
-  const owner = ownerOf(snapshot, caller);
-  if (listOf(ALLOW_TO_LABEL, owner)?.entries.every(({ addresses }) => addresses === "none")) {
-    return refusal(ALLOW_TO_LABEL, owner!, "outside names", "DESTINATION");
-  }
-  const { nameservers } = readWorkload(owner?.spec?.task).settings.dns;
-  const refusals = nameservers.map((server) => serverRefusal(snapshot, caller, server));
-  return refusals.includes(undefined) ? undefined : refusals[0];
-}
-
-/** The list has no say about a name server on one of the cluster's networks, or in the task itself. */
-export function serverRefusal(
-  snapshot: ClusterSnapshot,
-  caller: Service | undefined,
-  server: string,
-): ListRefusal | undefined {
-  const isOutside = ["outside", "node"].includes(peerFinder(snapshot)(server, "").kind);
-  return isOutside ? destinationRefusal(snapshot, caller, server, DNS) : undefined;
-}
-
-function refusal(label: AllowLabel, service: Service, what: string, entry: string): ListRefusal {
+/** @param what the client or destination, in words @param entry one that would allow it */
+export function refusal(label: AllowLabel, service: Service, what: string, entry: string): ListRefusal {
   const { entries, problem } = listOf(label, service)!;
   const name = serviceName(service);
   if (problem)
@@ -115,24 +72,25 @@ function refusal(label: AllowLabel, service: Service, what: string, entry: strin
     };
   return {
     found: `the list ${label} of ${name} (${nameList(entries.map(({ text }) => text))}) does not allow ${what}`,
-    remedy: `to allow it: ${tsctl(`service update --${label.replace("tswarm.", "")}-add`, entry, name)}`,
+    ...allowing(label, service, entry),
   };
 }
 
+/** Says how to add entries to a list. The next deployment of a stack would undo the command alone. */
+export function allowing(label: AllowLabel, service: Service, entries: string): Omit<ListRefusal, "found"> {
+  const command = tsctl(`service update --${label.replace("tswarm.", "")}-add`, entries, serviceName(service));
+  const note = stackOf(service) === undefined ? "" : `also add ${entries} to ${label} in the Compose file`;
+  return { remedy: `to allow it: ${command}${note && ` (${note})`}`, command, note };
+}
+
 /** A sidecar has the list of its owner. */
-function ownerOf({ services }: ClusterSnapshot, service: Service | undefined): Service | undefined {
+export function listOwner({ services }: ClusterSnapshot, service: Service | undefined): Service | undefined {
   const name = ownerName(service?.spec?.task);
   return name === undefined ? service : [...services.values()].find((one) => serviceName(one) === name);
 }
 
-function listOf(label: AllowLabel, service: Service | undefined): AllowList | undefined {
+export function listOf(label: AllowLabel, service: Service | undefined): AllowList | undefined {
   const [wrong] = label === ALLOW_FROM_LABEL ? unpublishedScopes(service?.spec) : [];
   if (!wrong) return allowListOf(label, service?.spec?.annotations?.labels);
   return { ...readAllowList(label, "none"), problem: `label ${label}: port ${scopeText(wrong)} is not published` };
-}
-
-/** A proxy whose state is unknown counts as on, so that no list is blamed without evidence. */
-function edgeOf({ nodes, ingress }: ClusterSnapshot): ClusterEdge {
-  const isOff = ingress !== undefined && !ingress.settings?.isEnabled;
-  return { nodeAddresses: [...nodes.values()].flatMap(addressesOf), proxyPorts: isOff ? [] : PROXY_TCP_PORTS };
 }

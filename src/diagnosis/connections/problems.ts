@@ -22,10 +22,11 @@ import { withCommands } from "../stacks/stack-advice.js";
 import { serviceSubject, tsctl } from "../wording.js";
 import { type Call, callsOf, endText, isOnLoopback, listenersOf, totalOf, working } from "./calls.js";
 import { checkCommand } from "./check-command.js";
+import { destinationRefusal, recordOf } from "./destinations.js";
 import { listed, onlyOnLoopback, takesFamily, whyRefused } from "./listeners.js";
-import { callingAddresses, clientRefusal, destinationRefusal, type ListRefusal } from "./lists.js";
+import { callingAddresses, clientRefusal, type ListRefusal, listOwner } from "./lists.js";
 import { type PeerFinder, peerFinder } from "./peers.js";
-import { refusedCalls } from "./refused-calls.js";
+import { refusedCalls, refusedLookUps } from "./refused-calls.js";
 import { isProxied, namedPorts, proxyAdvice } from "./settings.js";
 import { type SampledTask, type Survey, startedTasks } from "./survey.js";
 import { type Fault, unknownNames } from "./unknown-names.js";
@@ -36,10 +37,13 @@ interface Evidence {
   /** The other services on its networks. */
   readonly neighbours: readonly Service[];
   readonly calls: readonly Call[];
+  readonly histories: readonly RefusalHistory[];
   tasksOf(service: Service): readonly SampledTask[];
 }
 
 const MAX_PROBLEMS = 4;
+/** A node reads its history before it listens, so that has only the earlier attempts of a call. */
+const RECORDED_WITHIN_MS = 60_000;
 /** Fewer refusals than this may be the probes of `net check`. */
 const MIN_UNSEEN_REFUSALS = 10;
 /** Beside connections that work, failures count from this number and share on. */
@@ -60,16 +64,19 @@ export function connectionProblems(
   return problemsOf(snapshot, faults);
 }
 
-/** Returns, for each service of the cluster, the call that its list of destinations refuses most often. */
+/** Returns, for each service of the cluster, the names that its list refuses, and the call that it refuses most often. */
 export function refusedCallProblems(
   snapshot: ClusterSnapshot,
   histories: readonly RefusalHistory[],
 ): readonly WordedProblem[] {
   return [...snapshot.services.values()].flatMap((service) => {
     const [most, ...others] = refusedCalls(snapshot, service, histories).map(({ covers: _, ...fault }) => fault);
-    if (!most) return [];
     const more = others.length > 0 ? `, as do those to ${counted(others.length, "other port")}` : "";
-    return problemsOf(snapshot, [{ service, fault: { ...most, summary: most.summary + more } }]);
+    const faults = [refusedLookUps(snapshot, service, histories), most && { ...most, summary: most.summary + more }];
+    return problemsOf(
+      snapshot,
+      faults.flatMap((fault) => (fault ? { service, fault } : [])),
+    );
   });
 }
 
@@ -111,11 +118,12 @@ function faultsOf({ snapshot, service, nowMs }: ServiceCase, survey: Survey, pee
     (one) => one !== service && namesFor(service, one).length > 0,
   );
   const calls = callsOf(service, tasksOf(service), peerOf);
-  const evidence: Evidence = { snapshot, service, neighbours, calls, tasksOf };
+  const histories = survey.refusals ?? [];
+  const evidence: Evidence = { snapshot, service, neighbours, calls, histories, tasksOf };
   const isSeen = (caller: Service, callee: Service): boolean =>
     calls.some(({ from, to }) => from.service === caller && to.service === callee);
   const pairs = neighbours.flatMap((other) => [[service, other] as const, [other, service] as const]);
-  const refused = refusedCalls(snapshot, service, survey.refusals ?? []);
+  const refused = refusedCalls(snapshot, service, histories, tasksOf(service));
   // The history says more about a call than the seconds for which the nodes have listened.
   const others = calls.filter((call) => call.isIncoming || !refused.some(({ covers }) => covers(call)));
   return [
@@ -126,6 +134,7 @@ function faultsOf({ snapshot, service, nowMs }: ServiceCase, survey: Survey, pee
     ...pairs.map(([caller, callee]) => (isSeen(caller, callee) ? undefined : pastFailure(evidence, caller, callee))),
     ...unknownNames({ snapshot, service, nowMs }, neighbours),
     // These come last, since a list may be meant to refuse them.
+    refusedLookUps(snapshot, service, histories),
     ...refused.map(({ covers: _, ...fault }) => fault),
   ].filter((fault) => fault !== undefined);
 }
@@ -203,7 +212,7 @@ function failedCall(evidence: Evidence, call: Call): Fault | undefined {
     );
   }
   if (!to.service) {
-    const refusal = listRefusal(snapshot, from.service, call);
+    const refusal = listRefusal(evidence, from.service, call);
     if (refusal) return fault(`${refusal.found}; ${refusal.remedy}`);
     const onHost = to.kind === "node" ? "; a program on the host's 127.0.0.1 is out of a task's reach" : "";
     if (refused > 0) return fault(`nothing listens there, or a firewall rejects them${onHost}`);
@@ -229,12 +238,15 @@ function failedCall(evidence: Evidence, call: Call): Fault | undefined {
 }
 
 /** A task that calls a published port is a client with the address of its node. */
-function listRefusal(snapshot: ClusterSnapshot, caller: Service, call: Call): ListRefusal | undefined {
+function listRefusal({ snapshot, histories }: Evidence, caller: Service, call: Call): ListRefusal | undefined {
   const { to, address, seenBy } = call;
   const port = { protocol: call.protocol, port: call.port } as TransportPort;
   if (to.kind === "container") return undefined;
-  const ofCaller = destinationRefusal(snapshot, caller, address, port);
-  const node = snapshot.nodes.get(seenBy.task.nodeId);
+  const [{ nodeId }, { gateways }] = [seenBy.task, seenBy.sample];
+  const record = recordOf(histories, listOwner(snapshot, caller), address, port, RECORDED_WITHIN_MS);
+  const known = { name: record?.listedName, isRecorded: record !== undefined };
+  const ofCaller = destinationRefusal(snapshot, caller, { address, port, nodeId, gateways, ...known });
+  const node = snapshot.nodes.get(nodeId);
   if (ofCaller || to.kind !== "node" || !node) return ofCaller;
   const [client] = callingAddresses(node, address.includes(":"));
   const callee = [...snapshot.services.values()].find(({ endpoint }) =>

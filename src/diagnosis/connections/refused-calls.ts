@@ -1,5 +1,5 @@
 /**
- * Finds the calls of a service's tasks that its list of destinations keeps refusing, in the histories of their nodes.
+ * Finds the calls and look-ups that a service's list of destinations refuses, in the histories of its nodes.
  * The clients that a list refuses are no problem: anybody may try a published port. This module is pure.
  */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
@@ -7,13 +7,17 @@ import type { RefusalHistory, RefusedConnections } from "../../api/generated/tsw
 import { humanDuration } from "../../api/time.js";
 import { groupBy } from "../../async/get-or-add.js";
 import { isListed } from "../../model/network/address.js";
-import { ALLOW_TO_LABEL, type TransportPort } from "../../model/network/allow-lists.js";
+import { ALLOW_TO_LABEL } from "../../model/network/allow-lists.js";
+import { namePattern } from "../../model/network/name-patterns.js";
 import { counted } from "../../model/text/format.js";
 import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { tsctl } from "../wording.js";
 import { endText } from "./calls.js";
-import { destinationRefusal, type ListRefusal } from "./lists.js";
+import { recordedRefusal } from "./destinations.js";
+import type { ListRefusal } from "./lists.js";
+import { isUnlistedName, lookUpRefusal, namesText } from "./outside-names.js";
+import type { SampledTask } from "./survey.js";
 import type { Fault } from "./unknown-names.js";
 
 /** One attempt may try two addresses, or a person may have tried it twice. */
@@ -26,9 +30,21 @@ const QUIET_MS = 300_000;
 const PROBED_PORTS: readonly number[] = [0, 9];
 
 /** An entry of a node's history. It has ages, because the clocks of nodes may differ. */
-interface RefusedCall extends Pick<RefusedConnections, "peer" | "protocol" | "port" | "count"> {
+interface Refused extends Pick<RefusedConnections, "peer" | "protocol" | "port" | "count" | "listedName"> {
   readonly firstAgeMs: number;
   readonly lastAgeMs: number;
+}
+
+export interface RefusedName {
+  /** A task has chosen this text. */
+  readonly name: string;
+  /** The number of queries. */
+  readonly count: number;
+  readonly firstAgeMs: number;
+  readonly lastAgeMs: number;
+}
+
+interface RefusedCall extends Refused {
   readonly refusal: ListRefusal;
 }
 
@@ -42,13 +58,14 @@ export function refusedCalls(
   snapshot: ClusterSnapshot,
   service: Service,
   histories: readonly RefusalHistory[],
+  tasks: readonly SampledTask[] = [],
 ): readonly RefusedCalls[] {
   const calls = histories.flatMap(({ entries, nowMs = 0 }) =>
     entries.flatMap((entry): RefusedCall | [] => {
       const { serviceId, label, protocol, port, firstMs, lastMs } = entry;
-      if (serviceId !== service.id || label !== ALLOW_TO_LABEL) return [];
+      if (serviceId !== service.id || label !== ALLOW_TO_LABEL || entry.isLookUp) return [];
       if (protocol === "tcp" && PROBED_PORTS.includes(port)) return [];
-      const refusal = presentRefusal(snapshot, service, entry);
+      const refusal = presentRefusal(snapshot, service, entry, tasks);
       return refusal ? { ...entry, firstAgeMs: nowMs - firstMs, lastAgeMs: nowMs - lastMs, refusal } : [];
     }),
   );
@@ -58,12 +75,53 @@ export function refusedCalls(
     .map((ofPort) => faultOf(service, ofPort));
 }
 
-/** @returns undefined if the list has been changed since, and allows the call now */
-function presentRefusal(
+/** Returns the names that were refused within the last hour, and still would be; the most frequent first. */
+export function refusedNames(
   snapshot: ClusterSnapshot,
   service: Service,
-  { peer, protocol, port }: RefusedConnections,
+  histories: readonly RefusalHistory[],
+): readonly RefusedName[] {
+  const lookUps = histories.flatMap(({ entries, nowMs = 0 }) =>
+    entries
+      .filter(({ serviceId, isLookUp }) => serviceId === service.id && isLookUp)
+      .map((entry): Refused => ({ ...entry, firstAgeMs: nowMs - entry.firstMs, lastAgeMs: nowMs - entry.lastMs })),
+  );
+  return [...groupBy(lookUps, ({ peer }) => peer)]
+    .filter(([name]) => isUnlistedName(snapshot, service, name))
+    .map(([name, all]) => ({ name, count: countOf(all), firstAgeMs: firstAgeOf(all), lastAgeMs: lastAgeOf(all) }))
+    .sort((a, b) => b.count - a.count || a.lastAgeMs - b.lastAgeMs);
+}
+
+/** Returns one fault for all names. A single look-up counts, since none of `net check` is in a history. */
+export function refusedLookUps(
+  snapshot: ClusterSnapshot,
+  service: Service,
+  histories: readonly RefusalHistory[],
+): Fault | undefined {
+  const recent = refusedNames(snapshot, service, histories).filter(isRecent);
+  if (recent.length === 0) return undefined;
+  const names = recent.map(({ name }) => name);
+  const { found, remedy } = lookUpRefusal(snapshot, service, names);
+  const lastAge = humanDuration(Math.max(1000, Math.min(...recent.map(({ lastAgeMs }) => lastAgeMs))));
+  return {
+    kind: "connection-refused",
+    summary: `its look-ups of ${namesText(names)} are refused`,
+    cause: `${found}. The last query was ${lastAge} ago. The list may be meant to refuse it; ${remedy}`,
+    command: tsctl("net inspect", serviceName(service)),
+  };
+}
+
+/**
+ * @param tasks those of the service that were read
+ * @returns undefined if the list has been changed since, and allows the call now
+ */
+export function presentRefusal(
+  snapshot: ClusterSnapshot,
+  service: Service,
+  entry: RefusedConnections,
+  tasks: readonly SampledTask[],
 ): ListRefusal | undefined {
+  const { peer, taskId } = entry;
   const ingress = [...snapshot.networks.values()].find(({ spec }) => spec?.ingress);
   const isOnIngress = isListed(peer, ingress?.ipam?.configs.map(({ subnet }) => subnet) ?? []);
   const isAttached = service.endpoint?.virtualIps.some(({ networkId }) => networkId === ingress?.id);
@@ -73,22 +131,29 @@ function presentRefusal(
       remedy: "call other services over a network that they share",
     };
   }
-  return destinationRefusal(snapshot, service, peer, protocol ? ({ protocol, port } as TransportPort) : undefined);
+  const near = tasks.find(({ task }) => task.nodeId === snapshot.tasks.get(taskId)?.nodeId);
+  return recordedRefusal(snapshot, service, entry, near?.sample.gateways);
 }
 
 function isGoingOn(calls: readonly RefusedCall[]): boolean {
   const count = countOf(calls);
-  const intervalMs = (firstAgeOf(calls) - lastAgeOf(calls)) / (count - 1);
   const isMany = count >= (calls[0]!.protocol === "" ? MIN_PINGS : MIN_REFUSALS);
-  return isMany && lastAgeOf(calls) <= Math.max(QUIET_MS, 2 * intervalMs);
+  return isMany && isRecent({ count, firstAgeMs: firstAgeOf(calls), lastAgeMs: lastAgeOf(calls) });
+}
+
+function isRecent({ count, firstAgeMs, lastAgeMs }: Omit<RefusedName, "name">): boolean {
+  const intervalMs = (firstAgeMs - lastAgeMs) / Math.max(1, count - 1);
+  return lastAgeMs <= Math.max(QUIET_MS, 2 * intervalMs);
 }
 
 function faultOf(service: Service, calls: readonly RefusedCall[]): RefusedCalls {
   const byPeer = groupBy(calls, ({ peer }) => peer);
   const [most] = [...byPeer.values()].sort((a, b) => countOf(b) - countOf(a) || lastAgeOf(a) - lastAgeOf(b));
-  const { peer, protocol, port, refusal } = most![0]!;
-  const end = protocol ? endText(peer, port, protocol) : peer;
-  const others = byPeer.size > 1 ? ` and ${byPeer.size - 1} more` : "";
+  const { protocol, port, refusal } = most![0]!;
+  const host = calledHost(most![0]!);
+  const end = protocol ? endText(host, port, protocol) : host;
+  const hosts = new Set(calls.map(calledHost));
+  const others = hosts.size > 1 ? ` and ${hosts.size - 1} more` : "";
   const what = counted(countOf(calls), protocol === "tcp" ? "connection" : "packet");
   const lastAge = humanDuration(Math.max(1000, lastAgeOf(calls)));
   return {
@@ -100,14 +165,19 @@ function faultOf(service: Service, calls: readonly RefusedCall[]): RefusedCalls 
   };
 }
 
-function countOf(calls: readonly RefusedCall[]): number {
+/** Below a wildcard, a task has chosen the name. */
+export function calledHost({ peer, listedName }: Pick<Refused, "peer" | "listedName">): string {
+  return listedName !== undefined && namePattern(listedName) === listedName ? listedName : peer;
+}
+
+function countOf(calls: readonly Refused[]): number {
   return calls.reduce((sum, { count }) => sum + count, 0);
 }
 
-function firstAgeOf(calls: readonly RefusedCall[]): number {
+function firstAgeOf(calls: readonly Refused[]): number {
   return Math.max(...calls.map(({ firstAgeMs }) => firstAgeMs));
 }
 
-function lastAgeOf(calls: readonly RefusedCall[]): number {
+function lastAgeOf(calls: readonly Refused[]): number {
   return Math.min(...calls.map(({ lastAgeMs }) => lastAgeMs));
 }

@@ -10,7 +10,8 @@ import type { Problem } from "../problem.js";
 import { wordsOf } from "../services/called-services.js";
 import { tsctl } from "../wording.js";
 import { missedBy } from "./calls.js";
-import { nameRefusal } from "./lists.js";
+import { isUnlistedName } from "./outside-names.js";
+import { nameRefusal } from "./unresolved.js";
 
 export interface Fault extends Pick<Problem, "kind" | "summary" | "cause" | "command" | "calleeId"> {
   /** Names a connection in the same way at both of its ends, whose commands differ. */
@@ -25,6 +26,8 @@ export function unknownNames(serviceCase: ServiceCase, neighbours: readonly Serv
   return missedBy(snapshot, service).flatMap((miss): Fault | readonly Fault[] => {
     const ofService = explainMiss(serviceCase, miss);
     if (ofService) return ofService;
+    // The history of refusals tells of these.
+    if (isUnlistedName(snapshot, service, miss.name)) return [];
     const name = miss.name.replace(/^tasks\./, "");
     const isMeant = (one: string): boolean => wordsOf(service).has(name) && name.startsWith(`${one}.`);
     const near = known.find((one) => isNear(name, one) || isNear(one, name)) ?? known.find(isMeant);
@@ -42,7 +45,7 @@ export function unknownNames(serviceCase: ServiceCase, neighbours: readonly Serv
     }
     // A crawler or a mail server looks up many names that do not exist.
     if (name.includes(".")) {
-      const cause = nameRefusal(snapshot, service)?.found ?? "its name servers do not know it";
+      const cause = nameRefusal(snapshot, service, miss.name)?.found ?? "its name servers do not know it";
       return wordsOf(service).has(name) ? fault(`its settings have that name, but ${cause}`) : [];
     }
     const others = shortest.length > 0 ? `; they have ${nameList(shortest)}` : "";

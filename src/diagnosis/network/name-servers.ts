@@ -10,7 +10,7 @@ import { readWorkload } from "../../model/workload.js";
 import { nameList } from "../../operations/name-list.js";
 import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
-import { serverRefusal } from "../connections/lists.js";
+import { serverRefusal } from "../connections/unresolved.js";
 import { reportsOf } from "../health-reports.js";
 import { updateService } from "../next-step.js";
 import type { Problem } from "../problem.js";

@@ -1,11 +1,16 @@
 /** Collects the connections that allow lists have refused, and those that have failed. The module is pure. */
 import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
+import type { RefusedConnections } from "../../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
 import { callsOf, endText, FAILURES } from "../../../diagnosis/connections/calls.js";
+import { type ListRefusal, listOf } from "../../../diagnosis/connections/lists.js";
+import { isUnlistedName, lookUpRefusal } from "../../../diagnosis/connections/outside-names.js";
 import type { PeerFinder } from "../../../diagnosis/connections/peers.js";
+import { calledHost, presentRefusal } from "../../../diagnosis/connections/refused-calls.js";
 import { isDown } from "../../../diagnosis/facts.js";
 import { nodeError } from "../../../diagnosis/network/drift-counts.js";
 import { ALLOW_FROM_LABEL, ALLOW_TO_LABEL, type AllowLabel, allowListOf } from "../../../model/network/allow-lists.js";
+import { nameOrGatewayEntry } from "../../../model/network/listed-names.js";
 import { serviceName } from "../../../operations/objects.js";
 import { unknownNamesOf } from "../connections.js";
 import type { Evidence } from "./evidence.js";
@@ -32,6 +37,10 @@ export interface Failure {
   readonly count: number;
   /** Undefined for what the nodes see now. */
   readonly ageMs: number | undefined;
+  /** Why a list with names or `host-gateway` has refused them, unless it allows them by now. */
+  readonly refusal?: ListRefusal;
+  /** Where such a call has gone, if a name stands in `to`. */
+  readonly ends?: readonly string[];
 }
 
 export function listsOf({ snapshot, services, observations }: Evidence): readonly List[] {
@@ -68,7 +77,7 @@ export function failuresOf(evidence: Evidence, peerOf: PeerFinder): readonly Fai
   const refused = refusalsOf(evidence, peerOf);
   // A task sees a list's refusal as that of a closed port.
   const isRefusal = ({ from, to, outcome }: Failure): boolean =>
-    outcome === "refused" && refused.some((one) => one.from === from && one.to === to);
+    outcome === "refused" && refused.some((one) => one.from === from && (one.to === to || one.ends?.includes(to)));
   const failed = evidence.services.flatMap((service) => [
     ...failedCalls(evidence, service, peerOf),
     ...missedNames(evidence, service),
@@ -85,25 +94,48 @@ function keyOf({ from, to, outcome }: Pick<Failure, "from" | "to" | "outcome">):
 }
 
 /** Sums up what the nodes remember. */
-function refusalsOf({ services, observations, nowMs }: Evidence, peerOf: PeerFinder): readonly Failure[] {
-  const names = new Map(services.map((service) => [service.id, serviceName(service)]));
+function refusalsOf(evidence: Evidence, peerOf: PeerFinder): readonly Failure[] {
+  const { services, observations, nowMs } = evidence;
+  const byId = new Map(services.map((service) => [service.id, service]));
   const sums = new Map<string, Failure>();
   for (const { nodeId, result } of observations) {
     // The node's clock may differ from this one.
     const { entries = [], nowMs: nodeNowMs = nowMs } = result?.refusals?.history ?? {};
-    for (const { serviceId, label, peer, protocol, port, count, lastMs } of entries) {
-      const own = names.get(serviceId);
-      if (own === undefined) continue;
-      const other = peerOf(peer, nodeId).name;
+    for (const entry of entries) {
+      const { serviceId, label, peer, protocol, port, count, lastMs, isLookUp, listedName } = entry;
+      const service = byId.get(serviceId);
+      if (!service) continue;
+      const withPort = (host: string): string => (port > 0 ? endText(host, port, protocol) : host);
+      const [own, atAddress] = [serviceName(service), isLookUp ? peer : peerOf(peer, nodeId).name];
+      const other = listedName === undefined ? atAddress : calledHost(entry);
       const outcome = label === ALLOW_FROM_LABEL ? ALLOW_FROM_LABEL : ALLOW_TO_LABEL;
       const [from, called] = outcome === ALLOW_FROM_LABEL ? [other, own] : [own, other];
-      const ends = { from, to: port > 0 ? endText(called, port, protocol) : called, outcome } as const;
+      const key = { from, to: withPort(called), outcome } as const;
       const ageMs = Math.max(0, nodeNowMs - lastMs);
-      const sum = getOrAdd(sums, keyOf(ends), () => ({ ...ends, count: 0, ageMs }));
-      sums.set(keyOf(ends), { ...ends, count: sum.count + count, ageMs: Math.min(ageMs, sum.ageMs!) });
+      const sum = getOrAdd(sums, keyOf(key), () => ({ ...key, count: 0, ageMs }));
+      const refusal = sum.refusal ?? (outcome === ALLOW_TO_LABEL && explained(evidence, service, entry));
+      sums.set(keyOf(key), {
+        ...sum,
+        count: sum.count + count,
+        ageMs: Math.min(ageMs, sum.ageMs!),
+        ...(refusal && { refusal }),
+        ...(listedName !== undefined && { ends: [...(sum.ends ?? []), withPort(atAddress)] }),
+      });
     }
   }
   return [...sums.values()];
+}
+
+/** With a list of addresses alone, the row says it all. Pings are left out, since each `net check` sends one. */
+function explained(
+  { snapshot, survey }: Evidence,
+  service: Service,
+  entry: RefusedConnections,
+): ListRefusal | undefined {
+  const { peer, protocol, isLookUp } = entry;
+  if (isLookUp) return isUnlistedName(snapshot, service, peer) ? lookUpRefusal(snapshot, service, [peer]) : undefined;
+  if (protocol === "" || nameOrGatewayEntry(listOf(ALLOW_TO_LABEL, service)) === undefined) return undefined;
+  return presentRefusal(snapshot, service, entry, survey.byService.get(service.id) ?? []);
 }
 
 function failedCalls({ survey }: Evidence, service: Service, peerOf: PeerFinder): readonly Failure[] {

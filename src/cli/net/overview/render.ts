@@ -1,12 +1,13 @@
 /** Writes the overview for one screen. What is wrong comes first, and what is well takes few lines. It is pure. */
 
 import { PortConfig_Protocol as Protocol } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import type { ListRefusal } from "../../../diagnosis/connections/lists.js";
 import { wordsOf } from "../../../model/findings/finding.js";
 import { addressUseText } from "../../../model/network/address-use.js";
 import { ALLOW_FROM_LABEL, ALLOW_TO_LABEL } from "../../../model/network/allow-lists.js";
 import { addressesPrefix } from "../../../model/ports/host-address.js";
 import { publishedText, targetText } from "../../../model/ports/port-ranges.js";
-import { counted, firstFew, formatEnum } from "../../../model/text/format.js";
+import { capital, counted, firstFew, formatEnum } from "../../../model/text/format.js";
 import { nameList } from "../../../operations/name-list.js";
 import { byName } from "../../../operations/objects.js";
 import { commandLines, indented, wrapped } from "../../render/paragraphs.js";
@@ -33,7 +34,16 @@ type Lines = readonly string[];
 
 const COLOURS = { ok: 32, error: 31, other: 33 } as const;
 /** The limits on each part without --all. */
-const MOST = { faults: 3, entries: 8, backends: 10, lists: 4, listEntries: 3, failures: 5, drift: 5 } as const;
+const MOST = {
+  faults: 3,
+  entries: 8,
+  backends: 10,
+  lists: 4,
+  listEntries: 3,
+  failures: 5,
+  refusals: 3,
+  drift: 5,
+} as const;
 /** However many strangers a list refuses, this many rows stay for the failures of the cluster's own tasks. */
 const OWN_FAILURES = 3;
 /** The width of a list of nodes in a table. */
@@ -196,7 +206,16 @@ function failureLines(page: Page): Lines {
     { title: "LAST", value: ({ ageMs }) => (ageMs === undefined ? "now" : `${shortAge(ageMs)} ago`) },
     { title: "RESULT", value: (one) => (isOfList(one) ? `not in ${one.outcome.replace("tswarm.", "")}` : one.outcome) },
   ];
-  return [...table(page, columns, shown), ...more];
+  const refusals = shown.flatMap(({ refusal }) => refusal ?? []).slice(0, page.all ? undefined : MOST.refusals);
+  return [...table(page, columns, shown), ...more, ...refusals.flatMap((one) => refusalLines(page, one))];
+}
+
+function refusalLines({ columns }: Page, { found, remedy, command, note }: ListRefusal): Lines {
+  const advice = command
+    ? commandLines(command, "  To allow it: ", columns)
+    : indented(`${capital(remedy)}.`, "  ", columns);
+  const sentence = wrapped(`${found.replace(/^the /, "The ")}.`, columns);
+  return ["", ...sentence, ...advice, ...(note ? indented(`${capital(note)}.`, "  ", columns) : [])];
 }
 
 /** Nothing is remembered for more than an hour. */

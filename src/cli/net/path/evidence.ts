@@ -4,10 +4,17 @@ import {
   ConnectResult_Outcome as Outcome,
   type ResolveResponse,
 } from "../../../api/generated/tswarm/v1/connection_check.js";
-import type { NodeObservation } from "../../../api/generated/tswarm/v1/link.js";
+import type { NodeObservation, RefusedConnections } from "../../../api/generated/tswarm/v1/link.js";
 import type { ClientWay } from "../../../api/generated/tswarm/v1/probe.js";
 import type { TaskSample } from "../../../api/generated/tswarm/v1/task_traffic.js";
 import type { Question, Target } from "./plan.js";
+
+export interface ListEvidence {
+  /** The node's addresses on the caller's links. */
+  readonly gateways: readonly string[];
+  /** The check's own connections that the list has refused, by address. */
+  readonly refused: ReadonlyMap<string, RefusedConnections>;
+}
 
 /** The snapshot has the reports of the nodes on the way. */
 export interface Evidence extends Question {
@@ -26,6 +33,8 @@ export interface Evidence extends Question {
   readonly lostBack: ReadonlySet<string>;
   /** What other nodes say of the failed connections to their addresses, by these. */
   readonly atNodes?: ReadonlyMap<string, ClientWay>;
+  /** What the caller's node knows of its list of destinations. It is asked only if a connection has failed. */
+  readonly ofList?: ListEvidence | undefined;
   /** The nodes' kernel state, which is read only where packets are lost. */
   readonly observations: readonly NodeObservation[];
   readonly dataPathPort: number;

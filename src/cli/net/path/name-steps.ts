@@ -3,7 +3,8 @@ import { isIP } from "node:net";
 import type { Network, Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { ResolveResponse_Outcome as Outcome } from "../../../api/generated/tswarm/v1/connection_check.js";
 import { endText } from "../../../diagnosis/connections/calls.js";
-import { nameRefusal } from "../../../diagnosis/connections/lists.js";
+import { DESKTOP_NAME, isUnlistedName, lookUpRefusal } from "../../../diagnosis/connections/outside-names.js";
+import { nameRefusal } from "../../../diagnosis/connections/unresolved.js";
 import { nameServerProblems } from "../../../diagnosis/network/name-servers.js";
 import { commandLine } from "../../../diagnosis/next-step.js";
 import { hostOf, onHost, tsctl } from "../../../diagnosis/wording.js";
@@ -35,8 +36,6 @@ import {
 import { withoutBackends } from "./service-steps.js";
 
 const SLOW_MS = 1000;
-/** The names that Docker Desktop gives its host. */
-const DESKTOP_NAME = /^(?:host|gateway)\.docker\.internal$|^docker\.for\.\w+\.(?:localhost|host\.internal)$/;
 
 /** Tells what a name has resolved to. */
 export function foundName(evidence: Evidence): readonly Finding[] {
@@ -81,11 +80,20 @@ export function missedName(evidence: Evidence): readonly Finding[] {
     const remedy = service && run("service update --host-add", `${asked}:host-gateway`, callerName(evidence));
     return [NAME.error("desktop-only", say`${asked} exists only in Docker Desktop, or as an extra host`, remedy)];
   }
+  const name = to.host.toLowerCase().replace(/\.$/, "");
+  if (
+    service &&
+    (!resolved || resolved.outcome === Outcome.NOT_FOUND) &&
+    isUnlistedName(evidence.snapshot, service, name)
+  ) {
+    const { found, remedy } = lookUpRefusal(evidence.snapshot, service, [name], to.port);
+    return [LIST.error("name-not-listed", found, remedy)];
+  }
   const isUnanswered = resolved?.outcome === Outcome.SERVER_FAILED || resolved?.outcome === Outcome.TIMED_OUT;
   const isShort = !asked.includes(".");
   const meant = nearest(evidence, meantNames(evidence, resolved?.outcome === Outcome.NOT_FOUND));
   if (meant) return [mistaken(evidence, meant)];
-  const refusal = !isShort && nameRefusal(evidence.snapshot, service);
+  const refusal = !isShort && nameRefusal(evidence.snapshot, service, name);
   if (refusal) return [LIST.error("not-allowed", say`${to.host} is not resolved: ${refusal.found}`, refusal.remedy)];
   if (!resolved) return [];
   const listing = 'compare it with the names in "tsctl service ls"';

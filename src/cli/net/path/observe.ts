@@ -17,6 +17,7 @@ import { unlessFailed } from "../../../operations/failure.js";
 import { listClusters } from "../../../operations/objects.js";
 import { askForReports } from "../../../operations/snapshot/node-reports.js";
 import { observeKernels } from "../cluster-facts.js";
+import { askAboutList } from "./ask-list.js";
 import { followToNodes } from "./called-nodes.js";
 import { type Evidence, isConnected, isLost } from "./evidence.js";
 import {
@@ -62,6 +63,7 @@ export async function observe(connection: Connection, question: Question): Promi
   const called = [...snapshot.nodes.values()].filter((node) => target.others.includes(outerAddress(node)));
   const hosts = [...(task ? [task] : []), ...listening].flatMap(({ nodeId }) => snapshot.nodes.get(nodeId) ?? []);
   const nodes = new Set([...hosts, ...called]);
+  const startMs = performance.now();
   const [connected, reports] = await Promise.all([
     from && targets.length > 0
       ? connection.call(ConnectionCheckService.connect, { ...from, port: to.port, targets }, CALL_TIMEOUT_MS)
@@ -74,14 +76,12 @@ export async function observe(connection: Connection, question: Question): Promi
   const suspects = listening.filter((one) => overflows(samples, one) > 0 || silent.some((other) => other.task === one));
   const isAnyLost = [...results.values()].some((one) => isLost(one) && one.outcome !== Outcome.NO_ROUTE);
   const answering = silent.filter(({ address }) => results.get(address)!.answersOtherPort);
-  const [later, lostBack, atNodes, kernels, clusters] = await Promise.all([
+  const failed = target.others.filter((address) => results.has(address) && !isConnected(results.get(address)));
+  const [later, lostBack, atNodes, ofList, kernels, clusters] = await Promise.all([
     sampleTasks(connection, snapshot, suspects, { listenMs: WATCH_MS }),
     losingBack(connection, task, answering),
-    followToNodes(
-      connection,
-      question,
-      target.others.filter((address) => results.has(address) && !isConnected(results.get(address))),
-    ),
+    followToNodes(connection, question, failed),
+    askAboutList(connection, question, failed, startMs),
     isAnyLost ? observeKernels(connection) : undefined,
     isAnyLost ? listClusters(connection) : [],
   ]);
@@ -100,6 +100,7 @@ export async function observe(connection: Connection, question: Question): Promi
     overflowing: new Set(overflowing.map(({ id }) => id)),
     lostBack,
     atNodes,
+    ofList,
     observations: kernels && "nodes" in kernels ? kernels.nodes : [],
     unobserved: kernels && "missing" in kernels ? kernels.missing : undefined,
     dataPathPort: clusters[0]?.VXLANUDPPort || DEFAULT_DATA_PATH_PORT,

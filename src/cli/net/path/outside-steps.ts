@@ -7,19 +7,21 @@ import {
 } from "../../../api/generated/tswarm/v1/connection_check.js";
 import { RouteFault_Kind as Kind } from "../../../api/generated/tswarm/v1/network_report.js";
 import { endText } from "../../../diagnosis/connections/calls.js";
-import { callingAddresses, clientRefusal, destinationRefusal } from "../../../diagnosis/connections/lists.js";
+import { destinationRefusal } from "../../../diagnosis/connections/destinations.js";
+import { callingAddresses, clientRefusal } from "../../../diagnosis/connections/lists.js";
 import { blocksForwarding, wholeRemedy } from "../../../diagnosis/network/drift-counts.js";
 import { namesFor } from "../../../diagnosis/network/service-names.js";
 import { hostOf, readable, tsctl } from "../../../diagnosis/wording.js";
 import { type Finding, say } from "../../../model/findings/finding.js";
 import { contains, parseAddress, rangeAround } from "../../../model/network/address.js";
+import { ALLOW_TO_LABEL } from "../../../model/network/allow-lists.js";
 import { nodeLocalDriver } from "../../../model/network/node-local-networks.js";
 import { restrictionOf } from "../../../model/ports/publish-label.js";
 import { networkName, nodeName, serviceName } from "../../../operations/objects.js";
 import { callerStep, NO_SOURCE_PORT } from "./caller-step.js";
 import { type Evidence, isConnected } from "./evidence.js";
 import { firewallDoubt, firewallStep } from "./firewall-step.js";
-import { CONNECTION, FIREWALL, isFailed, LIST, LISTENER, NAME, NETWORK, routeStep, tried } from "./hops.js";
+import { CONNECTION, FIREWALL, isFailed, LIST, LISTENER, NAME, NETWORK, routeStep, run, tried } from "./hops.js";
 import { listenerStep } from "./listener-step.js";
 import { administersNetwork, fullTable, internalOnly, reportOf } from "./lost-steps.js";
 import { nearest, notShared } from "./name-steps.js";
@@ -59,11 +61,23 @@ export function outsideSteps(evidence: Evidence): readonly Finding[] {
 
 /** The list of destinations is about all that leaves by the gateway bridge. */
 function listStep(evidence: Evidence, address: string): Finding | undefined {
-  const { snapshot, service, to, results } = evidence;
+  const { snapshot, service, task, to, results, resolved, ofList } = evidence;
   const isOwn = isLoopback(address) || subnetsWith(evidence, address).length > 0;
   if (isOwn || results.get(address)?.outcome === Outcome.NO_ROUTE) return undefined;
-  const refusal = destinationRefusal(snapshot, service, address, { protocol: "tcp", port: to.port });
-  return refusal && LIST.error("not-allowed", refusal.found, refusal.remedy);
+  const record = ofList?.refused.get(address);
+  const asked = resolved?.outcome === ResolveResponse_Outcome.IN_DNS ? resolved.fullName.toLowerCase() : undefined;
+  const refusal = destinationRefusal(snapshot, service, {
+    address,
+    port: { protocol: "tcp", port: to.port },
+    nodeId: task?.nodeId,
+    gateways: ofList?.gateways,
+    name: asked ?? record?.listedName,
+    isRecorded: record !== undefined,
+  });
+  if (refusal) return LIST.error("not-allowed", refusal.found, refusal.remedy);
+  if (!record || !task) return undefined;
+  const found = say`${hostOf(snapshot, task.nodeId)} has refused ${endText(address, to.port)}, although ${ALLOW_TO_LABEL} allows it. The node may still have an earlier list`;
+  return LIST.error("earlier-list", found, run("net inspect", callerName(evidence)));
 }
 
 function doubts(evidence: Evidence, address: string): readonly Finding[] {

@@ -1,0 +1,85 @@
+/** Says what the host names in a list of destinations mean for the look-ups of a service. This module is pure. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { ALLOW_TO_LABEL } from "../../model/network/allow-lists.js";
+import { patternsFor, refusesOtherNames } from "../../model/network/listed-names.js";
+import { isWildcard, namePattern } from "../../model/network/name-patterns.js";
+import { mayAdministerNetwork, readHostPrivileges } from "../../model/privileges/host-privileges.js";
+import { firstFew } from "../../model/text/format.js";
+import { containerOf, readWorkload } from "../../model/workload.js";
+import { nameList } from "../../operations/name-list.js";
+import { serviceName } from "../../operations/objects.js";
+import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
+import { endText } from "./calls.js";
+import { allowing, type ListRefusal, listOf, listOwner } from "./lists.js";
+import { peerFinder } from "./peers.js";
+import { namedPorts } from "./settings.js";
+
+/** A command adds no name that its sentence does not show. */
+const MAX_NAMED = 3;
+/** The names that Docker Desktop gives its host. */
+export const DESKTOP_NAME = /^(?:host|gateway)\.docker\.internal$|^docker\.for\.\w+\.(?:localhost|host\.internal)$/;
+/** A task's own resolver, which the other addresses of its loopback are not. */
+const RESOLVER_ADDRESS = "127.0.0.11";
+
+/** Whether the resolver refuses a name. @param name in lower case and without a final dot */
+export function isUnlistedName(snapshot: ClusterSnapshot, caller: Service | undefined, name: string): boolean {
+  const list = listOf(ALLOW_TO_LABEL, listOwner(snapshot, caller));
+  const isOutside = name.replace(/^tasks\./, "").includes(".");
+  return isOutside && refusesOtherNames(list) && patternsFor(list, name).length === 0;
+}
+
+/** Whether a text that a task has chosen is an entry for that one name. `*.com` and `a.example,public` are more. */
+export function isListable(name: string): boolean {
+  return namePattern(name) === name && !isWildcard(name);
+}
+
+/**
+ * @param names some for which {@link isUnlistedName} holds, the most important first
+ * @param port the TCP port that the caller wants; by default, those that stand beside the names in its settings
+ */
+export function lookUpRefusal(
+  snapshot: ClusterSnapshot,
+  caller: Service,
+  names: readonly string[],
+  port?: number,
+): ListRefusal {
+  const found = `${serviceName(caller)} asked for ${namesText(names)}, which ${ALLOW_TO_LABEL} does not list`;
+  const named = names.slice(0, MAX_NAMED);
+  const entries = named
+    .filter((name) => isListable(name) && !DESKTOP_NAME.test(name))
+    .flatMap((name) => {
+      const ports = port ? [port] : namedPorts(caller).flatMap((one) => (one.host === name ? one.port : []));
+      return ports.length > 0 ? [...new Set(ports)].map((one) => endText(name, one)) : name;
+    });
+  if (entries.length > 0) return { found, ...allowing(ALLOW_TO_LABEL, listOwner(snapshot, caller)!, entries.join()) };
+  const desktop = named.find((name) => DESKTOP_NAME.test(name));
+  const remedy = desktop
+    ? `to call the node, add the extra host ${desktop}:host-gateway, and list host-gateway:PORT`
+    : "that is no host name, so look at the program's settings";
+  return { found, remedy };
+}
+
+/** Quotes what is no host name, so that it cannot pass for a part of the sentence. */
+export function namesText(names: readonly string[]): string {
+  return firstFew(
+    names.map((name) => (isListable(name) ? name : JSON.stringify(name))),
+    MAX_NAMED,
+  );
+}
+
+/** Returns the end of a sentence for a service whose tasks could write the answers to their own queries. */
+export function whyNamesOpenNothing(snapshot: ClusterSnapshot, { spec }: Service): string | undefined {
+  const { capabilityAdd, dns } = readWorkload(spec?.task).settings;
+  const { privileged, privilegedHook = false } = readHostPrivileges(containerOf(spec?.task)?.labels ?? {});
+  if (mayAdministerNetwork(privileged || privilegedHook, capabilityAdd)) {
+    return "it has the capability NET_ADMIN, with which it could forge answers";
+  }
+  const servers = dns.nameservers.filter((one) => one !== RESOLVER_ADDRESS);
+  if (servers.length === 0 || servers.some((one) => isOutsideServer(snapshot, one))) return undefined;
+  return `it has only name servers in the task itself or on its networks (${nameList(servers)})`;
+}
+
+/** The list has no say about a name server on one of the cluster's networks, or in the task itself. */
+export function isOutsideServer(snapshot: ClusterSnapshot, server: string): boolean {
+  return ["outside", "node"].includes(peerFinder(snapshot)(server, "").kind);
+}
