@@ -27,6 +27,8 @@ const EDITS: readonly (readonly [object, object, Record<string, string> | RegExp
     { [FROM]: "10.0.0.1/32,10.0.0.2", [TO]: "none" },
   ],
   [{}, { allowToAdd: ["public:443"] }, { [TO]: "public:443" }],
+  [{ allowTo: ["a.example:443"] }, { allowToAdd: ["b.example:443"] }, { [TO]: "a.example:443,b.example:443" }],
+  [{ allowTo: ["a.example,b.example"] }, { allowToRm: ["A.example."] }, { [TO]: "b.example" }],
   [{ allowTo: ["none"] }, { allowToAdd: ["public:443"] }, { [TO]: "public:443" }],
   [{ allowTo: ["public"] }, { allowToRm: ["public"], allowToAdd: ["none"] }, { [TO]: "none" }],
   [{ allowFrom: ["none"] }, { allowFromAdd: ["10.0.0.1"] }, { [FROM]: "10.0.0.1" }],

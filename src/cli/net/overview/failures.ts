@@ -107,7 +107,8 @@ function refusalsOf(evidence: Evidence, peerOf: PeerFinder): readonly Failure[] 
       if (!service) continue;
       const withPort = (host: string): string => (port > 0 ? endText(host, port, protocol) : host);
       const [own, atAddress] = [serviceName(service), isLookUp ? peer : peerOf(peer, nodeId).name];
-      const other = listedName === undefined ? atAddress : calledHost(entry);
+      // A name without a port stands for its look-ups, so a ping keeps its address.
+      const other = listedName === undefined || port === 0 ? atAddress : calledHost(entry);
       const outcome = label === ALLOW_FROM_LABEL ? ALLOW_FROM_LABEL : ALLOW_TO_LABEL;
       const [from, called] = outcome === ALLOW_FROM_LABEL ? [other, own] : [own, other];
       const key = { from, to: withPort(called), outcome } as const;

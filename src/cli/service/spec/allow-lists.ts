@@ -103,7 +103,7 @@ function entriesOf(label: AllowLabel, text: string, source: string): readonly Al
 }
 
 /** Two spellings of an entry have the same key. */
-function keyOf({ addresses, ports }: AllowEntry): string {
+function keyOf({ addresses, name, ports }: AllowEntry): string {
   const own = typeof addresses === "string" ? addresses : `${addresses.family} ${addresses.first} ${addresses.last}`;
-  return `${own} ${scopeText(ports)}`;
+  return `${name ?? own} ${scopeText(ports)}`;
 }
