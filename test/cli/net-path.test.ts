@@ -292,6 +292,10 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
     { ...outside(REFUSED), ...allowTo("*.test:80") },
     /^list failed: api.test is in .* only at port 80, not for port 443\/tcp \| .* --allow-to-add api.test:443 web$/,
   ],
+  "a private address below a wildcard": [
+    { ...outside(REFUSED), gives: ["192.168.7.5"], ...allowTo("*.test") },
+    /only by a wildcard, which opens no private address .* --allow-to-add api.test:443 web$/,
+  ],
   "a name that resolves, and is not listed": [
     { ...outside(REFUSED), ...allowTo("other.test, 10.0.0.0/8"), ...recorded(OUTSIDE) },
     /does not allow api.test:443 \(198.51.100.7\) \| .* --allow-to-add api.test:443 web$/,
@@ -299,7 +303,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "an address that a name may have opened": [{ ...BY_ADDRESS, ...allowTo("api.test") }, /nothing listens there/],
   "an address that no name has opened": [
     { ...BY_ADDRESS, ...allowTo("api.test"), ...recorded(OUTSIDE) },
-    /^list failed: .* No look-up of a listed name had given that address/,
+    /^list failed: .* No look-up of a listed name has given that address/,
   ],
   "a node with an earlier list": [
     { ...outside(REFUSED), ...allowTo("api.test"), ...recorded(OUTSIDE) },

@@ -30,7 +30,7 @@ function setUpHosts(cluster: Cluster): void {
   const unused = ["username", "database", "pidfile", "zonelistfile", "xfrdfile"].map((name) => `${name}: ""`);
   const server = [`ip-address: ${router}`, `xfrdir: ${cluster.directory}`, "logfile: /dev/null", ...unused];
   const zone = ["zone:", "name: example.net", `zonefile: ${file("zone")}`];
-  writeFileSync(file("zone"), `$TTL 60\n@ SOA ns root 1 60 60 60 60\n@ NS ns\napi A ${OFFICE}\n`);
+  writeFileSync(file("zone"), `$TTL 60\n@ SOA ns root 1 60 60 60 60\n@ NS ns\napi A ${OFFICE}\nother A ${STRANGER}\n`);
   writeFileSync(
     file("nsd.conf"),
     ["server:", ...server, "remote-control:", "control-enable: no", ...zone, ""].join("\n"),
@@ -61,7 +61,13 @@ function untilWithoutDrift(cluster: Cluster): Promise<void> {
   return cluster.until("both nodes answer without drift", () => cluster.outcome(inspect).status === 0);
 }
 
-async function checkReports(t: ExecutionContext, cluster: Cluster): Promise<void> {
+/** Repeats some calls until `net inspect --watch` has printed some lines. */
+async function untilWatched(
+  t: ExecutionContext,
+  cluster: Cluster,
+  lines: readonly string[],
+  call: () => void,
+): Promise<void> {
   const command = [process.execPath, CONTROL, "-s", cluster.socketOf("host1"), "net", "inspect", "web", "--watch"];
   const watch = cluster.spawn("host1", command);
   const ended = once(watch, "exit");
@@ -69,15 +75,9 @@ async function checkReports(t: ExecutionContext, cluster: Cluster): Promise<void
   watch.stdout!.on("data", (bytes: Buffer) => {
     text += bytes.toString();
   });
-  const lines = [
-    `${STRANGER} -> host2:8080  not in tswarm.allow-from`,
-    `${STRANGER} -> web.1:8081  not in tswarm.allow-from`,
-    `web.1 -> ${PRIVATE}:80  not in tswarm.allow-to`,
-  ];
   try {
     await cluster.until("each refusal is printed", () => {
-      answers(cluster, STRANGER);
-      reaches(cluster, PRIVATE);
+      call();
       return lines.every((line) => text.includes(`  ${line}\n`));
     });
   } finally {
@@ -85,6 +85,18 @@ async function checkReports(t: ExecutionContext, cluster: Cluster): Promise<void
     watch.kill("SIGINT");
     await ended;
   }
+}
+
+async function checkReports(t: ExecutionContext, cluster: Cluster): Promise<void> {
+  const lines = [
+    `${STRANGER} -> host2:8080  not in tswarm.allow-from`,
+    `${STRANGER} -> web.1:8081  not in tswarm.allow-from`,
+    `web.1 -> ${PRIVATE}:80  not in tswarm.allow-to`,
+  ];
+  await untilWatched(t, cluster, lines, () => {
+    answers(cluster, STRANGER);
+    reaches(cluster, PRIVATE);
+  });
   await untilWithoutDrift(cluster);
   const stdout = cluster.control(["net", "inspect", "web"]);
   t.is(stdout.match(/tswarm\.allow-from has refused [1-9]\d* connections?\n/g)?.length, 2, stdout);
@@ -113,6 +125,38 @@ function checkHistory(t: ExecutionContext, cluster: Cluster): void {
   for (const list of ["allow-from", "allow-to"]) {
     t.regex(metrics, new RegExp(`^tswarm_allow_list_refusals_total\\{service="web",list="${list}"\\} [1-9]`, "m"));
   }
+}
+
+/** Begins with a short list of names, and completes it from what was refused. */
+async function checkNames(t: ExecutionContext, cluster: Cluster): Promise<void> {
+  const [listed, other] = ["api.example.net", "other.example.net"];
+  const opens = (name: string) => () => String(ask(cluster, "web", "get", name, 4)).startsWith("router ");
+  cluster.control(["service", "update", "--allow-to-add", `${listed}:80`, "web"]);
+  await cluster.until("the listed name is open", opens(listed));
+  const causes = {
+    "typo.example.net:80": /web asked for typo.example.net, which tswarm.allow-to does not list/,
+    [`${listed}:25`]: /but only at port 80, not for port 25/,
+    [`${STRANGER}:80`]: /No look-up of a listed name has given that address/,
+    [`${cluster.host("host1").address}:5432`]: /--allow-to-add host-gateway:5432 web/,
+  };
+  const checks = Object.entries(causes).map(async ([to, cause]) => {
+    const { stdout } = await cluster.outcomeMeanwhile(["net", "check", "web", to]);
+    t.log(stdout);
+    t.regex(stdout.replace(/\s+/g, " "), cause);
+  });
+  await Promise.all(checks);
+  await untilWatched(t, cluster, [`web.1 -> ${other}  name not in tswarm.allow-to`], opens(other));
+  const overview = (await cluster.onScreen(["net", "inspect", "web"])).stdout;
+  t.log(overview);
+  t.notRegex(overview, /typo|name not found/);
+  const why = () => cluster.outcome(["why", "web"]).stdout.replace(/\s+/g, " ");
+  t.log(cluster.outcome(["why", "web"]).stdout);
+  t.regex(why(), /web asked for other.example.net, which tswarm.allow-to does not list/);
+  const [, advice = ""] = /To allow it: tsctl (.* other.example.net web)$/m.exec(overview) ?? [];
+  cluster.control(advice.split(" "));
+  await cluster.until("the added name is open", opens(other));
+  t.true(opens(listed)());
+  t.notRegex(why(), /asked for/);
 }
 
 async function check(t: ExecutionContext, cluster: Cluster): Promise<void> {
@@ -160,6 +204,7 @@ async function check(t: ExecutionContext, cluster: Cluster): Promise<void> {
   t.deepEqual(answers(cluster, STRANGER), [true, true, true]);
   t.is(ask(cluster, "web", "A", "api.example.net"), "error ENOTFOUND");
   t.true(reaches(cluster, "db"));
+  await checkNames(t, cluster);
   t.deepEqual(
     running(cluster, "web").map(({ id }) => id),
     [first!.id],

@@ -170,8 +170,23 @@ const WITH_NAMES: readonly Case[] = [
   ["a name whose port is listed by now", named(refusedAt(OUTSIDE, 443, "api.example")), undefined],
   [
     "a private address below a wildcard",
-    named(refusedAt("192.168.7.5", 80, "eu.mirror.example")),
-    /wildcard, which opens no private address such as 192.168.7.5\. .* --allow-to-add eu.mirror.example:80 web/,
+    named(refusedAt("192.168.7.5", 80, "*.mirror.example")),
+    /a wildcard opens no private address such as 192.168.7.5\. An exact name would.* --allow-to-add 192.168.7.5:80 web/,
+  ],
+  [
+    "a private address whose exact name is listed by now",
+    named({ ...refusedAt("192.168.7.5", 443, "*.mirror.example"), isUpdated: true }),
+    undefined,
+  ],
+  [
+    "a call of a task whose names the node has forgotten",
+    named({ ...refusedAt(OUTSIDE, 80), web: undefined }),
+    /does not allow 203.0.113.9:80\. The list has refused/,
+  ],
+  [
+    "a refused host and its SRV record",
+    named({ refused: [refusedName("_http._tcp.deb.example"), refusedName("deb.example")] }),
+    /--allow-to-add deb.example web/,
   ],
   [
     "a listed name with a link-local address",
@@ -180,10 +195,10 @@ const WITH_NAMES: readonly Case[] = [
   ],
   [
     "a listed name with the address of the task's node",
-    named(refusedAt("192.0.2.1", 5432, "eu.mirror.example")),
+    named(refusedAt("192.0.2.1", 5432, "*.mirror.example")),
     /belongs to the task's own node, where a name opens only .* --allow-to-add host-gateway:5432 web/,
   ],
-  ["a call without a look-up", named(refusedAt(OUTSIDE, 443)), /No look-up of a listed name had given that address/],
+  ["a call without a look-up", named(refusedAt(OUTSIDE, 443)), /No look-up of a listed name has given that address/],
   ["a call that a new name may allow", named({ ...refusedAt(OUTSIDE, 443), isUpdated: true }), undefined],
   [
     "a listed name in the hosts file",

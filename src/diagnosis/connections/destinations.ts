@@ -23,6 +23,7 @@ import { engineHosts, HOST_GATEWAY } from "../../model/network/extra-hosts.js";
 import { listedNames, mayOpen, patternsFor } from "../../model/network/listed-names.js";
 import { isWildcard } from "../../model/network/name-patterns.js";
 import { addressesOf } from "../../model/network/node-addresses.js";
+import { hasEnded } from "../../model/task-states.js";
 import { readWorkload } from "../../model/workload.js";
 import { nameList } from "../../operations/name-list.js";
 import { nodeName, serviceName } from "../../operations/objects.js";
@@ -39,10 +40,12 @@ export interface OutsideCall {
   /** The caller's node, and the addresses that this node has on the caller's links. */
   readonly nodeId?: string | undefined;
   readonly gateways?: readonly string[] | undefined;
-  /** A name for which the node's resolver has given the address, in lower case and without a final dot. */
+  /** A name or wildcard for which the node has given the address, in lower case and without a final dot. */
   readonly name?: string | undefined;
   /** Whether the node has recorded that the list refused the connection. */
   readonly isRecorded?: boolean;
+  /** A node forgets the addresses of names with the last task of a service, so a missing name then says nothing. */
+  readonly hasTaskEnded?: boolean;
 }
 
 /** A call that the addresses of a list do not allow. */
@@ -99,8 +102,9 @@ export function recordedRefusal(
     addresses === HOST_GATEWAY && coversPort(ports, port);
   // Without a running task, the address of the node's tswarm0 is not known.
   if (!isRecorded && !gateways && listOf(ALLOW_TO_LABEL, owner)?.entries.some(isOfGateway)) return undefined;
-  const nodeId = snapshot.tasks.get(taskId)?.nodeId;
-  return destinationRefusal(snapshot, caller, { address, port, nodeId, gateways, name, isRecorded });
+  const task = snapshot.tasks.get(taskId);
+  const known = { nodeId: task?.nodeId, gateways, name, isRecorded, hasTaskEnded: !task || hasEnded(task) };
+  return destinationRefusal(snapshot, caller, { address, port, ...known });
 }
 
 /** Finds the entry of a history which shows that a service's list has just refused a connection. */
@@ -134,8 +138,8 @@ function unlisted(doubt: Doubt): ListRefusal {
     const meaning = `${HOST_GATEWAY} stands only for the tunnel address of the task's own node, and for its tswarm0`;
     return { ...plain, found: `${plain.found}. That address belongs to ${node}, but ${meaning}` };
   }
-  if (!hasNames || node) return plain;
-  const reason = "No look-up of a listed name had given that address, so the program may call it without one";
+  if (!hasNames || node || !doubt.isRecorded || doubt.hasTaskEnded) return plain;
+  const reason = "No look-up of a listed name has given that address";
   return { ...plain, found: `${plain.found}. ${reason}` };
 }
 
@@ -165,8 +169,10 @@ function whyNotOpened(doubt: Doubt, name: string): ListRefusal {
   if (!mayOpen(name.replace("*", "a"), address)) {
     return byAddress(doubt, `${start} no name opens a link-local or reserved address such as ${address}`);
   }
-  const found = `${start} by a wildcard, which opens no private address such as ${address}`;
-  return isWildcard(name) ? byAddress(doubt, found) : byName(found);
+  if (isWildcard(name)) {
+    return byAddress(doubt, `${start} a wildcard opens no private address such as ${address}. An exact name would`);
+  }
+  return byName(`${start} only by a wildcard, which opens no private address such as ${address}`);
 }
 
 function byAddress(doubt: Doubt, found: string): ListRefusal {

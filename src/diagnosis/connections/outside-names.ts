@@ -1,9 +1,11 @@
 /** Says what the host names in a list of destinations mean for the look-ups of a service. This module is pure. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { isListed, scopeOf } from "../../model/network/address.js";
 import { ALLOW_TO_LABEL } from "../../model/network/allow-lists.js";
 import { patternsFor, refusesOtherNames } from "../../model/network/listed-names.js";
 import { isWildcard, namePattern } from "../../model/network/name-patterns.js";
 import { mayAdministerNetwork, readHostPrivileges } from "../../model/privileges/host-privileges.js";
+import { serviceNetworks } from "../../model/service-spec.js";
 import { firstFew } from "../../model/text/format.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
 import { nameList } from "../../operations/name-list.js";
@@ -11,14 +13,13 @@ import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { endText } from "./calls.js";
 import { allowing, type ListRefusal, listOf, listOwner } from "./lists.js";
-import { peerFinder } from "./peers.js";
 import { namedPorts } from "./settings.js";
 
 /** A command adds no name that its sentence does not show. */
 const MAX_NAMED = 3;
 /** The names that Docker Desktop gives its host. */
 export const DESKTOP_NAME = /^(?:host|gateway)\.docker\.internal$|^docker\.for\.\w+\.(?:localhost|host\.internal)$/;
-/** A task's own resolver, which the other addresses of its loopback are not. */
+/** The node's resolver has this address on a task's loopback. */
 const RESOLVER_ADDRESS = "127.0.0.11";
 
 /** Whether the resolver refuses a name. @param name in lower case and without a final dot */
@@ -75,11 +76,9 @@ export function whyNamesOpenNothing(snapshot: ClusterSnapshot, { spec }: Service
     return "it has the capability NET_ADMIN, with which it could forge answers";
   }
   const servers = dns.nameservers.filter((one) => one !== RESOLVER_ADDRESS);
-  if (servers.length === 0 || servers.some((one) => isOutsideServer(snapshot, one))) return undefined;
+  const networks = serviceNetworks(spec).flatMap(({ target }) => snapshot.networks.get(target) ?? []);
+  const subnets = networks.flatMap(({ ipam }) => ipam?.configs.map(({ subnet }) => subnet) ?? []);
+  if (servers.length === 0 || !servers.every((one) => scopeOf(one) === "host" || isListed(one, subnets)))
+    return undefined;
   return `it has only name servers in the task itself or on its networks (${nameList(servers)})`;
-}
-
-/** The list has no say about a name server on one of the cluster's networks, or in the task itself. */
-export function isOutsideServer(snapshot: ClusterSnapshot, server: string): boolean {
-  return ["outside", "node"].includes(peerFinder(snapshot)(server, "").kind);
 }

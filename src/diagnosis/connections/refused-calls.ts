@@ -8,7 +8,6 @@ import { humanDuration } from "../../api/time.js";
 import { groupBy } from "../../async/get-or-add.js";
 import { isListed } from "../../model/network/address.js";
 import { ALLOW_TO_LABEL } from "../../model/network/allow-lists.js";
-import { namePattern } from "../../model/network/name-patterns.js";
 import { counted } from "../../model/text/format.js";
 import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
@@ -86,8 +85,12 @@ export function refusedNames(
       .filter(({ serviceId, isLookUp }) => serviceId === service.id && isLookUp)
       .map((entry): Refused => ({ ...entry, firstAgeMs: nowMs - entry.firstMs, lastAgeMs: nowMs - entry.lastMs })),
   );
-  return [...groupBy(lookUps, ({ peer }) => peer)]
-    .filter(([name]) => isUnlistedName(snapshot, service, name))
+  const byName = groupBy(lookUps, ({ peer }) => peer);
+  // apt asks for the SRV record of a host before its address, and needs only the host in the list.
+  const isNeeded = (name: string, host = name.replace(/^_[^.]+\._(?:tcp|udp)\./, "")): boolean =>
+    isUnlistedName(snapshot, service, host) && (host === name || !byName.has(host));
+  return [...byName]
+    .filter(([name]) => isUnlistedName(snapshot, service, name) && isNeeded(name))
     .map(([name, all]) => ({ name, count: countOf(all), firstAgeMs: firstAgeOf(all), lastAgeMs: lastAgeOf(all) }))
     .sort((a, b) => b.count - a.count || a.lastAgeMs - b.lastAgeMs);
 }
@@ -165,9 +168,9 @@ function faultOf(service: Service, calls: readonly RefusedCall[]): RefusedCalls 
   };
 }
 
-/** Below a wildcard, a task has chosen the name. */
-export function calledHost({ peer, listedName }: Pick<Refused, "peer" | "listedName">): string {
-  return listedName !== undefined && namePattern(listedName) === listedName ? listedName : peer;
+/** Returns the name or wildcard of the list that has had a refused address, or else that address. */
+function calledHost({ peer, listedName }: Pick<Refused, "peer" | "listedName">): string {
+  return listedName ?? peer;
 }
 
 function countOf(calls: readonly Refused[]): number {

@@ -6,7 +6,8 @@ import { readWorkload } from "../../model/workload.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { destinationRefusal } from "./destinations.js";
 import { type ListRefusal, listOf, listOwner, refusal } from "./lists.js";
-import { isOutsideServer, whyNamesOpenNothing } from "./outside-names.js";
+import { whyNamesOpenNothing } from "./outside-names.js";
+import { peerFinder } from "./peers.js";
 
 const DNS: TransportPort = { protocol: "udp", port: 53 };
 
@@ -29,14 +30,14 @@ export function nameRefusal(
   return refusals.includes(undefined) ? undefined : refusals[0];
 }
 
-/** Explains a name server that does not answer a service. */
+/** Explains a silent name server. The list has no say about one on the cluster's networks, or in the task itself. */
 export function serverRefusal(
   snapshot: ClusterSnapshot,
   caller: Service | undefined,
   server: string,
 ): ListRefusal | undefined {
   const owner = listOwner(snapshot, caller);
-  if (!owner || !isOutsideServer(snapshot, server)) return undefined;
+  if (!owner || !["outside", "node"].includes(peerFinder(snapshot)(server, "").kind)) return undefined;
   const isAskedByNode = refusesOtherNames(listOf(ALLOW_TO_LABEL, owner)) && !whyNamesOpenNothing(snapshot, owner);
   return isAskedByNode
     ? undefined

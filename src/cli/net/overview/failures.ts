@@ -1,12 +1,12 @@
 /** Collects the connections that allow lists have refused, and those that have failed. The module is pure. */
 import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
-import type { RefusedConnections } from "../../../api/generated/tswarm/v1/link.js";
+import type { RefusalHistory, RefusedConnections } from "../../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
 import { callsOf, endText, FAILURES } from "../../../diagnosis/connections/calls.js";
 import { type ListRefusal, listOf } from "../../../diagnosis/connections/lists.js";
-import { isUnlistedName, lookUpRefusal } from "../../../diagnosis/connections/outside-names.js";
+import { lookUpRefusal } from "../../../diagnosis/connections/outside-names.js";
 import type { PeerFinder } from "../../../diagnosis/connections/peers.js";
-import { calledHost, presentRefusal } from "../../../diagnosis/connections/refused-calls.js";
+import { presentRefusal, refusedNames } from "../../../diagnosis/connections/refused-calls.js";
 import { isDown } from "../../../diagnosis/facts.js";
 import { nodeError } from "../../../diagnosis/network/drift-counts.js";
 import { ALLOW_FROM_LABEL, ALLOW_TO_LABEL, type AllowLabel, allowListOf } from "../../../model/network/allow-lists.js";
@@ -99,8 +99,9 @@ function refusalsOf(evidence: Evidence, peerOf: PeerFinder): readonly Failure[] 
   const byId = new Map(services.map((service) => [service.id, service]));
   const sums = new Map<string, Failure>();
   for (const { nodeId, result } of observations) {
+    const history = result?.refusals?.history;
     // The node's clock may differ from this one.
-    const { entries = [], nowMs: nodeNowMs = nowMs } = result?.refusals?.history ?? {};
+    const { entries = [], nowMs: nodeNowMs = nowMs } = history ?? {};
     for (const entry of entries) {
       const { serviceId, label, peer, protocol, port, count, lastMs, isLookUp, listedName } = entry;
       const service = byId.get(serviceId);
@@ -108,13 +109,13 @@ function refusalsOf(evidence: Evidence, peerOf: PeerFinder): readonly Failure[] 
       const withPort = (host: string): string => (port > 0 ? endText(host, port, protocol) : host);
       const [own, atAddress] = [serviceName(service), isLookUp ? peer : peerOf(peer, nodeId).name];
       // A name without a port stands for its look-ups, so a ping keeps its address.
-      const other = listedName === undefined || port === 0 ? atAddress : calledHost(entry);
+      const other = (port > 0 && listedName) || atAddress;
       const outcome = label === ALLOW_FROM_LABEL ? ALLOW_FROM_LABEL : ALLOW_TO_LABEL;
       const [from, called] = outcome === ALLOW_FROM_LABEL ? [other, own] : [own, other];
       const key = { from, to: withPort(called), outcome } as const;
       const ageMs = Math.max(0, nodeNowMs - lastMs);
       const sum = getOrAdd(sums, keyOf(key), () => ({ ...key, count: 0, ageMs }));
-      const refusal = sum.refusal ?? (outcome === ALLOW_TO_LABEL && explained(evidence, service, entry));
+      const refusal = sum.refusal ?? (outcome === ALLOW_TO_LABEL && explained(evidence, service, entry, history!));
       sums.set(keyOf(key), {
         ...sum,
         count: sum.count + count,
@@ -132,9 +133,13 @@ function explained(
   { snapshot, survey }: Evidence,
   service: Service,
   entry: RefusedConnections,
+  history: RefusalHistory,
 ): ListRefusal | undefined {
   const { peer, protocol, isLookUp } = entry;
-  if (isLookUp) return isUnlistedName(snapshot, service, peer) ? lookUpRefusal(snapshot, service, [peer]) : undefined;
+  if (isLookUp) {
+    const isMissing = refusedNames(snapshot, service, [history]).some(({ name }) => name === peer);
+    return isMissing ? lookUpRefusal(snapshot, service, [peer]) : undefined;
+  }
   if (protocol === "" || nameOrGatewayEntry(listOf(ALLOW_TO_LABEL, service)) === undefined) return undefined;
   return presentRefusal(snapshot, service, entry, survey.byService.get(service.id) ?? []);
 }

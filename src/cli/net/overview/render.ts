@@ -196,7 +196,10 @@ function listLines(page: Page): Lines {
 }
 
 function failureLines(page: Page): Lines {
-  const own = page.failures.filter(({ outcome }) => outcome !== ALLOW_FROM_LABEL).slice(0, OWN_FAILURES);
+  const own = page.failures
+    .filter(({ outcome }) => outcome !== ALLOW_FROM_LABEL)
+    .sort((a, b) => Number(b.refusal !== undefined) - Number(a.refusal !== undefined))
+    .slice(0, OWN_FAILURES);
   const { shown, more } = limited(page, page.failures, MOST.failures, (one) => own.includes(one));
   const isOfList = ({ outcome }: Failure): boolean => outcome === ALLOW_FROM_LABEL || outcome === ALLOW_TO_LABEL;
   const columns: readonly Column<Failure>[] = [
