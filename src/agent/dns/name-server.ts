@@ -10,7 +10,6 @@ import type { MissedName } from "../../api/generated/tswarm/v1/network_report.js
 import { attempt } from "../../async/attempt.js";
 import { KeyedQueue } from "../../async/keyed-queue.js";
 import type { Log } from "../../log/log.js";
-import type { AllowList } from "../../model/network/allow-lists.js";
 import { patternsFor, refusesOtherNames } from "../../model/network/listed-names.js";
 import { destinationList, nameOwnerOf, type TaskLists } from "../../model/network/task-allow-lists.js";
 import type { ClusterView } from "../cluster-view.js";
@@ -249,7 +248,7 @@ export class NameServer {
     };
     const forward = async (query: Query, transport: DnsTransport): Promise<Buffer> => {
       const patterns = patternsFor(destinations, query.key);
-      if (patterns.length === 0 && isClosedToOthers) return this.#refuse(query, source, destinations!);
+      if (patterns.length === 0 && isClosedToOthers) return this.#refuse(query, source, sandbox);
       const opens = patterns.length > 0 && trusted !== undefined;
       const response = await (opens ? ask(query, transport, trusted) : askAsUsual(query, transport));
       if (opens) await this.#allow(sandbox, patterns, query, response);
@@ -272,12 +271,14 @@ export class NameServer {
     if (addresses.length > 0) await this.#listed?.allow({ ownerId: nameOwnerOf(task), patterns, addresses });
   }
 
-  /** Answers a name that a list of names does not have. One without a dot is more likely that of a missing service. */
-  #refuse(query: Query, source: QuerySource, list: AllowList): Buffer {
+  /** Answers a name that a list of names does not have. `db` and `db.NETWORK` count as missing services. */
+  #refuse(query: Query, source: QuerySource, { task, networks }: NamedSandbox): Buffer {
     const { key, type } = query;
-    if (isWorthRemembering(key, list, source.search)) {
-      if (this.#missed.unlisted(source, key)) this.#listed?.refuse(source, key);
-    } else if (type === TYPE.A && !key.includes(".")) this.#missed.missed(source, key, this.#options.now());
+    if (!key.includes(".") || networks.some(({ name }) => key.endsWith(`.${nameKey(name)}`))) {
+      if (type === TYPE.A) this.#missed.missed(source, key, this.#options.now());
+    } else if (isWorthRemembering(key, destinationList(task)!, source.search) && this.#missed.unlisted(source, key)) {
+      this.#listed?.refuse(source, key);
+    }
     return emptyResponse(query, RCODE.NXDOMAIN);
   }
 
