@@ -41,6 +41,7 @@ import { MIGRATION_HOLDS } from "./features/stacks/migration-holds/feature.js";
 import { PROJECT_DEFAULTS } from "./features/stacks/project-defaults/feature.js";
 import { PROJECT_FILES } from "./features/stacks/project-files/feature.js";
 import { SERVICE_PREPARATION } from "./features/stacks/service-preparation/feature.js";
+import { PROJECT_VARIABLES } from "./features/stacks/variables/feature.js";
 import { BACKUP_MAKERS, BACKUPS, DUMP_LOADS, OFFLINE_LOADS } from "./features/storage/backups/feature.js";
 import { STANDALONE_CONTAINERS } from "./features/storage/standalone/feature.js";
 import { HOST_DIRECTORIES, HOST_FILES, VOLUMES } from "./features/storage/volumes/feature.js";
@@ -75,6 +76,7 @@ export const FEATURES: Features = combineFeatures([
   ALLOW_LIST_NAMES,
   NATIVE_IPV6,
   SHARED_ADDRESSES,
+  PROJECT_VARIABLES,
   INGRESS,
   ROUTE_RULES,
   ROUTE_CONDITIONS,

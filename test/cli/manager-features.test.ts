@@ -34,6 +34,7 @@ const SAMPLES: Readonly<Record<Feature, ServiceSpec | null>> = {
   "refused-gateways": null,
   "shared-addresses": null,
   "recovery-holds": null,
+  "project-variables": null,
   "pinned-files": null,
   "system-paths": null,
   "raw-file-names": null,

@@ -122,6 +122,7 @@ export const FEATURES = [
   "shared-addresses",
   "recovery-holds",
   "allow-list-names",
+  "project-variables",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

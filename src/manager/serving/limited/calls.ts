@@ -13,6 +13,7 @@ import { FailureLogsService } from "../../../api/generated/tswarm/v1/failure_log
 import { HistoryService } from "../../../api/generated/tswarm/v1/history.js";
 import { IngressService } from "../../../api/generated/tswarm/v1/ingress.js";
 import { type CheckChangesRequest, PlannerService } from "../../../api/generated/tswarm/v1/planner.js";
+import { ProjectVariablesService } from "../../../api/generated/tswarm/v1/project_variables.js";
 import { RecoveriesService, Recovery } from "../../../api/generated/tswarm/v1/recovery.js";
 import { ReleasesService as Releases } from "../../../api/generated/tswarm/v1/releases.js";
 import { SchedulesService } from "../../../api/generated/tswarm/v1/schedules.js";
@@ -124,6 +125,12 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
     return { task: found.task && withoutDefaults(found.task) };
   }),
   checked(HistoryService.listRevisions, ({ serviceId }, scope) => scope.checkShown(serviceId)),
+  checked(ProjectVariablesService.listVariables, ({ project }, scope) => scope.checkStack(project)),
+  // A certificate for some services has no claim to the variables of their project's other images.
+  replaced(ProjectVariablesService.readVariables, (request, scope) => {
+    scope.checkStack(request.project);
+    return { ...request, onlyOfImages: true };
+  }),
   // The leader applies these rules to each call that it makes for the deployment.
   checked(DeploymentsService.submit, ({ plan }, scope) => scope.checkStack(plan?.stack ?? "")),
   checked(DeploymentsService.follow, ({ stack }, scope) => scope.checkStack(stack)),

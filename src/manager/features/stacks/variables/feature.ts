@@ -1,0 +1,149 @@
+/** The cluster keeps a project's variables, so that every checkout deploys the same values. They outlive its stack. */
+import {
+  ProjectVariablesService,
+  StoredVariables,
+  type VariableList,
+} from "../../../../api/generated/tswarm/v1/project_variables.js";
+import { timestampOf } from "../../../../api/time.js";
+import { authorText } from "../../../../model/history/author.js";
+import { MAX_PROJECT_BYTES } from "../../../../model/stacks/variable-names.js";
+import { firstFew } from "../../../../model/text/format.js";
+import { tsctl } from "../../../../model/text/shell-quote.js";
+import { invalidArgument } from "../../../../rpc/status-error.js";
+import type { NewEvent } from "../../../../store/cause.js";
+import type { StoreReader } from "../../../../store/tables.js";
+import { unaryService } from "../../../calls/unary-service.js";
+import type { Feature, FeatureContext, RecordChange } from "../../../feature.js";
+import { checkManagers } from "../../../mixed-versions/manager-support.js";
+import { addExtension } from "../../../resource-records.js";
+import { afterDeployment, withChanges } from "./changes.js";
+import { VARIABLES, VARIABLES_KIND } from "./records.js";
+
+const MAX_PROJECTS = 1000;
+const PROJECT_NAME = /^[a-z0-9][a-z0-9_.-]{0,62}$/;
+/** An event lists no more names than these. */
+const MAX_NAMED = 10;
+
+export const PROJECT_VARIABLES: Feature = {
+  use: {
+    capability: "project-variables",
+    // Under an older leader, `up` would deploy without them.
+    byCluster: (read) =>
+      VARIABLES.all(read)
+        .filter(hasValues)
+        .map(({ project }) => ({
+          what: `a stored variable of project ${project}`,
+          remedy: `put the values of "${tsctl("env ls -p", project)}" into .env, and remove them with "tsctl env rm"`,
+        })),
+  },
+  hiddenKinds: VARIABLES_KIND,
+  rpcs: [
+    {
+      definition: ProjectVariablesService,
+      callers: "users",
+      reads: ["listVariables"],
+      onLeader: (_, context) => variablesService(context),
+    },
+  ],
+  events: changeEvents,
+};
+
+function variablesService(context: FeatureContext) {
+  const { store, nodeId } = context;
+  return unaryService(ProjectVariablesService, context, {
+    listVariables: ({ project }) => ({
+      projects: store
+        .view((read) => VARIABLES.all(read))
+        .filter((stored) => stored.entries.length > 0 && (project === "" || stored.project === project))
+        .map(listed),
+    }),
+    changeVariables: (request, cause) =>
+      store.update((tx) => {
+        if (!PROJECT_NAME.test(request.project)) throw invalidArgument("invalid argument: that is no project's name");
+        if (Object.keys(request.values).length > 0) checkManagers(tx, nodeId, "project-variables", "storing variables");
+        if (!VARIABLES.get(tx, request.project) && VARIABLES.all(tx).length >= MAX_PROJECTS) {
+          throw invalidArgument(`a cluster stores the variables of at most ${MAX_PROJECTS} projects`);
+        }
+        const before = storedOf(tx, request.project);
+        const by = { author: authorText(cause?.author), time: timestampOf(store.clock.now()) };
+        const after = withChanges(before, request, by);
+        if (after === before) return { changedNames: [] };
+        addExtension(tx, VARIABLES_KIND);
+        // A project can always remove variables, although the names of its images may have filled its record.
+        const limit = Object.keys(request.values).length > 0 ? MAX_PROJECT_BYTES : undefined;
+        if (!VARIABLES.put(tx, after, limit)) {
+          throw invalidArgument(`the variables of a project may have ${MAX_PROJECT_BYTES / 1024} KiB together`);
+        }
+        return { changedNames: changedEntries(before, after).map(({ name }) => name) };
+      }, cause),
+    async readVariables({ project, names, onlyOfImages }, cause) {
+      const { entries, imageNames, version } = store.view((read) => storedOf(read, project));
+      const found = entries
+        .filter(
+          ({ name }) => (names.length === 0 || names.includes(name)) && (!onlyOfImages || imageNames.includes(name)),
+        )
+        .flatMap(({ name, value }) => (value === undefined ? [] : [[name, value] as const]));
+      if (found.length > 0) {
+        const event = eventOf(
+          project,
+          "read",
+          found.map(([name]) => name),
+          "read",
+        );
+        // No value leaves the manager unless its reading is in the log.
+        const events = [{ ...event, attributes: { ...event.attributes, access: "true" } }];
+        await store.update(() => undefined, { ...cause, events });
+      }
+      return { values: Object.fromEntries(found), version };
+    },
+    noteDeployedVariables: (request, cause) =>
+      store.update((tx) => {
+        const stored = VARIABLES.get(tx, request.project);
+        const after = stored && afterDeployment(stored, request);
+        if (after?.entries.length === 0) VARIABLES.remove(tx, request.project);
+        else if (after && !VARIABLES.put(tx, after, 2 * MAX_PROJECT_BYTES)) {
+          throw invalidArgument("invalid argument: the images use too many variables");
+        }
+        return {};
+      }, cause),
+  });
+}
+
+function storedOf(read: StoreReader, project: string): StoredVariables {
+  return VARIABLES.get(read, project) ?? StoredVariables.fromPartial({ project });
+}
+
+function hasValues({ entries }: StoredVariables): boolean {
+  return entries.some(({ value }) => value !== undefined);
+}
+
+function listed({ project, entries, imageNames }: StoredVariables): VariableList {
+  const variables = entries.map(({ name, value, author, time, pendingVersion }) => ({
+    ...{ name, author, time },
+    isPending: pendingVersion > 0,
+    isRemoved: value === undefined,
+    isOfImages: imageNames.includes(name),
+  }));
+  return { project, variables };
+}
+
+function changedEntries(before: StoredVariables | undefined, after: StoredVariables): StoredVariables["entries"] {
+  return after.entries.filter(({ pendingVersion }) => pendingVersion > (before?.version ?? 0));
+}
+
+function changeEvents({ action, object, previous }: RecordChange): readonly NewEvent[] {
+  if (object.kind !== VARIABLES_KIND || action === "remove") return [];
+  const after = VARIABLES.of(object);
+  const changed = changedEntries(previous && VARIABLES.of(previous), after);
+  const set = changed.flatMap(({ name, value }) => (value === undefined ? [] : name));
+  const removed = changed.flatMap(({ name, value }) => (value === undefined ? name : []));
+  return [
+    ...(set.length > 0 ? [eventOf(after.project, "update", set, "set")] : []),
+    ...(removed.length > 0 ? [eventOf(after.project, "remove", removed, "removed")] : []),
+  ];
+}
+
+function eventOf(project: string, action: string, names: readonly string[], verb: string): NewEvent {
+  const message = `${names.length > 1 ? "variables" : "variable"} ${firstFew(names, MAX_NAMED)} of project ${project} ${verb}`;
+  return { type: "variable", id: project, action, attributes: { name: project }, message };
+}

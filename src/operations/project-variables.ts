@@ -1,0 +1,34 @@
+/** Reads the variables that the cluster keeps for projects. Under a leader of an earlier release there are none. */
+import {
+  type NoteDeployedVariablesRequest,
+  ProjectVariablesService,
+  type ReadVariablesRequest,
+  type ReadVariablesResponse,
+  type VariableList,
+} from "../api/generated/tswarm/v1/project_variables.js";
+import type { Connection } from "./connection.js";
+import { unlessOutdated } from "./volumes/pins.js";
+
+/** Lists names, authors and times. @param project empty for all @throws ClientError */
+export async function listVariables(connection: Connection, project = ""): Promise<readonly VariableList[]> {
+  return (await unlessOutdated(connection.call(ProjectVariablesService.listVariables, { project })))?.projects ?? [];
+}
+
+/** Reads values, which the history records. @throws ClientError */
+export async function readStoredVariables(
+  connection: Connection,
+  project: string,
+  which: Partial<Omit<ReadVariablesRequest, "project">> = {},
+): Promise<ReadVariablesResponse> {
+  const request = { project, names: [], onlyOfImages: false, ...which };
+  const response = await unlessOutdated(connection.call(ProjectVariablesService.readVariables, request));
+  return response ?? { values: {}, version: 0 };
+}
+
+/** Must be called after each full `up` that has succeeded. @throws ClientError */
+export async function noteDeployedVariables(
+  connection: Connection,
+  request: NoteDeployedVariablesRequest,
+): Promise<void> {
+  await unlessOutdated(connection.call(ProjectVariablesService.noteDeployedVariables, request));
+}
