@@ -10,7 +10,7 @@ import type { MissedName } from "../../api/generated/tswarm/v1/network_report.js
 import { attempt } from "../../async/attempt.js";
 import { KeyedQueue } from "../../async/keyed-queue.js";
 import type { Log } from "../../log/log.js";
-import { patternsFor, refusesOtherNames } from "../../model/network/listed-names.js";
+import { listedNames, patternsFor, refusesOtherNames } from "../../model/network/listed-names.js";
 import { destinationList, nameOwnerOf, type TaskLists } from "../../model/network/task-allow-lists.js";
 import type { ClusterView } from "../cluster-view.js";
 import { answeredAddresses } from "./answered-addresses.js";
@@ -20,7 +20,7 @@ import { SocketKeeper, type SocketKeeperOptions } from "./keeper/socket-keeper.j
 import { isWorthRemembering, ListedNames, type NameEnforcer } from "./listed-names.js";
 import { type LookUp, MissedNames, type QuerySource } from "./missed-names.js";
 import { nameKey } from "./name.js";
-import { lookUpAll, newNames } from "./new-names.js";
+import { lookUpAll, newNames, retryLookUps } from "./new-names.js";
 import type { Query } from "./query.js";
 import { hostResolverConfig, ResolvConfFile, type Upstream } from "./resolv-conf.js";
 import { type DnsTransport, decide } from "./resolver.js";
@@ -81,7 +81,7 @@ const ANSWER_COUNT_OFFSET = 6;
 interface ServedSandbox {
   /** The inode number of the namespace that the listener is in. */
   readonly inode: number;
-  readonly ownerId: string;
+  readonly task: NamedSandbox["task"];
   readonly listener: SandboxListener;
 }
 
@@ -124,8 +124,8 @@ export class NameServer {
       log: options.log,
       ...(options.upstreamTimeoutMs === undefined ? {} : { timeoutMs: options.upstreamTimeoutMs }),
     });
-    const { directory, folders, listedNames, log } = options;
-    this.#listed = listedNames && new ListedNames(listedNames, log);
+    const { directory, folders, log } = options;
+    this.#listed = options.listedNames && new ListedNames(options.listedNames, log);
     this.#keeper = folders && new SocketKeeper({ ...folders, log });
     this.#zones.reconcile(directory.view());
     this.#unsubscribe = directory.onChange((update) => this.#zones.apply(update, directory.view()));
@@ -141,12 +141,15 @@ export class NameServer {
       const inode = statSync(sandbox.namespacePath).ino;
       const options = this.#listenerOptions(sandbox);
       const before = this.#served.get(sandbox.task.id);
-      const ownerId = nameOwnerOf(sandbox.task);
-      this.#listed?.forget(ownerId);
-      if (before?.inode === inode) return before.listener.update(options);
+      const { task } = sandbox;
+      this.#listed?.forget(nameOwnerOf(task));
+      if (before?.inode === inode) {
+        this.#served.set(task.id, { ...before, task });
+        return before.listener.update(options);
+      }
       await this.#close(sandbox.task.id);
       const listener = await SandboxListener.open(options, await this.#keeper?.take(inode));
-      this.#served.set(sandbox.task.id, { inode, ownerId, listener });
+      this.#served.set(sandbox.task.id, { inode, task, listener });
       this.#keeper?.keep(inode, listener.sockets);
     });
   }
@@ -155,12 +158,19 @@ export class NameServer {
   async lookUpNewNames(sandbox: NamedSandbox, lists: TaskLists): Promise<void> {
     const [names, servers] = [newNames(sandbox.task, lists), trustedServers(sandbox)];
     if (names.length === 0 || !servers) return;
-    await lookUpAll(names, async (query, transport) => {
+    const { id, name } = sandbox.task;
+    const ask = async (query: Query, transport: DnsTransport): Promise<Buffer> => {
       // These queries have a quota of their own, so that those of the task do not fail meanwhile.
-      const response = await this.#forwarder.forward(query, transport, `${sandbox.task.id}/new-names`, servers);
+      const response = await this.#forwarder.forward(query, transport, `${id}/new-names`, servers);
       await this.#allow(sandbox, [query.key], query, response);
       return response;
-    });
+    };
+    const unanswered = await lookUpAll(names, ask);
+    if (unanswered.length === 0) return;
+    const line = `${name}: no name server answers for ${unanswered.join(", ")}, whose addresses stay closed until one does`;
+    this.#options.log(line, "warning");
+    const isListed = (one: string) => listedNames(destinationList(this.#served.get(id)?.task ?? {})).includes(one);
+    void retryLookUps(unanswered, ask, isListed);
   }
 
   /** The keeper may hold other sockets too. */
@@ -286,7 +296,7 @@ export class NameServer {
     const served = this.#served.get(taskId);
     if (!served) return;
     this.#served.delete(taskId);
-    this.#listed?.forget(served.ownerId);
+    this.#listed?.forget(nameOwnerOf(served.task));
     await Promise.all([this.#keeper?.release(served.inode), served.listener.close()]);
   }
 

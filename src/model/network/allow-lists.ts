@@ -5,6 +5,7 @@
  */
 import { getOrAdd, groupBy } from "../../async/get-or-add.js";
 import { LastResult } from "../../async/last-result.js";
+import { showInvisible } from "../labels/pasted-names.js";
 import { MAX_PORT, PROTOCOLS, rangeEnds } from "../ports/ports.js";
 import { entryTexts } from "../text/split-words.js";
 import { formatRange, type IpRange, parseAddress, rangeOf } from "./address.js";
@@ -213,7 +214,7 @@ function parseList(label: AllowLabel, text: string): AllowList {
 
 /** @throws ListError */
 function parseEntry(label: AllowLabel, text: string): AllowEntry {
-  const wrong = (reason: string) => new ListError(`${JSON.stringify(text.slice(0, 80))} ${reason}`);
+  const wrong = (reason: string) => new ListError(`${showInvisible(JSON.stringify(text.slice(0, 80)))} ${reason}`);
   // An IPv6 address needs no brackets unless a port follows.
   const [, six, other, portText, protocol] = ENTRY.exec(text) ?? ["", text];
   const target = parseTarget(label, six ?? other!, wrong);

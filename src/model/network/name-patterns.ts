@@ -2,6 +2,7 @@
  * The host names in a list of destinations: `api.example` or `*.mirror.example`. A pattern is such a name in lower case
  * and without a final dot. The module is pure.
  */
+import { plainName } from "../labels/pasted-names.js";
 
 const WILDCARD = "*.";
 const MAX_LENGTH = 253;
@@ -21,6 +22,10 @@ export function namePattern(text: string): string | undefined {
 /** Says how to correct a text that seems meant as a host name, as the end of a sentence; undefined for other texts. */
 export function nameMistake(text: string): string | undefined {
   if (text.includes("://")) return "is a URL: write its host and port, such as api.example.com:443";
+  if (/^localhost\.?$/i.test(text)) return "is the task itself, and needs no entry: write host-gateway for its node";
+  if (plainName(text) !== text && /^[ -~]*$/.test(plainName(text))) {
+    return `has quotes or invisible characters: write ${plainName(text)}`;
+  }
   if (/^[a-z][\w-]*\.?$/i.test(text))
     return "is no full host name: write it with its domain. Services on the task's own networks need no entry";
   if (/^[\d.*x-]+$/i.test(text) || !/[a-z]{2}/i.test(text)) return undefined;

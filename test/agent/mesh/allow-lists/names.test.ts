@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import type { Socket } from "node:net";
 import { until } from "../../../../scripts/fabric/poll.js";
+import { RCODE } from "../../../../src/agent/dns/constants.js";
 import { kernelTest } from "../../../kernel/kernel-test.js";
 import { rounds } from "../../../soak.js";
 import { addressRecord } from "../../dns/records.js";
@@ -191,6 +192,14 @@ kernelTest.serial("a name that replaces public:443 ends no connection, and its r
     t.deepEqual(await carry(toOthers), [false, false]);
     await site.setTask("web", "*.mirror.example");
     t.deepEqual(await carry(toName), [false, false]);
+
+    const { zone } = site;
+    site.zone = () => ({ rcode: RCODE.SERVFAIL });
+    await site.setTask("web", LIST);
+    t.deepEqual(await outcomes(site, "web", today), [REFUSED]);
+    site.zone = zone;
+    const isOpen = async () => (await outcomes(site, "web", today)).join() === "answered";
+    await until("the node has asked again for a name that got no answer", isOpen, { limitMs: PATIENCE_MS });
   }),
 );
 
