@@ -216,7 +216,7 @@ const FEATURES: readonly Folder[] = [
   },
   {
     folder: "features/storage/volumes features/storage/backups features/tasks/pre-start",
-    imports: `${CORE} schedules ingress cluster-images history deployments/records.ts`,
+    imports: `${CORE} schedules ingress cluster-images history deployments/records.ts variables`,
     reason: "backups and steps use pinned volumes, whose moves restart tasks and whose advice names backups",
   },
   {

@@ -20,6 +20,7 @@ import { COMPLETION_GROUP } from "./completion/commands.js";
 import { CONTEXT_GROUP } from "./context/commands.js";
 import { DASHBOARD_ENTRY } from "./dashboard/commands.js";
 import { DEBUG_GROUP } from "./debug/commands.js";
+import { ENV_GROUP } from "./env/commands.js";
 import { IMAGE_GROUP } from "./image/commands.js";
 import { INGRESS_GROUP } from "./ingress/commands.js";
 import { JOB_GROUP } from "./job/commands.js";
@@ -58,6 +59,7 @@ const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
     BACKUP_TARGET_GROUP,
     RECOVERY_GROUP,
     IMAGE_GROUP,
+    ENV_GROUP,
     SECRET_GROUP,
     CONFIG_ENTRY,
     CLUSTER_GROUP,

@@ -36,6 +36,7 @@ import { taskLimitProblems } from "./services/task-limits.js";
 import { unstoppedProblems } from "./services/unstopped-tasks.js";
 import { handoverProblem } from "./stacks/handover-problems.js";
 import { missingFileProblem } from "./stacks/missing-project-files.js";
+import { pendingVariables } from "./stacks/pending-variables.js";
 import { missingServices, releaseProblems } from "./stacks/release-problems.js";
 import { anonymousProblem } from "./volumes/anonymous-volumes.js";
 import { backupProblems } from "./volumes/backup-problems.js";
@@ -105,6 +106,7 @@ export const KINDS = table({
   "held-after-recovery": { inCluster: recoveryProblems },
   "release-unfinished": { inCluster: releaseProblems },
   "service-missing": { inCluster: missingServices },
+  "variables-pending": { inCluster: pendingVariables },
   "two-writers": { inService: writerProblem },
   "replicas-together": { inService: spreadProblems },
   "task-unstopped": { inCluster: unstoppedProblems },

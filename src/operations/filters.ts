@@ -86,6 +86,7 @@ const HISTORY_TYPES = [
   "cluster-image",
   "notification-target",
   "silence",
+  "variable",
 ];
 
 export const EVENT_MATCHERS: Matchers<ClusterEvent> = {

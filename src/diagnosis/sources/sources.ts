@@ -17,6 +17,7 @@ import { SCHEDULES } from "./schedules.js";
 import { SILENCES } from "./silences.js";
 import { LEADER_TIMEOUT_MS, type Source, type SourceQuestion } from "./source.js";
 import { STRATEGY } from "./strategy.js";
+import { VARIABLES } from "./variables.js";
 
 export type SourceName = keyof Answers;
 
@@ -32,6 +33,7 @@ const SOURCES = {
   notifications: NOTIFICATIONS,
   silences: SILENCES,
   holds: HOLDS,
+  variables: VARIABLES,
   strategy: STRATEGY,
   expiringClients: EXPIRING_CLIENTS,
   reports: REPORTS,

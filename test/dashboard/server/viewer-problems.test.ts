@@ -9,6 +9,7 @@ import { ClusterImage } from "../../../src/api/generated/tswarm/v1/cluster_image
 import { ListDeploymentsResponse } from "../../../src/api/generated/tswarm/v1/deployments.js";
 import { HealthReport } from "../../../src/api/generated/tswarm/v1/node_reports.js";
 import { NotificationTarget } from "../../../src/api/generated/tswarm/v1/notifications.js";
+import { VariableList } from "../../../src/api/generated/tswarm/v1/project_variables.js";
 import { PullObstacles } from "../../../src/api/generated/tswarm/v1/pull_checks.js";
 import { GetRecoveryResponse } from "../../../src/api/generated/tswarm/v1/recovery.js";
 import { JobRun_State as RunState, ScheduleStatus } from "../../../src/api/generated/tswarm/v1/schedules.js";
@@ -97,6 +98,7 @@ const CLUSTERS: fc.Arbitrary<ClusterObjects> = fc
       holds: GetRecoveryResponse.fromPartial({
         recovery: { services: [{ id: "new", name: "new", newerNodeIds: [idOf("h1")] }] },
       }),
+      variables: [VariableList.fromPartial({ project: "shop", variables: [{ name: "KEY", isPending: true }] })],
       silences: [Silence.fromPartial({ scope: { problem: "node-down" }, until: { seconds: NOW_MS } })],
       deployments: ListDeploymentsResponse.fromPartial({
         entries: [{ deployment: { stack: "shop", failure: { message: PRIVATE } } }],

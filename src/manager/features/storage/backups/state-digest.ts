@@ -13,13 +13,14 @@ import { lastRestore } from "../../../state-restore.js";
 import { POLICIES } from "../../ingress/policy-records.js";
 import { SETTINGS } from "../../ingress/settings.js";
 import { DEPLOYMENTS } from "../../stacks/deployments/records.js";
+import { VARIABLES } from "../../stacks/variables/records.js";
 import { PINS } from "../volumes/records.js";
 import { isRestoring, RESTORES } from "./records.js";
 
 /** Selects the changes after which the digest may be another. */
 export const DIGESTED: readonly Selector[] = [
   ...(["service", "secret", "config", "network", "node", "cluster"] as const).map((kind) => ({ kind })),
-  ...[POLICIES, SETTINGS, DEPLOYMENTS, PINS, RESTORES].map(({ selector }) => selector),
+  ...[POLICIES, SETTINGS, DEPLOYMENTS, PINS, RESTORES, VARIABLES].map(({ selector }) => selector),
 ];
 
 /** Every manager computes the same digest of the same state. */
@@ -49,6 +50,7 @@ export function stateDigest(read: StoreReader): string {
       isReleased,
       operation === "backup" ? "" : moveId,
     ]),
+    ...VARIABLES.all(read).map(({ project, version }) => [VARIABLES.idOf(project), version]),
     ...RESTORES.all(read).map((one) => [one.id, isRestoring(one)]),
     [lastRestore(read)?.id],
   ];

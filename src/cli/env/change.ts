@@ -1,0 +1,79 @@
+/** Implements `tsctl env set`, `env import` and `env rm`. */
+import { join, relative } from "node:path";
+import { ChangeVariablesRequest, ProjectVariablesService } from "../../api/generated/tswarm/v1/project_variables.js";
+import { STACK_LABEL } from "../../model/labels/stack-labels.js";
+import { counted } from "../../model/text/format.js";
+import { tsctl } from "../../model/text/shell-quote.js";
+import { listServices } from "../../operations/objects.js";
+import { requireSupport } from "../../operations/volumes/pins.js";
+import type { CommandDefinition } from "../command-maker.js";
+import type { Invocation } from "../invocation.js";
+import { printChanged } from "../render/list.js";
+import { searchProject } from "../up/project-flags.js";
+import { addProjectFlag, projectArguments, projectName, STORING } from "./project.js";
+import { givenValues, importedValues } from "./values.js";
+
+export const ENV_SET_COMMAND: CommandDefinition = {
+  configure(command) {
+    addProjectFlag(command).option("--from-file <path>", "Read the value of one variable from a file");
+  },
+  helpText: `
+Examples:
+  tsctl env set LOG_LEVEL=debug WORKERS=4
+  openssl rand -hex 24 | tsctl env set DB_PASSWORD
+  tsctl env set -p staging TLS_KEY --from-file key.pem`,
+  async run(invocation) {
+    const project = await projectName(invocation);
+    await change(invocation, { project, values: await givenValues(invocation) }, "stored");
+  },
+};
+
+export const ENV_IMPORT_COMMAND: CommandDefinition = {
+  configure(command) {
+    addProjectFlag(command).option("--replace", "Also replace stored values that differ from the file's");
+  },
+  async run(invocation) {
+    const project = await projectName(invocation);
+    const values = await importedValues(invocation, invocation.args[0] ?? (await defaultFile(invocation)));
+    await change(invocation, { project, values, onlyAdds: invocation.flags.replace !== true }, "stored");
+  },
+};
+
+export const ENV_RM_COMMAND: CommandDefinition = {
+  configure: addProjectFlag,
+  async run(invocation) {
+    const project = await projectName(invocation);
+    await change(invocation, { project, removedNames: [...new Set(invocation.args)] }, "removed");
+  },
+};
+
+async function defaultFile(invocation: Invocation): Promise<string> {
+  const { projectDirectory = "." } = (await searchProject(invocation)) ?? {};
+  return relative(".", join(projectDirectory, ".env"));
+}
+
+async function change(
+  invocation: Invocation,
+  wanted: Partial<ChangeVariablesRequest> & { readonly project: string },
+  verb: "stored" | "removed",
+): Promise<void> {
+  const { project } = wanted;
+  const connection = await invocation.connect();
+  const services = await listServices(connection, { labels: { [STACK_LABEL]: project } });
+  const call = connection.call(ProjectVariablesService.changeVariables, ChangeVariablesRequest.fromPartial(wanted));
+  const { changedNames } = await requireSupport(STORING, call);
+  printChanged(
+    invocation,
+    changedNames.map((name) => ({ id: name, name })),
+    "name",
+  );
+  const up = tsctl("up", ...projectArguments(invocation, project));
+  const lines =
+    changedNames.length === 0
+      ? [`Nothing has changed: project ${project} has these values already.`]
+      : [
+          `${counted(changedNames.length, "variable")} of project ${project} ${verb}.`,
+          `${services.length > 0 ? "No task was replaced" : "The project is not deployed"}. The change waits for the next "${up}".`,
+        ];
+  invocation.terminal.writeError(lines.map((line) => `${line}\n`).join(""));
+}

@@ -1,0 +1,75 @@
+/** Reads the values that `tsctl env set` and `env import` store. No message quotes a value, or what may be one. */
+import { choosesProject, isVariableName, MAX_VALUE_BYTES } from "../../model/stacks/variable-names.js";
+import { decodeText } from "../../model/text/decode.js";
+import { nameList } from "../../operations/name-list.js";
+import { readDotenv } from "../../stacks/compose/env-file.js";
+import { MAX_FILE_BYTES } from "../../stacks/compose/parse-yaml.js";
+import { Variables } from "../../stacks/compose/variables.js";
+import { UsageError } from "../failure.js";
+import { FlagReader, nonEmpty } from "../flag-reader.js";
+import type { Invocation } from "../invocation.js";
+import { printWarnings } from "../render/warnings.js";
+import { readOrRefuse } from "../stack/files.js";
+import { readBytes } from "../values/bytes.js";
+
+type Values = Record<string, string>;
+
+/** Reads `NAME=VALUE…`, or one name whose value is in a file, on standard input or typed. @throws UsageError */
+export async function givenValues(invocation: Invocation): Promise<Values> {
+  const { args, flags } = invocation;
+  const file = new FlagReader(flags).value("--from-file", nonEmpty);
+  const isNameAlone = args.length === 1 && !args[0]!.includes("=");
+  if (file !== undefined && !isNameAlone) throw new UsageError("--from-file takes one variable, without = and a value");
+  if (isNameAlone) return { [checkedName(args[0]!, 0)]: await readValue(invocation, args[0]!, file) };
+  const pairs = args.map((argument, at) => {
+    const end = argument.indexOf("=");
+    if (end < 0) throw new UsageError(`argument ${at + 1} has no =: write NAME=VALUE, and quote a value with spaces`);
+    return [checkedName(argument.slice(0, end), at), argument.slice(end + 1)] as const;
+  });
+  const [twice] = pairs.find(([name], at) => pairs.findIndex(([other]) => other === name) < at) ?? [];
+  if (twice !== undefined) throw new UsageError(`the variable ${twice} is given twice`);
+  return Object.fromEntries(pairs);
+}
+
+/** Reads a file as Compose reads `.env`. @param file `-` for standard input @throws UsageError */
+export async function importedValues({ terminal }: Invocation, file: string): Promise<Values> {
+  const shown = file === "-" ? "standard input" : file;
+  const bytes = await readBytes(file, "FILE", terminal.input.bytes, MAX_FILE_BYTES);
+  const unset = new Set<string>();
+  const all = readOrRefuse(() => readDotenv(bytes, shown, new Variables(terminal.env, unset, undefined, "compose")));
+  // The name after such a dollar is often the rest of a password.
+  if (unset.size > 0) {
+    throw new UsageError(`a value in ${shown} has a $ before a variable that is not set: put it in single quotes`);
+  }
+  const kept = Object.keys(all).filter(choosesProject);
+  if (kept.length > 0) {
+    printWarnings(terminal, [
+      `not stored, because they choose the project, its files or the cluster: ${nameList(kept)}`,
+    ]);
+  }
+  const entries = Object.entries(all).filter(([name]) => !choosesProject(name));
+  if (entries.length === 0) throw new UsageError(`${shown} has no variable to store`);
+  return Object.fromEntries(entries);
+}
+
+function checkedName(name: string, at: number): string {
+  if (isVariableName(name)) return name;
+  throw new UsageError(`argument ${at + 1} does not begin with a name such as DB_PASSWORD`);
+}
+
+/** The line break that `echo` and editors add is no part of the value. */
+async function readValue({ terminal }: Invocation, name: string, file: string | undefined): Promise<string> {
+  const isTyped = file === undefined && terminal.input.isTerminal;
+  const value = isTyped
+    ? await terminal.readSecret(`Value of ${name}: `)
+    : textOf(await readBytes(file ?? "-", name, terminal.input.bytes, MAX_VALUE_BYTES), name).replace(/\r?\n$/, "");
+  // The command in front of a pipe may have failed.
+  if (value === "") throw new UsageError(`there is no value for ${name}: for an empty one, write ${name}=`);
+  return value;
+}
+
+function textOf(bytes: Buffer, name: string): string {
+  const decoded = decodeText(bytes);
+  if ("text" in decoded) return decoded.text;
+  throw new UsageError(`the value of ${name} is not text in UTF-8: use a secret for binary data`);
+}

@@ -1,0 +1,24 @@
+/** Finds the projects whose stored variables have changed since their last `up`. This module is pure. */
+import { timestampMs } from "../../api/time.js";
+import { nameList } from "../../operations/name-list.js";
+import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
+import { type Problem, problemAbout } from "../problem.js";
+import { namedSubject, tsctl } from "../wording.js";
+import { isBeingDeployed, servicesOfStack } from "./stacks.js";
+
+export function pendingVariables(snapshot: ClusterSnapshot): readonly Problem[] {
+  return (snapshot.variables ?? []).flatMap(({ project, variables }): Problem | [] => {
+    const pending = variables.filter(({ isPending }) => isPending);
+    if (pending.length === 0 || servicesOfStack(snapshot, project).length === 0) return [];
+    if (isBeingDeployed(snapshot, project)) return [];
+    const names = nameList(pending.map(({ name }) => name));
+    return {
+      ...problemAbout("variables-pending", namedSubject("stack", project), "variables"),
+      severity: "warning",
+      summary: `the change of ${pending.length === 1 ? "variable" : "variables"} ${names} waits for the next up`,
+      cause: `a stored value replaces no task by itself; to deploy it, run "${tsctl("up -p", project)}" in the project's folder`,
+      command: tsctl("env ls -p", project),
+      sinceMs: Math.min(...pending.map(({ time }) => timestampMs(time))),
+    };
+  });
+}
