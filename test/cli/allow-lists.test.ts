@@ -59,6 +59,13 @@ const EDITS: readonly (readonly [object, object, Record<string, string> | RegExp
     { [TO]: "b.example" },
   ],
   [{ allowTo: ["*.example,public"] }, { allowToRm: ["a.example"] }, /has no entry a.example$/],
+  [
+    { allowTo: ["api.pay.example:80,b.example"] },
+    { allowToRm: ["API.pay.example"] },
+    /has no entry API.pay.example; did you mean api.pay.example:80\?$/,
+  ],
+  [{ allowTo: ["a.example,public"] }, { allowToRm: ["a.example:80"] }, /; did you mean a.example\?$/],
+  [{ allowTo: ["10.0.0.1:80,10.0.0.1:443"] }, { allowToRm: ["10.0.0.1"] }, /mean 10.0.0.1:80,10.0.0.1:443\?$/],
   [{}, { allowToAdd: ["example"] }, /^--allow-to-add: "example" is no full host name/],
   [{ allowFrom: [""] }, {}, /^--allow-from: it is empty/],
   [

@@ -1,6 +1,7 @@
 /** Tests the verdicts of `tsctl net check FROM TO:PORT` with a table of incidents. */
 import test from "ava";
 import { Network, type Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { ContainerSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import {
   ConnectResult,
@@ -49,7 +50,8 @@ const WEB = serviceOn("web", "shop", ["10.0.1.3/24"]);
 const DB = serviceOn("db", "shop", [`${VIP}/24`, `${VIP6}/64`]);
 const CLOSED = serviceOn("closed", "inner", []);
 const CACHE = serviceOn("app_cache", "shop", ["10.0.1.4/24"], ["cache"]);
-const services = [WEB, DB, CLOSED, CACHE, serviceOn("mail", "other", ["10.0.2.2/24"])];
+const FILES = serviceOn("app_files", "other", ["10.0.2.3/24"], ["files"]);
+const services = [WEB, DB, CLOSED, CACHE, serviceOn("mail", "other", ["10.0.2.2/24"]), FILES];
 const CALLER = taskOf(WEB, ["10.0.1.10/24"]);
 const DBS = [
   taskOf(DB, [`${DB1}/24`, "fd00::11/64"], { on: "h1" }),
@@ -70,6 +72,10 @@ interface Incident {
   readonly more?: Partial<Evidence>;
   /** The labels of the services web and db. */
   readonly labels?: Record<string, string>;
+  /** The name server in the settings of web. */
+  readonly dns?: string;
+  /** The search domains that the caller's node reports. */
+  readonly search?: readonly string[];
 }
 
 const findingsOf = await twinned(pathFindings, "src/cli/net/path/verdict.ts");
@@ -77,7 +83,11 @@ const FIRST_NODE = { ...node("h1"), status: { ...node("h1").status!, addr: "192.
 
 function stepsOf({ to = "db:5432", gives = [VIP], results = {}, backends = DBS, ...incident }: Incident) {
   const report = { report: HealthReport.fromPartial({ network: incident.report }), askedMs: 0, answeredMs: 0 };
-  const [web, db] = [WEB, DB].map((one) => {
+  const container = ContainerSpec.fromPartial({ image: "a:1", dnsConfig: { nameservers: [incident.dns ?? ""] } });
+  const spec = incident.dns
+    ? { ...CALLER.spec!, runtime: { $case: "container", value: container } as const }
+    : CALLER.spec;
+  const [web, db] = [{ ...WEB, spec: { ...WEB.spec!, task: spec } }, DB].map((one) => {
     const annotations = { ...one.spec!.annotations!, labels: incident.labels ?? {} };
     return { ...one, spec: { ...one.spec!, annotations } };
   });
@@ -87,12 +97,14 @@ function stepsOf({ to = "db:5432", gives = [VIP], results = {}, backends = DBS, 
   const question = {
     snapshot,
     service: web,
-    task: CALLER as Task | undefined,
+    task: { ...CALLER, spec } as Task | undefined,
     to: parseDestination(to),
     ...incident.more,
   };
   const found = typeof gives === "number" ? { outcome: gives } : { outcome: Lookup.IN_DNS, addresses: gives };
-  const resolved = question.task && ResolveResponse.fromPartial({ ...found, fullName: question.to.host });
+  const resolved =
+    question.task &&
+    ResolveResponse.fromPartial({ ...found, fullName: question.to.host, searchDomains: incident.search });
   const addresses = resolved?.addresses ?? expectedAddresses(question);
   const target = targetOf(question, addresses, callerNetworks(question));
   const tried = question.task ? connectTargets(question, target) : [];
@@ -126,6 +138,8 @@ const allowTo = (list: string): Incident => ({ labels: { "tswarm.allow-to": list
 const recorded = (peer: string, listedName?: string): Incident => ({
   more: { ofList: { gateways: [], refused: new Map([[peer, RefusedConnections.fromPartial({ peer, listedName })]]) } },
 });
+const IN_LAN: Incident = { ...allowTo("api.test"), search: ["lan.example"] };
+const MIXED: Incident = { ...allowTo("api.test,10.9.0.0/16"), dns: "192.168.7.53" };
 const BY_ADDRESS = { ...outside(REFUSED), to: `${OUTSIDE}:443` };
 const AT_NODE = { ...outside(REFUSED), to: "api.test:15432", gives: ["192.0.2.11"] };
 const DIVERTED = { address: "172.18.0.0/16", link: "vpn0", wantedLink: "tswarm0", rulePriority: 5270, table: 52 };
@@ -287,6 +301,50 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   ],
   "a listed name that does not exist": [{ ...unknown("api.test"), ...allowTo("api.test") }, /does not exist/],
   "a typo beside a list of names": [{ ...unknown("bd"), ...allowTo("api.test") }, /nearest name is db/],
+  "a short name whose completion is not listed": [
+    { ...unknown("nas"), ...IN_LAN },
+    /^list failed: .* only to a listed name, and does not list nas.lan.example \| .* --allow-to-add nas.lan.example:80 web;/,
+  ],
+  "a short name without a known search domain": [
+    { ...unknown("nas"), ...allowTo("api.test") },
+    /^list failed: .* only to a listed name \| if nas is an outside host, add its full name/,
+  ],
+  "a short name whose completion is listed": [
+    { ...unknown("nas"), ...IN_LAN, ...allowTo("*.lan.example") },
+    /no name server knows it/,
+  ],
+  "a short name that another stack has too": [
+    { ...unknown("files"), ...IN_LAN },
+    /^list failed: .* --allow-to-add files.lan.example:80 web; if it means app_files: .* --network-add other web$/,
+  ],
+  "a service's full name beside a search domain": [
+    { ...unknown("mail"), ...IN_LAN },
+    /^network failed: .* --network-add other web\. .* --allow-to-add mail.lan.example:80 web$/,
+  ],
+  "an unlisted name and an unlisted name server": [
+    { ...unknown("pay.test", Lookup.SERVER_FAILED), ...MIXED },
+    /^list failed: (?!.*No look-up).* lists neither pay.test nor the name server .* --allow-to-add pay.test:80 web$/,
+  ],
+  "a short name and an unlisted name server": [
+    { ...unknown("nas", Lookup.SERVER_FAILED), ...IN_LAN, ...MIXED },
+    /^list failed: .* --allow-to-add nas.lan.example:80 web;/,
+  ],
+  "an unlisted name server and a list of addresses": [
+    { ...unknown("pay.test", Lookup.SERVER_FAILED), ...MIXED, ...allowTo("public") },
+    /--allow-to-add 192.168.7.53:53\/udp web$/,
+  ],
+  "the service's only name server is down": [
+    { ...unknown("pay.test", Lookup.TIMED_OUT), dns: "192.168.7.53" },
+    /\| check that name server first: ssh 192.0.2.11 dig @192.168.7.53; .* --dns-rm 192.168.7.53 web$/,
+  ],
+  "the service's only name server is down, which its node has noticed": [
+    {
+      ...unknown("pay.test", Lookup.TIMED_OUT),
+      dns: "192.168.7.53",
+      report: { nameServers: [{ ownerId: WEB.id, address: "192.168.7.53", failed: 9, queries: 9 }] },
+    },
+    /Check first that this server runs .* --dns-rm 192.168.7.53 web \| ssh 192.0.2.11 dig @192.168.7.53$/,
+  ],
   "a listed name whose server refuses": [{ ...outside(REFUSED), ...allowTo("api.test:443") }, /nothing listens there/],
   "a listed name at another port": [
     { ...outside(REFUSED), ...allowTo("*.test:80") },

@@ -10,7 +10,9 @@ import { timestampOf } from "../../src/api/time.js";
 import { renderTraffic, type ServiceTraffic, trafficJson } from "../../src/cli/net/connections.js";
 import { connectionProblems, refusedCallProblems } from "../../src/diagnosis/connections/problems.js";
 import { namedPorts } from "../../src/diagnosis/connections/settings.js";
+import { servicesOf } from "../../src/diagnosis/explain/explain.js";
 import { findProblems } from "../../src/diagnosis/find-problems.js";
+import { PRE_START_OF_LABEL } from "../../src/model/hooks/pre-start.js";
 import { STACK_LABEL } from "../../src/model/labels/stack-labels.js";
 import { snapshotOf } from "../../src/operations/snapshot/cluster-snapshot.js";
 import { idOf, NOW_MS, node, service, task } from "./sample-cluster.js";
@@ -29,6 +31,8 @@ interface Incident {
   /** Whether the services were updated after all refusals. */
   readonly isUpdated?: boolean;
   readonly missed?: string;
+  /** A name server of web that fails. */
+  readonly failing?: string;
   /** Whether the node has not answered for db. */
   readonly isUnread?: boolean;
   readonly isInternal?: boolean;
@@ -69,12 +73,18 @@ function trafficOf(incident: Incident): ServiceTraffic {
     sample: incident[name] && TaskSample.fromPartial(incident[name]),
   }));
   const miss = { serviceId: services.web.id, taskId: parts[0]!.task.id, name: incident.missed, count: 2 };
-  const report = HealthReport.fromPartial({ network: { missedNames: incident.missed ? [miss] : [] } });
+  const nameServers = incident.failing ? [{ ownerId: services.web.id, address: incident.failing }] : [];
+  const report = HealthReport.fromPartial({ network: { missedNames: incident.missed ? [miss] : [], nameServers } });
   const other = Network.fromPartial({ id: idOf("other"), spec: { annotations: { name: "other" } } });
+  const foreign = service(
+    "media_files",
+    { networks: [{ target: "media", aliases: ["files"] }] },
+    { spec: { annotations: { name: "media_files", labels: { [STACK_LABEL]: "media" } } } },
+  );
   const snapshot = snapshotOf({
     nodes: [H1],
     networks: [{ ...SHOP, spec: { ...SHOP.spec!, internal: incident.isInternal ?? false } }, other],
-    services: [...Object.values(services), member("cache", [], [], other.id)],
+    services: [...Object.values(services), member("cache", [], [], other.id), foreign],
     tasks: parts.map((part) => part.task),
     reports: new Map([[H1.id, { report, askedMs: NOW_MS, answeredMs: NOW_MS }]]),
   });
@@ -123,7 +133,49 @@ function refusedAt(peer: string, port: number, listedName?: string): Incident {
 
 type Case = readonly [title: string, Incident, expected: RegExp | undefined];
 
+const IN_LAN = { dnsConfig: { search: ["lan.example"] } };
+
 const WITH_NAMES: readonly Case[] = [
+  [
+    "a short name whose completion is not listed",
+    named({ missed: "nas", env: ["NAS=nas:80"], container: IN_LAN }),
+    /complete nas only to a listed name, and does not list nas.lan.example; .* --allow-to-add nas.lan.example:80 web:/,
+  ],
+  ["a short name without a known search domain", named({ missed: "nas" }), /if nas is an outside host, add its full/],
+  [
+    "a short name whose completion is listed",
+    named({ missed: "nas", container: IN_LAN }, "nas.lan.example"),
+    /^unknown-name: (?!.*allow-to)/,
+  ],
+  [
+    "a short name that another stack has too",
+    named({ missed: "files", container: IN_LAN }),
+    /^(?!.*--network-add).* --allow-to-add files.lan.example web:/,
+  ],
+  [
+    "a short name of a failing service that another stack has too",
+    named({ missed: "files", container: IN_LAN, web: undefined }),
+    /^(?!.*--network-add).* --allow-to-add files.lan.example web\b/,
+  ],
+  [
+    "an unlisted name and an unlisted name server",
+    named(
+      { missed: "pay.example", env: ["PAY=pay.example:80"], container: { dnsConfig: { nameservers: [OUTSIDE] } } },
+      "api.example,10.9.0.0/16",
+    ),
+    /An entry for the name is enough.* --allow-to-add pay.example:80 web:/,
+  ],
+  [
+    "refused queries to the service's name server",
+    named(
+      {
+        refused: [{ ...EVERY_20_S, peer: OUTSIDE, protocol: "udp", port: 53 }],
+        container: { dnsConfig: { nameservers: [OUTSIDE] } },
+      },
+      "api.example,10.9.0.0/16",
+    ),
+    /^(?!.*No look-up).*That name server needs an entry only for names that the list does not have/,
+  ],
   [
     "one look-up of a name that is not listed",
     named({ refused: [refusedName("api.other.example")] }),
@@ -444,6 +496,58 @@ for (const [title, incident, expected] of INCIDENTS) {
     );
     t.is(found.length, expected ? 1 : 0, found.join("\n"));
     if (expected) t.regex(found[0]!, expected);
+  });
+}
+
+const FAILING_SERVERS: readonly (readonly [string, address: string, list: string, command: string])[] = [
+  ["is outside", OUTSIDE, NAMES, `ssh 192.0.2.1 dig @${OUTSIDE}`],
+  ["is a service", DB_VIP, NAMES, "tsctl why db"],
+  ["is on the loopback", "127.0.0.78", NAMES, "tsctl service update --dns-rm 127.0.0.78 web"],
+  ["is refused by the list", OUTSIDE, "api.example,10.9.0.0/16", "tsctl net inspect web"],
+];
+
+for (const [title, failing, list, command] of FAILING_SERVERS) {
+  test(`the next step when the only name server fails, and ${title}`, (t) => {
+    const { snapshot } = trafficOf(named({ failing, container: { dnsConfig: { nameservers: [failing] } } }, list));
+    t.is(findProblems(snapshot, NOW_MS).find(({ kind }) => kind === "name-server")?.command, command);
+  });
+}
+
+const OF_STEPS: readonly (readonly [string, Partial<RefusedConnections>, string])[] = [
+  ["look-up", refusedName("db.lan.example"), "db.lan.example"],
+  ["call", { ...EVERY_20_S, peer: OUTSIDE, port: 443 }, `${OUTSIDE}:443`],
+];
+
+for (const [title, refused, entry] of OF_STEPS) {
+  test(`the refused ${title} of a pre-start step is a problem of its service, on every page`, (t) => {
+    const list = { "tswarm.allow-to": "api.example" };
+    const labelled = (name: string, labels: Record<string, string>): Service =>
+      service(name, {}, { spec: { annotations: { name, labels: { ...list, ...labels } } } });
+    // The failure of the step has changed the service's status.
+    const web = labelled("app_web", { [STACK_LABEL]: "app" });
+    Object.assign(web, { meta: { updatedAt: timestampOf(NODE_NOW_MS) } });
+    const job = labelled("app_web-pre-start", { [PRE_START_OF_LABEL]: web.id });
+    Object.assign(job, { meta: { updatedAt: timestampOf(NODE_NOW_MS - 600_000) } });
+    const snapshot = snapshotOf({ nodes: [H1], services: [web, job], tasks: [] });
+    const refusals = [RefusalHistory.fromPartial({ entries: [{ ...refused, serviceId: job.id }], nowMs: NODE_NOW_MS })];
+    const survey = { byService: new Map(), unread: [], unasked: 0, refusals };
+    const targets = [
+      { kind: "stack", id: "app" },
+      { kind: "service", id: web.id },
+    ] as const;
+    const pages = targets.map((target) => connectionProblems(snapshot, servicesOf(snapshot, target), survey, NOW_MS));
+    for (const problems of [...pages, refusedCallProblems(snapshot, refusals)]) {
+      t.deepEqual(
+        problems.map(({ subject }) => subject.name),
+        ["app_web"],
+      );
+      const { summary, cause } = problems[0]!;
+      t.regex(summary, /^in a pre-start step, /);
+      t.true(
+        cause.endsWith(`--allow-to-add ${entry} app_web (also add ${entry} to tswarm.allow-to in the Compose file)`),
+        cause,
+      );
+    }
   });
 }
 

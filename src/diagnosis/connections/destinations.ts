@@ -8,6 +8,7 @@ import { timestampMs } from "../../api/time.js";
 import { PROXY_PORTS } from "../../model/ingress/proxy-ports.js";
 import { BOUND_ADDRESS_LABEL, dataPathAddress } from "../../model/labels/node-labels.js";
 import { canonicalIp, isListed } from "../../model/network/address.js";
+import { storedList } from "../../model/network/allow-list-labels.js";
 import {
   ALLOW_TO_LABEL,
   type AllowEntry,
@@ -29,7 +30,7 @@ import { nameList } from "../../operations/name-list.js";
 import { nodeName, serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { endText } from "./calls.js";
-import { allowing, type ListRefusal, listOf, listOwner, refusal } from "./lists.js";
+import { allowing, type ListRefusal, listOf, listOwner, refusal, sandboxOwner } from "./lists.js";
 import { isListable, namesText, whyNamesOpenNothing } from "./outside-names.js";
 
 /** A connection to an address outside of the caller's networks. */
@@ -70,9 +71,10 @@ export function destinationRefusal(
   const doubt: Doubt = { ...call, snapshot, owner, list };
   if (listedNames(list).length === 0) return unlisted(doubt);
   const isOfListedName = call.name !== undefined && patternsFor(list, call.name).length > 0;
-  const obstacle = whyNamesOpenNothing(snapshot, owner);
+  const ofSandbox = sandboxOwner(snapshot, caller)!;
+  const obstacle = whyNamesOpenNothing(snapshot, ofSandbox);
   if (obstacle) {
-    const found = `the names in ${ALLOW_TO_LABEL} open no address for ${serviceName(owner)}, because ${obstacle}`;
+    const found = `the names in ${ALLOW_TO_LABEL} open no address for ${serviceName(ofSandbox)}, because ${obstacle}`;
     return byAddress(doubt, `${found}. No other entry allows ${withPort(call.address, call.port)}`);
   }
   if (isOfListedName && opens(doubt, entriesFor(list, call.name!))) return undefined;
@@ -97,7 +99,10 @@ export function recordedRefusal(
 ): ListRefusal | undefined {
   const port = protocol ? ({ protocol, port: number } as TransportPort) : undefined;
   const owner = listOwner(snapshot, caller);
-  const isRecorded = timestampMs(owner?.meta?.updatedAt) <= lastMs;
+  // A step that fails changes the status of its service, so its job tells better how old their list is.
+  const ofSandbox = sandboxOwner(snapshot, caller);
+  const dated = listText(ofSandbox) === listText(owner) ? ofSandbox : owner;
+  const isRecorded = timestampMs(dated?.meta?.updatedAt) <= lastMs;
   const isOfGateway = ({ addresses, ports }: AllowEntry): boolean =>
     addresses === HOST_GATEWAY && coversPort(ports, port);
   // Without a running task, the address of the node's tswarm0 is not known.
@@ -105,6 +110,11 @@ export function recordedRefusal(
   const task = snapshot.tasks.get(taskId);
   const known = { nodeId: task?.nodeId, gateways, name, isRecorded, hasTaskEnded: !task || hasEnded(task) };
   return destinationRefusal(snapshot, caller, { address, port, ...known });
+}
+
+function listText(service: Service | undefined): string | undefined {
+  const text = service?.spec?.annotations?.labels[ALLOW_TO_LABEL];
+  return text && storedList(text);
 }
 
 /** Finds the entry of a history which shows that a service's list has just refused a connection. */
@@ -137,6 +147,10 @@ function unlisted(doubt: Doubt): ListRefusal {
   if (node && !isHost && list.entries.some(({ addresses }) => addresses === HOST_GATEWAY)) {
     const meaning = `${HOST_GATEWAY} stands only for the tunnel address of the task's own node, and for its tswarm0`;
     return { ...plain, found: `${plain.found}. That address belongs to ${node}, but ${meaning}` };
+  }
+  if (hasNames && port?.port === 53 && isListed(address, readWorkload(owner.spec?.task).settings.dns.nameservers)) {
+    const meaning = `That name server needs an entry only for names that the list does not have`;
+    return { ...plain, found: `${plain.found}. ${meaning}` };
   }
   if (!hasNames || node || !doubt.isRecorded || doubt.hasTaskEnded) return plain;
   const reason = "No look-up of a listed name has given that address";

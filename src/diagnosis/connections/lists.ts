@@ -1,5 +1,6 @@
 /** Words the refusals of a service's lists, and judges its clients. Destinations are in destinations.ts. It is pure. */
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { PRE_START_OF_LABEL } from "../../model/hooks/pre-start.js";
 import { outerAddress } from "../../model/labels/node-labels.js";
 import { stackOf } from "../../model/labels/stack-labels.js";
 import { scopeOf } from "../../model/network/address.js";
@@ -83,8 +84,18 @@ export function allowing(label: AllowLabel, service: Service, entries: string): 
   return { remedy: `to allow it: ${command}${note && ` (${note})`}`, command, note };
 }
 
-/** A sidecar has the list of its owner. */
-export function listOwner({ services }: ClusterSnapshot, service: Service | undefined): Service | undefined {
+/** A sidecar has the list of its owner, and so has the job of a service's pre-start steps. */
+export function listOwner(snapshot: ClusterSnapshot, service: Service | undefined): Service | undefined {
+  return stepOwner(snapshot, service) ?? sandboxOwner(snapshot, service);
+}
+
+/** Returns the service whose pre-start steps a job runs; undefined for every other service. */
+export function stepOwner({ services }: ClusterSnapshot, job: Service | undefined): Service | undefined {
+  return services.get(job?.spec?.annotations?.labels[PRE_START_OF_LABEL] ?? "");
+}
+
+/** Returns the service for which nodes record a caller's refusals. A pre-start step has a sandbox of its own. */
+export function sandboxOwner({ services }: ClusterSnapshot, service: Service | undefined): Service | undefined {
   const name = ownerName(service?.spec?.task);
   return name === undefined ? service : [...services.values()].find((one) => serviceName(one) === name);
 }

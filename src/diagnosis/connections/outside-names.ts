@@ -12,7 +12,7 @@ import { nameList } from "../../operations/name-list.js";
 import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { endText } from "./calls.js";
-import { allowing, type ListRefusal, listOf, listOwner } from "./lists.js";
+import { allowing, type ListRefusal, listOf, listOwner, stepOwner } from "./lists.js";
 import { namedPorts } from "./settings.js";
 
 /** A command adds no name that its sentence does not show. */
@@ -44,20 +44,29 @@ export function lookUpRefusal(
   names: readonly string[],
   port?: number,
 ): ListRefusal {
-  const found = `${serviceName(caller)} asked for ${namesText(names)}, which ${ALLOW_TO_LABEL} does not list`;
+  const ofStep = stepOwner(snapshot, caller);
+  const who = ofStep ? `a pre-start step of ${serviceName(ofStep)}` : serviceName(caller);
+  const found = `${who} asked for ${namesText(names)}, which ${ALLOW_TO_LABEL} does not list`;
   const named = names.slice(0, MAX_NAMED);
   const entries = named
     .filter((name) => isListable(name) && !DESKTOP_NAME.test(name))
-    .flatMap((name) => {
-      const ports = port ? [port] : namedPorts(caller).flatMap((one) => (one.host === name ? one.port : []));
-      return ports.length > 0 ? [...new Set(ports)].map((one) => endText(name, one)) : name;
-    });
+    .map((name) => nameEntries(name, port ? [port] : portsBeside(caller, name)));
   if (entries.length > 0) return { found, ...allowing(ALLOW_TO_LABEL, listOwner(snapshot, caller)!, entries.join()) };
   const desktop = named.find((name) => DESKTOP_NAME.test(name));
   const remedy = desktop
     ? `to call the node, add the extra host ${desktop}:host-gateway, and list host-gateway:PORT`
     : "that is no host name, so look at the program's settings";
   return { found, remedy };
+}
+
+/** Returns the ports that stand beside a name in a service's variables and arguments. */
+export function portsBeside(caller: Service, name: string): readonly number[] {
+  return [...new Set(namedPorts(caller).flatMap(({ host, port }) => (host === name ? port : [])))];
+}
+
+/** Writes the entries that allow some TCP ports of a name, or all ports if none is known. */
+export function nameEntries(name: string, ports: readonly number[]): string {
+  return ports.map((port) => endText(name, port)).join() || name;
 }
 
 /** Quotes what is no host name, so that it cannot pass for a part of the sentence. */

@@ -24,7 +24,7 @@ import { type Call, callsOf, endText, isOnLoopback, listenersOf, totalOf, workin
 import { checkCommand } from "./check-command.js";
 import { destinationRefusal, recordOf } from "./destinations.js";
 import { listed, onlyOnLoopback, takesFamily, whyRefused } from "./listeners.js";
-import { callingAddresses, clientRefusal, type ListRefusal, listOwner } from "./lists.js";
+import { callingAddresses, clientRefusal, type ListRefusal, listOwner, sandboxOwner, stepOwner } from "./lists.js";
 import { type PeerFinder, peerFinder } from "./peers.js";
 import { refusedCalls, refusedLookUps } from "./refused-calls.js";
 import { isProxied, namedPorts, proxyAdvice } from "./settings.js";
@@ -93,10 +93,11 @@ function problemsOf(
     .map(
       ({ service, fault: { between: _, ...fault } }, at): Problem => ({
         ...fault,
+        summary: stepOwner(snapshot, service) ? `in a pre-start step, ${fault.summary}` : fault.summary,
         cause: fault.cause + sharingNote(snapshot, service),
         key: `service/${service.id}/${fault.kind}/${at}`,
         severity: "warning",
-        subject: serviceSubject(service),
+        subject: serviceSubject(stepOwner(snapshot, service) ?? service),
         sinceMs: undefined,
       }),
     );
@@ -164,7 +165,7 @@ function withoutWayOut({ snapshot, service, tasksOf }: Evidence): Fault | undefi
     kind: "connection-lost",
     summary: "it cannot reach outside addresses",
     cause: `it has tried ${counted(unrouted, "time")}, but is only on internal networks (${nameList(networks.map(networkName))}). If it should, add one that is not internal`,
-    command: updateService(serviceName(service), "--network-add", "NETWORK"),
+    command: updateService(serviceName(listOwner(snapshot, service) ?? service), "--network-add", "NETWORK"),
   };
 }
 
@@ -243,7 +244,7 @@ function listRefusal({ snapshot, histories }: Evidence, caller: Service, call: C
   const port = { protocol: call.protocol, port: call.port } as TransportPort;
   if (to.kind === "container") return undefined;
   const [{ nodeId }, { gateways }] = [seenBy.task, seenBy.sample];
-  const record = recordOf(histories, listOwner(snapshot, caller), address, port, RECORDED_WITHIN_MS);
+  const record = recordOf(histories, sandboxOwner(snapshot, caller), address, port, RECORDED_WITHIN_MS);
   const known = { name: record?.listedName, isRecorded: record !== undefined };
   const ofCaller = destinationRefusal(snapshot, caller, { address, port, nodeId, gateways, ...known });
   const node = snapshot.nodes.get(nodeId);

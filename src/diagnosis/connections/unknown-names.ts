@@ -10,8 +10,8 @@ import type { Problem } from "../problem.js";
 import { wordsOf } from "../services/called-services.js";
 import { tsctl } from "../wording.js";
 import { missedBy } from "./calls.js";
-import { isUnlistedName } from "./outside-names.js";
-import { nameRefusal } from "./unresolved.js";
+import { isUnlistedName, portsBeside } from "./outside-names.js";
+import { completionRefusal, nameRefusal } from "./unresolved.js";
 
 export interface Fault extends Pick<Problem, "kind" | "summary" | "cause" | "command" | "calleeId"> {
   /** Names a connection in the same way at both of its ends, whose commands differ. */
@@ -37,7 +37,12 @@ export function unknownNames(serviceCase: ServiceCase, neighbours: readonly Serv
       cause,
       command: tsctl("service inspect --pretty", serviceName(service)),
     });
-    if (near) return fault(`no service on its networks has that name; did you mean ${near}?`);
+    const ofList = completionRefusal(snapshot, service, miss.name, portsBeside(service, name));
+    const listNote = ofList ? `${ofList.found}; ${ofList.remedy}` : "";
+    if (near) {
+      const otherwise = ofList?.command ? ` Otherwise, ${listNote}` : "";
+      return fault(`no service on its networks has that name; did you mean ${near}?${otherwise}`);
+    }
     if (name === "host.docker.internal") {
       return fault(
         "that name exists only with --host host.docker.internal:host-gateway, or extra_hosts in a Compose file",
@@ -45,10 +50,11 @@ export function unknownNames(serviceCase: ServiceCase, neighbours: readonly Serv
     }
     // A crawler or a mail server looks up many names that do not exist.
     if (name.includes(".")) {
-      const cause = nameRefusal(snapshot, service, miss.name)?.found ?? "its name servers do not know it";
+      const refusal = nameRefusal(snapshot, service, miss.name, portsBeside(service, name));
+      const cause = refusal ? `${refusal.found}; ${refusal.remedy}` : "its name servers do not know it";
       return wordsOf(service).has(name) ? fault(`its settings have that name, but ${cause}`) : [];
     }
     const others = shortest.length > 0 ? `; they have ${nameList(shortest)}` : "";
-    return fault(`no service on its networks has that name${others}`);
+    return fault(`no service on its networks has that name${others}${listNote && `. The list ${listNote}`}`);
   });
 }

@@ -20,6 +20,7 @@ import { whyNotRecording } from "../../operations/history/support.js";
 import { nameList } from "../../operations/name-list.js";
 import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
+import { stepOwner } from "../connections/lists.js";
 import { connectionProblems } from "../connections/problems.js";
 import { LISTEN_MS, type Survey, surveyConnections } from "../connections/survey.js";
 import { isDown } from "../facts.js";
@@ -102,8 +103,15 @@ export async function explain(
   };
 }
 
-/** Returns the services whose connections belong on the page of an object. */
-function servicesOf({ services, tasks }: ClusterSnapshot, { kind, id }: Target): readonly Service[] {
+/** Returns the services whose connections belong on the page of an object, after the jobs of their pre-start steps. */
+export function servicesOf(snapshot: ClusterSnapshot, target: Target): readonly Service[] {
+  const own = ownServices(snapshot, target);
+  const ids = new Set<string | undefined>(target.kind === "task" ? [] : own.map(({ id }) => id));
+  const steps = [...snapshot.services.values()].filter((job) => ids.has(stepOwner(snapshot, job)?.id));
+  return [...new Set([...steps, ...own])];
+}
+
+function ownServices({ services, tasks }: ClusterSnapshot, { kind, id }: Target): readonly Service[] {
   if (kind === "stack")
     return [...services.values()].filter((one) => stackOf(one) === id && !ownerName(one.spec?.task));
   const task = kind === "task" ? tasks.get(id) : undefined;

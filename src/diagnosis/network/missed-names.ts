@@ -10,6 +10,8 @@ import { serviceNetworks } from "../../model/service-spec.js";
 import { hasEnded, stateOf } from "../../model/task-states.js";
 import { byName, networkName, serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
+import { stepOwner } from "../connections/lists.js";
+import { completionRefusal } from "../connections/unresolved.js";
 import { changedMs, type ServiceCase } from "../facts.js";
 import { commandLine, scaleService, updateService } from "../next-step.js";
 import { type Problem, problemAbout } from "../problem.js";
@@ -63,10 +65,20 @@ export function missedServices(snapshot: ClusterSnapshot): ReadonlyMap<string, r
   return missed;
 }
 
-/** Explains one query, however rare it is. @returns undefined if no service has the name; no problem if nothing is wrong with that one */
+/**
+ * Explains one query, however rare it is.
+ * @returns undefined if no service has the name, or only that of another stack while the asker's list may be the cause;
+ * no problem if nothing is wrong with the service that has it
+ */
 export function explainMiss(serviceCase: ServiceCase, miss: MissedName): readonly Problem[] | undefined {
-  const candidates = holdersByName(serviceCase.snapshot).get(miss.name.replace(/^tasks\./, ""));
-  return candidates && [problemOf(serviceCase, miss, candidates, true) ?? []].flat();
+  const { snapshot } = serviceCase;
+  const service = stepOwner(snapshot, serviceCase.service) ?? serviceCase.service;
+  const candidates = holdersByName(snapshot).get(miss.name.replace(/^tasks\./, ""));
+  if (!candidates) return undefined;
+  const problem = problemOf({ ...serviceCase, service }, miss, candidates, true);
+  if (problem) return [problem];
+  const isUnrelated = candidates.every((one) => distance(service, one) === UNRELATED);
+  return isUnrelated && completionRefusal(snapshot, service, miss.name) ? undefined : [];
 }
 
 function problemOf(
@@ -90,14 +102,25 @@ function problemOf(
   const mayBeOptional = least === UNRELATED || (least === 0 && !isOwn && miss.name.startsWith("tasks."));
   const isLasting = (isOnceEnough && !isOwn) || isRetried(snapshot, miss);
   if (!advice || !((!mayBeOptional && isLasting) || precedesFailure(serviceCase, miss))) return undefined;
-  return {
+  const ofHolder = `service ${serviceName(holder.service)} ${advice.cause}`;
+  const problem: Problem = {
     ...problemAbout("missed-name", serviceSubject(service), "missed-name"),
     severity: "warning",
     explains: [service.id],
     summary: isOwn ? "its tasks cannot find each other" : `it cannot reach ${serviceName(holder.service)}`,
-    cause: `it looks up the name ${miss.name}, but service ${serviceName(holder.service)} ${advice.cause}`,
+    cause: `it looks up the name ${miss.name}, but ${ofHolder}`,
     command: advice.command,
     sinceMs: nowMs - miss.firstAgeMs,
+  };
+  const ofList = least > 0 ? completionRefusal(snapshot, service, miss.name) : undefined;
+  if (!ofList) return problem;
+  const listNote = `${ofList.found}; ${ofList.remedy}`;
+  if (least < UNRELATED) return ofList.command ? { ...problem, cause: `${problem.cause}. Also, ${listNote}` } : problem;
+  return {
+    ...problem,
+    summary: `the name ${miss.name} is not found`,
+    cause: `${listNote}. In another stack, ${ofHolder}`,
+    command: tsctl("service inspect --pretty", serviceName(service)),
   };
 }
 

@@ -6,15 +6,18 @@ import {
   FailingNameServer_Failure as Failure,
 } from "../../api/generated/tswarm/v1/network_report.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import { stackOf } from "../../model/labels/stack-labels.js";
 import { readWorkload } from "../../model/workload.js";
 import { nameList } from "../../operations/name-list.js";
 import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
+import { listOwner } from "../connections/lists.js";
+import { peerFinder } from "../connections/peers.js";
 import { serverRefusal } from "../connections/unresolved.js";
 import { reportsOf } from "../health-reports.js";
-import { updateService } from "../next-step.js";
+import { commandLine, updateService } from "../next-step.js";
 import type { Problem } from "../problem.js";
-import { CLUSTER, nodeSubject, onHost, serviceSubject } from "../wording.js";
+import { CLUSTER, nodeSubject, onHost, serviceSubject, tsctl } from "../wording.js";
 
 type Reported = FailingNameServer & { readonly node: Node };
 
@@ -41,6 +44,16 @@ export function nameServerProblems(snapshot: ClusterSnapshot, nowMs: number): re
   return [...byOwner.values()].map((servers) => problemOf(snapshot, servers, nowMs));
 }
 
+/**
+ * Returns a command that shows whether a service's own name server works.
+ * @returns undefined for an address that only the task could ask, such as one on its loopback
+ */
+export function serverCheck(snapshot: ClusterSnapshot, node: Node, address: string): string | undefined {
+  const { kind, service } = peerFinder(snapshot)(address, node.id);
+  if (service) return tsctl("why", serviceName(service));
+  return isIP(address) && ["outside", "node"].includes(kind) ? onHost(node, `dig @${address}`) : undefined;
+}
+
 function problemOf(snapshot: ClusterSnapshot, all: readonly Reported[], nowMs: number): Problem {
   const { services } = snapshot;
   const isOutage = all.some(({ hasFallback }) => !hasFallback);
@@ -55,6 +68,16 @@ function problemOf(snapshot: ClusterSnapshot, all: readonly Reported[], nowMs: n
   const also = others.length > 0 ? `, and so have those to ${nameList(others)}` : "";
   const effect = isOutage ? "cannot resolve" : "are slow to resolve";
   const refusal = serverRefusal(snapshot, owner, address);
+  const configured = listOwner(snapshot, owner) ?? owner;
+  const removal = configured && updateService(serviceName(configured), "--dns-rm", address);
+  // A service has its own name server for a reason, so the last one that it has is not simply removed.
+  const check = removal && isOutage && !refusal ? serverCheck(snapshot, node, address) : undefined;
+  const inFile = configured && stackOf(configured) !== undefined ? " (also change dns in the Compose file)" : "";
+  const advice = check
+    ? `. Check first that this server runs and can be reached. If it is gone for good: ${commandLine(removal!)}${inFile}`
+    : "";
+  // The list is at fault then, not the server. That page shows the names that were not found.
+  const inspection = refusal && tsctl("net inspect", serviceName(owner!));
   const problem: Problem = {
     kind: "name-server",
     key: owner ? `service/${ownerId}/name-server` : "cluster/name-server",
@@ -63,10 +86,12 @@ function problemOf(snapshot: ClusterSnapshot, all: readonly Reported[], nowMs: n
     affected: owner ? [] : [...(nodes.length > 1 ? nodes : []), ...hurt.map(serviceSubject)],
     explains: isOutage ? hurt.map(({ id }) => id) : [],
     summary: `tasks on ${nameList(nodes.map(({ name }) => name))} ${effect} external names`,
-    cause: `name server ${address} ${FAILURES[failure] ?? "fails"}: ${sum("failed")} of ${sum("queries")} queries have failed${also}${refusal ? `; ${refusal.found}` : ""}`,
-    command: owner
-      ? updateService(serviceName(owner), "--dns-rm", address)
-      : onHost(node, address === SYSTEMD_RESOLVED ? "resolvectl status" : "cat /etc/resolv.conf"),
+    cause: `name server ${address} ${FAILURES[failure] ?? "fails"}: ${sum("failed")} of ${sum("queries")} queries have failed${also}${refusal ? `; ${refusal.found}; ${refusal.remedy}` : advice}`,
+    command:
+      inspection ??
+      check ??
+      removal ??
+      onHost(node, address === SYSTEMD_RESOLVED ? "resolvectl status" : "cat /etc/resolv.conf"),
     sinceMs: nowMs - ageMs,
   };
   if (owner) return problem;

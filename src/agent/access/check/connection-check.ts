@@ -18,7 +18,7 @@ import { readWorkload } from "../../../model/workload.js";
 import { invalidArgument, notFound } from "../../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../../calls/call-handler.js";
 import type { NameServer } from "../../dns/name-server.js";
-import { parseNameServers } from "../../dns/resolv-conf.js";
+import { parseNameServers, parseResolverConfig } from "../../dns/resolv-conf.js";
 import { callFollower } from "../../probe/routes/follow-call.js";
 import type { TaskController } from "../../runtime/contract.js";
 import { namespaceOf } from "../forward-call.js";
@@ -43,11 +43,11 @@ export function connectionCheck(options: ConnectionCheckOptions): readonly CallH
       if (name === "" || name.length > MAX_NAME_LENGTH) throw invalidArgument("the request must specify a host name");
       return inTask(options, taskId, async (namespace, task) => {
         const startMs = performance.now();
-        const found = await options.names
-          .unrecorded(name, () => lookUp(namespace, name, filesOf(options, task)))
-          .catch(unsent);
+        const files = filesOf(options, task);
+        const found = await options.names.unrecorded(name, () => lookUp(namespace, name, files)).catch(unsent);
+        const searchDomains = [...parseResolverConfig(files.resolvConf).search];
         const elapsedMs = Math.round(performance.now() - startMs);
-        return { ...found, elapsedMs, isConntrackFull: isConntrackFull(namespace) };
+        return { ...found, searchDomains, elapsedMs, isConntrackFull: isConntrackFull(namespace) };
       });
     }),
     unaryHandler(ConnectionCheckService.connect, async ({ taskId, port, targets }) => {

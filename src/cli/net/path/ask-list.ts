@@ -1,7 +1,7 @@
 /** Asks the caller's node whether its list has refused the check's connections, which look like those to closed ports. */
 import { TaskTrafficService } from "../../../api/generated/tswarm/v1/task_traffic.js";
 import { recordOf } from "../../../diagnosis/connections/destinations.js";
-import { listOf, listOwner } from "../../../diagnosis/connections/lists.js";
+import { listOf, sandboxOwner } from "../../../diagnosis/connections/lists.js";
 import { orMissing } from "../../../diagnosis/missing-evidence.js";
 import { ALLOW_TO_LABEL } from "../../../model/network/allow-lists.js";
 import type { Connection } from "../../../operations/connection.js";
@@ -22,7 +22,7 @@ export async function askAboutList(
   addresses: readonly string[],
   startMs: number,
 ): Promise<ListEvidence | undefined> {
-  const owner = listOwner(snapshot, service);
+  const owner = sandboxOwner(snapshot, service);
   if (!task || !owner || addresses.length === 0 || !listOf(ALLOW_TO_LABEL, owner)) return undefined;
   const request = { nodeId: task.nodeId, taskIds: [task.id], listenMs: 0, refusals: { serviceIds: [owner.id] } };
   const answer = await orMissing(connection.call(TaskTrafficService.sample, request, CALL_TIMEOUT_MS));

@@ -3,12 +3,13 @@ import { isIP } from "node:net";
 import type { Network, Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { ResolveResponse_Outcome as Outcome } from "../../../api/generated/tswarm/v1/connection_check.js";
 import { endText } from "../../../diagnosis/connections/calls.js";
+import { listOwner } from "../../../diagnosis/connections/lists.js";
 import { DESKTOP_NAME, isUnlistedName, lookUpRefusal } from "../../../diagnosis/connections/outside-names.js";
-import { nameRefusal } from "../../../diagnosis/connections/unresolved.js";
-import { nameServerProblems } from "../../../diagnosis/network/name-servers.js";
+import { completionRefusal, nameRefusal } from "../../../diagnosis/connections/unresolved.js";
+import { nameServerProblems, serverCheck } from "../../../diagnosis/network/name-servers.js";
 import { commandLine } from "../../../diagnosis/next-step.js";
 import { hostOf, onHost, tsctl } from "../../../diagnosis/wording.js";
-import { type Finding, say } from "../../../model/findings/finding.js";
+import { type Advice, type Finding, type Phrase, say } from "../../../model/findings/finding.js";
 import { stackOf } from "../../../model/labels/stack-labels.js";
 import { hasClosedDns } from "../../../model/network/internal-dns.js";
 import { nodeLocalDriver } from "../../../model/network/node-local-networks.js";
@@ -75,7 +76,7 @@ export function missedName(evidence: Evidence): readonly Finding[] {
     return [fullTable(evidence, NAME) ?? NAME.error("no-address", found, inspect)];
   }
   const holder = nearest(evidence, holdersOf(evidence));
-  if (holder) return [known(holder), notShared(evidence, holder)];
+  if (holder) return withCompletion(evidence, holder, [known(holder)], notShared(evidence, holder));
   if (DESKTOP_NAME.test(asked)) {
     const remedy = service && run("service update --host-add", `${asked}:host-gateway`, callerName(evidence));
     return [NAME.error("desktop-only", say`${asked} exists only in Docker Desktop, or as an extra host`, remedy)];
@@ -92,11 +93,16 @@ export function missedName(evidence: Evidence): readonly Finding[] {
   const isUnanswered = resolved?.outcome === Outcome.SERVER_FAILED || resolved?.outcome === Outcome.TIMED_OUT;
   const isShort = !asked.includes(".");
   const meant = nearest(evidence, meantNames(evidence, resolved?.outcome === Outcome.NOT_FOUND));
-  if (meant) return [mistaken(evidence, meant)];
-  const refusal = !isShort && nameRefusal(evidence.snapshot, service, name);
+  if (meant) return withCompletion(evidence, meant, [], mistaken(evidence, meant));
+  const refusal = !isShort && nameRefusal(evidence.snapshot, service, name, [to.port]);
   if (refusal) return [LIST.error("not-allowed", say`${to.host} is not resolved: ${refusal.found}`, refusal.remedy)];
-  if (!resolved) return [];
   const listing = 'compare it with the names in "tsctl service ls"';
+  const ofList = completionOf(evidence);
+  if (ofList) {
+    const found = say`no service is called ${asked}, and ${ofList.found}`;
+    return [LIST.error("not-completed", found, say`${ofList.remedy}; if it is a service, ${listing}`)];
+  }
+  if (!resolved) return [];
   if (isShort) {
     const outside = isUnanswered ? "the name servers give no answer for it" : "no name server knows it";
     return [NAME.error("no-service", say`no service is called ${asked}, and ${outside}`, listing)];
@@ -107,6 +113,34 @@ export function missedName(evidence: Evidence): readonly Finding[] {
   const found = resolved.outcome === Outcome.NO_ADDRESS ? "has no address" : "does not exist";
   const remedy = "check its spelling and its DNS records; if only other name servers know it, give one with --dns";
   return [NAME.error("outside-unknown", say`the name servers say that ${asked} ${found}`, remedy)];
+}
+
+function completionOf({ snapshot, service, to, resolved }: Evidence): ReturnType<typeof completionRefusal> {
+  return completionRefusal(snapshot, service, to.host.toLowerCase(), [to.port], resolved?.searchDomains);
+}
+
+/**
+ * A short name may mean a service, or an outside host that the caller's list refuses. The list comes first if the
+ * service only happens to have such a name in another stack.
+ * @param before the steps that lead to `cause`, which is about that service
+ */
+function withCompletion(
+  evidence: Evidence,
+  { service, network }: ServiceName,
+  before: readonly Finding[],
+  cause: Finding,
+): readonly Finding[] {
+  const ofList = completionOf(evidence);
+  if (!ofList) return [...before, cause];
+  const [asked, callee] = [askedName(evidence), serviceName(service)];
+  const ownStack = stackOf(listOwner(evidence.snapshot, evidence.service)!);
+  const isForeign = ![undefined, ownStack].includes(stackOf(service)) && asked !== callee.toLowerCase();
+  if (isForeign && !(hasNames(network) && isShared(evidence, network))) {
+    const found = say`no service on the networks of ${callerName(evidence)} is called ${asked}, and ${ofList.found}`;
+    return [LIST.error("not-completed", found, say`${ofList.remedy}; if it means ${callee}: ${cause.advice}`)];
+  }
+  if (!ofList.command) return [...before, cause];
+  return [...before, { ...cause, advice: say`${cause.advice}. Also, ${ofList.found}; ${ofList.remedy}` }];
 }
 
 /** Says how to bring the caller and a service onto one network. */
@@ -217,10 +251,20 @@ function unanswered(evidence: Evidence): Finding {
     nameservers.length > 0 ? say`${callerName(evidence)} (${nameList(nameservers)})` : hostOf(snapshot, task.nodeId);
   const how = resolved!.outcome === Outcome.TIMED_OUT ? "do not answer" : "fail or cannot be reached";
   const node = snapshot.nodes.get(task.nodeId);
-  const look =
-    nameservers.length > 0 || !node
-      ? tsctl("service update --dns-rm", nameservers[0] ?? "SERVER", callerName(evidence))
-      : onHost(node, "cat /etc/resolv.conf");
-  const { cause = say`the name servers of ${whose} ${how}`, command = look } = nameServerFault(evidence) ?? {};
-  return NAME.error("no-answer", say`${to.host} is not resolved: ${cause}`, { command });
+  const failure = (cause: Phrase, advice: Advice): Finding =>
+    NAME.error("no-answer", say`${to.host} is not resolved: ${cause}`, advice);
+  const fault = nameServerFault(evidence);
+  if (fault) return failure(fault.cause, { command: fault.command });
+  const cause = say`the name servers of ${whose} ${how}`;
+  const [server] = nameservers;
+  if (node && server === undefined) return failure(cause, { command: onHost(node, "cat /etc/resolv.conf") });
+  const owner = listOwner(snapshot, evidence.service);
+  const removal = tsctl(
+    "service update --dns-rm",
+    server ?? "SERVER",
+    owner ? serviceName(owner) : callerName(evidence),
+  );
+  const check = node && serverCheck(snapshot, node, server!);
+  if (!check) return failure(cause, { command: removal });
+  return failure(cause, say`check that name server first: ${check}; if it is gone for good: ${removal}`);
 }

@@ -66,7 +66,11 @@ function editList(spec: ServiceSpec, edit: ListEdit): string | undefined {
   const current = text === undefined ? [] : entriesOf(label, text, `label ${label}`);
   const kept = new Map(current.map((entry) => [keyOf(entry), entry]));
   const missing = removed.find((entry) => !kept.has(keyOf(entry)));
-  if (missing) throw new UsageError(`${flag}-rm: the label ${label} has no entry ${missing.text}`);
+  if (missing) {
+    const similar = current.filter((entry) => hostKeyOf(entry) === hostKeyOf(missing)).map((entry) => entry.text);
+    const hint = similar.length > 0 ? `; did you mean ${similar.join()}?` : "";
+    throw new UsageError(`${flag}-rm: the label ${label} has no entry ${missing.text}${hint}`);
+  }
   for (const entry of removed) kept.delete(keyOf(entry));
   // What is added takes the place of "none".
   const all = [...kept.values(), ...added];
@@ -110,7 +114,12 @@ function entriesOf(label: AllowLabel, text: string, source: string): readonly Al
 }
 
 /** Two spellings of an entry have the same key. */
-function keyOf({ addresses, name, ports }: AllowEntry): string {
+function keyOf(entry: AllowEntry): string {
+  return `${hostKeyOf(entry)} ${scopeText(entry.ports)}`;
+}
+
+/** Entries that differ only in their ports have the same key. */
+function hostKeyOf({ addresses, name }: AllowEntry): string {
   const own = typeof addresses === "string" ? addresses : `${addresses.family} ${addresses.first} ${addresses.last}`;
-  return `${name ?? own} ${scopeText(ports)}`;
+  return name ?? own;
 }
