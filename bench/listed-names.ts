@@ -1,6 +1,7 @@
 /**
- * Measures what names in `tswarm.allow-to` cost. Two hosts have the real data plane and resolver, and one task each. Only
- * one task has a list. The hosts take turns in many short rounds, so that other load on the machine meets both alike.
+ * Measures what names in `tswarm.allow-to` cost. Two hosts have the real data plane and resolver, and one task each.
+ * Only one task has a list. The hosts take turns in many short rounds, so that other load on the machine meets both
+ * alike.
  */
 import { once } from "node:events";
 import { namespacePath, openNamespace, openUdpSocket } from "../netns/index.js";

@@ -50,7 +50,9 @@ export class AddressSet {
   }
 }
 
-/** Single addresses that come and go while rules use them: see nftables-sets.ts. Rules are compared by its name alone. */
+/**
+ * Single addresses that come and go while rules use them: see nftables-sets.ts. Rules are compared by its name alone.
+ */
 export class ChangingSet {
   readonly name: string;
   readonly family: SetFamily;

@@ -1,4 +1,7 @@
-/** Finds the labels of tswarm that have no effect, because they are unknown or misplaced, or that are misread. This module is pure. */
+/**
+ * Finds the labels of tswarm that have no effect, because they are unknown or misplaced, or that are misread. This
+ * module is pure.
+ */
 
 import type { Network, Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {

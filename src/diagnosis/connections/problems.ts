@@ -64,7 +64,9 @@ export function connectionProblems(
   return problemsOf(snapshot, faults);
 }
 
-/** Returns, for each service of the cluster, the names that its list refuses, and the call that it refuses most often. */
+/**
+ * Returns, for each service of the cluster, the names that its list refuses, and the call that it refuses most often.
+ */
 export function refusedCallProblems(
   snapshot: ClusterSnapshot,
   histories: readonly RefusalHistory[],

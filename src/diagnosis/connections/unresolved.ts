@@ -44,7 +44,8 @@ export function nameRefusal(
 /**
  * Explains why no search domain completes a name without a dot. The refusal has no command if no domain is known.
  * @param ports the TCP ports that the caller wants, if they are known
- * @param reported the task's search domains as its node has them. Only those in the service's settings are known otherwise
+ * @param reported the task's search domains as its node has them. Only those in the service's settings are known
+ * otherwise
  */
 export function completionRefusal(
   snapshot: ClusterSnapshot,

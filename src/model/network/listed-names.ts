@@ -10,7 +10,9 @@ import { privateRuns, publicRuns } from "./public-address.js";
 export interface NameGrant {
   /** Patterns, in sorted order. */
   readonly names: readonly string[];
-  /** Whether it is about the nodes' own addresses, and so about a port of the HTTPS proxy. Otherwise they are left out. */
+  /**
+   * Whether it is about the nodes' own addresses, and so about a port of the HTTPS proxy. Otherwise they are left out.
+   */
   readonly isOfNodes: boolean;
   readonly ports?: PortScope | undefined;
 }

@@ -1,4 +1,6 @@
-/** Tests what clients are told when they change held services, with tsctl and docker against a manager in this process. */
+/**
+ * Tests what clients are told when they change held services, with tsctl and docker against a manager in this process.
+ */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";

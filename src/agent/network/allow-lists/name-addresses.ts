@@ -1,4 +1,6 @@
-/** Remembers the addresses that the node's resolver has given each service for each name of its list. The class is pure. */
+/**
+ * Remembers the addresses that the node's resolver has given each service for each name of its list. The class is pure.
+ */
 import { getOrAdd } from "../../../async/get-or-add.js";
 import { RECENT_ADDRESSES } from "../../dns/listed-names.js";
 

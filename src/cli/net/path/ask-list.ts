@@ -1,4 +1,6 @@
-/** Asks the caller's node whether its list has refused the check's connections, which look like those to closed ports. */
+/**
+ * Asks the caller's node whether its list has refused the check's connections, which look like those to closed ports.
+ */
 import { TaskTrafficService } from "../../../api/generated/tswarm/v1/task_traffic.js";
 import { recordOf } from "../../../diagnosis/connections/destinations.js";
 import { listOf, sandboxOwner } from "../../../diagnosis/connections/lists.js";

@@ -1,4 +1,6 @@
-/** One host with a data plane and a resolver, and a namespace for the rest of the world, with the host's name server. */
+/**
+ * One host with a data plane and a resolver, and a namespace for the rest of the world, with the host's name server.
+ */
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { SocketAddress } from "node:net";
