@@ -18,8 +18,9 @@ import type { Action } from "./invocation.js";
 import { LocalConnections, sshSettings } from "./local-connections.js";
 import { detailsText } from "./render/error-details.js";
 import { visible } from "./render/table.js";
-import { readSettings } from "./settings.js";
+import { readSettings, type Settings } from "./settings.js";
 import type { Terminal } from "./terminal.js";
+import { lacksStack, typedNames } from "./up/name-arguments.js";
 
 /** Runs one command line, and never throws. @returns the exit status */
 export async function runCommandLine(args: readonly string[], terminal: Terminal): Promise<number> {
@@ -88,8 +89,10 @@ async function perform(
   };
   // Without named hosts, an upgrade logs in to the managers of the context by itself.
   if (command.name() === "upgrade" && command.args.length === 0) nameTarget();
+  let hasConnected = false;
+  let learning: Promise<() => Promise<unknown>> | undefined;
   try {
-    const result = await action({
+    const result = await (await withNames(command, action))({
       terminal,
       settings,
       typed,
@@ -97,6 +100,8 @@ async function perform(
       flags: command.opts(),
       connect: () => {
         nameTarget();
+        if (!hasConnected) learning = startLearning(connections, settings, terminal);
+        hasConnected = true;
         return connections.manager();
       },
       connectNode: () => {
@@ -110,9 +115,32 @@ async function perform(
     if (staleMs > 0)
       throw (await import("./no-manager.js")).staleError(staleMs, terminal.now(), command.name() === "why");
     return result ?? ExitCode.success;
+  } catch (error) {
+    if (settings.socket.kind !== "tcp" || !settings.tls || !hasConnected) throw error;
+    const { withRemoteAdvice } = await import("./context/remote-advice.js");
+    throw withRemoteAdvice(error, settings, await connections.manager(), terminal.now());
   } finally {
+    await (await learning)?.();
     connections.close();
   }
+}
+
+/** @returns the function that waits until the context has learned the managers; undefined if it learns none */
+function startLearning(
+  connections: LocalConnections,
+  { context, learner }: Settings,
+  { env }: Terminal,
+): Promise<() => Promise<unknown>> | undefined {
+  if (context === undefined || !learner) return undefined;
+  return Promise.all([import("./context/learn.js"), connections.manager()]).then(([{ learnManagers }, connection]) =>
+    learnManagers(connection, env, context, learner),
+  );
+}
+
+/** Only a command line that may have a short name loads the code for them. */
+async function withNames(command: Command, action: Action): Promise<Action> {
+  if (!lacksStack(command) && typedNames(command).length === 0) return action;
+  return (await import("./up/with-short-names.js")).withShortNames(command, action);
 }
 
 /** Sends commander's output to the terminal, and turns its errors into exceptions with one line. */

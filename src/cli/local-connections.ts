@@ -126,7 +126,9 @@ export class LocalConnections {
       const isDefault = socket.kind === "unix" && socket.path === DEFAULT_CONTROL_SOCKET;
       const whyAway = async () => (isDefault ? new CommandError(NO_CLUSTER) : undefined);
       const ssh = { ...this.ssh, logins: this.logins };
-      return openConnection(socket, { timeoutMs, tls, ssh, whyAway, hints: HINTS });
+      const advice = socket.kind === "tcp" ? await import("./context/remote-advice.js") : undefined;
+      const hints = { ...HINTS, certificate: advice?.certificateAdvice(this.settings) ?? "" };
+      return openConnection(socket, { timeoutMs, tls, ssh, whyAway, hints });
     }
     const explain = async () => {
       const { whyNoManager } = await import("./no-manager.js");

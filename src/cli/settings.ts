@@ -4,7 +4,8 @@ import { formatSocketAddress, type SocketAddress } from "../client/socket-addres
 import { sshDestination } from "../client/ssh/host.js";
 import { DEFAULT_CONTROL_SOCKET, localSockets } from "../model/nodes/local-sockets.js";
 import { clientTls } from "./client-certificate.js";
-import { addressesOf, contextNamed, DEFAULT_CONTEXT, readContexts } from "./context/contexts.js";
+import { addressesOf, type Context, contextNamed, DEFAULT_CONTEXT, readContexts } from "./context/contexts.js";
+import { canLearn, learnedOf } from "./context/learned.js";
 import { CommandError, UsageError } from "./failure.js";
 import { LeafCommand } from "./leaf-command.js";
 import { parseSocketAddress } from "./socket-address.js";
@@ -19,6 +20,8 @@ export interface Settings {
   readonly tls?: TlsSettings | undefined;
   /** The name of the context in use; absent when --socket or a variable has the address. */
   readonly context?: string;
+  /** The context in use, if it learns the addresses of its cluster's managers. */
+  readonly learner?: Context;
   /** The flags as they were typed. */
   readonly given: { readonly socket?: string | undefined; readonly certificate?: string | undefined };
   /** Whether names are shown instead of the ids of other objects. */
@@ -92,9 +95,16 @@ export function readSettings(command: Command, env: Readonly<Record<string, stri
   const timeoutMs = durationMs(parseDuration(timeoutFlag ?? DEFAULT_TIMEOUT, "--timeout"));
   if (timeoutMs === 0) throw new UsageError("--timeout: must be greater than 0, such as 30s");
   const target = { socket: given("socket"), certificate: given("certificate"), context: given("context") };
+  const isAboutContexts = command.parent?.name() === "context";
+  // The flags of `context update` are the values to save, and it takes a certificate without an address.
+  const saved = isAboutContexts && command.name() === "update" ? target : undefined;
   return {
     // A context whose address is not valid can still be listed, left and removed.
-    ...readTarget(target, command.parent?.name() === "context" ? { ...env, TSWARM_CONTEXT: DEFAULT_CONTEXT } : env),
+    ...readTarget(
+      saved ? { context: DEFAULT_CONTEXT } : target,
+      isAboutContexts ? { ...env, TSWARM_CONTEXT: DEFAULT_CONTEXT } : env,
+    ),
+    ...(saved && { given: saved }),
     resolveNames: given("resolve") !== "false",
     format: template === undefined ? oneOf("table", "json")(format, "--format") : "table",
     template,
@@ -117,7 +127,7 @@ interface Target {
 function readTarget(
   { context, ...given }: Target,
   env: Readonly<Record<string, string | undefined>>,
-): Pick<Settings, "socket" | "tls" | "given" | "context"> {
+): Pick<Settings, "socket" | "tls" | "given" | "context" | "learner"> {
   if (context !== undefined && given.socket !== undefined) {
     throw new UsageError("--context cannot be combined with --socket");
   }
@@ -141,7 +151,8 @@ function readTarget(
   if (!found)
     return { socket: parseSocketAddress(DEFAULT_CONTROL_SOCKET, "--socket"), tls: undefined, given, context: name };
   const tls = found.certificate === undefined ? undefined : clientTls(found.certificate, `context ${name}`);
-  return { socket: parseSocketAddress(addressesOf(found).join(","), `context ${name}`), tls, given, context: name };
+  const socket = parseSocketAddress([...addressesOf(found), ...learnedOf(found)].join(","), `context ${name}`);
+  return { socket, tls, given, context: name, ...(canLearn(found) && { learner: found }) };
 }
 
 /** Returns the socket of this node's daemon, which is beside its manager's. @throws UsageError when the manager is not on this host */

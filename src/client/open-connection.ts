@@ -53,6 +53,8 @@ export interface Hints {
   readonly address: string;
   /** How to get access to a socket. */
   permission(path: string): string;
+  /** How to get a client certificate that the manager accepts. */
+  readonly certificate?: string;
 }
 
 const NO_HINTS: Hints = { timeout: "", address: "", permission: () => "" };
@@ -172,6 +174,8 @@ function isBroken(error: unknown): boolean {
 
 /** The messages of gRPC servers for a call that they do not support. */
 const UNKNOWN_CALL = /^unknown (method|service)|does not implement the method/i;
+/** SwarmKit's message for a caller without a valid certificate, which Docker's managers send too. */
+const NO_CERTIFICATE = /no client certificates in request$/;
 
 function rpcError({ code, details, refusal }: CallFailure, path: string, server: Server): ClientError {
   const { where } = server;
@@ -183,13 +187,15 @@ function rpcError({ code, details, refusal }: CallFailure, path: string, server:
       return new RpcError(details || "the cluster is not available", code);
     case Status.DEADLINE_EXCEEDED:
       return timeoutError(server);
+    case Status.PERMISSION_DENIED:
+      if (!NO_CERTIFICATE.test(details)) break;
+      return new RpcError(details + (server.hints.certificate ?? ""), code, refusal);
     case Status.UNIMPLEMENTED:
       // A server may also use this code for a request that it does not support; that has a reason of its own.
       if (details !== "" && !UNKNOWN_CALL.test(details)) return new RpcError(details, code, refusal);
       return new UnknownCallError(`tswarmd at ${where} does not support ${path.slice(1)}: ${details}`, code);
-    default:
-      return new RpcError(details || `${statusName(code)} from tswarmd at ${where}`, code, refusal);
   }
+  return new RpcError(details || `${statusName(code)} from tswarmd at ${where}`, code, refusal);
 }
 
 function timeoutError({ where, timeoutMs, hints }: Server): TimeoutError {

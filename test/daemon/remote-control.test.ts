@@ -72,4 +72,12 @@ test("every manager enforces full and read-only client access, and revocation ta
   // A client without a certificate of this cluster is refused.
   t.regex(await tsctl(elsewhere, ...there, "node", "ls"), /no client certificates in request/);
   t.true(readFileSync(join(directory, "board.pem"), "utf8").includes("PRIVATE KEY"));
+
+  // The context has learned the first manager, so it outlasts the one whose address was typed.
+  await tsctl(elsewhere, "context", "update", "shop", "--certificate", "board.pem");
+  t.regex(await tsctl(first, "-s", first.control, "node", "demote", "h2"), /demoted/);
+  await until("the context uses the first manager", async () => {
+    const text = await tsctl(elsewhere, "service", "ls");
+    return text.includes(`using ${begun.managerAddr} instead of `) && /\bweb\b/.test(text);
+  });
 });

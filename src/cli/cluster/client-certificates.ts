@@ -51,7 +51,7 @@ export const CLUSTER_CLIENT_CERTIFICATE_COMMAND: CommandDefinition = {
     addListFlags(command)
       .option("--read-only", "Allow read access only")
       .option(
-        "--service <name>",
+        "--service <service>",
         "Allow only pushing images, and changing the image of this service (repeatable)",
         repeated,
       )

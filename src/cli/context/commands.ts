@@ -11,6 +11,11 @@ export const CONTEXT_GROUP: GroupEntry = {
       load: async () => (await import("./manage.js")).CONTEXT_CREATE_COMMAND,
     },
     {
+      usage: "update <name>",
+      summary: "Change the addresses or the certificate of a context",
+      load: async () => (await import("./manage.js")).CONTEXT_UPDATE_COMMAND,
+    },
+    {
       usage: "ls",
       aliases: ["list"],
       summary: "List contexts",

@@ -11,6 +11,11 @@ export interface Context {
   readonly socket: string;
   /** The addresses of further managers, which are tried in this order. Earlier releases ignore them. */
   readonly fallbacks?: readonly string[];
+  /**
+   * The addresses that the cluster has reported for its managers, which are tried after the typed ones. Only a context
+   * with a certificate has them, since its root certificates verify the server. Releases up to 0.6.0 ignore them.
+   */
+  readonly learned?: readonly string[];
   /** The SSH addresses of the cluster's hosts, workers too, by the IDs of their nodes. `tsctl upgrade` logs in there. */
   readonly nodes?: Readonly<Record<string, string>>;
   /** A key, its certificate and the root certificates of the managers, as PEM; absent for sockets of this host. */
@@ -61,7 +66,7 @@ export function readContexts(env: Environment): Contexts {
   throw new UsageError(`${file} is not a valid contexts file: fix or remove it`);
 }
 
-/** Returns the addresses of a context's managers. */
+/** Returns the addresses of a context's managers that a person has typed. */
 export function addressesOf({ socket, fallbacks = [] }: Context): string[] {
   return [socket, ...fallbacks];
 }

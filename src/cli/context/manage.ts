@@ -7,28 +7,37 @@ import type { Action, Invocation } from "../invocation.js";
 import { addListFlags, printList } from "../render/list.js";
 import { parseSocketAddress } from "../socket-address.js";
 import { readPem } from "../values/bounded-file.js";
-import { addressesOf, contextNamed, DEFAULT_CONTEXT, readContexts } from "./contexts.js";
+import { addressesOf, type Context, contextNamed, DEFAULT_CONTEXT, readContexts } from "./contexts.js";
+import { canLearn, learnedOf } from "./learned.js";
 import { changeContexts, checkContextName, sshContext } from "./save.js";
 
-const createContext: Action = async ({ args: [name = ""], settings: { given }, terminal }) => {
-  checkContextName(name);
-  if (given.socket === undefined)
-    throw new UsageError("--socket is required: specify ssh://USER@HOST, the manager's HOST:PORT or a local socket");
-  const address = parseSocketAddress(given.socket, "--socket");
-  const certificate =
-    given.certificate === undefined ? {} : { certificate: readPem(given.certificate, "--certificate") };
-  if (certificate.certificate) clientTls(certificate.certificate, "--certificate");
-  if (address.kind === "tcp" && !certificate.certificate) {
+/** Reads the file of --certificate. @throws UsageError */
+function readCertificate(file: string | undefined): string | undefined {
+  if (file === undefined) return undefined;
+  const certificate = readPem(file, "--certificate");
+  clientTls(certificate, "--certificate");
+  return certificate;
+}
+
+/** Returns the context for the value of --socket. Over SSH it has no certificate. @throws UsageError */
+function contextFor(text: string, certificate: string | undefined): Context {
+  const address = parseSocketAddress(text, "--socket");
+  if (address.kind === "ssh") return sshContext(address.hosts);
+  if (address.kind === "tcp" && certificate === undefined) {
     throw new UsageError(
       '--certificate is required for a remote manager: run "tsctl cluster client-certificate NAME" there to create one',
     );
   }
   // Earlier releases read only the first address of a context, and fail at a list there.
-  const [socket = "", ...fallbacks] = address.kind === "tcp" ? given.socket.split(",") : [given.socket];
-  const context =
-    address.kind === "ssh"
-      ? sshContext(address.hosts)
-      : { socket, ...(fallbacks.length > 0 && { fallbacks }), ...certificate };
+  const [socket = "", ...fallbacks] = address.kind === "tcp" ? text.split(",") : [text];
+  return { socket, ...(fallbacks.length > 0 && { fallbacks }), ...(certificate !== undefined && { certificate }) };
+}
+
+const createContext: Action = async ({ args: [name = ""], settings: { given }, terminal }) => {
+  checkContextName(name);
+  if (given.socket === undefined)
+    throw new UsageError("--socket is required: specify ssh://USER@HOST, the manager's HOST:PORT or a local socket");
+  const context = contextFor(given.socket, readCertificate(given.certificate));
   changeContexts(terminal.env, (known) => {
     if (Object.hasOwn(known.contexts, name)) throw new UsageError(`context ${name} already exists: remove it first`);
     return { ...known, contexts: { ...known.contexts, [name]: context } };
@@ -53,13 +62,52 @@ Examples:
   run: createContext,
 };
 
+const updateContext: Action = async ({ args: [name = ""], settings: { given }, terminal }) => {
+  if (given.socket === undefined && given.certificate === undefined)
+    throw new UsageError("nothing to change: specify --socket, --certificate or both");
+  const certificate = readCertificate(given.certificate);
+  changeContexts(terminal.env, (known) => {
+    const old = contextNamed(known, name, "context update");
+    if (!old) throw new UsageError("the default context cannot be changed");
+    const text = given.socket ?? addressesOf(old).join(",");
+    const { kind } = parseSocketAddress(text, given.socket === undefined ? `context ${name}` : "--socket");
+    if (kind !== "tcp" && certificate !== undefined)
+      throw new UsageError(`--certificate is only for HOST:PORT, and the address of ${name} is ${text}`);
+    // The context may hold the only copy of the key.
+    if (kind !== "tcp" && canLearn(old))
+      throw new UsageError(`context ${name} would lose its certificate: create another context for ${text}`);
+    const { socket, fallbacks, learned, ...rest } = old;
+    // New addresses may be those of a restored copy of the cluster, whose CA would verify the former managers too.
+    const kept = given.socket === undefined ? old : rest;
+    const context = { ...kept, ...contextFor(text, certificate ?? old.certificate) };
+    return { ...known, contexts: { ...known.contexts, [name]: context } };
+  });
+  terminal.write(`${name}\n`);
+};
+
+/** Defines `tsctl context update`. */
+export const CONTEXT_UPDATE_COMMAND: CommandDefinition = {
+  helpText: `
+--socket replaces all addresses, also the learned ones. --certificate replaces the certificate. The rest of the context stays.
+
+Examples:
+  tsctl context update shop -s 192.0.2.8:2377
+  tsctl context update shop --certificate anna.pem`,
+  run: updateContext,
+};
+
 const listContexts: Action = async (invocation) => {
   const { terminal } = invocation;
   const { current, contexts } = readContexts(terminal.env);
   const rows = [
-    { name: DEFAULT_CONTEXT, socket: "the manager of this host", isCurrent: current === "" },
+    { name: DEFAULT_CONTEXT, socket: "the manager of this host", learned: [], isCurrent: current === "" },
     ...Object.entries(contexts)
-      .map(([name, context]) => ({ name, socket: addressesOf(context).join(","), isCurrent: name === current }))
+      .map(([name, context]) => ({
+        name,
+        socket: addressesOf(context).join(","),
+        learned: learnedOf(context),
+        isCurrent: name === current,
+      }))
       .sort((a, b) => (a.name < b.name ? -1 : 1)),
   ];
   await printList(invocation, {
@@ -68,9 +116,10 @@ const listContexts: Action = async (invocation) => {
     columns: [
       { title: "NAME", value: ({ name, isCurrent }) => (isCurrent ? `${name} *` : name) },
       { title: "ENDPOINT", value: ({ socket }) => socket },
+      { title: "LEARNED", value: ({ learned }) => learned.join(",") },
     ],
     fields: { Name: ({ name }) => name, Current: ({ isCurrent }) => isCurrent },
-    json: ({ name, socket, isCurrent }) => ({ name, endpoint: socket, current: isCurrent }),
+    json: ({ name, socket, learned, isCurrent }) => ({ name, endpoint: socket, current: isCurrent, learned }),
   });
 };
 

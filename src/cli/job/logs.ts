@@ -6,7 +6,6 @@ import { CommandError } from "../failure.js";
 import type { Action } from "../invocation.js";
 import { addLogFlags, readLogFlags } from "../logs/log-flags.js";
 import { showLogs } from "../logs/logs.js";
-import { fullName } from "../up/short-name.js";
 import { parseWhole } from "../values/amount.js";
 
 /** Implements `tsctl job logs JOB [RUN]`. */
@@ -15,7 +14,7 @@ const runLogs: Action = async (invocation) => {
   const flags = readLogFlags(invocation);
   const number = text === undefined ? undefined : parseWhole(text, "RUN");
   const connection = await invocation.connect();
-  const { serviceId, serviceName: name } = (await findJob(connection, await fullName(invocation, argument))).status;
+  const { serviceId, serviceName: name } = (await findJob(connection, argument)).status;
   const runs = (await listRuns(connection, serviceId)).filter(isRun);
   const run = runs.find((one) => (number === undefined ? one.started : one.number === number));
   if (!run && number === undefined) throw new CommandError(`job ${name} has not run yet`);

@@ -12,7 +12,6 @@ import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Action, Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
-import { fullName } from "../up/short-name.js";
 import { LineSearch } from "./line-search.js";
 import { LinesUntil } from "./lines-until.js";
 import { addLogFlags, type LogFlags, readLogFlags } from "./log-flags.js";
@@ -30,8 +29,7 @@ interface LogSources {
 export const serviceLogs: Action = async (invocation) => {
   const flags = readLogFlags(invocation);
   const connection = await invocation.connect();
-  const names = await Promise.all(invocation.args.map((argument) => fullName(invocation, argument)));
-  const found = await Promise.all(names.map((argument) => serviceOrTask(connection, argument)));
+  const found = await Promise.all(invocation.args.map((argument) => serviceOrTask(connection, argument)));
   const serviceIds = found.flatMap(({ service }) => service?.id ?? []);
   const tasks = found.flatMap(({ task }) => task ?? []);
   const selector = { serviceIds, nodeIds: [], taskIds: tasks.map(({ id }) => id) };
@@ -66,8 +64,7 @@ export const SERVICE_LOGS_COMMAND: CommandDefinition = {
 export const taskLogs: Action = async (invocation) => {
   const flags = readLogFlags(invocation);
   const connection = await invocation.connect();
-  const names = await Promise.all(invocation.args.map((argument) => fullName(invocation, argument)));
-  const tasks = await Promise.all(names.map((argument) => findTask(connection, argument)));
+  const tasks = await Promise.all(invocation.args.map((argument) => findTask(connection, argument)));
   const selector = { serviceIds: [], nodeIds: [], taskIds: tasks.map(({ id }) => id) };
   return await showLogs(invocation, flags, connection, { selector, tasks });
 };

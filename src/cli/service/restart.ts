@@ -15,14 +15,13 @@ import { warnOfUpdate } from "../member-warnings.js";
 import { printChanged } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
 import { watchLeftFiles } from "../up/left-files.js";
-import { fullName } from "../up/short-name.js";
 import { addWaitFlags, detachFrom, readWaitFlags, waitForService } from "./progress/wait.js";
 import { warnOfVolumes } from "./volume-warnings.js";
 
 const restartServices: Action = async (invocation) => {
   const waiting = readWaitFlags(invocation.flags);
   const connection = await invocation.connect();
-  const find = async (argument: string) => findService(connection, await fullName(invocation, argument));
+  const find = (argument: string) => findService(connection, argument);
   const services = new Map((await Promise.all(invocation.args.map(find))).map((one) => [one.id, one]));
   for (const service of services.values()) {
     const name = serviceName(service);

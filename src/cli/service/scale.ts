@@ -7,7 +7,6 @@ import { CommandError, ExitCode, UsageError } from "../failure.js";
 import type { Action } from "../invocation.js";
 import { printChanged } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
-import { fullName } from "../up/short-name.js";
 import { parseWhole } from "../values/amount.js";
 import { addWaitFlags, detachFrom, readWaitFlags, waitForService } from "./progress/wait.js";
 import { withReplicas } from "./spec/mode.js";
@@ -19,9 +18,7 @@ export const scaleServices: Action = async (invocation) => {
   const wanted = readScales(invocation.args);
   const connection = await invocation.connect();
   // All services are found and checked before the first one is changed.
-  const found = await Promise.all(
-    wanted.map(async ({ service }) => findService(connection, await fullName(invocation, service))),
-  );
+  const found = await Promise.all(wanted.map(({ service }) => findService(connection, service)));
   for (const [at, service] of found.entries()) {
     if (service.spec === undefined) throw new CommandError(`service ${service.id} has no spec to update`);
     const mode = withReplicas(service.spec, wanted[at]!.replicas, wanted[at]!.argument);

@@ -17,12 +17,12 @@ export const STACK_GROUP: GroupEntry = {
       load: async () => (await import("./diff.js")).STACK_DIFF_COMMAND,
     },
     {
-      usage: "history <stack>",
+      usage: "history [stack]",
       summary: "List the releases of a stack",
       load: async () => (await import("./history.js")).STACK_HISTORY_COMMAND,
     },
     {
-      usage: "rollback <stack>",
+      usage: "rollback [stack]",
       summary: "Return all services of a stack to an earlier release",
       load: async () => (await import("./rollback.js")).STACK_ROLLBACK_COMMAND,
     },
@@ -38,17 +38,17 @@ export const STACK_GROUP: GroupEntry = {
       load: async () => (await import("./list.js")).STACK_LS_COMMAND,
     },
     {
-      usage: "services <stack>",
+      usage: "services [stack]",
       summary: "List the services in a stack",
       load: async () => (await import("./services-and-tasks.js")).STACK_SERVICES_COMMAND,
     },
     {
-      usage: "ps <stack>",
+      usage: "ps [stack]",
       summary: "List the tasks in a stack",
       load: async () => (await import("./services-and-tasks.js")).STACK_PS_COMMAND,
     },
     {
-      usage: "logs <stack>",
+      usage: "logs [stack]",
       summary: "Fetch the logs of all services in a stack",
       load: async () => (await import("./logs.js")).STACK_LOGS_COMMAND,
     },

@@ -21,7 +21,6 @@ import { CommandError, ExitCode, UsageError } from "../failure.js";
 import type { Action, Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
-import { fullName } from "../up/short-name.js";
 import { StepLines, tell } from "../volume/follow-operation.js";
 import { extract } from "./copy/extract.js";
 import { isPacked, listEntries, pack } from "./copy/pack.js";
@@ -51,7 +50,7 @@ const copyFiles: Action = async (invocation) => {
   const { args, terminal } = invocation;
   const [from, to] = parsePlaces(args[0] ?? "", args[1] ?? "");
   const connection = await invocation.connect();
-  const argument = await fullName(invocation, from.task ?? to.task ?? "");
+  const argument = from.task ?? to.task ?? "";
   const task = await findAnyTask(connection, argument, terminal.writeError);
   const shown = (place: Place, path = place.path) => (place.task ? `${taskName(task)}:${path}` : path);
   const find = async (place: Place, path = place.path) => {

@@ -9,7 +9,6 @@ import type { CommandDefinition } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
-import { fullName } from "../up/short-name.js";
 import { parseWhole } from "../values/amount.js";
 import { explainOlder } from "./older-access.js";
 import { addCommandFlags, followCommand, readCommand } from "./remote-command.js";
@@ -25,7 +24,7 @@ const execInTask: Action = async (given) => {
   if (flags.isSet("--with-registry-auth")) throw new UsageError("--with-registry-auth needs --image");
   const command = readCommand(invocation, "tsctl exec TASK COMMAND [ARG…]");
   const connection = await invocation.connect();
-  const argument = await fullName(invocation, invocation.args[0] ?? "");
+  const argument = invocation.args[0] ?? "";
   const task = await findAnyTask(connection, argument, invocation.terminal.writeError);
   const { id: taskId, nodeId } = task;
   if (flags.isSet("--detach")) {

@@ -9,7 +9,6 @@ import type { CommandDefinition } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
 import type { Action } from "../invocation.js";
 import type { Terminal } from "../terminal.js";
-import { fullName } from "../up/short-name.js";
 import { ForwardTarget, NoTaskError, type OpenForward } from "./forward-target.js";
 import { listenOnLoopback, parsePortPairs } from "./local-ports.js";
 
@@ -22,7 +21,7 @@ const RETRY_MS = 500;
 const forwardPorts: Action = async ({ args: [argument = "", ...ports], terminal, connect }) => {
   const pairs = parsePortPairs(ports);
   const connection = await connect();
-  const target = await ForwardTarget.find(connection, await fullName({ connect, terminal }, argument));
+  const target = await ForwardTarget.find(connection, argument);
   const { task, call } = await target.open(0);
   call.close();
   const forwarder = new Forwarder(connection, target, terminal, task.id);

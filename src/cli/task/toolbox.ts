@@ -8,7 +8,6 @@ import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
 import { findCredentials, findInCluster } from "../service/find-image.js";
 import { parseImageFlag } from "../service/spec/image.js";
-import { fullName } from "../up/short-name.js";
 import { type OneOffKind, runOneOff } from "./one-off.js";
 import { readCommand } from "./remote-command.js";
 import { findAnyTask } from "./running.js";
@@ -21,7 +20,7 @@ export async function runToolbox(invocation: Invocation): Promise<number> {
   const command = readCommand(invocation, undefined);
   if (args[1]?.startsWith("-") && args[1] !== "--") throw new UsageError(`${args[1]}: put flags before TASK`);
   const connection = await invocation.connect();
-  const target = await findAnyTask(connection, await fullName(invocation, args[0] ?? ""), terminal.writeError);
+  const target = await findAnyTask(connection, args[0] ?? "", terminal.writeError);
   const stored = await findInCluster(invocation, connection, image, { image }, undefined);
   const needsAuth = !stored && flags.isSet("--with-registry-auth");
   const credentials = needsAuth && (await findCredentials(invocation, parseImage(image)!.domain, true));

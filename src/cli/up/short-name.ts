@@ -1,53 +1,67 @@
 /** Resolves short names, so that `web` means the service `shop_web` in the folder of the project shop. */
 import { attempt } from "../../async/attempt.js";
-import { stackOf } from "../../model/labels/stack-labels.js";
 import { ClientError } from "../../operations/failure.js";
-import { listServices, serviceName } from "../../operations/objects.js";
+import { UsageError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
 import { defaultFiles, existing } from "./default-files.js";
+import type { NameKind } from "./name-arguments.js";
 import type { ComposeProject } from "./project.js";
 
-/**
- * Returns the argument with the project's name, if it means a service of the project or a task such as `web.2`. That
- * comes before an id that begins like it, as one may with `db`.
- */
-export async function fullName(
-  { connect, terminal }: Pick<Invocation, "connect" | "terminal">,
-  argument: string,
-): Promise<string> {
-  const [short = ""] = argument.split(".", 1);
-  const directory = attempt(() => process.cwd());
-  if (short === "" || directory === undefined || !mayBeProject(directory, terminal.env)) return argument;
-  const connection = await connect();
-  const named = async (name: string) =>
-    (await listServices(connection, { names: [name] })).find((one) => serviceName(one) === name);
-  if (await named(short)) return argument;
-  const { findProject } = await import("./project.js");
-  let found: ComposeProject | undefined;
-  try {
-    found = findProject({ directory, env: terminal.env });
-  } catch (error) {
-    if (!(error instanceof ClientError)) throw error;
-    printWarnings(terminal, [`short names do not work here: ${error.message}`]);
+type Caller = Pick<Invocation, "connect" | "terminal">;
+
+/** The short names of one command line. The project's files are read only for a name that no object has. */
+export class ShortNames {
+  /** Undefined where there is certainly no project. */
+  readonly #directory: string | undefined;
+  #project: Promise<ComposeProject | undefined> | undefined;
+
+  constructor(
+    private readonly caller: Caller,
+    private readonly options: { readonly isQuiet?: boolean } = {},
+  ) {
+    const directory = attempt(() => process.cwd());
+    this.#directory = directory !== undefined && mayBeProject(directory, caller.terminal.env) ? directory : undefined;
   }
-  if (!found) return argument;
-  const project = found.name;
-  const names = new (await import("../../stacks/compose/names.js")).StackNames(project, "compose");
-  // A name in the file may have dots of its own, as in wazuh.manager.1.
-  for (let end = argument.length; end > 0; end = argument.lastIndexOf(".", end - 1)) {
-    const service = await named(names.fit(`${project}_${argument.slice(0, end)}`));
-    if (service && stackOf(service) === project) return serviceName(service) + argument.slice(end);
+
+  /**
+   * Returns the name in the cluster, if the argument means an object of the project. An object with exactly that name
+   * comes before it, and an id that begins like it, as one may with `db`, comes after it.
+   */
+  async fullName(argument: string, kinds: readonly NameKind[]): Promise<string> {
+    if (this.#directory === undefined || argument === "" || argument.startsWith(".")) return argument;
+    const connection = await this.caller.connect();
+    if (await (await import("./exact-names.js")).isExactName(connection, argument, kinds)) return argument;
+    this.#project ??= this.#find().catch((error: unknown) => {
+      if (!(error instanceof ClientError)) throw error;
+      if (!this.options.isQuiet)
+        printWarnings(this.caller.terminal, [`short names do not work here: ${error.message}`]);
+      return undefined;
+    });
+    const project = await this.#project;
+    if (!project) return argument;
+    return (await (await import("./project-names.js")).nameInProject(connection, project, argument, kinds)) ?? argument;
   }
-  // The name of a service that is not deployed must not be taken for the beginning of another one's id.
-  return (await isInFiles(found, short)) ? names.fit(`${project}_${short}`) + argument.slice(short.length) : argument;
+
+  /** Returns the stack of the folder's project. @throws UsageError */
+  async stack(willChange: boolean): Promise<string> {
+    const project = await this.#find().catch((error: unknown) => {
+      throw error instanceof ClientError ? new UsageError(error.message) : error;
+    });
+    if (!project) throw new UsageError("missing required argument 'stack': name it, or go to its project's folder");
+    if (willChange) await (await import("./project-names.js")).checkOwnStack(await this.caller.connect(), project.name);
+    return project.name;
+  }
+
+  async #find(): Promise<ComposeProject | undefined> {
+    if (this.#directory === undefined) return undefined;
+    return (await import("./project.js")).findProject({ directory: this.#directory, env: this.caller.terminal.env });
+  }
 }
 
-async function isInFiles(project: ComposeProject, name: string): Promise<boolean> {
-  const { readStackFiles } = await import("../../stacks/compose/request.js");
-  const { ComposeWarnings } = await import("../../stacks/compose/warnings.js");
-  const read = () => readStackFiles(project, new ComposeWarnings()).root.get("services")?.child(name);
-  return attempt(read, ClientError) !== undefined;
+/** Returns the full name of a service, or of a task such as `web.2`. */
+export function fullName(caller: Caller, argument: string): Promise<string> {
+  return new ShortNames(caller).fullName(argument, ["service", "task"]);
 }
 
 /** A cheap test, which saves a call and loading the Compose parser in other folders. A `.env` may name the files. */

@@ -17,7 +17,6 @@ import type { Action } from "../../invocation.js";
 import { explainOlder } from "../../task/older-access.js";
 import { findAnyTask } from "../../task/running.js";
 import type { Terminal } from "../../terminal.js";
-import { fullName } from "../../up/short-name.js";
 import { formatRoughSize, formatSize, parseSize, parseWhole } from "../../values/amount.js";
 import { durationMs, formatDuration, parseDuration } from "../../values/duration.js";
 import { type CaptureFile, NOT_TO_A_TERMINAL, openCaptureFile, standardOutput } from "./output.js";
@@ -37,7 +36,7 @@ const capture: Action = async (invocation) => {
   if (invocation.settings.format === "json") throw new UsageError("--format: a capture is always written as pcap");
   if (path === "-" && terminal.isOutputScreen) throw new UsageError(NOT_TO_A_TERMINAL);
   const connection = await invocation.connect();
-  const task = await findAnyTask(connection, await fullName(invocation, invocation.args[0] ?? ""), terminal.writeError);
+  const task = await findAnyTask(connection, invocation.args[0] ?? "", terminal.writeError);
   const begin = { ...filters, taskId: task.id, peers: await peerAddresses(invocation, filters.peers, task) };
   const file = path === "-" ? standardOutput(terminal) : await openCaptureFile(path);
   try {

@@ -8,7 +8,6 @@ import { ownerTaskId } from "../../../model/sidecars.js";
 import { findService, findTask, listTasks, serviceName, taskName } from "../../../operations/objects.js";
 import { CommandError, UsageError } from "../../failure.js";
 import type { Invocation } from "../../invocation.js";
-import { fullName } from "../../up/short-name.js";
 
 /** @throws UsageError */
 export function parsePeer(text: string, flag: string): string {
@@ -30,7 +29,7 @@ export async function peerAddresses(invocation: Invocation, peers: readonly stri
 /** Returns the virtual IPs of a service and the addresses of its tasks, on the networks of the captured task. */
 async function serviceAddresses(invocation: Invocation, name: string, captured: Task): Promise<string[]> {
   const connection = await invocation.connect();
-  const service = await findService(connection, await fullName(invocation, name));
+  const service = await findService(connection, name);
   const tasks = await listTasks(connection, { serviceIds: [service.id] });
   // A sidecar has the addresses of the task whose namespace it shares.
   const ownerId = ownerTaskId(captured);
