@@ -9,6 +9,8 @@ export type Role = "viewer" | "operator";
 export interface Session {
   readonly name: string;
   readonly role: Role;
+  /** Whether an operator may also restore volumes. */
+  readonly canRestore?: boolean;
 }
 
 /** The messages of `GET /api/stream?ROUTE`, a tab's only long request. Each is the data of one server-sent event. */
@@ -30,12 +32,30 @@ export type Action =
   /** Without a release, it returns to the last one that converged before what runs now. */
   | { readonly kind: "roll-back-stack"; readonly stack: string; readonly release?: number }
   | { readonly kind: "restart"; readonly serviceId: string }
-  | { readonly kind: "drain" | "activate"; readonly nodeId: string };
+  | { readonly kind: "drain" | "activate"; readonly nodeId: string }
+  | { readonly kind: "run-job"; readonly serviceId: string }
+  /** Without a target, these use the one that the volume's labels name, or the only one. */
+  | { readonly kind: "back-up"; readonly volume: string; readonly target?: string }
+  /** Without the id of a backup, the leader chooses the newest one, unless there is reason to doubt it. */
+  | { readonly kind: "restore"; readonly volume: string; readonly target?: string; readonly backup?: string };
+
+/** A value of an action that the user picks from a list which only the plan has. */
+export interface PlanChoice {
+  readonly label: string;
+  readonly options: readonly { readonly value: string; readonly text: string }[];
+  /** Empty while the user has yet to choose. Such a plan cannot be applied. */
+  readonly chosen: string;
+}
 
 /** The answer to `POST /api/plan` with an {@link Action}. */
 export interface ActionPlan {
   readonly title: string;
   readonly changes: readonly { readonly field: string; readonly before: string; readonly after: string }[];
+  /** Whether the effects sum up the changes. They then come first, and the changes are folded. */
+  readonly foldsChanges?: boolean;
+  readonly choice?: PlanChoice;
+  /** The name that the user has to type before the action is applied. */
+  readonly confirmation?: string;
   /** What will happen to the tasks, one sentence each. */
   readonly effects: readonly string[];
   readonly warnings: readonly string[];
@@ -49,6 +69,8 @@ export interface ActionPlan {
 export interface ApplyRequest {
   readonly action: Action;
   readonly basis: string;
+  /** What the user has typed, for a plan that asks for a confirmation. */
+  readonly confirmation?: string;
 }
 
 /** The answer to `POST /api/apply`, once the change is stored. */

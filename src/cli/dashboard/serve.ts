@@ -26,7 +26,9 @@ const serveDashboard: Action = async (invocation) => {
   const port = flags.value("--port", parsePort);
   const connection = await invocation.connect();
   const own = await sessionOf(invocation, connection);
-  const session: Session = flags.isSet("--read-only") ? { ...own, role: "viewer" } : own;
+  const role = flags.isSet("--read-only") ? "viewer" : own.role;
+  // The manager decides whether this user may restore, as it does for `tsctl backup restore`.
+  const session: Session = { name: own.name, role, canRestore: role === "operator" };
   const server = await serveOnLoopback({
     connection,
     session,
@@ -85,7 +87,8 @@ async function sessionOf({ settings }: Invocation, connection: Connection): Prom
 function linkPrinter({ terminal, settings }: Invocation, session: Session): (link: string) => void {
   let isFirst = true;
   return (link) => {
-    if (settings.format === "json") return terminal.write(`${JSON.stringify({ link, ...session })}\n`);
+    if (settings.format === "json")
+      return terminal.write(`${JSON.stringify({ link, name: session.name, role: session.role })}\n`);
     const rights = session.role === "viewer" ? "read-only " : "";
     terminal.writeError(
       isFirst

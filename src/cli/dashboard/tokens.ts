@@ -35,6 +35,8 @@ const createToken: Action = async (invocation) => {
   const flags = new FlagReader(invocation.flags);
   if (!isClientName(name)) throw new UsageError(`invalid name "${name}": only letters, digits and .-_ are allowed`);
   const role = flags.value("--role", oneOf("viewer", "operator")) ?? "viewer";
+  if (role !== "operator") flags.refuse(["--allow-restore"], "requires --role operator");
+  const canRestore = flags.isSet("--allow-restore");
   const expiresMs = terminal.now() + (flags.value("--expiry", parseLifetimeMs) ?? DEFAULT_EXPIRY_MS);
   const token = newDashboardToken();
   await changeLabels(await invocation.connect(), (labels) => {
@@ -48,11 +50,11 @@ const createToken: Action = async (invocation) => {
     if (valid.length >= MAX_TOKENS) {
       throw new CommandError(`limit of ${MAX_TOKENS} tokens reached: revoke some with "tsctl dashboard token rm"`);
     }
-    return withToken(current, { name, hash: hashOfSecret(token), role, expiresMs });
+    return withToken(current, { name, hash: hashOfSecret(token), role, expiresMs, canRestore });
   });
   const expires = utcText(expiresMs);
   if (settings.format === "json") {
-    printJson(invocation, { name, role, expires, token });
+    printJson(invocation, { name, role, expires, token, canRestore });
     return;
   }
   terminal.write(`${token}\n`);
@@ -66,6 +68,7 @@ export const TOKEN_CREATE_COMMAND: CommandDefinition = {
   configure(command) {
     command
       .option("--role <token-role>", "Role of the token: viewer (reads only) or operator (default: viewer)")
+      .option("--allow-restore", "Let an operator also restore volumes from their backups")
       .option("--expiry <duration>", "Validity period of the token (default: 90d)");
   },
   helpText: "\nExample:\n  tsctl dashboard token create --role operator --expiry 30d alice",
@@ -83,8 +86,9 @@ const listTokens: Action = async (invocation) => {
       { title: "NAME", value: ({ name }) => name },
       { title: "ROLE", value: ({ role }) => role },
       { title: "EXPIRES", value: (one) => (one.expiresMs <= nowMs ? `${until(one)}, expired` : until(one)) },
+      { title: "RESTORE", value: ({ canRestore }) => (canRestore ? "yes" : "no") },
     ],
-    json: (one) => ({ name: one.name, role: one.role, expires: until(one) }),
+    json: (one) => ({ name: one.name, role: one.role, expires: until(one), canRestore: one.canRestore === true }),
   });
 };
 

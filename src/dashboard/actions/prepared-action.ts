@@ -13,7 +13,9 @@ export interface ActionContext {
 export interface PreparedAction {
   /** It is another one when the action would make another change. */
   readonly basis: string;
-  plan(): Promise<Omit<ActionPlan, "basis">>;
+  /** The name that the user has to type, for an action that replaces data. */
+  readonly confirmation?: string;
+  plan(): Promise<Omit<ActionPlan, "basis" | "confirmation">>;
   /** @returns warnings @throws OutdatedPlanError */
   apply(): Promise<readonly string[]>;
 }

@@ -30,7 +30,7 @@ import { updateEffects } from "./effects.js";
 import { checkOptions, findImage, readImage } from "./images.js";
 import { type ActionContext, basisOf, OutdatedPlanError, type PreparedAction } from "./prepared-action.js";
 
-type ServiceAction = Extract<Action, { readonly serviceId: string }>;
+type ServiceAction = Exclude<Extract<Action, { readonly serviceId: string }>, { readonly kind: "run-job" }>;
 type Specified = Service & { readonly spec: ServiceSpec };
 
 /** What an action makes of a service. */

@@ -4,11 +4,13 @@ import {
   DeploymentsService,
   Deployment_State as State,
 } from "../../api/generated/tswarm/v1/deployments.js";
+import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
 import { ServiceRollback_Action as Step } from "../../api/generated/tswarm/v1/releases.js";
 import { schemaMigrationNotes } from "../../diagnosis/stacks/stacks.js";
 import { tsctl } from "../../diagnosis/wording.js";
 import { STACK_IMAGE_LABEL } from "../../model/labels/stack-labels.js";
 import { blockerText, changesServices, isOver } from "../../model/stacks/deployments.js";
+import { pathOfArchive } from "../../model/stacks/project-files.js";
 import type { Connection } from "../../operations/connection.js";
 import { ClientError, unlessFailed } from "../../operations/failure.js";
 import {
@@ -28,6 +30,8 @@ import { shownChange } from "./service-actions.js";
 const VERIFY_MS = 1000;
 /** How long a request waits for the leader to begin the rollback. */
 const BEGIN_MS = 20_000;
+/** It begins the lines that belong to the step above them. */
+const INDENT = "  ";
 
 export async function prepareStackAction(
   { connection }: ActionContext,
@@ -50,14 +54,32 @@ export async function prepareStackAction(
       title: `Roll back ${stack} to release ${number}`,
       command,
       changes: changesOf(plan),
-      effects: [
-        ...rollbackEffects(plan, () => []),
-        ...(changesServices(deployment) ? dataLines(plan) : ["no service changes"]),
-      ],
+      foldsChanges: true,
+      effects: [...summaryOf(plan), ...(changesServices(deployment) ? dataLines(plan) : ["no service changes"])],
       warnings: [...warnings, ...(await budgetWarnings(connection, plan)), ...(await stackWarnings(connection, plan))],
     }),
     apply: () => begin(connection, deployment, command),
   };
+}
+
+/** Says in one line for each service what goes back, without digests and IDs. */
+function summaryOf(plan: RollbackPlan): readonly string[] {
+  const lines = rollbackEffects(plan, (change) => fieldNames(change).map((name) => INDENT + name));
+  const groups: string[][] = [];
+  for (const line of lines) {
+    if (line.startsWith(INDENT)) groups.at(-1)!.push(line.trim());
+    else groups.push([line]);
+  }
+  return groups.map(([step, ...fields]) => (fields.length > 0 ? `${step}: ${fields.join(", ")}` : step!));
+}
+
+function fieldNames({ field, before, after }: FieldChange): readonly string[] {
+  if (field === `label ${STACK_IMAGE_LABEL}`) return [];
+  const path = pathOfArchive(field);
+  if (path !== undefined) return [`the files of ${path}`];
+  if (field !== "image") return [field];
+  const [from, to] = [before, after].map((image) => image.replace(/^tswarm\.internal\/|@?sha256:\w+$/g, ""));
+  return [from && to && from !== to ? `image ${from} → ${to}` : "the image of that release"];
 }
 
 function changesOf({ steps }: RollbackPlan): ActionPlan["changes"] {

@@ -9,14 +9,14 @@ import { NodeScreen } from "./screens/node.js";
 import { NodesScreen } from "./screens/nodes.js";
 import { OverviewScreen } from "./screens/overview.js";
 import { ServiceScreen } from "./screens/service.js";
-import { ServicesScreen } from "./screens/services.js";
+import { ServicesOrStackScreen } from "./screens/stack.js";
 import { TaskScreen } from "./screens/task.js";
 import { VolumesScreen } from "./screens/volumes.js";
 import { TrafficScreen } from "./traffic/traffic-screen.js";
 
 export const SCREENS: Readonly<Record<string, ComponentType>> = {
   overview: OverviewScreen,
-  services: ServicesScreen,
+  services: ServicesOrStackScreen,
   service: ServiceScreen,
   task: TaskScreen,
   nodes: NodesScreen,

@@ -1,9 +1,12 @@
 /** Answers the requests to plan and to apply an action. */
+import { prepareBackup } from "../actions/backup-action.js";
+import { prepareJobRun } from "../actions/job-action.js";
 import { prepareNodeAction } from "../actions/node-actions.js";
 import { type ActionContext, OutdatedPlanError, type PreparedAction } from "../actions/prepared-action.js";
+import { prepareRestore } from "../actions/restore-action.js";
 import { prepareServiceAction } from "../actions/service-actions.js";
 import { prepareStackAction } from "../actions/stack-actions.js";
-import type { Action, ActionPlan, ApplyResponse } from "../protocol.js";
+import type { Action, ActionPlan, ApplyResponse, Session } from "../protocol.js";
 import { HttpError } from "./http-error.js";
 import { type JsonObject, objectOf, textOf } from "./json-body.js";
 
@@ -13,14 +16,22 @@ const MAX_CONCURRENT = 16;
 export class ActionRequests {
   #running = 0;
 
-  plan(context: ActionContext, body: JsonObject): Promise<ActionPlan> {
-    return this.#run(context, readAction(body), async ({ plan, basis }) => ({ ...(await plan()), basis }));
+  plan(session: Session, context: ActionContext, body: JsonObject): Promise<ActionPlan> {
+    return this.#run(context, allowedAction(session, body), async ({ plan, basis, confirmation }) => ({
+      ...(await plan()),
+      basis,
+      ...(confirmation !== undefined && { confirmation }),
+    }));
   }
 
-  apply(context: ActionContext, body: JsonObject): Promise<ApplyResponse> {
+  apply(session: Session, context: ActionContext, body: JsonObject): Promise<ApplyResponse> {
     const planned = textOf(body, "basis");
-    return this.#run(context, readAction(objectOf(body.action, "action")), async ({ apply, basis }) => {
+    const action = allowedAction(session, objectOf(body.action, "action"));
+    return this.#run(context, action, async ({ apply, basis, confirmation }) => {
       if (basis !== planned) throw new OutdatedPlanError();
+      if (confirmation !== undefined && body.confirmation !== confirmation) {
+        throw new HttpError(400, `nothing was changed: type ${confirmation} to confirm`);
+      }
       return { warnings: await apply() };
     });
   }
@@ -29,14 +40,37 @@ export class ActionRequests {
     if (this.#running >= MAX_CONCURRENT) throw new HttpError(429, "too many actions at once: try again in a moment");
     this.#running++;
     try {
-      if ("stack" in action) return await use(await prepareStackAction(context, action));
-      return await use(
-        "nodeId" in action ? await prepareNodeAction(context, action) : await prepareServiceAction(context, action),
-      );
+      return await use(await prepare(context, action));
     } finally {
       this.#running--;
     }
   }
+}
+
+function prepare(context: ActionContext, action: Action): Promise<PreparedAction> {
+  switch (action.kind) {
+    case "roll-back-stack":
+      return prepareStackAction(context, action);
+    case "drain":
+    case "activate":
+      return prepareNodeAction(context, action);
+    case "run-job":
+      return prepareJobRun(context, action);
+    case "back-up":
+      return prepareBackup(context, action);
+    case "restore":
+      return prepareRestore(context, action);
+    default:
+      return prepareServiceAction(context, action);
+  }
+}
+
+/** Reads an operator's action. @throws HttpError, also if the session has no right to it */
+function allowedAction({ canRestore }: Session, body: JsonObject): Action {
+  const action = readAction(body);
+  if (action.kind !== "restore" || canRestore) return action;
+  const command = "tsctl dashboard token create --role operator --allow-restore NAME";
+  throw new HttpError(403, `this token cannot restore volumes: create another one with "${command}"`);
 }
 
 /** @throws HttpError */
@@ -58,12 +92,24 @@ function readAction(body: JsonObject): Action {
     case "drain":
     case "activate":
       return { kind, nodeId: textOf(body, "nodeId") };
+    case "run-job":
+      return { kind, serviceId: textOf(body, "serviceId") };
+    case "back-up":
+      return { kind, volume: textOf(body, "volume"), target: optionalTextOf(body, "target") };
+    case "restore": {
+      const backup = optionalTextOf(body, "backup");
+      return { kind, volume: textOf(body, "volume"), target: optionalTextOf(body, "target"), backup };
+    }
     default:
       throw new HttpError(
         400,
-        "kind must be scale, update-image, roll-back, roll-back-stack, restart, drain or activate",
+        "kind must be scale, update-image, roll-back, roll-back-stack, restart, drain, activate, run-job, back-up or restore",
       );
   }
+}
+
+function optionalTextOf(body: JsonObject, field: string): string {
+  return body[field] === undefined || body[field] === "" ? "" : textOf(body, field);
 }
 
 function wholeOf(body: JsonObject, field: string): number {

@@ -54,7 +54,7 @@ export class ClusterTokens implements Gate {
     if (key === "") throw new HttpError(401, `a token is needed: ${ADVICE}`);
     if (!token) throw new HttpError(401, `this token is wrong or was revoked: ${ADVICE}`);
     if (token.expiresMs <= Date.now()) throw new HttpError(401, `this token has expired: ${ADVICE}`);
-    return { name: token.name, role: token.role };
+    return { name: token.name, role: token.role, ...(token.canRestore && { canRestore: true }) };
   }
 
   logOut(): void {

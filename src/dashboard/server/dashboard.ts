@@ -114,7 +114,8 @@ export class Dashboard {
       if (session.role !== "operator") throw new HttpError(403, "a viewer cannot change anything");
       const context = { connection: this.#options.connectionOf(session), images: this.#options.images };
       const body = await readJson(request);
-      const answer = path === "/api/plan" ? this.#actions.plan(context, body) : this.#actions.apply(context, body);
+      const answer =
+        path === "/api/plan" ? this.#actions.plan(session, context, body) : this.#actions.apply(session, context, body);
       return writeJson(response, 200, await answer);
     }
     if (path !== "/api/logout") throw new HttpError(404, "page not found");

@@ -7,6 +7,7 @@ import { HistoryService } from "../../api/generated/tswarm/v1/history.js";
 import { InspectorService } from "../../api/generated/tswarm/v1/link.js";
 import { LocalManagerService } from "../../api/generated/tswarm/v1/manager.js";
 import { NodeMembersService } from "../../api/generated/tswarm/v1/members.js";
+import { ProjectVariablesService } from "../../api/generated/tswarm/v1/project_variables.js";
 import { ReleasesService } from "../../api/generated/tswarm/v1/releases.js";
 import { TaskTrafficService } from "../../api/generated/tswarm/v1/task_traffic.js";
 import { UsageHistoryService } from "../../api/generated/tswarm/v1/usage.js";
@@ -54,6 +55,8 @@ const READS: ReadonlyMap<string, Filter> = new Map([
   // Docker's nodes attach the environment variables that `--log-opt env` names.
   read(LogsService.subscribeLogs, ({ messages }) => ({ messages: messages.map((line) => ({ ...line, attrs: [] })) })),
   read(ReleasesService.list),
+  // The list has names, authors and times. No view may read the values, whatever the role.
+  read(ProjectVariablesService.listVariables),
   read(FailureLogsService.get),
   read(VolumeAccessService.list, (response) => ({ ...response, volumes: response.volumes.map(viewerVolume) })),
   read(VolumePinsService.listPins, viewerPins),

@@ -96,6 +96,20 @@ export function recentEventsPart(size: number): FollowedPart {
   return followEvents({ last: SEARCHED_FOR_RECENT, follow: true }, ({ type }) => type !== "task", size);
 }
 
+/** The latest events about the restores of some volumes. */
+export function restoreEventsPart(
+  volumesOf: (snapshot: ClusterSnapshot) => readonly string[],
+  size: number,
+): FollowedPart {
+  return {
+    follow(context, send, signal) {
+      const fits = ({ type, action, id }: HistoryEvent): boolean =>
+        type === "volume" && action === "restore" && volumesOf(context.snapshot()).includes(id);
+      return followEvents({ last: SEARCHED_FOR_RECENT, follow: true }, fits, size).follow(context, send, signal);
+    },
+  };
+}
+
 function followEvents(
   request: Partial<HistoryEventsRequest>,
   fits: (event: HistoryEvent) => boolean,

@@ -123,7 +123,7 @@ export function ingressData({ snapshot, problems }: Assessment, nowMs: number): 
   };
 }
 
-function routeStatus(snapshot: ClusterSnapshot, route: HttpRoute, nowMs: number): Status {
+export function routeStatus(snapshot: ClusterSnapshot, route: HttpRoute, nowMs: number): Status {
   const { state, certificates, proxies } = routesOf(snapshot);
   if (state !== "on") return { tone: "idle", text: state === "off" ? "Not served" : "Unknown" };
   if (![...proxies.values()].some(({ version, isCurrent }) => isCurrent || version !== "")) {
@@ -152,7 +152,7 @@ function routeStatus(snapshot: ClusterSnapshot, route: HttpRoute, nowMs: number)
   return status.tone === "ok" && isCutOff ? { tone: "error", text: "Sender refused" } : status;
 }
 
-function failedAnswer(snapshot: ClusterSnapshot, route: HttpRoute): string {
+export function failedAnswer(snapshot: ClusterSnapshot, route: HttpRoute): string {
   const results = routeResults(snapshot, route);
   const [first, ...others] = results.filter(fails);
   const count = others.length > 0 ? `; ${others.length + 1} of ${results.length} tasks fail` : "";

@@ -1,14 +1,16 @@
-/** Follows the logs of the service or the task that a route names, also of tasks that have ended. */
+/** Follows the logs of the stack, the service or the task that a route names, also of tasks that have ended. */
 
 import { setTimeout as pause } from "node:timers/promises";
+import type { LogMessage, LogSelector } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import { tailOf } from "../../model/logs/log-protocol.js";
 import { hasEnded } from "../../model/task-states.js";
+import { NotFoundError } from "../../operations/failure.js";
 import { ClusterLogReader } from "../../operations/logs/cluster-log-reader.js";
 import { type LogLine, logLine, type NewLine, notice } from "./log-lines.js";
 import { sendDownload, sendRange } from "./log-range.js";
-import { cut, routeService, routeTask } from "./objects.js";
+import { cut, routeService, routeTask, stackServices } from "./objects.js";
 import { searchOf } from "./paging.js";
-import type { FollowedPart } from "./view.js";
+import type { FollowedPart, ViewContext } from "./view.js";
 
 /** The number of earlier lines that the tasks share. A search goes through ten times as many. */
 const TAIL_LINES = 500;
@@ -17,6 +19,9 @@ const SEARCHED_LINES = 10 * TAIL_LINES;
 const INTERVAL_MS = 200;
 /** After this many intervals without a line the page is told that there is none. */
 const EMPTY_INTERVALS = 5;
+/** A stack is checked for new services after this many intervals. Each addition needs another subscription. */
+const ADDITION_INTERVALS = 5;
+const MAX_ADDITIONS = 20;
 
 /** Holds the newest lines until they are sent, and counts those that it had to drop. */
 export class PendingLines {
@@ -41,40 +46,58 @@ export class PendingLines {
 
 export const LOGS_PART: FollowedPart = {
   async follow(context, send, signal) {
-    const { route, connection, snapshot, now } = context;
+    const { route, snapshot, now } = context;
     const task = route.view === "task" ? routeTask(context) : undefined;
-    const serviceIds = task ? [] : [routeService(context).id];
+    const stack = route.view === "services" ? route.stack : undefined;
+    const idsOfStack = (): string[] => (stack ? stackServices(snapshot(), stack).map(({ id }) => id) : []);
+    const serviceIds = stack ? idsOfStack() : task ? [] : [routeService(context).id];
+    if (stack && serviceIds.length === 0) throw new NotFoundError(`the stack ${stack} has no services`);
     const selector = { serviceIds, nodeIds: [], taskIds: task ? [task.id] : [] };
     if (route.download) return sendDownload({ ...context, selector, send, signal });
     if (route.since || route.until) return sendRange({ ...context, selector, send, signal });
-    const tasks = task ? 1 : (snapshot().tasksByService.get(serviceIds[0]!)?.length ?? 1);
-    const tail = tailOf(Math.floor((route.q ? SEARCHED_LINES : TAIL_LINES) / tasks));
-    const matches = searchOf(route);
     const pending = new PendingLines();
-    const reader = new ClusterLogReader(
-      connection,
-      selector,
-      { follow: !(task && hasEnded(task)), tail, since: undefined, signal },
-      {
-        async show(messages) {
-          const lines = messages.map((message) => logLine(snapshot(), message));
-          pending.add(lines.filter((line) => matches(() => [line.task, line.text])));
-        },
-        warn: (text) => pending.add([notice(cut(text), now())]),
-        now,
-      },
-    );
+    const warn = (text: string): void => pending.add([notice(cut(text), now())]);
+    const reading = { ...context, pending, warn, signal, follow: !(task && hasEnded(task)) };
+    const first = readLines(reading, selector);
     let isOver = false;
-    const reading = reader.run();
-    void Promise.allSettled([reading]).then(() => {
+    void Promise.allSettled([first]).then(() => {
       isOver = true;
     });
-    for (let round = 1, isLast = false; !isLast; round++) {
+    const known = new Set(serviceIds);
+    for (let round = 1, isLast = false, additions = 0; !isLast; round++) {
       await pause(INTERVAL_MS);
       isLast = isOver;
+      // A deployment adds services, and the job of a migration.
+      const added = isLast || round % ADDITION_INTERVALS !== 0 ? [] : idsOfStack().filter((id) => !known.has(id));
+      for (const id of added) known.add(id);
+      if (added.length > 0 && ++additions > MAX_ADDITIONS) warn("reload the page to see the lines of the new services");
+      else if (added.length > 0) {
+        readLines(reading, { ...selector, serviceIds: added }).catch((error: Error) => warn(error.message));
+      }
       const lines = pending.take();
       if (lines.length > 0 || isLast || round === EMPTY_INTERVALS) await send(lines);
     }
-    await reading;
+    await first;
   },
 };
+
+interface Reading extends ViewContext {
+  readonly pending: PendingLines;
+  readonly warn: (text: string) => void;
+  readonly follow: boolean;
+  readonly signal: AbortSignal;
+}
+
+function readLines(reading: Reading, selector: LogSelector): Promise<boolean> {
+  const { route, connection, snapshot, now, pending, warn, follow, signal } = reading;
+  const tasks = selector.serviceIds.reduce((sum, id) => sum + (snapshot().tasksByService.get(id)?.length ?? 0), 0);
+  const tail = tailOf(Math.floor((route.q ? SEARCHED_LINES : TAIL_LINES) / Math.max(1, tasks)));
+  const matches = searchOf(route);
+  const show = async (messages: readonly LogMessage[]): Promise<void> => {
+    const lines = messages.map((message) => logLine(snapshot(), message));
+    pending.add(lines.filter((line) => matches(() => [line.task, line.text])));
+  };
+  // Node warns when one signal has more than ten listeners.
+  const options = { follow, tail, since: undefined, signal: AbortSignal.any([signal]) };
+  return new ClusterLogReader(connection, selector, options, { show, warn, now }).run();
+}

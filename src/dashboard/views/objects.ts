@@ -1,5 +1,7 @@
 /** Finds the objects of a snapshot, and names them for links. */
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { stepOwnerId } from "../../diagnosis/services/service-problems.js";
+import { stackOf } from "../../model/labels/stack-labels.js";
 import { NotFoundError } from "../../operations/failure.js";
 import { nodeName, serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
@@ -26,6 +28,16 @@ export function nodeReference({ nodes }: ClusterSnapshot, id: string): Reference
 
 export function serviceReference(service: Service): Reference {
   return { id: service.id, name: serviceName(service) };
+}
+
+/** The job of a service's pre-start steps has no stack of its own, and is shown in that of the service. */
+export function shownStackOf({ services }: ClusterSnapshot, service: Service): string {
+  return stackOf(services.get(stepOwnerId(service) ?? "") ?? service) ?? "";
+}
+
+/** Returns the services of a stack, with the jobs of their pre-start steps. */
+export function stackServices(snapshot: ClusterSnapshot, stack: string): readonly Service[] {
+  return [...snapshot.services.values()].filter((service) => shownStackOf(snapshot, service) === stack);
 }
 
 function found<Found>(object: Found | undefined, message: string): Found {

@@ -28,12 +28,11 @@ import { idleState } from "../../operations/jobs/wording.js";
 import { createdMs, serviceMode } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import type { SeenState } from "../../operations/snapshot/leaderless.js";
-import { cut, type Reference, serviceReference } from "./objects.js";
+import { cut, type Reference, serviceReference, shownStackOf } from "./objects.js";
 import type { Assessment } from "./problems.js";
 import { isOnLostNode, isRunning, runsText, SEEN, slotsOf, taskSilentSinceMs } from "./task-rows.js";
 import type { Status } from "./tone.js";
 
-const STACK_LABEL = "com.docker.stack.namespace";
 const MAX_PORTS = 4;
 
 export interface Rollout {
@@ -84,7 +83,7 @@ export function serviceRow({ snapshot, problemsById }: Assessment, service: Serv
   const row = {
     ...serviceReference(service),
     ...counts,
-    stack: service.spec?.annotations?.labels[STACK_LABEL] ?? "",
+    stack: shownStackOf(snapshot, service),
     mode: serviceMode(service),
     isJob: hasRuns(service),
     runs: runsText(service.spec?.task),

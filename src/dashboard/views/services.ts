@@ -4,11 +4,12 @@ import { groupBy } from "../../async/get-or-add.js";
 import { routesOf, siteName } from "../../diagnosis/ingress/routes.js";
 import { byName } from "../../operations/objects.js";
 import type { Route } from "../protocol.js";
+import { LOGS_PART } from "./logs.js";
 import { type Page, pageOf, searchOf } from "./paging.js";
 import { type Assessment, assess } from "./problems.js";
 import { searchedRoutes } from "./route-links.js";
 import { type ServiceRow, serviceRows } from "./service-rows.js";
-import { stackParts } from "./stack.js";
+import { stackHeaderParts, stackParts } from "./stack.js";
 import { byUrgency, needsAttention, type Tone } from "./tone.js";
 import { sparklinesPart } from "./usage-graphs.js";
 import type { View } from "./view.js";
@@ -81,8 +82,11 @@ export function servicesData(assessment: Assessment, route: Route): ServicesData
   return { page, stacks: summaries, total: all.length, troubled: troubled.length };
 }
 
-export const servicesView: View = (route) => ({
-  services: { compute: (context) => servicesData(assess(context), route) },
-  sparklines: sparklinesPart("service", (context) => servicesData(assess(context), route).page),
-  ...(route.stack && stackParts(route.stack)),
-});
+export const servicesView: View = (route) => {
+  if (route.stack && route.tab === "logs") return { ...stackHeaderParts(route.stack), logs: LOGS_PART };
+  return {
+    services: { compute: (context) => servicesData(assess(context), route) },
+    sparklines: sparklinesPart("service", (context) => servicesData(assess(context), route).page),
+    ...(route.stack && stackParts(route.stack)),
+  };
+};

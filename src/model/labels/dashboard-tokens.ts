@@ -9,11 +9,15 @@ import type { Labels } from "./client-labels.js";
 const PREFIX = "tswarm.dashboard-token.";
 /** It lets tsctl and scanners of repositories recognize a token. */
 const TOKEN_PREFIX = "SWMDSH-1-";
+/** The fourth word of the label. Releases up to 0.6.0 neither write nor read it. */
+const RESTORE_RIGHT = "restore";
 
 export interface DashboardToken {
   readonly name: string;
   readonly hash: string;
   readonly role: "viewer" | "operator";
+  /** Whether an operator may also restore volumes. */
+  readonly canRestore?: boolean;
   /** The expiry time in milliseconds since 1970, exact to the second. */
   readonly expiresMs: number;
 }
@@ -36,16 +40,21 @@ export function hashOfSecret(secret: string): string {
 export function dashboardTokens(labels: Labels = {}): readonly DashboardToken[] {
   return Object.entries(labels)
     .flatMap(([key, value]): DashboardToken[] => {
-      const [hash = "", role = "", until = ""] = value.split(" ");
+      const [hash = "", role = "", until = "", ...rights] = value.split(" ");
       const expiresMs = Date.parse(until);
       if (!key.startsWith(PREFIX) || Number.isNaN(expiresMs)) return [];
-      return [{ name: key.slice(PREFIX.length), hash, role: role === "operator" ? role : "viewer", expiresMs }];
+      const token = { name: key.slice(PREFIX.length), hash, expiresMs };
+      if (role !== "operator") return [{ ...token, role: "viewer" }];
+      return [{ ...token, role, ...(rights.includes(RESTORE_RIGHT) && { canRestore: true }) }];
     })
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-export function withToken(labels: Labels, { name, hash, role, expiresMs }: DashboardToken): Labels {
-  return { ...labels, [PREFIX + name]: `${hash} ${role} ${utcText(expiresMs)}` };
+export function withToken(labels: Labels, { name, hash, role, expiresMs, canRestore }: DashboardToken): Labels {
+  return {
+    ...labels,
+    [PREFIX + name]: `${hash} ${role} ${utcText(expiresMs)}${canRestore ? ` ${RESTORE_RIGHT}` : ""}`,
+  };
 }
 
 export function withoutToken(labels: Labels, name: string): Labels {

@@ -4,8 +4,9 @@ import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.j
 import { type ActionContext, OutdatedPlanError } from "../../../src/dashboard/actions/prepared-action.js";
 import { prepareStackAction } from "../../../src/dashboard/actions/stack-actions.js";
 import type { ActionPlan } from "../../../src/dashboard/protocol.js";
+import type { StackData } from "../../../src/dashboard/views/stack.js";
 import { withAuthor } from "../../../src/operations/author.js";
-import { app, startShop } from "../../manager/deployments/shop.js";
+import { app, chain, startShop } from "../../manager/deployments/shop.js";
 import { connect, serve } from "../server/client.js";
 
 const action = { kind: "roll-back-stack", stack: "shop" } as const;
@@ -48,9 +49,41 @@ test.serial("a viewer sees a failed deployment without its values, and cannot ro
   const { client, logged } = await serve(t, cluster.socket, { session: { name: "eve", role: "viewer" } });
   const tab = await client.open({ view: "services", stack: "shop" });
   t.teardown(() => tab.close());
-  t.like(await tab.first("releases"), [{ status: { text: "failed" } }, { number: 1, obstacle: "" }]);
+  t.like(await tab.first("releases"), [
+    { status: { text: "failed" }, isCurrent: false },
+    { number: 1, obstacle: "", isCurrent: true },
+  ]);
   await cluster.until("the failure is shown", () => /was rolled back.*shop_api/.test(JSON.stringify(tab.of("stack"))));
   t.notRegex(JSON.stringify(tab.messages), /private-key/);
   t.is((await client.post("plan", action)).status, 403);
   t.deepEqual(logged, []);
+});
+
+test.serial("the plan of a rollback sums up its changes without digests", async (t) => {
+  const { cluster, run, deploy } = await startShop(t);
+  const pinned = (digit: string) => `web:latest@sha256:${digit.repeat(64)}`;
+  await run(deploy({ web: app(pinned("1")) }));
+  await run(deploy({ web: app(pinned("2"), { environment: { MODE: "new" } }) }));
+  const { client } = await serve(t, cluster.socket);
+  const { effects, changes, foldsChanges } = (await client.post<ActionPlan>("plan", action)).body;
+  t.true(foldsChanges);
+  t.is(effects[1], "update service shop_web: the image of that release, env MODE");
+  t.like(changes[0], { before: pinned("2"), after: pinned("1") });
+});
+
+test.serial("a release that has failed halfway is one problem on the page of its stack", async (t) => {
+  const { cluster, agent, living, run, begin, deploy, untilBegun } = await startShop(t);
+  await run(deploy(chain("1", "1")));
+  const deploying = begin(deploy({ ...chain("slow", "2"), db: { image: "db:slow" } }));
+  await untilBegun("db:slow");
+  const task = living().find(({ serviceAnnotations }) => serviceAnnotations?.name === "shop_db")!;
+  await agent.report(task.id, TaskState.FAILED, "task: non-zero exit (1)");
+  await deploying.outcome;
+  const { client } = await serve(t, cluster.socket);
+  const tab = await client.open({ view: "services", stack: "shop" });
+  t.teardown(() => tab.close());
+  const { problems } = (await tab.first("stack")) as StackData;
+  t.log(JSON.stringify(problems, null, 1));
+  t.is(problems.length, 1);
+  t.like(problems[0], { subject: { name: "shop_db" }, related: [{ kind: "release-unfinished" }] });
 });

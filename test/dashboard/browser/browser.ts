@@ -4,6 +4,13 @@ import { type Browser, type BrowserContextOptions, chromium, type Page } from "p
 /** Every wait is for a condition, so the limit can allow for a very busy machine. */
 export const PATIENCE_MS = 120_000;
 
+export const PHONE = { width: 360, height: 740 } as const;
+
+/** Returns by how many pixels the page is wider than the window. */
+export function sidewaysScroll(page: Page): Promise<number> {
+  return page.evaluate("document.documentElement.scrollWidth - innerWidth");
+}
+
 export function launchBrowser(): Promise<Browser> {
   return chromium.launch({
     executablePath: "/usr/bin/chromium",

@@ -5,6 +5,7 @@ import test, { type ExecutionContext } from "ava";
 import type { Browser, Page, Request } from "playwright-core";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { IngressService, IngressSettings } from "../../../src/api/generated/tswarm/v1/ingress.js";
+import { ProjectVariablesService } from "../../../src/api/generated/tswarm/v1/project_variables.js";
 import { openConnection } from "../../../src/client/open-connection.js";
 import type { Role } from "../../../src/dashboard/protocol.js";
 import { serveOnLoopback } from "../../../src/dashboard/server/loopback.js";
@@ -14,7 +15,7 @@ import { app, startShop } from "../../manager/deployments/shop.js";
 import { FakeAgent } from "../../manager/fake-agent.js";
 import { nodeId, processService, TestCluster } from "../../manager/test-cluster.js";
 import { serve } from "../server/client.js";
-import { launchBrowser, openLink, openSection, PATIENCE_MS } from "./browser.js";
+import { launchBrowser, openLink, openSection, PATIENCE_MS, PHONE, sidewaysScroll } from "./browser.js";
 
 const MARKUP = "<img src=x onerror=alert(1)><b>bold</b>";
 const LONG_WORD = "long".repeat(15);
@@ -78,6 +79,7 @@ test.serial("every view fits a phone, keeps markup as text, and causes no error"
   const views: readonly (readonly [query: string, text: string])[] = [
     ["view=overview", MARKUP],
     ["view=services", MARKUP],
+    [`view=services&stack=${encodeURIComponent(MARKUP)}`, MARKUP],
     [`view=service&id=${broken.id}`, `${MARKUP} ${LONG_WORD}`],
     [`view=service&id=${web.id}&tab=settings`, "label note"],
     [`view=service&id=${web.id}&tab=revisions`, "Revision 1"],
@@ -113,17 +115,58 @@ test.serial("a stack's page shows its running deployment and its releases, and r
   const { page, complaints } = await openLink(browser, links.at(-1)!);
   t.teardown(() => page.close());
   await openSection(page, "Services");
-  await page.getByRole("link", { name: "Releases" }).click();
+  await page.getByRole("link", { name: "Open" }).click();
+  await page.getByText(/Release 2 \(unfinished\).*The last that worked is release 1/).waitFor();
   await page.getByText("api waits for db to start").waitFor();
   await page.getByRole("region", { name: "Releases" }).getByRole("button", { name: "Roll back" }).click();
   const dialog = page.getByRole("dialog");
   await dialog.getByText("supersedes a deployment").waitFor();
+  t.regex(
+    await dialog.getByRole("region", { name: "Plan" }).innerText(),
+    /^What changes\s+Roll back shop to release 1 \(.*first\)\s+Update service shop_db: image db:slow → db:1\n/,
+  );
   await dialog.getByRole("button", { name: "Roll back" }).click();
   await page.getByText(/The rollback to release 1 .* succeeded/).waitFor();
   t.deepEqual(images(), ["api:1", "db:1"]);
   await page.setViewportSize({ width: 360, height: 740 });
   t.is(await page.evaluate("document.documentElement.scrollWidth - innerWidth"), 0);
   t.deepEqual([...complaints, ...logged], []);
+});
+
+test.serial("a project's page has addresses, jobs and variables, and only an operator's has buttons", async (t) => {
+  const { cluster, run, deploy, migrations } = await startShop(t);
+  const host = `${LONG_WORD}.example.test`;
+  const labels = { "tswarm.http.host": host, "tswarm.http.port": "80", "tswarm.http.certificate": "private" };
+  const web = app("web:1", { ports: ["8080:80"] }, { ...labels, "tswarm.pre-start": "migrate" });
+  const report = { image: "report:1", deploy: { mode: "replicated-job", labels: { "tswarm.schedule": "@yearly" } } };
+  await run(deploy({ web, report }));
+  const variables = { project: "shop", values: { API_KEY: "private-value" }, removedNames: [], onlyAdds: false };
+  await cluster.call(ProjectVariablesService.changeVariables, variables);
+  const openAs = async (role: Role) => {
+    const { links, logged } = await serve(t, cluster.socket, { session: { name: "ann", role } });
+    const link = links.at(-1)!.replace("/#", "/?view=services&stack=shop#");
+    const { page, complaints } = await openLink(browser, link, { viewport: PHONE });
+    t.teardown(() => page.close());
+    const card = (name: string) => page.getByRole("region", { name, exact: true });
+    await page.getByText(/^Release 1 · /).waitFor();
+    await card("Addresses").getByRole("listitem").filter({ hasText: host }).getByText("Not served").waitFor();
+    await card("Addresses").getByRole("listitem").filter({ hasText: "Port 8080 → 80" }).waitFor();
+    await card("Services").getByRole("link", { name: "shop_web-pre-start" }).waitFor();
+    await card("Scheduled jobs").getByText("No run yet").waitFor();
+    await card("Variables").getByRole("listitem").filter({ hasText: "API_KEY" }).getByText("Waits for").waitFor();
+    t.notRegex(await page.content(), /private-value/);
+    t.is(await sidewaysScroll(page), 0);
+    return { page, card, faults: () => [...complaints, ...logged] };
+  };
+  const viewer = await openAs("viewer");
+  t.is(await viewer.page.getByRole("button", { name: /^(Run|Roll back)$/ }).count(), 0);
+  const { page, card, faults } = await openAs("operator");
+  await card("Scheduled jobs").getByRole("button", { name: "Run" }).click();
+  await page.getByRole("dialog").getByText("tsctl job run shop_report").waitFor();
+  t.false(migrations().includes("report:1"), "a plan starts nothing");
+  await page.getByRole("dialog").getByRole("button", { name: "Run" }).click();
+  await viewer.card("Scheduled jobs").getByText("Succeeded").waitFor();
+  t.deepEqual([...viewer.faults(), ...faults()], []);
 });
 
 test.serial("the ingress shows its routes, certificates and proxies, and a host name finds its service", async (t) => {

@@ -9,7 +9,7 @@ import { changeCluster } from "../../../src/cli/cluster/change.js";
 import { serveDashboard } from "../../../src/daemon/dashboard/serve.js";
 import type { DashboardFlags } from "../../../src/daemon/options.js";
 import type { ActionPlan } from "../../../src/dashboard/protocol.js";
-import { hashOfSecret, withToken } from "../../../src/model/labels/dashboard-tokens.js";
+import { dashboardTokens, hashOfSecret, withToken } from "../../../src/model/labels/dashboard-tokens.js";
 import { listRevisions } from "../../../src/operations/history/revisions.js";
 import { selfSignedCertificate } from "../../../src/security/pki/self-signed.js";
 import { ownLoopbackAddress } from "../../loopback-address.js";
@@ -52,7 +52,7 @@ test("tokens open the dashboard in their roles, until they are revoked or expire
   const stored = JSON.stringify(cluster.manager.store.view((read) => read.all("cluster")));
   t.false(stored.includes(operator.key.slice(-64)));
   t.is((await browser().logIn(hashOfSecret(operator.key))).status, 401);
-  t.regex(await outputOf(token("ls")), /^NAME +ROLE +EXPIRES\nann +operator +\S+\neve +viewer +\S+$/);
+  t.regex(await outputOf(token("ls")), /^NAME +ROLE +EXPIRES +RESTORE\nann +operator +\S+ +no\neve +viewer +\S+ +no$/);
   const hosts = await Promise.all(
     ["swarm.test", "localhost:1", "rebound.test"].map((host) => viewer.get("/", { host })),
   );
@@ -83,9 +83,39 @@ test("tokens open the dashboard in their roles, until they are revoked or expire
   });
   await until("the expired token's stream ends", () => expired.hasEnded);
   t.regex((await viewer.logIn(viewer.key)).body.message!, /^this token has expired: /);
-  t.regex(await outputOf(token("ls")), /eve .*, expired$/);
+  t.regex(await outputOf(token("ls")), /eve .*, expired +no$/);
   t.regex(await outputOf(token("create", "eve")), /^SWMDSH-1-[0-9a-f]{64}$/);
   t.regex(logged.join("\n"), /^dashboard: token ann \(operator\) signed in from 127\./m);
+});
+
+test("only a token that was created for it can restore, and a viewer runs no job and makes no backup", async (t) => {
+  const { socket } = await TestCluster.start(t, 0);
+  const { browser } = await start(t, socket);
+  const signIn = async (...args: readonly string[]): Promise<Client> => {
+    const client = browser();
+    await client.logIn(await outputOf(tsctlAt(socket)("dashboard", "token", "create", ...args)));
+    return client;
+  };
+  const actions = [
+    { kind: "run-job", serviceId: "report" },
+    { kind: "back-up", volume: "data" },
+    { kind: "restore", volume: "data" },
+  ];
+  const refusedTo = async (client: Client): Promise<readonly string[]> => {
+    const refused: string[] = [];
+    for (const action of actions) {
+      if ((await client.post("plan", action)).status === 403) refused.push(`plan ${action.kind}`);
+      const request = { action, basis: "any", confirmation: "data" };
+      if ((await client.post("apply", request)).status === 403) refused.push(`apply ${action.kind}`);
+    }
+    return refused;
+  };
+  t.is((await refusedTo(await signIn("eve"))).length, 2 * actions.length);
+  t.deepEqual(await refusedTo(await signIn("--role", "operator", "ann")), ["plan restore", "apply restore"]);
+  t.deepEqual(await refusedTo(await signIn("--role", "operator", "--allow-restore", "bob")), []);
+  t.regex(await outputOf(tsctlAt(socket)("dashboard", "token", "ls")), /^bob +operator +\S+ +yes$/m);
+  const released = { "tswarm.dashboard-token.old": "sha256:00 operator 2030-01-01T00:00:00Z" };
+  t.like(dashboardTokens(released), [{ role: "operator", canRestore: undefined }]);
 });
 
 test("wrong commands for tokens get one line", async (t) => {
@@ -97,6 +127,7 @@ test("wrong commands for tokens get one line", async (t) => {
     [["create", "a b"], 2, /invalid name/],
     [["create", "--role", "admin", "bob"], 2, /--role: .*viewer/],
     [["create", "--expiry", "0", "bob"], 2, /--expiry: must be between 1m and 3650d/],
+    [["create", "--allow-restore", "bob"], 2, /--allow-restore.* requires --role operator/],
     [["rm", "bob"], 1, /no such token: bob/],
   ];
   for (const [args, status, message] of wrong) {

@@ -134,7 +134,8 @@ test("every view works for a viewer, and shows no private value", async (t) => {
     tab.close();
     t.deepEqual(secretsIn(tab.messages), [], JSON.stringify(route));
   };
-  await Promise.all([...distinct.values()].map((route) => turns.run(() => look(route))));
+  const ofStack: Route = { view: "services", stack: "shop" };
+  await Promise.all([...distinct.values(), ofStack].map((route) => turns.run(() => look(route))));
   t.deepEqual(logged, []);
 });
 

@@ -3,7 +3,7 @@ import { status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { BackupRun } from "../../../src/api/generated/tswarm/v1/backups.js";
 import { Consistency } from "../../../src/api/generated/tswarm/v1/restic.js";
-import { VolumeRestore_Phase as Phase } from "../../../src/api/generated/tswarm/v1/restores.js";
+import { VolumeRestore_Phase as Phase, StartRestoreRequest } from "../../../src/api/generated/tswarm/v1/restores.js";
 import { backupOverview } from "../../../src/manager/features/storage/backups/overview.js";
 import { recordOf } from "../../../src/manager/features/storage/backups/records.js";
 import { checkAfter } from "../../../src/manager/features/storage/backups/repository-checks.js";
@@ -386,3 +386,14 @@ for (const [title, before, labels, warning] of [
     t.regex((await world.check(world.idOf("db"), specOf("db", { labels }))).join(), warning ?? /^$/);
   });
 }
+
+test("a plan begins nothing, even for a restore that needs no consent", async (t) => {
+  const restores = await Restores.of(t, {});
+  restores.world.disks.get("a")!.clear();
+  const plan = await restores.leader.planRestore(
+    StartRestoreRequest.fromPartial({ volume: "data", isConfirmed: true }),
+  );
+  t.like(plan, { restore: { id: "", nodeId: "a" }, risks: [] });
+  await restores.world.pass(1000);
+  t.deepEqual(restores.steps, []);
+});

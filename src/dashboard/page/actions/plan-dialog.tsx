@@ -1,6 +1,6 @@
 /** Shows the plan of an action, and applies only the plan that is shown. */
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { Action, ActionPlan, ApplyRequest, ApplyResponse } from "../../protocol.js";
+import type { Action, ActionPlan, ApplyRequest, ApplyResponse, PlanChoice } from "../../protocol.js";
 import { post, RequestError } from "../api.js";
 import { Changes } from "../components/changes.js";
 import { Command } from "../components/command.js";
@@ -14,10 +14,10 @@ const CONFLICT = 409;
 /** An action whose value, if it has one, the user has yet to enter. */
 export interface Draft {
   readonly verb: string;
-  /** The name of the service or the node. */
+  /** The name of what it changes. */
   readonly object: string;
   readonly field?: { readonly label: string; readonly initial: string; readonly isNumber?: boolean };
-  /** @returns a sentence instead, where the value makes no action */
+  /** @param value that of the field, or of the choice in the plan @returns a sentence instead, where the value makes no action */
   action(value: string): Action | string;
 }
 
@@ -68,6 +68,14 @@ export function PlanDialog({ draft, onApplied, onClosed }: PlanDialogProps) {
   const [isApplying, setApplying] = useState(false);
   const action = draft.action(value.trim());
   const { plan, failure } = usePlan(action, attempt);
+  const [confirmation, setConfirmation] = useState("");
+  // The list stays while the plan for another of its options is made, and when there is none.
+  const choice = useRef<PlanChoice>();
+  choice.current = plan?.choice ?? choice.current;
+  const isReady =
+    plan !== undefined &&
+    plan.choice?.chosen !== "" &&
+    (plan.confirmation === undefined || plan.confirmation === confirmation.trim());
   useLayoutEffect(() => {
     dialog.current!.showModal();
     const input = dialog.current!.querySelector("input");
@@ -77,10 +85,11 @@ export function PlanDialog({ draft, onApplied, onClosed }: PlanDialogProps) {
   }, []);
   const apply = async (event: Event) => {
     event.preventDefault();
-    if (!plan || typeof action === "string" || isApplying) return;
+    if (!isReady || typeof action === "string" || isApplying) return;
     setApplying(true);
     try {
-      const { warnings } = await post<ApplyResponse>("apply", { action, basis: plan.basis } satisfies ApplyRequest);
+      const request: ApplyRequest = { action, basis: plan.basis, confirmation: confirmation.trim() };
+      const { warnings } = await post<ApplyResponse>("apply", request);
       onApplied({ title: plan.title, warnings });
       dialog.current?.close();
     } catch (error) {
@@ -113,17 +122,43 @@ export function PlanDialog({ draft, onApplied, onClosed }: PlanDialogProps) {
             />
           </label>
         )}
+        {choice.current && (
+          <label class="field">
+            {choice.current.label}
+            <select class="select" value={value || choice.current.chosen} onChange={edit}>
+              {!value && !choice.current.chosen && <option value="">Choose…</option>}
+              {choice.current.options.map((option) => (
+                <option key={option.value} value={option.value}>
+                  {option.text}
+                </option>
+              ))}
+            </select>
+          </label>
+        )}
         {refusal && <Notice tone="error">{capital(refusal)}</Notice>}
         <section class="plan" aria-label="Plan" aria-live="polite">
           {plan && <Plan {...plan} />}
           {failure && <Notice tone="error">{capital(failure)}</Notice>}
           {!plan && !failure && <p class="muted">{typeof action === "string" ? action : "Making the plan…"}</p>}
         </section>
+        {plan?.confirmation !== undefined && (
+          <label class="field">
+            Type {plan.confirmation} to confirm
+            <input
+              type="text"
+              value={confirmation}
+              autocomplete="off"
+              autocapitalize="off"
+              spellcheck={false}
+              onInput={(event) => setConfirmation(event.currentTarget.value)}
+            />
+          </label>
+        )}
         <footer>
           <button type="button" class="button cancel" onClick={() => dialog.current!.close()}>
             Cancel
           </button>
-          <button type="submit" class="button primary" aria-disabled={!plan || isApplying}>
+          <button type="submit" class="button primary" aria-disabled={!isReady || isApplying}>
             {isApplying ? "Applying…" : verb}
           </button>
         </footer>
@@ -132,12 +167,12 @@ export function PlanDialog({ draft, onApplied, onClosed }: PlanDialogProps) {
   );
 }
 
-function Plan({ changes, effects, warnings, command }: ActionPlan) {
+function Plan({ changes, foldsChanges, effects, warnings, command }: ActionPlan) {
   return (
     <>
-      {changes.length > 0 && <h3>What changes</h3>}
-      <Changes changes={changes} />
-      {effects.length > 0 && <h3>What will happen</h3>}
+      {(changes.length > 0 || foldsChanges) && <h3>What changes</h3>}
+      {!foldsChanges && <Changes changes={changes} />}
+      {!foldsChanges && effects.length > 0 && <h3>What will happen</h3>}
       <ul>
         {effects.map((effect) => (
           <li key={effect}>{capital(effect)}</li>
@@ -148,6 +183,12 @@ function Plan({ changes, effects, warnings, command }: ActionPlan) {
           {capital(warning)}
         </Notice>
       ))}
+      {foldsChanges && changes.length > 0 && (
+        <details class="more">
+          <summary>The values before and after</summary>
+          <Changes changes={changes} />
+        </details>
+      )}
       <h3>The same with tsctl</h3>
       <Command text={command} />
     </>

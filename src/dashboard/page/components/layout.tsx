@@ -131,7 +131,7 @@ export function Tabs({
 }: {
   readonly tabs: Readonly<Record<string, readonly [string, () => ComponentChildren]>>;
 }) {
-  const { view, id, tab = "" } = useRoute();
+  const { view, id, stack, tab = "" } = useRoute();
   const names = Object.keys(tabs);
   const chosen = names.includes(tab) ? tab : names[0]!;
   return (
@@ -140,7 +140,7 @@ export function Tabs({
         {names.map((name, at) => (
           <a
             key={name}
-            href={hrefOf({ view, id, tab: at === 0 ? "" : name })}
+            href={hrefOf({ view, id, stack, tab: at === 0 ? "" : name })}
             aria-current={name === chosen ? "page" : undefined}
           >
             {tabs[name]![0]}

@@ -1,4 +1,5 @@
 /** Shows what is wrong, why, and the command that helps. */
+import type { ComponentChildren } from "preact";
 import type { ProblemRow } from "../../views/problems.js";
 import { capital, formatCount } from "../format.js";
 import { type Target, useRoute } from "../route.js";
@@ -27,11 +28,17 @@ export function Problems({ problems }: { readonly problems: readonly ProblemRow[
 }
 
 /** A name keeps its case. */
-function asSentence(text: string, name: string): string {
+export function asSentence(text: string, name: string): string {
   return text.startsWith(name) ? text : capital(text);
 }
 
-function Problem({ problem }: { readonly problem: ProblemRow }) {
+interface ProblemProps {
+  readonly problem: ProblemRow;
+  /** What stands below the cause. */
+  readonly children?: ComponentChildren;
+}
+
+export function Problem({ problem, children }: ProblemProps) {
   const { severity, subject, summary, cause, command, sinceMs, affected, moreAffected, taskId, area } = problem;
   const { id } = useRoute();
   const isHere = subject.id === id;
@@ -61,6 +68,7 @@ function Problem({ problem }: { readonly problem: ProblemRow }) {
           )}
         </div>
         <p>{asSentence(cause, subject.name)}</p>
+        {children}
         {problem.silence && (
           <p class="muted">
             Silenced until {new Date(problem.silence.untilMs).toLocaleString()}: {problem.silence.reason}

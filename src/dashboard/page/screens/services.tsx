@@ -1,7 +1,6 @@
 import type { ServiceRow } from "../../views/service-rows.js";
 import type { ServicesData, StackSummary } from "../../views/services.js";
 import type { SparklinesData } from "../../views/usage-graphs.js";
-import { ActionButton } from "../actions/actions.js";
 import { KnownCount, useKnownCount } from "../components/known-count.js";
 import { Card, Empty, PageHeader } from "../components/layout.js";
 import { Link, NameLink } from "../components/link.js";
@@ -14,7 +13,6 @@ import { usePart } from "../live.js";
 import { useRoute } from "../route.js";
 import { SparklinesNote, usageColumns } from "../usage/usage.js";
 import { NoServices } from "./overview.js";
-import { Releases, StackState } from "./stack.js";
 
 export const SERVICES = { title: "Services", to: { view: "services" } };
 
@@ -68,32 +66,40 @@ export function Tags({ texts }: { readonly texts: readonly string[] }) {
   );
 }
 
+export function ServiceFilters() {
+  return (
+    <>
+      <Choice name="show" options={{ "": "All", trouble: "In trouble" }} />
+      <Search label="Search services" />
+    </>
+  );
+}
+
+export function ServiceTable({ stack, rows }: { readonly stack: string; readonly rows: readonly ServiceRow[] }) {
+  const columns = columnsOf(usePart<SparklinesData>("sparklines").data);
+  return <Table label={`Services of ${stack || "no stack"}`} columns={columns} rows={rows} rowKey={({ id }) => id} />;
+}
+
+/** Says why the search or the filter has left no service. */
+export function NoneFound() {
+  return useRoute().q ? <NoMatch /> : <Empty icon="check" title="No service is in trouble" />;
+}
+
 export function ServicesScreen() {
-  const { stack } = useRoute();
   const { data } = usePart<ServicesData>("services");
   const detail = data && `${counted(data.total, "service")}${data.troubled > 0 ? `, ${data.troubled} in trouble` : ""}`;
   return (
     <>
-      <PageHeader title={stack ?? "Services"} parent={stack ? SERVICES : undefined} detail={detail ?? "…"}>
-        <Choice name="show" options={{ "": "All", trouble: "In trouble" }} />
-        <Search label="Search services" />
-        {stack && <ActionButton verb="Roll back" object={stack} action={() => ({ kind: "roll-back-stack", stack })} />}
+      <PageHeader title="Services" detail={detail ?? "…"}>
+        <ServiceFilters />
       </PageHeader>
-      {stack && <StackState />}
       <Loaded<ServicesData> part="services">{(data) => <Services {...data} />}</Loaded>
-      {stack && <Releases stack={stack} />}
     </>
   );
 }
 
 function Services({ page, stacks, total }: ServicesData) {
-  const { q, stack } = useRoute();
-  const columns = columnsOf(usePart<SparklinesData>("sparklines").data);
-  if (page.total === 0) {
-    const none = stack ? <Empty icon="search" title="There is no such stack" /> : <NoServices />;
-    const filtered = q ? <NoMatch /> : <Empty icon="check" title="No service is in trouble" />;
-    return <Card>{total === 0 ? none : filtered}</Card>;
-  }
+  if (page.total === 0) return <Card>{total === 0 ? <NoServices /> : <NoneFound />}</Card>;
   return (
     <>
       {stacks.map((summary) => (
@@ -103,16 +109,11 @@ function Services({ page, stacks, total }: ServicesData) {
           aside={
             <>
               <StackCounts {...summary} />
-              {!stack && summary.name && <Link to={{ view: "services", stack: summary.name }}>Releases</Link>}
+              {summary.name && <Link to={{ view: "services", stack: summary.name }}>Open</Link>}
             </>
           }
         >
-          <Table
-            label={`Services of ${summary.name || "no stack"}`}
-            columns={columns}
-            rows={page.rows.filter((row) => row.stack === summary.name)}
-            rowKey={({ id }) => id}
-          />
+          <ServiceTable stack={summary.name} rows={page.rows.filter((row) => row.stack === summary.name)} />
         </Card>
       ))}
       <Pager page={page} />

@@ -32,7 +32,7 @@ import { RESTORES, recordOf } from "./records.js";
 import { targetFor } from "./repositories.js";
 import { activePeers, MAX_NAMED_PEERS, membersRefusal, nearestBackup } from "./restore-budget-members.js";
 import { choiceText, chooseBackup, isUpTo } from "./restore-choice.js";
-import { planRestore, type RestoreOrder } from "./restore-plan.js";
+import { planRestore, type RestoreOrder, type RestorePlan } from "./restore-plan.js";
 import { askRestoreStep, RestoreRun } from "./restore-run.js";
 import { lostMigrations } from "./restore-schema-migrations.js";
 import { beginRestore, writeRestore } from "./restore-writes.js";
@@ -54,6 +54,7 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
   service(catalog: VolumeCatalog): UntypedServiceImplementation {
     return unaryService(RestoresService, this.#options, {
       startRestore: (request, cause) => this.startRestore(request, cause),
+      planRestore: (request) => this.planRestore(request),
       getRestore: (request) => this.getRestore(request),
       cancelRestore: (request, cause) => this.cancelRestore(request, cause),
       listVolumes: (request) => catalog.listVolumes(request),
@@ -63,15 +64,11 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
   async startRestore(request: StartRestoreRequest, cause?: Cause): Promise<StartRestoreResponse> {
     const { store, random } = this.#options;
     const order = await this.#orderOf(request);
-    if ("candidates" in order) {
-      if (!request.canChoose) throw failedPrecondition(choiceText(order));
-      return { restore: undefined, risks: [], warnings: [], choice: order };
-    }
+    if ("candidates" in order) return askForChoice(order, request);
     const running = store.view((read) => restoreOf(read, order.volume));
     const isSame = running?.snapshot?.id === order.snapshot.id && ["", running.nodeId].includes(order.nodeId);
     if (isSame && !running.loader === !order.loader) return { restore: running, risks: [], warnings: [] };
-    const plan = store.view((read) => planRestore(order, read));
-    if (plan.restore.needsStoppedMembers) await this.#checkMembers(plan.restore, request);
+    const plan = await this.#planOf(order, request);
     if (plan.risks.length > 0 && !request.isConfirmed) return plan;
     const restore = { ...plan.restore, id: newObjectId(random) };
     await this.#beginOnNode(restore);
@@ -83,6 +80,11 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
       beginRestore(tx, restore);
     }, cause);
     return { ...plan, restore };
+  }
+
+  async planRestore(request: StartRestoreRequest): Promise<StartRestoreResponse> {
+    const order = await this.#orderOf(request);
+    return "candidates" in order ? askForChoice(order, request) : this.#planOf(order, request);
   }
 
   getRestore({ id }: GetRestoreRequest): GetRestoreResponse {
@@ -162,6 +164,12 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
     };
   }
 
+  async #planOf(order: RestoreOrder, request: StartRestoreRequest): Promise<RestorePlan> {
+    const plan = this.#options.store.view((read) => planRestore(order, read));
+    if (plan.restore.needsStoppedMembers) await this.#checkMembers(plan.restore, request);
+    return plan;
+  }
+
   /** @throws StatusError while other members run */
   async #checkMembers(restore: VolumeRestore, request: StartRestoreRequest): Promise<void> {
     const { store } = this.#options;
@@ -188,6 +196,12 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
     }
     throw failedPrecondition(`node ${restore.nodeName} does not report its volumes: check its Docker Engine`);
   }
+}
+
+/** @throws StatusError for a client that cannot show the candidates */
+function askForChoice(choice: BackupChoice, { canChoose }: StartRestoreRequest): StartRestoreResponse {
+  if (!canChoose) throw failedPrecondition(choiceText(choice));
+  return { restore: undefined, risks: [], warnings: [], choice };
 }
 
 /** Returns the restore that has locked a volume. */

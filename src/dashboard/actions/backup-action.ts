@@ -1,0 +1,85 @@
+/** Starts a backup of a volume, as `tsctl backup create --detach` does. */
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { BackupsService } from "../../api/generated/tswarm/v1/backups.js";
+import { attempt } from "../../async/attempt.js";
+import { askForPins } from "../../diagnosis/sources/pins.js";
+import { missesNewWrites } from "../../model/backups/health.js";
+import { type BackupPolicy, effectiveLabels, parseBackupLabels } from "../../model/backups/labels.js";
+import { BackupSettingError } from "../../model/backups/setting-error.js";
+import { isJob } from "../../model/service-spec.js";
+import { hasEnded, isWanted } from "../../model/task-states.js";
+import { tsctl } from "../../model/text/shell-quote.js";
+import { usesVolume, volumeUses } from "../../model/volumes/volume-use.js";
+import type { Connection } from "../../operations/connection.js";
+import { ClientError } from "../../operations/failure.js";
+import { nameList } from "../../operations/name-list.js";
+import { listServices, listTasks, serviceName } from "../../operations/objects.js";
+import { requireSupport } from "../../operations/volumes/pins.js";
+import { lacksBudget } from "../../operations/warnings/member-warnings.js";
+import { stopWarnings } from "../../operations/warnings/stop-warnings.js";
+import type { Action } from "../protocol.js";
+import { type ActionContext, basisOf, type PreparedAction } from "./prepared-action.js";
+
+/** A service with a task that has the volume now. */
+interface User {
+  readonly service: Service;
+  /** Undefined for labels that cannot be read. The leader then refuses the backup. */
+  readonly policy: BackupPolicy | undefined;
+}
+
+export async function prepareBackup(
+  { connection }: ActionContext,
+  action: Extract<Action, { readonly kind: "back-up" }>,
+): Promise<PreparedAction> {
+  const { volume, target = "" } = action;
+  const users = await usersOf(connection, volume);
+  const isDumped = users.some(({ policy }) => policy?.dump);
+  const stopsTasks = !isDumped && !users.some(({ policy }) => policy?.isLive);
+  const stopped = stopsTasks ? users.map(({ service }) => service).filter(({ spec }) => !isJob(spec)) : [];
+  const names = stopped.map(serviceName).sort();
+  const stop = { cause: `the backup of ${volume}`, stops: (task: Task) => usesVolume(task, volume) };
+  return {
+    basis: basisOf(action, names),
+    plan: async () => ({
+      title: `Start a backup of ${volume}`,
+      changes: [],
+      effects: [
+        `${isDumped ? "a dump of " : ""}volume ${volume} is copied to ${target ? `the target ${target}` : "its backup target"}`,
+        names.length > 0
+          ? `the tasks of ${nameList(names)} stop while the last changes are copied, and then start again`
+          : "no service stops",
+        "older backups are then removed, unless the volume's retention keeps them",
+      ],
+      warnings: await stopWarnings(
+        connection,
+        stopped.filter(({ spec }) => lacksBudget(spec)),
+        () => stop,
+      ),
+      command: tsctl("backup create", volume, ...(target ? ["--target", target] : [])),
+    }),
+    async apply() {
+      const call = connection.call(BackupsService.startBackup, { volume, target });
+      if (!missesNewWrites(await requireSupport("backing up a volume", call))) return [];
+      throw new ClientError(`an earlier backup of ${volume} is in progress: try again when it has ended`);
+    },
+  };
+}
+
+/** @throws ClientError */
+async function usersOf(connection: Connection, volume: string): Promise<readonly User[]> {
+  const pins = await askForPins(connection);
+  if (!pins) throw new ClientError("the leader does not answer: try again in a moment");
+  const serviceIds = pins.uses.filter((use) => use.volume === volume).map(({ serviceId }) => serviceId);
+  if (serviceIds.length === 0) return [];
+  const [services, tasks] = await Promise.all([
+    listServices(connection, { idPrefixes: serviceIds }),
+    listTasks(connection, { serviceIds }),
+  ]);
+  return services.flatMap((service) => {
+    const live = tasks.filter((task) => task.serviceId === service.id && isWanted(task) && !hasEnded(task));
+    const use = live.flatMap((task) => volumeUses(task)).find(({ name }) => name === volume);
+    if (!use) return [];
+    const labels = effectiveLabels(service.spec?.annotations?.labels ?? {}, use.labels);
+    return { service, policy: attempt(() => parseBackupLabels(labels), BackupSettingError) };
+  });
+}
