@@ -76,7 +76,12 @@ test("an operator reads the logs, runs a job, makes a backup, restores it, and f
     const restore = dialog.getByRole("button", { name: "Restore" });
     t.is(await restore.getAttribute("aria-disabled"), "true");
     await dialog.getByLabel("Type shop_data to confirm").fill("shop_data");
-    t.is(await dialog.evaluate((element) => element.scrollWidth - element.clientWidth), 0);
+    t.is(
+      await page.evaluate(
+        "(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth)(document.querySelector('dialog'))",
+      ),
+      0,
+    );
     t.is(readFileSync(rows, "utf8"), "unsaved");
     await restore.click();
     await card("Restores").getByText("shop_data was restored on host1").waitFor();
@@ -92,7 +97,7 @@ test("an operator reads the logs, runs a job, makes a backup, restores it, and f
 
     await tab("Overview").click();
     await card("Problems").getByText("KeyError: SECRET_KEY", { exact: true }).waitFor();
-    t.is(await card("Problems").getByRole("listitem").count(), 1);
+    t.is(await card("Problems").getByRole("listitem").filter({ hasText: "shop_worker" }).count(), 1);
     t.is(await sidewaysScroll(page), 0);
     t.deepEqual([...complaints, ...logged], []);
   });

@@ -4,6 +4,7 @@ import "./styles/shell.css";
 import "./styles/components.css";
 import "./styles/tables.css";
 import "./styles/screens.css";
+import "./styles/stack.css";
 import "./styles/history.css";
 import "./styles/dialog.css";
 import { App } from "./app.js";

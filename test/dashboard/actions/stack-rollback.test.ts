@@ -82,8 +82,8 @@ test.serial("a release that has failed halfway is one problem on the page of its
   const { client } = await serve(t, cluster.socket);
   const tab = await client.open({ view: "services", stack: "shop" });
   t.teardown(() => tab.close());
-  const { problems } = (await tab.first("stack")) as StackData;
-  t.log(JSON.stringify(problems, null, 1));
+  await cluster.until("the release is reported", () => JSON.stringify(tab.of("stack")).includes("release-unfinished"));
+  const { problems } = tab.of("stack").at(-1) as StackData;
   t.is(problems.length, 1);
   t.like(problems[0], { subject: { name: "shop_db" }, related: [{ kind: "release-unfinished" }] });
 });

@@ -122,8 +122,8 @@ test.serial("a stack's page shows its running deployment and its releases, and r
   const dialog = page.getByRole("dialog");
   await dialog.getByText("supersedes a deployment").waitFor();
   t.regex(
-    await dialog.getByRole("region", { name: "Plan" }).innerText(),
-    /^What changes\s+Roll back shop to release 1 \(.*first\)\s+Update service shop_db: image db:slow → db:1\n/,
+    (await dialog.getByRole("region", { name: "Plan" }).textContent()) ?? "",
+    /^What changes\s*Roll back shop to release 1 \(.*first\)\s*Update service shop_db: image db:slow → db:1/,
   );
   await dialog.getByRole("button", { name: "Roll back" }).click();
   await page.getByText(/The rollback to release 1 .* succeeded/).waitFor();

@@ -29,7 +29,7 @@ interface EntryProps {
 /** A row that wraps on a narrow screen, where a table would have to drop its buttons. */
 function Entry({ name, status, detail, note, children }: EntryProps) {
   return (
-    <li>
+    <li class="entry">
       <strong>{name}</strong>
       <div class="entry-state">{status && <State tone={status.tone}>{status.text}</State>}</div>
       <p class="entry-detail muted">{detail}</p>
@@ -42,7 +42,7 @@ function Entry({ name, status, detail, note, children }: EntryProps) {
 function Entries({ more = 0, children }: { readonly more?: number; readonly children: ComponentChildren }) {
   return (
     <>
-      <ul class="entries">{children}</ul>
+      <ul>{children}</ul>
       {more > 0 && <p class="card-footer muted">{formatCount(more)} more are not shown.</p>}
     </>
   );
