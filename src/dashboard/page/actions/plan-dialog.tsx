@@ -70,7 +70,7 @@ export function PlanDialog({ draft, onApplied, onClosed }: PlanDialogProps) {
   const { plan, failure } = usePlan(action, attempt);
   const [confirmation, setConfirmation] = useState("");
   // The list stays while the plan for another of its options is made, and when there is none.
-  const choice = useRef<PlanChoice>();
+  const choice = useRef<PlanChoice | undefined>(undefined);
   choice.current = plan?.choice ?? choice.current;
   const isReady =
     plan !== undefined &&
