@@ -29,11 +29,10 @@ import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot
 import type { Route } from "../protocol.js";
 import { routeCheckStatus, routeResults, SERVING } from "./check-status.js";
 import { cut, nodeReference, type Reference, serviceReference } from "./objects.js";
-import type { Share } from "./overview.js";
 import { mapPage, type Page, pageOf, searchOf } from "./paging.js";
 import { type Assessment, assess, type ProblemRow, problemRow } from "./problems.js";
 import { type RouteLink, routeLink, searchedRoutes } from "./route-links.js";
-import { byUrgency, needsAttention, type Status } from "./tone.js";
+import { byUrgency, needsAttention, type Share, type Status } from "./tone.js";
 import type { View } from "./view.js";
 
 const MAX_PROBLEMS = 3;

@@ -12,6 +12,7 @@ import { mapPage, type Page, pageOf } from "./paging.js";
 import { type Assessment, assess, type ProblemRow, problemRow } from "./problems.js";
 import { type ServiceRow, serviceRows } from "./service-rows.js";
 import { type StackSummary, stacksOf } from "./services.js";
+import type { Share } from "./tone.js";
 import { byUrgency, needsAttention } from "./tone.js";
 import type { View } from "./view.js";
 
@@ -20,12 +21,6 @@ const MAX_STACKS = 8;
 const MAX_SERVICES_OF_STACK = 8;
 const MAX_ROLLOUTS = 5;
 const RECENT_EVENTS = 5;
-
-/** How many of some objects are as they should be. */
-export interface Share {
-  readonly good: number;
-  readonly all: number;
-}
 
 export interface StackOverview extends StackSummary {
   /** The services that most need attention; the others are folded. */

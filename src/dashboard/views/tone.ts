@@ -16,3 +16,9 @@ export function byUrgency(a: Tone, b: Tone): number {
 export function needsAttention(tone: Tone): boolean {
   return tone === "error" || tone === "warning";
 }
+
+/** How many of some objects are as they should be. */
+export interface Share {
+  readonly good: number;
+  readonly all: number;
+}

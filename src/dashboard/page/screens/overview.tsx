@@ -1,6 +1,6 @@
-import type { OverviewData, Share, StackOverview } from "../../views/overview.js";
+import type { OverviewData, StackOverview } from "../../views/overview.js";
 import type { ShellData } from "../../views/problems.js";
-import type { Tone } from "../../views/tone.js";
+import type { Share, Tone } from "../../views/tone.js";
 import { Command } from "../components/command.js";
 import { RecentEvents } from "../components/events.js";
 import { useKnownCount } from "../components/known-count.js";
