@@ -12,8 +12,7 @@ import { mapPage, type Page, pageOf } from "./paging.js";
 import { type Assessment, assess, type ProblemRow, problemRow } from "./problems.js";
 import { type ServiceRow, serviceRows } from "./service-rows.js";
 import { type StackSummary, stacksOf } from "./services.js";
-import type { Share } from "./tone.js";
-import { byUrgency, needsAttention } from "./tone.js";
+import { byUrgency, needsAttention, type Share } from "./tone.js";
 import type { View } from "./view.js";
 
 const MAX_PROBLEMS = 10;
