@@ -29,11 +29,10 @@ import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot
 import type { Route } from "../protocol.js";
 import { routeCheckStatus, routeResults, SERVING } from "./check-status.js";
 import { cut, nodeReference, type Reference, serviceReference } from "./objects.js";
-import type { Share } from "./overview.js";
 import { mapPage, type Page, pageOf, searchOf } from "./paging.js";
 import { type Assessment, assess, type ProblemRow, problemRow } from "./problems.js";
 import { type RouteLink, routeLink, searchedRoutes } from "./route-links.js";
-import { byUrgency, needsAttention, type Status } from "./tone.js";
+import { byUrgency, needsAttention, type Share, type Status } from "./tone.js";
 import type { View } from "./view.js";
 
 const MAX_PROBLEMS = 3;
@@ -123,7 +122,7 @@ export function ingressData({ snapshot, problems }: Assessment, nowMs: number): 
   };
 }
 
-function routeStatus(snapshot: ClusterSnapshot, route: HttpRoute, nowMs: number): Status {
+export function routeStatus(snapshot: ClusterSnapshot, route: HttpRoute, nowMs: number): Status {
   const { state, certificates, proxies } = routesOf(snapshot);
   if (state !== "on") return { tone: "idle", text: state === "off" ? "Not served" : "Unknown" };
   if (![...proxies.values()].some(({ version, isCurrent }) => isCurrent || version !== "")) {
@@ -152,7 +151,7 @@ function routeStatus(snapshot: ClusterSnapshot, route: HttpRoute, nowMs: number)
   return status.tone === "ok" && isCutOff ? { tone: "error", text: "Sender refused" } : status;
 }
 
-function failedAnswer(snapshot: ClusterSnapshot, route: HttpRoute): string {
+export function failedAnswer(snapshot: ClusterSnapshot, route: HttpRoute): string {
   const results = routeResults(snapshot, route);
   const [first, ...others] = results.filter(fails);
   const count = others.length > 0 ? `; ${others.length + 1} of ${results.length} tasks fail` : "";
