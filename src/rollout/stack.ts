@@ -45,8 +45,20 @@ export interface Stack {
   readonly projectPaths?: ReadonlyMap<string, string>;
   /** With Compose's meaning, the secrets and configs with `file` that services have. */
   readonly payloadSources?: readonly PayloadSource[];
+  /** The secrets whose files this checkout does not have. Their specifications have no data. */
+  readonly absentSecrets?: readonly AbsentSecret[];
   /** What has no effect, or not the expected one; one line each. */
   readonly warnings: readonly string[];
+}
+
+export interface AbsentSecret {
+  /** The name in the file, and the one in the cluster. */
+  readonly key: string;
+  readonly name: string;
+  /** As it is written. */
+  readonly path: string;
+  /** The error if the cluster does not have the secret either; undefined if no service lists it. */
+  readonly refusal: string | undefined;
 }
 
 export interface ProjectOptions {

@@ -27,6 +27,7 @@ import { isThisNode } from "../settings.js";
 import { formerFiles } from "./former-files.js";
 import type { ComposeProject } from "./project.js";
 import { searchProject } from "./project-flags.js";
+import { loadableProject } from "./stored-variables.js";
 
 /** What the tasks run, by the full names of their services. */
 export type RunningSpecs = ReadonlyMap<string, TaskSpec | undefined>;
@@ -49,7 +50,7 @@ export async function tellOfEditedFiles(invocation: Invocation, stack: string, r
     // The tasks have the mounts of the files that `up` has read, which nobody repeats for a restart.
     const { files, lacking, projectDirectory } = formerFiles(found, await readFileNames(connection, stack));
     const project = lacking.length > 0 ? { ...found, files, projectDirectory } : found;
-    const edited = await findEdited(invocation, connection, project, running);
+    const edited = await findEdited(invocation, connection, await loadableProject(connection, project), running);
     if (edited.size === 0) return;
     printWarnings(
       terminal,

@@ -14,6 +14,7 @@ import { printWarnings } from "../render/warnings.js";
 import { readOrRefuse } from "../stack/files.js";
 import { addServicesFlags, readProject } from "./project-flags.js";
 import { selectServices, withProfilesOf } from "./selection.js";
+import { showSourcesOfImages, withStoredVariables } from "./stored-variables.js";
 
 export interface ImageProject {
   readonly connection: Connection;
@@ -35,7 +36,9 @@ export async function readImageProject(
   { readsBuilds, deps }: { readonly readsBuilds: boolean; readonly deps: boolean },
 ): Promise<ImageProject> {
   const found = await readProject(invocation);
-  const request = { ...readOrRefuse(() => withProfilesOf(invocation.args, found)), readsBuilds };
+  const local = { ...readOrRefuse(() => withProfilesOf(invocation.args, found)), readsBuilds };
+  const stored = await withStoredVariables(invocation, local, false);
+  const request = stored.project;
   const whole = readOrRefuse(() => loadStack(request));
   printWarnings(invocation.terminal, [...found.warnings, ...whole.warnings]);
   const connection = await invocation.connect();
@@ -44,5 +47,6 @@ export async function readImageProject(
   const chosen = selectServices(whole, invocation.args, new FlagReader({ deps }));
   const lost = changeTexts(lostInImages(request, chosen, live), "is no longer set, which changes");
   printWarnings(invocation.terminal, lost);
+  showSourcesOfImages(invocation, stored);
   return { connection, whole, chosen, live, request };
 }

@@ -27,6 +27,7 @@ import { withPullOrBuild } from "./pull-or-build.js";
 import { withPulls } from "./pull-policy.js";
 import { planRelease } from "./release.js";
 import { selectServices } from "./selection.js";
+import { showSourcesOfImages, withStoredVariables } from "./stored-variables.js";
 import { lostTexts } from "./variables.js";
 
 /** The flags of `up` that are about other things than images. */
@@ -39,7 +40,8 @@ export async function upImagesOnly(run: DeploymentCommand, project: ComposeProje
   const { given, invocation } = run;
   const flags = new FlagReader(given.flags);
   refuseBesideImagesOnly(flags, OTHER_FLAGS);
-  const request = { ...project, readsBuilds: !flags.has("--no-build") };
+  const stored = await withStoredVariables(given, { ...project, readsBuilds: !flags.has("--no-build") }, false);
+  const request = stored.project;
   const images = readOrRefuse(() => loadImages(request));
   const connection = await invocation.connect();
   const services = await listServices(connection, { labels: { [STACK_LABEL]: project.name } });
@@ -59,6 +61,7 @@ export async function upImagesOnly(run: DeploymentCommand, project: ComposeProje
   const obstacles = [...(stack.obstacles ?? []), ...lost];
   if (obstacles.length > 0) throw new Refusal(obstacles);
   sources.show();
+  showSourcesOfImages(given, stored);
   if (flags.isSet("--dry-run")) return dryRun(run, connection, stack);
   const release = await planRelease(run, connection, stack, isNew);
   const status = await deployLoaded(release.command, connection, stack, {

@@ -20,8 +20,10 @@ import { addDeploymentFlags, beginDeployment, deployLoaded } from "../stack/depl
 import { checkStackFeatures } from "../stack/features.js";
 import { readOrRefuse } from "../stack/files.js";
 import type { LoadedStack } from "../stack/load.js";
+import { showAbsentSecrets, withAbsentSecrets } from "./absent-secrets.js";
 import { withAttachableNetworks } from "./attachable.js";
 import { withDefaults } from "./defaults.js";
+import { lostWithDotenv, namesOfDotenv, noteDeployment } from "./deployed-variables.js";
 import { dryRun } from "./dry-run.js";
 import { addFolderFlags, withProjectFolder } from "./folder.js";
 import { refuseForgottenFiles } from "./forgotten-files.js";
@@ -39,6 +41,7 @@ import { planRelease } from "./release.js";
 import { withReplicaVolumes } from "./replica-volumes.js";
 import { withScales } from "./scale.js";
 import { selectServices, withProfilesOf, withScaledToZero } from "./selection.js";
+import { showOtherSources, withStoredVariables } from "./stored-variables.js";
 import { findTakeover, folderOnNode, offerTakeover, type Takeover, withTakeoverObstacles } from "./takeover.js";
 import { aroundTakeover, withTakeoverSettings } from "./takeover-run.js";
 import { loadProject } from "./variables.js";
@@ -55,15 +58,14 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   if (readPull(flags)) flags.refuse(["--resolve-image"], "cannot be combined with --pull");
   refuseBesideKept(flags);
   const found = { ...(await readProject(given)), imagesOnly: flags.isSet("--images-only") };
-  const project = readOrRefuse(() => withProfilesOf(given.args, found));
-  const run = await beginDeployment(asDeployment(given), project.projectDirectory);
+  const local = readOrRefuse(() => withProfilesOf(given.args, found));
+  const run = await beginDeployment(asDeployment(given), local.projectDirectory);
   const { invocation } = run;
-  printWarnings(invocation.terminal, project.warnings);
-  if (project.imagesOnly) return upImagesOnly(run, project);
-  const { loaded, lostVariables, rememberVariables } = loadProject({
-    ...project,
-    readsBuilds: !flags.has("--no-build"),
-  });
+  printWarnings(invocation.terminal, local.warnings);
+  if (local.imagesOnly) return upImagesOnly(run, local);
+  const stored = await withStoredVariables(given, { ...local, readsBuilds: !flags.has("--no-build") }, true);
+  const { project } = stored;
+  const { loaded, usedNames, lostVariables, rememberVariables } = loadProject(project, namesOfDotenv(stored));
   const connection = await invocation.connect();
   const stackServices = await listServices(connection, { labels: { [STACK_LABEL]: loaded.name } });
   checkMeaning(loaded, stackServices);
@@ -75,7 +77,8 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   }
 
   // Each stage returns the stack with its own changes and obstacles, and changes nothing in the cluster.
-  const takeover = await findTakeover(invocation, connection, loaded, stackServices);
+  const complete = await withAbsentSecrets(connection, loaded, stackServices);
+  const takeover = await findTakeover(invocation, connection, complete, stackServices);
   const folder = await withProjectFolder(takeover.stack, {
     inPlace: folderOnNode(takeover),
     invocation,
@@ -103,12 +106,13 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
     verb: own ? "run" : "up",
   });
   const lost = flags.isSet("--accept-defaults") ? [] : await lostVariables(connection, chosen, live);
+  const unstored = flags.isSet("--accept-defaults") ? [] : await lostWithDotenv(connection, stored, chosen, live);
   const unread = [live];
   const stack: LoadedStack = {
     ...kept.addTo(chosen),
     // A takeover shows them before it asks.
     ...(takeover.plan && { warnings: [] }),
-    obstacles: [...(chosen.obstacles ?? []), ...lost],
+    obstacles: [...(chosen.obstacles ?? []), ...lost, ...unstored],
     takeLive: () => unread.pop(),
     ...(defaults.isNew && { afterImages: volumes.afterImages }),
   };
@@ -116,6 +120,8 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   kept.check(plan);
   folder.show(volumes.lines);
   sources.show();
+  showOtherSources(given, stored, usedNames);
+  showAbsentSecrets(given, stack);
   if (!own) hosts.warn(stack);
   await offerTakeover(invocation, takeover, chosen);
   const release = await planRelease(
@@ -149,6 +155,8 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   if (status === ExitCode.success && !own) await pulls.remember();
   if (status === ExitCode.success) await files.settle();
   if (status === ExitCode.success) await volumes.remember();
+  const isFull = !own && given.args.length === 0 && !flags.has("--no-recreate");
+  if (status === ExitCode.success && isFull) await noteDeployment(given, connection, stored, usedNames);
   if (status === ExitCode.success && !own) await hosts.show(stack);
   return status;
 };

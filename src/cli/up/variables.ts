@@ -19,6 +19,8 @@ import { readOrRefuse } from "../stack/files.js";
 
 export interface LoadedProject {
   readonly loaded: Stack;
+  /** The names of the variables that the files use, and that are set. */
+  readonly usedNames: ReadonlySet<string>;
   /** Lists the obstacles of variables that are missing now. @param stack as it will be deployed */
   lostVariables(connection: Connection, stack: Stack, live: LiveObjects): Promise<readonly string[]>;
   /** Stores the names of the variables that are set. @param forgets whether the missing ones are given up */
@@ -31,8 +33,8 @@ export function lostTexts(changes: readonly UnsetChange[]): readonly string[] {
   );
 }
 
-/** @throws UsageError */
-export function loadProject(request: StackRequest): LoadedProject {
+/** @param otherNames variables to remember, although the files do not name them @throws UsageError */
+export function loadProject(request: StackRequest, otherNames: readonly string[] = []): LoadedProject {
   const uses = new VariableUses();
   const read = readOrRefuse(() => loadStack({ ...request, whenUsed: uses.note }));
   const labels: Record<string, string> = uses.set.size > 0 ? { [VARIABLES_LABEL]: [...uses.set].sort().join() } : {};
@@ -42,6 +44,7 @@ export function loadProject(request: StackRequest): LoadedProject {
   const load: LoadWith = (name, value) => loadWith(request, [name], value);
   return {
     loaded: { ...read, services },
+    usedNames: uses.set,
     async lostVariables(connection, stack, live) {
       if (uses.missing.size === 0) return [];
       const had = new Map(servicesOf(live).map((one) => [nameOf(one), variablesOf(one)]));
@@ -53,6 +56,12 @@ export function loadProject(request: StackRequest): LoadedProject {
       return lostTexts([...own, ...ofBuilds, ...unsetUses(read, added, missing(remembered), load)]);
     },
     rememberVariables: (connection, live, forgets) =>
-      rememberVariableNames(connection, read.name, servicesOf(live), [...uses.set], forgets ? [...uses.missing] : []),
+      rememberVariableNames(
+        connection,
+        read.name,
+        servicesOf(live),
+        [...uses.set, ...otherNames],
+        forgets ? [...uses.missing] : [],
+      ),
   };
 }

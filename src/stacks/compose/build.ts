@@ -153,7 +153,7 @@ function readSecret(
   if (file) return csv([id, `src=${located(file.text(), file)}`]);
   if (!variable)
     throw reference.error(`a build cannot read secret ${source} from the cluster: give it file: or environment:`);
-  const value = variable.node.source.variables.get(variable.text());
+  const value = variable.node.source.variables.use(variable.text());
   if (value === undefined) throw variable.error(`the variable ${variable.text()} is not set`);
   const name = `TSWARM_BUILD_SECRET_${Object.keys(env).length}`;
   env[name] = value;

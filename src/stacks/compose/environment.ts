@@ -19,6 +19,10 @@ export function readEnvironment(service: Field, reader: ProjectReader, notes: Co
   }
   const ofFiles = new Map<string, string>();
   for (const field of service.get("env_file")?.list("orOne") ?? []) {
+    const path = field.isMapping ? field.get("path") : field;
+    const stored = path && reader.storedIn(path);
+    for (const [name, value] of Object.entries(stored ?? {})) ofFiles.set(name, value);
+    if (stored && !reader.readNamedOptional(path)) continue;
     const known = { own: Object.fromEntries(own), earlier: Object.fromEntries(ofFiles) };
     for (const [name, value] of readVariableFile(field, reader, notes, known)) ofFiles.set(name, value);
   }

@@ -1,4 +1,5 @@
 /** Reads only the images of a stack, which needs neither `.env` nor the files that services, secrets and configs name. */
+import { attempt } from "../../async/attempt.js";
 import { imageProblem, parseImage } from "../../model/images/image-reference.js";
 import type { Stack, StackService } from "../../rollout/stack.js";
 import { readBuild } from "./build.js";
@@ -6,6 +7,7 @@ import type { Field } from "./field.js";
 import { stackName, wantedServices } from "./load.js";
 import { withImageKeys } from "./meaning/images.js";
 import { StackNames } from "./names.js";
+import { StackFileError } from "./node.js";
 import { PROCESS_KEY } from "./process.js";
 import { readProjectOptions } from "./project-options.js";
 import { readStackFiles, type StackRequest } from "./request.js";
@@ -64,6 +66,29 @@ export function loadImages(given: StackRequest): ImagesOfStack {
   const withMeaning = (stack: Stack): Stack =>
     withImageKeys({ ...stack, ...options, meaning }, files.root, { names, notes });
   return { name: names.stack, services, warnings: notes.warnings(), ...(meaning && { withMeaning }) };
+}
+
+/**
+ * Lists the variables that images and builds use, which a limited certificate may then read. Those that only a line of
+ * `.env` or a merge fills in are not among them. @throws StackFileError
+ */
+export function variablesOfImages(request: StackRequest): readonly string[] {
+  const notes = new ComposeWarnings();
+  const names = new Set<string>();
+  const files = readStackFiles({ ...request, whenUsed: (name) => void names.add(name) }, notes);
+  const services = wantedServices(request, files);
+  names.clear();
+  for (const [name, service] of services) {
+    const readers = [
+      () => service.get("image")?.text(),
+      () => service.get("pre_start")?.list().map(readStepImage),
+      () => service.get("volumes")?.list().map(readMountedImage),
+      () => service.get("build") && readBuild(service.get("build")!, name, files.root.get("secrets"), notes),
+    ];
+    // With --no-build, a build may have a mistake.
+    for (const read of readers) attempt<unknown>(read, StackFileError);
+  }
+  return [...names];
 }
 
 function readStepImage(step: Field): string | undefined {

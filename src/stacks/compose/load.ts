@@ -52,7 +52,7 @@ function stackOf(request: StackRequest, files: StackFiles, notes: ComposeWarning
     notes,
     reader,
     networks: new Networks(root.get("networks"), names, notes),
-    secrets: new Payloads("secret", root.get("secrets"), names, notes),
+    secrets: new Payloads("secret", root.get("secrets"), names, notes, request.allowsAbsentSecrets),
     configs: new Payloads("config", root.get("configs"), names, notes),
     publishedPorts: new PublishedPorts(request.meaning && notes),
     volumes: root.get("volumes"),
@@ -106,6 +106,7 @@ function stackOf(request: StackRequest, files: StackFiles, notes: ComposeWarning
     fixedAddresses,
     closedNetworks: networks.closed,
     payloadSources,
+    ...(secrets.absent?.length && { absentSecrets: secrets.absent }),
     obstacles: [...notes.obstacles],
   };
 }

@@ -3,9 +3,10 @@
 import { posix } from "node:path";
 import { type SecretSpec, SecretSpec as SecretSpecCodec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { FileTarget } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { attempt } from "../../async/attempt.js";
 import { SECRETS_FOLDER } from "../../model/process/process-rules.js";
 import { compareBytes } from "../../model/text/format.js";
-import type { PayloadSource } from "../../rollout/stack.js";
+import type { AbsentSecret, PayloadSource } from "../../rollout/stack.js";
 import type { Field } from "./field.js";
 import { CONFIG, checkKeys, FILE_REFERENCE, SECRET } from "./keys.js";
 import type { FolderPayloads } from "./meaning/folder-payloads.js";
@@ -48,8 +49,17 @@ export class Payloads {
   readonly external = new Set<string>();
   /** Those with `file` that services list, by their names. To Compose they are bind mounts. */
   readonly mounted = new Map<string, PayloadSource>();
+  /** Those whose files are absent. Undefined if that is an error. */
+  readonly absent: AbsentSecret[] | undefined;
 
-  constructor(kind: PayloadKind, section: Field | undefined, names: StackNames, notes: ComposeWarnings) {
+  constructor(
+    kind: PayloadKind,
+    section: Field | undefined,
+    names: StackNames,
+    notes: ComposeWarnings,
+    allowsAbsent = false,
+  ) {
+    this.absent = allowsAbsent ? [] : undefined;
     this.#kind = kind;
     this.#section = section;
     this.#names = names;
@@ -67,7 +77,8 @@ export class Payloads {
       }
       const templating = field.get("template_driver")?.text();
       const driver = field.get("driver")?.text();
-      const data = driver === undefined ? this.#dataIfNeeded(key, field, reader) : Buffer.alloc(0);
+      const hasData = driver === undefined && !this.#notesAbsence(key, field, reader);
+      const data = hasData ? this.#dataIfNeeded(key, field, reader) : Buffer.alloc(0);
       if (!data) return [];
       return [
         SecretSpecCodec.fromPartial({
@@ -76,7 +87,7 @@ export class Payloads {
           templating: templating === undefined ? undefined : { name: templating },
           driver:
             driver === undefined ? undefined : { name: driver, options: field.get("driver_opts")?.labels() ?? {} },
-          ...(driver === undefined && data.length === 0 && EMPTY),
+          ...(hasData && data.length === 0 && EMPTY),
         }),
       ];
     });
@@ -146,6 +157,18 @@ export class Payloads {
     return mode;
   }
 
+  /** Adds one to {@link absent}, if it belongs there. */
+  #notesAbsence(key: string, field: Field, reader: ProjectReader): boolean {
+    const file = this.absent && field.get("file");
+    if (!file || !attempt(() => reader.readNamedOptional(file) === undefined, StackFileError)) return false;
+    const path = file.text();
+    const refusal = this.#used.has(key)
+      ? file.error(`cannot read ${path}: no such file or directory`).message
+      : undefined;
+    this.absent.push({ key, name: this.#nameOf(key, field), path, refusal });
+    return true;
+  }
+
   /** Compose does not miss the file of a secret that no service has, such as one for another profile. */
   #dataIfNeeded(key: string, field: Field, reader: ProjectReader): Buffer | undefined {
     try {
@@ -171,7 +194,7 @@ export class Payloads {
     const content = field.child("content");
     if (file) return Buffer.from(reader.readNamed(file));
     if (variable) {
-      const value = variable.node.source.variables.get(variable.text());
+      const value = variable.node.source.variables.use(variable.text());
       if (value === undefined) throw variable.error(`the variable ${variable.text()} is not set`);
       return Buffer.from(value);
     }

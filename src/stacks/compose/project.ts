@@ -34,6 +34,12 @@ export interface ProjectFiles {
   readonly variables: Variables;
 }
 
+/** The variables that the cluster keeps, and the files to which they are added when `env_file` names these. */
+export interface StoredDotenv {
+  readonly paths: readonly string[];
+  readonly values: Readonly<Record<string, string>>;
+}
+
 /** The maximum depth of `include` and `extends`: generous for real projects, and it ends a cycle. */
 const MAX_CHAIN = 20;
 /**
@@ -53,10 +59,18 @@ export class ProjectReader {
   readonly #parsed = new Map<string, Map<Variables, readonly Mapping[]>>();
   readonly #imagesOnly: boolean;
   readonly #corrects: Corrects;
+  readonly #stored: StoredDotenv | undefined;
   #includes = 0;
 
   /** @param imagesOnly whether to read only the keys that decide the images, and no variables of included projects */
-  constructor(readFile: ReadFile, notes = new ComposeWarnings(), imagesOnly = false, corrects: Corrects = () => true) {
+  constructor(
+    readFile: ReadFile,
+    notes = new ComposeWarnings(),
+    imagesOnly = false,
+    corrects: Corrects = () => true,
+    stored?: StoredDotenv,
+  ) {
+    this.#stored = stored;
     this.#imagesOnly = imagesOnly;
     this.#readFile = readFile;
     this.#notes = notes;
@@ -97,6 +111,11 @@ export class ProjectReader {
     } catch (error) {
       throw field.error(`cannot read ${path}: ${reasonOf(error)}`);
     }
+  }
+
+  /** Returns the stored variables, if a value names the project's `.env`. */
+  storedIn(field: Field): StoredDotenv["values"] | undefined {
+    return this.#stored?.paths.includes(namedPath(field.text(), field)) ? this.#stored.values : undefined;
   }
 
   namesFolder(field: Field): boolean {

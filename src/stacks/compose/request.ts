@@ -23,6 +23,10 @@ export interface StackRequest {
   readonly projectDirectory?: string;
   /** Files with more variables, in place of `.env` beside the first file. */
   readonly envFile?: string | readonly string[];
+  /** The variables that the cluster keeps for the project. They count as lines of `.env`, below those that it has. */
+  readonly storedVariables?: Readonly<Record<string, string>>;
+  /** Whether a secret whose file is absent is listed in the stack's `absentSecrets`, and is no error. */
+  readonly allowsAbsentSecrets?: boolean;
   /** The profiles whose services are wanted; without any, those that COMPOSE_PROFILES names. `*` stands for all. */
   readonly profiles?: readonly string[];
   /** The keys to read as if the files did not have them, each with the name of its service in the file. */
@@ -51,17 +55,26 @@ export function readStackFiles(request: StackRequest, notes: ComposeWarnings, co
   const { files, directory } = request;
   const [first] = files;
   if (first === undefined) throw new StackFileError("a Compose file is required");
-  const reader = new ProjectReader(request.readFile, notes, request.imagesOnly, corrects);
   const folder =
     request.projectDirectory ?? (first === "-" ? directory : posix.dirname(absolutePath(first, directory)));
+  const stored = request.storedVariables && {
+    paths: variableFilePaths(request, folder),
+    values: request.storedVariables,
+  };
+  const reader = new ProjectReader(request.readFile, notes, request.imagesOnly, corrects, stored);
   const variables = readVariables(request, folder, reader, notes);
   const root = new Field(reader.read({ names: files, from: directory, directory: folder, variables }), "");
   return { root, variables, reader };
 }
 
+/** Lists the absolute paths of the project's `.env`, and of the files that are read in its place. */
+export function variableFilePaths({ envFile = [], directory }: StackRequest, folder: string): readonly string[] {
+  return [posix.join(folder, ".env"), ...[envFile].flat().map((file) => absolutePath(file, directory))];
+}
+
 /** Returns the variables for the files. Those of the process take precedence over those of `.env` files. */
 export function readVariables(
-  { env, envFile, directory, name, imagesOnly, meaning, whenUnset, whenUsed }: StackRequest,
+  { env, envFile, directory, name, imagesOnly, meaning, whenUnset, whenUsed, storedVariables = {} }: StackRequest,
   folder: string,
   reader: ProjectReader,
   notes: ComposeWarnings,
@@ -73,8 +86,8 @@ export function readVariables(
     const bytes = reader.readOptional(absolutePath(file, given ? directory : folder), file);
     if (!bytes && given) throw new StackFileError(`cannot read ${file}: no such file or directory`);
     // A later file wins over an earlier one, and the process over both.
-    if (bytes) found = { ...found, ...readDotenv(bytes, file, own.withDefaults(found)) };
+    if (bytes) found = { ...found, ...readDotenv(bytes, file, own.withDefaults(found).withDefaults(storedVariables)) };
   }
-  const variables = own.withDefaults(found);
+  const variables = own.withDefaults(found).withDefaults(storedVariables);
   return name === undefined ? variables : variables.withDefaults({ COMPOSE_PROJECT_NAME: name });
 }

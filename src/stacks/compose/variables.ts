@@ -45,6 +45,13 @@ export class Variables {
     return this.#layers.find((values) => Object.hasOwn(values, name) && values[name] !== undefined)?.[name];
   }
 
+  /** Returns the value of a variable that a key names, as `environment` of a secret does. */
+  use(name: string): string | undefined {
+    const value = this.get(name);
+    this.#whenUsed?.(name, value !== undefined);
+    return value;
+  }
+
   /** Returns the value for a name that is listed without one, as in `environment: [NAME]`. */
   ofBareName(name: string): string | undefined {
     this.#whenUsed?.(name, this.get(name) !== undefined);

@@ -67,6 +67,11 @@ export class OwnerPlanner {
     return given;
   }
 
+  /** Returns the owners that a path was deployed with. */
+  recordedFor(key: string): readonly FileOwner[] {
+    return this.#kept.get(key)?.files.map(([path, uid, gid, mode]) => ({ path, uid, gid, mode })) ?? [];
+  }
+
   /** @returns see {@link notableOwners}; empty for files that come from no node */
   find({ name, key, entries, isDeployed, source }: SentPath): readonly FileOwner[] {
     const { checkout, facts, ownNodeId, inPlace, takesOwners } = this.#project;
@@ -99,7 +104,7 @@ export class OwnerPlanner {
     } else if (ownNodeId && (takesOwners || (before ? isHere(before) : !isDeployed))) {
       return keep({ nodeId: ownNodeId, directory: checkout.directory }, own);
     }
-    const kept = before?.files.map(([path, uid, gid, mode]) => ({ path, uid, gid, mode })) ?? [];
+    const kept = this.recordedFor(key ?? "");
     if (ownNodeId && own.some((one) => isPrivate(one) && !kept.some((other) => isDeepStrictEqual(one, other)))) {
       const origin = before ? `of ${before.directory}${onNodeText(facts, before.nodeId)}` : "that it was deployed with";
       this.lines.push([name, `keeps the owners ${origin}; ${OWNERS_FLAG} sends these`]);

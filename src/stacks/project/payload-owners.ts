@@ -1,6 +1,7 @@
 /** Gives secrets and configs the owners and modes of their files, as Compose does by mounting those. */
 import { posix } from "node:path";
 import type { ConfigReference, SecretReference } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { FileOwner } from "../../api/generated/tswarm/v1/compose_projects.js";
 import { SECRETS_FOLDER } from "../../model/process/process-rules.js";
 import { isWithin } from "../../model/volumes/volume-directories.js";
 import { containerOf } from "../../model/workload.js";
@@ -15,20 +16,25 @@ type Reference = SecretReference | ConfigReference;
 
 /** @param stack as it was loaded @returns the change for each of its services */
 export function planPayloadOwners(
-  { services, payloadSources = [] }: Stack,
+  { services, payloadSources = [], absentSecrets = [] }: Stack,
   { checkout, facts, inPlace }: FolderInput,
   owners: OwnerPlanner,
 ): (service: StackService) => StackService {
   const found = payloadSources.flatMap((source) => {
     const users = services.flatMap((service) => targetsOf(source, service).map((target) => ({ service, target })));
+    const key = `${source.kind}-${source.name}`;
+    const withOwner = ([owner]: readonly FileOwner[]) =>
+      owner ? { source, uid: String(owner.uid), gid: String(owner.gid), mode: owner.mode } : [];
+    if (source.kind === "secret" && absentSecrets.some(({ name }) => name === source.name))
+      return withOwner(owners.recordedFor(key));
     const entry = checkout.entry(checkout.real(source.path));
     if (users.length === 0 || entry?.kind !== "file") return [];
     const name = pathName(source.path, checkout);
     if (inPlace && !isWithin(checkout.real(source.path), checkout.directory))
       owners.lines.push([name, `is copied into a ${source.kind}, so a change needs "tsctl up"`]);
-    const [owner] = owners.find({
+    const own = owners.find({
       name,
-      key: `${source.kind}-${source.name}`,
+      key,
       entries: [entry],
       isDeployed: users.some(({ service, target }) => {
         const live = containerOf(facts.live.get(nameOf(service))?.task)?.[`${source.kind}s`];
@@ -36,7 +42,7 @@ export function planPayloadOwners(
       }),
       source: users.map(({ service, target }) => inPlace?.sourceOf?.(service.name, target)).find(Boolean),
     });
-    return owner ? { source, uid: String(owner.uid), gid: String(owner.gid), mode: owner.mode } : [];
+    return withOwner(own);
   });
   return (service) => {
     const container = containerOf(service.spec.task);
