@@ -16,7 +16,7 @@ import { withOwnDomain } from "./examples.js";
 const CLOUDFLARE = "api.cloudflare.com";
 const RECEIVERS = ["ntfy.sh", "hc-ping.com"];
 const SERVERS = [...RECEIVERS, CLOUDFLARE, "acme-v02.api.letsencrypt.org", "acme-staging-v02.api.letsencrypt.org"];
-const SITES = ["shop", "www", "nas", "wiki", "reader"].map((name) => `${name}.example.com`);
+const SITES = ["shop", "staging", "www", "nas", "wiki", "reader"].map((name) => `${name}.example.com`);
 
 const [address = "", sitesAddress = "", folder = ""] = process.argv.slice(2);
 const pebble = await startPebble({ address, validitySeconds: 90 * 86_400 });

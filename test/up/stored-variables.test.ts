@@ -224,4 +224,6 @@ secrets: { key: { file: key.txt }, empty: { file: empty.txt }, unused: { file: u
   await shop.up();
   t.deepEqual([shop.container("shop_web").image, shop.secretOf("shop_web")], ["web:2", "new"]);
   t.regex(await shop.up("-p staging", 2), /cannot read key\.txt/);
+  await shop.run(`down ${shop.file}`);
+  t.regex(await shop.up("", 2), /cannot read key\.txt/);
 });

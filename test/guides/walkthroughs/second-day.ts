@@ -8,6 +8,8 @@ const edit = (text: string) =>
 /** The worker is of the same build, and must never be left behind. */
 const runs = (text: string) =>
   `curl -f https://shop.example.com | grep ${text} && tsctl exec shop_worker cat /www/index.html | grep ${text}`;
+const hasPassword = (project: string) =>
+  `tsctl exec ${project}_web cat /run/secrets/db-password | grep -x "$(tsctl env get -p ${project} DB_PASSWORD)"`;
 const FORWARD = "tsctl port-forward shop_db 15432:5432";
 
 export const SECOND_DAY: Walkthrough = {
@@ -37,14 +39,18 @@ export const SECOND_DAY: Walkthrough = {
     { at: "tsctl run", answers: [["# ", "echo exit"]], check: "[ $(tsctl service ls --quiet | wc -l) = 3 ]" },
     { at: "tsctl cp", check: "grep mine /tmp/index.html" },
     { at: "tsctl logs", shown: "ready to accept connections" },
-    { at: "context create", before: `rm -rf ~/.config/tswarm .env; ${edit("right")}` },
-    { at: "tsctl up", status: 1, check: runs("mine") },
-    { at: "--images-only", check: runs("right") },
+    { at: "context create", before: `rm -rf ~/.config/tswarm; ${edit("right")}` },
+    { at: "Correct prices", check: `${runs("right")} && ${hasPassword("shop")}` },
+    {
+      at: "up -p staging",
+      check: `curl -f https://staging.example.com | grep right && ${hasPassword("staging")} && ${hasPassword("shop")}`,
+    },
+    { at: "client-certificate", before: "tsctl down -p staging" },
     {
       at: "--certificate",
       before: edit("free"),
       check: `${runs("free")} && tsctl stack history shop | grep 'ci .*Free shipping'
-        tsctl exec shop_web env | grep -E 'shop:[0-9a-f]{32}@db'
+        ${hasPassword("shop")}
         tsctl events --until 0s | grep 'task forward .*author=me '`,
     },
   ],
