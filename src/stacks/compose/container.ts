@@ -115,7 +115,7 @@ function readConfigs(
 function readLabels(service: Field, { reader, notes }: StackContext): Record<string, string> {
   const labels: Record<string, string> = {};
   for (const field of service.get("label_file")?.list("orOne") ?? []) {
-    Object.assign(labels, Object.fromEntries(readVariableFile(field, reader, notes)));
+    Object.assign(labels, Object.fromEntries(readVariableFile(field, reader, notes, { isOfLabels: true })));
   }
   return Object.assign(labels, service.get("labels")?.labels());
 }

@@ -22,7 +22,6 @@ export function readEnvironment(service: Field, reader: ProjectReader, notes: Co
     const path = field.isMapping ? field.get("path") : field;
     const stored = path && reader.storedIn(path);
     for (const [name, value] of Object.entries(stored ?? {})) ofFiles.set(name, value);
-    if (stored && !reader.readNamedOptional(path)) continue;
     const known = { own: Object.fromEntries(own), earlier: Object.fromEntries(ofFiles) };
     for (const [name, value] of readVariableFile(field, reader, notes, known)) ofFiles.set(name, value);
   }
@@ -37,6 +36,8 @@ interface ServiceVariables {
   readonly own: Readonly<Record<string, string | undefined>>;
   /** Those of the files before it. */
   readonly earlier: Readonly<Record<string, string>>;
+  /** Whether it is a `label_file`, for which stored variables do not take the place of `.env`. */
+  readonly isOfLabels: boolean;
 }
 
 /** Reads a file with variables or labels, given by its path or as an object with `path`, `required` and `format`. */
@@ -44,14 +45,15 @@ export function readVariableFile(
   field: Field,
   reader: ProjectReader,
   notes: ComposeWarnings,
-  { own, earlier }: ServiceVariables = { own: {}, earlier: {} },
+  { own = {}, earlier = {}, isOfLabels = false }: Partial<ServiceVariables> = {},
 ): ReadonlyMap<string, string> {
   const path = field.isMapping ? field.get("path") : field;
   if (!path) throw field.error("path is required: add path: FILE");
   const isRequired = field.isMapping ? (field.get("required")?.flag() ?? true) : true;
   const isRaw = field.isMapping && field.get("format")?.text() === "raw";
   const file = path.text();
-  const bytes = isRequired ? reader.readNamed(path) : reader.readNamedOptional(path);
+  const isReplaced = !isOfLabels && reader.storedIn(path) !== undefined;
+  const bytes = isRequired && !isReplaced ? reader.readNamed(path) : reader.readNamedOptional(path);
   if (!bytes) return new Map();
   const { variables } = path.node.source;
   try {
