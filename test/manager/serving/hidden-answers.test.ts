@@ -15,6 +15,7 @@ import { FailureLogsService } from "../../../src/api/generated/tswarm/v1/failure
 import { HistoryService } from "../../../src/api/generated/tswarm/v1/history.js";
 import { IngressService, IngressSettings } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { PlannerService } from "../../../src/api/generated/tswarm/v1/planner.js";
+import { ProjectVariablesService } from "../../../src/api/generated/tswarm/v1/project_variables.js";
 import { RecoveriesService } from "../../../src/api/generated/tswarm/v1/recovery.js";
 import { ReleasesService } from "../../../src/api/generated/tswarm/v1/releases.js";
 import { SchedulesService } from "../../../src/api/generated/tswarm/v1/schedules.js";
@@ -47,6 +48,7 @@ const METHODS: readonly Method[] = [
   HistoryService,
   IngressService,
   PlannerService,
+  ProjectVariablesService,
   RecoveriesService,
   ReleasesService,
   SchedulesService,
@@ -148,6 +150,9 @@ async function clusterWithSecrets(t: ExecutionContext): Promise<TestCluster> {
     ...["--container-label", `com.tswarm.post-start=${hooks}`],
     ...["--mount", "type=volume,src=data,dst=/data,volume-opt=type=cifs,volume-opt=o=password=private-mount-"],
   );
+  for (const project of ["shop", "bank"]) {
+    await outputOf(tsctlAt(cluster.socket)("env", "set", "-p", project, "KEY=private-variable-"));
+  }
   for (const domain of ["first.test", "last.test"]) {
     const dns = {
       provider: "httpreq",
@@ -173,7 +178,7 @@ async function clusterWithSecrets(t: ExecutionContext): Promise<TestCluster> {
 function requestsFor({ manager }: TestCluster): readonly object[] {
   return manager.store.view((read) => [
     {},
-    ...["shop", "bank"].map((stack) => ({ stack })),
+    ...["shop", "bank"].map((stack) => ({ stack, project: stack })),
     ...read.all("node").map(({ id }) => ({ nodeId: id })),
     ...read.all("network").map(({ id }) => ({ networkId: id })),
     ...read.all("extension").map(({ id }) => ({ extensionId: id })),
@@ -228,6 +233,7 @@ test("a read-only certificate is told no URL of the DNS provider, and keeps the 
   ];
   for (const text of await Promise.all(ways(cluster.client))) t.true(secretsIn(text).includes("dns"));
   for (const text of await Promise.all(ways(reader))) {
+    t.false(secretsIn(text).includes("variable"));
     t.false(secretsIn(text).includes("dns"));
     t.true(text.includes("(hidden)"));
   }
