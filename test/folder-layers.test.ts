@@ -210,6 +210,11 @@ const FEATURES: readonly Folder[] = [
     reason: "new volumes are placed with regard to stored plans",
   },
   {
+    folder: "features/stacks/replaced-values",
+    imports: `${CORE} deployments/records.ts`,
+    reason: "the undo of a deployment replaces no value",
+  },
+  {
     folder: "features/ingress/checks/feature.ts",
     imports: `${CORE} ingress deployments/records.ts`,
     reason: "a new task has to answer as its route did before the running deployment",

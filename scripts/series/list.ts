@@ -127,6 +127,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "up/run-engine",
     "up/health-and-exits",
     "up/stop-engine",
+    "up/team-earlier",
     "up/workflows",
   ],
   /** `npm run replication`: replicated databases under random operations and power losses. */
@@ -214,7 +215,7 @@ export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
     "up/neighbours",
     "up/older-cluster",
   ],
-  "8e0b8e6f": ["backups/single-files", "cluster/rejected-root"],
+  "8e0b8e6f": ["backups/single-files", "cluster/rejected-root", "up/team-earlier"],
 };
 
 /** What takes longest begins first: begun last, it would run alone while the other cores have nothing to do. */

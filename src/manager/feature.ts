@@ -120,6 +120,8 @@ export interface Feature<Leader extends LeaderPart = LeaderPart, Member extends 
   events?(change: RecordChange, tx: Transaction): NewEvent | readonly NewEvent[] | undefined;
   /** Returns a warning event for each widening of access. It runs for every transaction that changes more than tasks. */
   openings?(changes: readonly StoreEvent[], tx: Transaction): readonly NewEvent[];
+  /** Writes the records that follow from a transaction's changes, in that transaction. It runs when `openings` does. */
+  record?(changes: readonly StoreEvent[], tx: Transaction, author: Author | undefined): void;
   /** Adds the feature's series to a manager's metrics. */
   metrics?(page: Exposition, store: Store, leader: Leader | undefined): void;
 }

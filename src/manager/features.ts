@@ -40,6 +40,7 @@ import { KEPT_HOSTNAMES } from "./features/stacks/hostnames/feature.js";
 import { MIGRATION_HOLDS } from "./features/stacks/migration-holds/feature.js";
 import { PROJECT_DEFAULTS } from "./features/stacks/project-defaults/feature.js";
 import { PROJECT_FILES } from "./features/stacks/project-files/feature.js";
+import { REPLACED_VALUES } from "./features/stacks/replaced-values/feature.js";
 import { SERVICE_PREPARATION } from "./features/stacks/service-preparation/feature.js";
 import { PROJECT_VARIABLES } from "./features/stacks/variables/feature.js";
 import { BACKUP_MAKERS, BACKUPS, DUMP_LOADS, OFFLINE_LOADS } from "./features/storage/backups/feature.js";
@@ -112,6 +113,7 @@ export const FEATURES: Features = combineFeatures([
   COMPOSE_MEANING,
   PROJECT_DEFAULTS,
   KEPT_HOSTNAMES,
+  REPLACED_VALUES,
   SOCKETS,
   HOST_GATEWAY,
   TMPFS_OWNERS,

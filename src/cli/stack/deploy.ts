@@ -57,6 +57,8 @@ export interface DeploymentStages {
   readonly builds: boolean;
   /** Runs once, when all checks have passed. */
   readonly beforeChanges?: (plan: StackPlan) => Promise<void>;
+  /** Runs in its place when the plan had to be made again. */
+  readonly afterNewPlan?: () => Promise<void>;
   /** Changes what is submitted. */
   readonly adjust?:
     | ((deployment: DeploymentPlan, plan: StackPlan, display: StackDisplay) => Promise<DeploymentPlan>)
@@ -98,7 +100,7 @@ export async function deployLoaded(
   { given, invocation, checkStrict, settings, source }: DeploymentCommand,
   connection: Connection,
   stack: LoadedStack,
-  { builds, beforeChanges, adjust, aroundRollout = (rollOut) => rollOut() }: DeploymentStages,
+  { builds, beforeChanges, afterNewPlan, adjust, aroundRollout = (rollOut) => rollOut() }: DeploymentStages,
 ): Promise<number> {
   const flags = new FlagReader(invocation.flags);
   const beganMs = invocation.terminal.now();
@@ -131,6 +133,7 @@ export async function deployLoaded(
     printWarnings(given.terminal, await renamedStackWarnings(connection, plan, live));
     if (isImagesOnly) await refuseHeldImages(connection, plan);
     if (!display.hasBegun) await beforeChanges?.(plan);
+    else await afterNewPlan?.();
     const endOtherHolds = isImagesOnly ? undefined : await settleHolds(connection, plan, display);
     const wasHeld = endOtherHolds !== undefined;
     const rollsBack = settings.rollsBack === true && !wasHeld;

@@ -36,6 +36,7 @@ const FILE_FLAGS = [
   "--build",
   "--accept-defaults",
   "--allow-privileges",
+  "--allow-replaced-values",
   "--with-registry-auth",
   "--follow",
   "--keep",
@@ -156,6 +157,7 @@ export const RUN_COMMAND: CommandDefinition = {
       .option("--build", "Build the service if it has build:, also if it would be pulled")
       .option("--no-build", "Use the image that is deployed, or was built before")
       .option("--accept-defaults", "Run although a variable or a file of the last up is missing now")
+      .option("--allow-replaced-values", "Start dependencies with values that another checkout has replaced")
       .option("--allow-privileges", "Allow privileged, devices, gpus or a looser security_opt in an existing stack")
       .option("--with-registry-auth", "Send registry credentials to the nodes")
       .option("-q, --quiet", "Suppress progress output");

@@ -36,6 +36,7 @@ import { addServicesFlags, readProject } from "./project-flags.js";
 import { withPullOrBuild } from "./pull-or-build.js";
 import { readPull, withPulls } from "./pull-policy.js";
 import { planRelease } from "./release.js";
+import { ValueGuard } from "./replaced-values.js";
 import { withReplicaVolumes } from "./replica-volumes.js";
 import { withScales } from "./scale.js";
 import { selectServices, withProfilesOf, withScaledToZero } from "./selection.js";
@@ -114,6 +115,8 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   };
   const plan = await refuseObstacles(invocation, connection, stack, live);
   kept.check(plan);
+  const guard = new ValueGuard(given, connection, project, { loaded, stack, oneOff: own && given.args[0] });
+  await guard.check();
   folder.show(volumes.lines);
   sources.show();
   if (!own) hosts.warn(stack);
@@ -125,6 +128,7 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
     defaults.isNew,
     own !== undefined || takeover.plan !== undefined,
   );
+  if (flags.isSet("--dry-run")) guard.show(plan);
   if (flags.isSet("--dry-run")) await hosts.show(stack);
   if (flags.isSet("--dry-run")) return dryRun(release.command, connection, stack, defaults.show);
   warnOfOrphans(invocation, plan);
@@ -133,6 +137,8 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
     // Only after the builds is it known which tasks are replaced.
     async beforeChanges(planned) {
       if (!flags.isSet("--drop-image-volumes")) await refuseReplacement(connection, stack.name, replacedBy(planned));
+      await guard.announce();
+      guard.show(planned);
       defaults.show(planned);
       if (defaults.isNew && !own)
         printWarnings(given.terminal, skippedStepsWarnings(planned, whole.services, stackServices));
@@ -142,6 +148,7 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
       if (!takeover.plan) await files.remember();
       await rememberVariables(connection, live, flags.isSet("--accept-defaults") && given.args.length === 0);
     },
+    afterNewPlan: () => guard.announce(),
     adjust: release.adjust,
     aroundRollout: aroundTakeover(invocation, connection, takeover, stack),
   });
@@ -186,6 +193,7 @@ export const UP_COMMAND: CommandDefinition = {
       .option("--drop-image-volumes", "Replace tasks although they have files in a VOLUME that is not mounted")
       .option("-V, --renew-anon-volumes", "Replace the tasks, and give them new volumes in place of the anonymous ones")
       .option("--accept-defaults", "Deploy although a variable or a file of the last up is missing now")
+      .option("--allow-replaced-values", "Bring back secrets and variables that another checkout has replaced")
       .option("--resolve-image <when>", "Resolve image digests: always, changed or never (default: changed)")
       .option("--with-registry-auth", "Send registry credentials to the nodes");
     addFolderFlags(command);

@@ -17,6 +17,7 @@ import { changeText } from "../../operations/history/describe.js";
 import { commitText, messageText } from "../../operations/history/releases.js";
 import { handoverText } from "./handover-plan.js";
 import { isWritten, type RollbackPlan, type RollbackStep } from "./release-rollback.js";
+import { differingFields } from "./service-fields.js";
 
 export function rollbackLines(plan: RollbackPlan): readonly string[] {
   return [...rollbackEffects(plan, changeLines), ...rollbackWarnings(plan.steps), ...dataLines(plan)];
@@ -65,10 +66,11 @@ export function rollbackJson({ release, steps, notes = [] }: RollbackPlan): Reco
   return { stack: release.stack, release: release.number, changes, notes, warnings: rollbackWarnings(steps) };
 }
 
-function stepLines({ name, action, spec, changes }: RollbackStep, linesOf: typeof changeLines): readonly string[] {
+function stepLines(step: RollbackStep, linesOf: typeof changeLines): readonly string[] {
+  const { name, action, spec, changes } = step;
   switch (action) {
     case Action.UPDATE:
-      return [`update service ${name}`, ...new Set(changes.flatMap(linesOf))];
+      return [`update service ${name}`, ...new Set([...changes, ...variableChanges(step)].flatMap(linesOf))];
     case Action.CREATE:
       return [`create service ${name}${stepsOf(spec).length > 0 ? ": its pre-start steps run" : ""}`];
     case Action.REMOVE:
@@ -78,6 +80,19 @@ function stepLines({ name, action, spec, changes }: RollbackStep, linesOf: typeo
     default:
       return [];
   }
+}
+
+/** The leader cuts a long list of changes short, and does not name the variables of pre-start steps. */
+function variableChanges({ live, spec }: RollbackStep): readonly FieldChange[] {
+  const variablesOf = (one: ServiceSpec | undefined): ReadonlyMap<string, string> =>
+    new Map([
+      ...readWorkload(one?.task).settings.env.map((entry) => [`env ${entry.split("=", 1)[0]}`, entry] as const),
+      ...stepsOf(one).flatMap(({ environment = {} }, at) =>
+        Object.entries(environment).map(([name, value]) => [`pre_start[${at}] env ${name}`, value] as const),
+      ),
+    ]);
+  const fields = differingFields(variablesOf(live?.spec), variablesOf(spec));
+  return fields.map((field) => ({ field, before: "", after: "", hidden: true }));
 }
 
 /** Leaves out the label that repeats the image, and shortens images, secrets and configs to what tells them apart. */

@@ -65,6 +65,7 @@ function record(tx: Transaction, version: number, { author, events: given = [] }
     addExtension(tx, pages.kind);
     pages.put(tx, { start: page[0]!.sequence, events: page, droppedUntil: undefined });
   }
+  if (objects.length > 0) for (const feature of features.all) feature.record?.(objects, tx, author);
 }
 
 function eventsOf(
