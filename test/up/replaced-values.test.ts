@@ -14,7 +14,7 @@ const PLAIN = web('image: a, environment: ["V=$V"]');
 const IN_FILE = web("image: a, env_file: web.env");
 const IN_SECRET = web("image: a, secrets: [key]", "secrets: { key: { file: key.txt } }");
 const ROUTE = "tswarm.http.host: a.test, tswarm.http.port: 80, tswarm.http.basic-auth: 'secret:users'";
-const HASH = "$2y$05$" ;
+const HASH = "$2y$05$";
 
 async function start(t: ExecutionContext, files: Files = OLD) {
   const cluster = await startCluster(t);

@@ -2,15 +2,18 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import test from "ava";
-import { releasedBuild } from "../cluster/released-build.js";
 import type { Outcome } from "../cli/run.js";
+import { releasedBuild } from "../cluster/released-build.js";
 import { playOrder } from "./team-orders.js";
 
 function runEarlier(args: readonly string[]): Promise<Outcome> {
   const main = join(releasedBuild("8e0b8e6f"), "src/cli/main.js");
   return new Promise((resolve) => {
-    const child = execFile(process.execPath, [main, ...args], { env: { PATH: process.env.PATH } }, (_, stdout, stderr) =>
-      resolve({ status: child.exitCode, stdout, stderr }),
+    const child = execFile(
+      process.execPath,
+      [main, ...args],
+      { env: { PATH: process.env.PATH } },
+      (_, stdout, stderr) => resolve({ status: child.exitCode, stdout, stderr }),
     );
   });
 }

@@ -93,7 +93,10 @@ export async function playOrder(
     () => judge("clone", clone.attempt(UP)),
     () => {
       const line = `--certificate ${certificate} ${UP} --images-only`;
-      return judge("pipeline", pipeline.attempt(line, { TAG: `${++count}` }, `127.0.0.1:${cluster.manager.remotePort}`));
+      return judge(
+        "pipeline",
+        pipeline.attempt(line, { TAG: `${++count}` }, `127.0.0.1:${cluster.manager.remotePort}`),
+      );
     },
     () => judge("rollback", execute(["-s", cluster.socket, "service", "rollback", "-d", "shop_web"]), true),
     () => judge("down", alice.checkout.attempt("down")).then(() => up(pick([alice, bob, stale]))),

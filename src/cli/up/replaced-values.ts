@@ -155,9 +155,12 @@ function refusal(all: readonly (ValueSource & ReplacedValue)[], directory: strin
     return `The ${kind} ${name} in ${relative(directory, path)} was replaced${author && ` by ${author}`} at ${when} UTC.`;
   });
   const [what, which] = found.length > 1 ? ["values", "ones"] : ["value", "one"];
-  return new DetailedError(`nothing was changed: this checkout has ${found.length > 1 ? "" : "an "}outdated ${what} of ${names}`, [
-    ...details,
-    `Put the current ${what} into this checkout.`,
-    `If you mean to bring back the old ${which}, add ${FLAG}.`,
-  ]);
+  return new DetailedError(
+    `nothing was changed: this checkout has ${found.length > 1 ? "" : "an "}outdated ${what} of ${names}`,
+    [
+      ...details,
+      `Put the current ${what} into this checkout.`,
+      `If you mean to bring back the old ${which}, add ${FLAG}.`,
+    ],
+  );
 }

@@ -30,7 +30,7 @@ export interface ValueSource {
 }
 
 export function valuesOfStack({ services, secrets }: Pick<Stack, "services" | "secrets">): readonly ProjectValue[] {
-  const contents = new Map(secrets.map((spec) => [nameOf({ spec }), spec.data]));
+  const contents = new Map(secrets.flatMap((spec) => (spec.data.length > 0 ? [[nameOf({ spec }), spec.data]] : [])));
   return services.flatMap(({ spec }) =>
     valuesOfService(spec, (name) => (contents.has(name) ? { name, data: contents.get(name)! } : undefined)),
   );
@@ -97,10 +97,14 @@ export class ValueSources {
     const service = this.#entries("services").find(([one]) => one === key)?.[1];
     if (kind !== Kind.ENVIRONMENT || !service || new Map(service.get("environment")?.pairs()).has(name))
       return undefined;
-    const defines = (file: Field) =>
-      attempt(() => readVariableFile(file, this.#files.reader, this.#notes).has(name), StackFileError) ?? true;
+    const { reader } = this.#files;
+    const pathOf = (file: Field): Field => (file.isMapping ? file.get("path")! : file);
+    const defines = (file: Field): boolean =>
+      reader.readNamedOptional(pathOf(file)) !== undefined &&
+      // Without the service's other variables, the file may be unreadable.
+      (attempt(() => readVariableFile(file, reader, this.#notes).has(name), StackFileError) ?? true);
     const file = service.get("env_file")?.list("orOne").findLast(defines);
-    const path = file?.isMapping ? file.get("path") : file;
+    const path = file && pathOf(file);
     const source = path && ({ kind: "variable", name, path: namedPath(path.text(), path) } as const);
     // A tracked file may still use the variables of `.env`.
     return source && this.#isUntracked(source.path) ? source : undefined;

@@ -73,7 +73,8 @@ function nameOf({ spec }: Secret): string {
 function valuesOf(read: StoreReader, service: Service | undefined, ignoredId?: string): readonly ProjectValue[] {
   if (!service?.spec) return [];
   return valuesOfService(service.spec, (name, id) => {
-    const found = id === undefined ? read.all("secret").filter((one) => nameOf(one) === name) : [read.get("secret", id)];
+    const found =
+      id === undefined ? read.all("secret").filter((one) => nameOf(one) === name) : [read.get("secret", id)];
     const own = found.flatMap((one) => (one && one.id !== ignoredId && stackOf(one) === stackOf(service) ? one : []));
     const secret = inVersionOrder(own).at(-1);
     return secret && { name: nameOf(secret), data: secret.spec!.data };
