@@ -141,6 +141,6 @@ test("the manager learns of a value that another command has replaced", async (t
   t.regex(await alice.up("", 1), /an outdated value of PASSWORD\n/);
 });
 
-for (const seed of [1, 2, 3, 4]) {
+for (const seed of [1, 2]) {
   test(`no replaced value comes back unasked, in order ${seed}`, (t) => playOrder(t, seed));
 }

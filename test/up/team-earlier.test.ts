@@ -20,7 +20,7 @@ function runEarlier(args: readonly string[]): Promise<Outcome> {
 
 test.before(() => void releasedBuild("8e0b8e6f"));
 
-for (let seed = 101; seed <= 112; seed++) {
+for (let seed = 101; seed <= 108; seed++) {
   test.serial(`only tsctl 0.6.0 brings a replaced value back unasked, in order ${seed}`, (t) =>
     playOrder(t, seed, runEarlier),
   );

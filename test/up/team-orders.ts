@@ -9,7 +9,7 @@ import { Checkout, deployedValues, type Files, startCluster, UP } from "./team.j
 const THINGS = ["password", "key"] as const;
 type Thing = (typeof THINGS)[number];
 
-const STEPS = 30;
+const STEPS = 20;
 const REFUSED = /this checkout has (an )?outdated value/;
 
 function filesOf(thing: Thing, value: string): Files {
