@@ -114,6 +114,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "up/habits-engine",
     "up/twins",
     "up/as-before",
+    "up/earlier-clients-released",
     "up/host-engine",
     "up/prune-engine",
     "up/device-engine",
@@ -210,11 +211,12 @@ export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
     "agent/mesh/released-mesh",
     "cluster/upgrade-under-load",
     "simulation-deployments/projects/many-seeds",
+    "up/earlier-clients-released",
     "up/host-engine",
     "up/neighbours",
     "up/older-cluster",
   ],
-  "8e0b8e6f": ["backups/single-files", "cluster/rejected-root"],
+  "8e0b8e6f": ["backups/single-files", "cluster/rejected-root", "up/earlier-clients-released"],
 };
 
 /** What takes longest begins first: begun last, it would run alone while the other cores have nothing to do. */

@@ -23,6 +23,11 @@ export function nodeConstraint(nodeId: string): string {
   return `node.id==${nodeId}`;
 }
 
+/** Whether a constraint has the form of {@link nodeConstraint}. */
+export function isNodeConstraint(constraint: string): boolean {
+  return constraint.startsWith(nodeConstraint(""));
+}
+
 /** Unlike in SwarmKit, a key may have a single character. */
 const KEY = /^[a-z_][a-z0-9\-_.]*$/i;
 const VALUE = /^[a-z0-9:\-_\s.*()?+[\]\\^$|/]+$/i;

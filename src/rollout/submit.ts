@@ -1,4 +1,5 @@
 /** Submits a deployment to the leader, and follows its progress to the end. */
+
 import { randomUUID } from "node:crypto";
 import {
   type Deployment,
@@ -10,6 +11,7 @@ import {
 } from "../api/generated/tswarm/v1/deployments.js";
 import { abortable } from "../async/timeout.js";
 import { blockerAdvice, blockerText, isHandingOver, isOver, isPruning } from "../model/stacks/deployments.js";
+import { PROJECT_FORMAT } from "../model/stacks/project-format.js";
 import { type Connection, hasStatus } from "../operations/connection.js";
 import { ClientError } from "../operations/failure.js";
 import { isTemporary, patientConnection } from "../operations/patient-connection.js";
@@ -37,7 +39,7 @@ export async function submitDeployment(
   plan: DeploymentPlan,
   { now, signal }: Pick<DeploymentWatcher, "now" | "signal">,
 ): Promise<string | undefined> {
-  const request = { id: randomUUID(), plan };
+  const request = { id: randomUUID(), plan, projectFormat: PROJECT_FORMAT };
   try {
     await connection.call(DeploymentsService.submit, request);
   } catch (error) {

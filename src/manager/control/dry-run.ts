@@ -24,7 +24,7 @@ type Kind = "network" | "secret" | "config" | "service";
 
 /** Returns the first error of each object that would be refused. */
 export function checkChanges(
-  { networks, secrets, configs, services, removed, isRollback, writer }: CheckChangesRequest,
+  { networks, secrets, configs, services, removed, isRollback, writer, projectFormat }: CheckChangesRequest,
   store: StoreReader,
   context: WriteContext,
 ): CheckChangesResponse {
@@ -78,6 +78,7 @@ export function checkChanges(
     writes,
     secrets,
     isRollback,
+    projectFormat,
     nowMs: context.clock.now(),
     attempt: (service, check) => attempt("service", service, check),
   };

@@ -98,6 +98,8 @@ export interface DryRun {
   readonly writes: readonly ServiceWrite[];
   readonly secrets: readonly Secret[];
   readonly isRollback: boolean | undefined;
+  /** Which settings of projects the client knows; undefined up to 0.6.0. */
+  readonly projectFormat?: number | undefined;
   readonly nowMs: number;
   /** Runs a check, and reports its error as the refusal of the service. */
   attempt(service: Service, check: () => void): void;
@@ -108,6 +110,8 @@ export interface SpecChange {
   readonly spec: ServiceSpec | undefined;
   readonly before: ServiceSpec | undefined;
 }
+
+export type Labels = Readonly<Record<string, string>>;
 
 export interface ControlFeature<Leader = unknown> extends SpecRules {
   readonly use?: FeatureUse;
@@ -132,6 +136,8 @@ export interface ControlFeature<Leader = unknown> extends SpecRules {
   removeService?(tx: Transaction, service: Service): void;
   checkCluster?(read: StoreReader, spec: ClusterSpec, before: ClusterSpec | undefined, selfId?: string): void;
   checkNetworkRemoval?(read: StoreReader, network: Network): void;
+  /** Returns the labels to store when a client replaces those of a config. */
+  configLabels?(name: string, asked: Labels, before: Labels): Labels;
   /** Checks a secret in the transaction that has created it. */
   checkNewSecret?(read: StoreReader, name: string, nowMs: number): void;
   /** Checks an update of a secret that has data, by which a client makes sure that this data is in effect. */

@@ -11,6 +11,9 @@ export const IMAGE_VOLUME_LABEL = "com.tswarm.image-volume";
 /** How long a node keeps an anonymous volume once its container is gone. */
 export const KEPT_MS = 7 * 24 * 60 * 60 * 1000;
 
+/** The end of the name of a volume that `tsctl up -V` has put in the place of another. */
+export const RENEWAL = /\.renewed-\d{14}$/;
+
 const DISPOSABLE = /^\/(?:tmp|run|dev|proc|sys|var\/(?:tmp|run|lock|cache|log))(?:\/|$)/;
 
 /** Whether a path holds, by convention, nothing that a program needs after a restart. */

@@ -1,4 +1,5 @@
 /** Finds what users should know about HTTP routes, protections, ports and shared volumes before a service is created or changed. */
+
 import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { CheckChangesRequest, CheckChangesResponse, PlannerService } from "../../api/generated/tswarm/v1/planner.js";
@@ -9,6 +10,7 @@ import { changedList } from "../../model/network/allow-list-labels.js";
 import { newlyListedPorts } from "../../model/network/listed-ports.js";
 import { serversOfNames } from "../../model/network/name-warnings.js";
 import { newNativePorts } from "../../model/ports/native-ports.js";
+import { PROJECT_FORMAT } from "../../model/stacks/project-format.js";
 import { mayLoseProtection } from "../../model/updates/protections.js";
 import { newlyPublished, newlyWritten } from "../../model/volumes/standalone-containers.js";
 import { type Connection, RpcError } from "../connection.js";
@@ -86,7 +88,11 @@ export async function tryChanges(
 ): Promise<CheckChangesResponse> {
   let answer = CheckChangesResponse.fromPartial({});
   try {
-    answer = await connection.call(PlannerService.checkChanges, { ...request, writer: Writer.OWN_CLIENT });
+    answer = await connection.call(PlannerService.checkChanges, {
+      ...request,
+      writer: Writer.OWN_CLIENT,
+      projectFormat: PROJECT_FORMAT,
+    });
   } catch (error) {
     const code = error instanceof RpcError ? error.code : undefined;
     if (code === Status.PERMISSION_DENIED) return answer;

@@ -7,7 +7,13 @@ import { Mount, Mount_Type as MountType } from "../../api/generated/docker/swarm
 import { isJob } from "../../model/service-spec.js";
 import { ownerName } from "../../model/sidecars.js";
 import { projectMounts } from "../../model/stacks/project-files.js";
-import { IMAGE_VOLUME_LABEL, isDisposable, isOfImage, namesAnonymous } from "../../model/volumes/image-volumes.js";
+import {
+  IMAGE_VOLUME_LABEL,
+  isDisposable,
+  isOfImage,
+  namesAnonymous,
+  RENEWAL,
+} from "../../model/volumes/image-volumes.js";
 import { cleanPath } from "../../model/volumes/volume-directories.js";
 import { containerOf, mountsOf } from "../../model/workload.js";
 import { nameOf } from "../../rollout/plan/live-stack.js";
@@ -17,8 +23,6 @@ import { withContainer } from "../compose/meaning/changes.js";
 import { replicaVolume } from "./anonymous-volumes.js";
 import { isPerNode } from "./mount-edits.js";
 import { isSpread } from "./one-node.js";
-
-const RENEWAL = /\.renewed-\d{14}$/;
 
 export interface ReplicaFacts {
   readonly stack: Stack;

@@ -18,12 +18,14 @@ import { isOver, isPruning } from "../../../../model/stacks/deployments.js";
 import { adoptedUpdates, undoTargets } from "../../../../rollout/undo-plan.js";
 import { notFound, StatusError, unavailable, unimplemented } from "../../../../rpc/status-error.js";
 import type { StoreEvent } from "../../../../store/change.js";
+import type { StoreReader } from "../../../../store/tables.js";
 import { isTermOver } from "../../../calls/write-error.js";
 import type { LeaderContext, LeaderPart } from "../../../feature.js";
 import { dockerManagers } from "../../../mixed-versions/docker-support.js";
 import { outdatedManagers } from "../../../mixed-versions/manager-support.js";
 import { addExtension } from "../../../resource-records.js";
 import { certificateOf } from "./author-connection.js";
+import { withKeptSettings } from "./earlier-plan.js";
 import { checkPlan } from "./plan-check.js";
 import { DEPLOYMENTS, deploymentsOf, expiredRecords, openDeployments, PLAN_PARTS, partsOf } from "./records.js";
 import { RollbackChecks } from "./rollback-checks.js";
@@ -71,7 +73,8 @@ export class LeaderDeployments implements LeaderPart {
   async submit(request: SubmitDeploymentRequest, author: Author | undefined): Promise<void> {
     const { store, nodeId } = this.#context;
     const { id } = request;
-    const given = checkPlan(request);
+    const asked = checkPlan(request);
+    const given = request.projectFormat === undefined ? withKeptSettings(asked, store.view(hostNetworkId)) : asked;
     const { stack, origin } = given;
     if (store.view((read) => DEPLOYMENTS.get(read, id))) return;
     if (this.#storing.has(id)) throw unavailable("the deployment is still being stored");
@@ -194,4 +197,8 @@ export class LeaderDeployments implements LeaderPart {
   #sessionOf(id: string): DeploymentSession {
     return getOrAdd(this.#sessions, id, () => new DeploymentSession(this.#context.clock));
   }
+}
+
+function hostNetworkId(read: StoreReader): string | undefined {
+  return read.all("network").find(({ spec }) => spec?.annotations?.name === "host")?.id;
 }
