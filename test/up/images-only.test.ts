@@ -1,5 +1,5 @@
 /** Tests `tsctl up --images-only` with a limited certificate, in a checkout without the project's private files. */
-import { chmodSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { systemClock } from "../../src/async/clock.js";
@@ -129,4 +129,79 @@ test("a stopped service gets its image, and stays stopped", async (t) => {
   t.deepEqual(images(), ["db:3", "web:3"]);
   t.regex(await admin("service ls"), /shop_web .*\/0 /);
   t.is(await admin("why web", 1), "tsctl: no such service, task or node: web; try shop_web\n");
+});
+
+test("what else the files change is named, is in the history, and fails --strict", async (t) => {
+  const { write, up, admin, pipeline, images } = await start(t);
+  write({ "compose.yaml": composeFile("2") });
+  t.notRegex(await pipeline("--images-only --strict"), /warning/);
+  write({ "compose.yaml": composeFile("3").replace("environment: [", 'environment: ["CURRENCY=$CURRENCY", ') });
+  const warning =
+    'tsctl: warning: --images-only does not apply env CURRENCY of shop_web\n  To apply your files, run "tsctl up" with full access.\n';
+  t.is(await pipeline("--images-only --strict", 1), `${warning}tsctl: nothing was changed: --strict fails on the warning above\n`);
+  t.deepEqual(images(), ["db:2", "web:2"]);
+  await pipeline("--images-only --strict db");
+  t.true((await pipeline("--images-only")).startsWith(warning));
+  t.deepEqual(images(), ["db:3", "web:3"]);
+  t.regex(await admin("stack history shop"), /release 4 has changed only images, and did not apply env CURRENCY of shop_web/);
+  t.regex(await admin("--format json stack history shop"), /"shop_web",\s*"fields":\s*\[\s*"env CURRENCY"/);
+
+  write({ ...PRIVATE, ".env": "PASSWORD=secret\nCURRENCY=EUR" });
+  await admin(up);
+  write({ ".env": "" });
+  t.notRegex(await pipeline("--images-only --strict"), /warning/);
+});
+
+/** It has what `up` stores otherwise than the file says, and variables in values of many types. */
+const RICH = `name: shop
+services:
+  web:
+    image: web:1
+    command: [serve, "\${MODE:-dev}"]
+    environment: { LEVEL: info, PASSWORD: "\${PASSWORD:?}", TOKEN:, NEVER: }
+    env_file: [defaults.env, web.env]
+    ports: ["\${PORT}:80"]
+    mem_limit: \${MEMORY}
+    stop_grace_period: \${GRACE}
+    read_only: \${IS_READ_ONLY}
+    extra_hosts: ["host:host-gateway"]
+    volumes: ["./conf:/conf:ro"]
+    secrets: [key, token]
+    configs: [{ source: site, target: /site.conf }]
+    depends_on: { migrate: { condition: service_completed_successfully } }
+    deploy: { labels: { tswarm.http.host: "\${HOST}", tswarm.http.port: 80 } }
+  migrate: { image: web:1, command: migrate }
+  db: { image: "db:1", volumes: ["\${DATA}:/data", /cache, "./state:/state", "logs:/logs"] }
+  tool: { image: "db:1", profiles: [tools] }
+volumes: { data:, logs:, other: }
+secrets: { key: { file: key.txt }, token: { environment: TOKEN_OF_SECRET } }
+configs: { site: { content: one } }`;
+
+const EDITS: readonly (readonly [before: string, after: string, named: string])[] = [
+  ["LEVEL: info", "LEVEL: debug", "env LEVEL of shop_web"],
+  ["command: migrate", "command: upgrade", "args of shop_migrate"],
+  ["content: one", "content: two", "config /site.conf of shop_web"],
+  ["[key, token]", "[key]", "secret /run/secrets/token of shop_web"],
+  ["logs:/logs", "other:/logs", "mount /logs of shop_db"],
+  ["/cache, ", "/cache, /more, ", "mount /more of shop_db"],
+  ["tswarm.http.port: 80", "tswarm.http.port: 81", "label tswarm.http.port of shop_web"],
+  ["  db: {", "  # db: {", "the removal of shop_db"],
+];
+
+test("a checkout without the private files finds each edit, and nothing else", async (t) => {
+  const { folder, write, up, admin, pipeline } = await start(t);
+  const variables = "MODE=prod PASSWORD=p TOKEN=t PORT=8080 MEMORY=1g GRACE=5s IS_READ_ONLY=true HOST=shop.test DATA=data";
+  mkdirSync(join(folder, "conf"));
+  write({ ...PRIVATE, ".env": `${variables} TOKEN_OF_SECRET=s`.replaceAll(" ", "\n"), "conf/a": "a" });
+  write({ "defaults.env": "A=0\n", "compose.yaml": RICH });
+  await admin(`${up} --profile tools`);
+  for (const name of Object.keys(PRIVATE)) rmSync(join(folder, name));
+  const named = async (file: string) => {
+    write({ "compose.yaml": file });
+    const output = await pipeline("--images-only --dry-run");
+    return [...output.matchAll(/warning: (?:--images-only does not apply |(?=the other))(.*)/g)].map(([, text]) => text);
+  };
+  t.deepEqual(await named(RICH), []);
+  for (const [before, after, text] of EDITS) t.deepEqual(await named(RICH.replace(before, after)), [text]);
+  t.regex((await named(RICH.replace("command: migrate", "init: perhaps")))[0]!, /^the other settings were not compared.*init/);
 });

@@ -8,6 +8,7 @@ import {
 import { authorText } from "../../model/history/author.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { hasConverged, isGood, keptReleases } from "../../model/stacks/releases.js";
+import { unappliedText } from "../../model/stacks/unapplied.js";
 import { formatEnum } from "../../model/text/format.js";
 import { NotFoundError } from "../../operations/failure.js";
 import { commitText, listReleases, messageText, SHORT_COMMIT } from "../../operations/history/releases.js";
@@ -73,6 +74,7 @@ function remarksOn(release: Release, obstacle: string | undefined): readonly str
     doubt === Doubt.BROKEN && "did not converge",
     origin?.filesCommit &&
       `was deployed from commit ${origin.filesCommit.slice(0, SHORT_COMMIT)} without --build, and has earlier images`,
+    ...(origin?.unapplied ?? []).map((one) => `has changed only images, and did not apply ${unappliedText(one)}`),
   ].flatMap((text) => (text ? `release ${number} ${text}` : []));
 }
 
@@ -95,6 +97,7 @@ function releaseJson(release: Release, obstacle: string | undefined): Record<str
     converged: hasConverged(release),
     lostVolumes: release.lostVolumes,
     filesCommit: origin.filesCommit ?? origin.commit,
+    unapplied: origin.unapplied,
     services: services.map(({ name, revision }) => ({ name, revision })),
   };
 }

@@ -12,7 +12,8 @@ import type { Invocation } from "../invocation.js";
 
 const GIT_TIMEOUT_MS = 5000;
 
-export type ReleaseSource = Pick<ReleaseOrigin, "message" | "commit" | "isModified">;
+export type ReleaseSource = Pick<ReleaseOrigin, "message" | "commit" | "isModified"> &
+  Partial<Pick<ReleaseOrigin, "unapplied">>;
 
 export function addMessageFlag(command: Command): void {
   command.option("-m, --message <text>", 'Describe the release, for "tsctl stack history"');

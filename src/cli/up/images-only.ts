@@ -27,6 +27,7 @@ import { withPullOrBuild } from "./pull-or-build.js";
 import { withPulls } from "./pull-policy.js";
 import { planRelease } from "./release.js";
 import { selectServices } from "./selection.js";
+import { withUnapplied } from "./unapplied.js";
 import { lostTexts } from "./variables.js";
 
 /** The flags of `up` that are about other things than images. */
@@ -58,9 +59,10 @@ export async function upImagesOnly(run: DeploymentCommand, project: ComposeProje
   const lost = flags.isSet("--accept-defaults") ? [] : lostTexts(lostInImages(request, stack, services));
   const obstacles = [...(stack.obstacles ?? []), ...lost];
   if (obstacles.length > 0) throw new Refusal(obstacles);
+  const noted = await withUnapplied(run, connection, request, stack, services);
   sources.show();
   if (flags.isSet("--dry-run")) return dryRun(run, connection, stack);
-  const release = await planRelease(run, connection, stack, isNew);
+  const release = await planRelease(noted, connection, stack, isNew);
   const status = await deployLoaded(release.command, connection, stack, {
     adjust: release.adjust,
     builds: stack.services.some(({ build }) => build),

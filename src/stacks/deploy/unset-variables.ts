@@ -32,7 +32,7 @@ export interface UnsetChange {
 export type LoadWith = (variable: string, value: string) => Stack;
 
 /** A number or name, a duration, a path, an address and a network mode. One of them is valid nearly anywhere. */
-const TRIAL_VALUES = ["1", "1s", "/1", "127.0.0.1", "host"];
+export const TRIAL_VALUES = ["1", "1s", "/1", "127.0.0.1", "host"];
 /** A number, port or name that is hardly a default. */
 export const RARE_VALUE = "7919";
 
@@ -122,8 +122,8 @@ function changedFields(plan: StackPlan, live: LiveObjects, skipsNew = false): re
   const replaced = plan.payloads.filter(({ action, earlier }) => action === "create" && earlier.length > 0);
   return plan.services.flatMap(({ name, wanted: { spec }, live: present }) => {
     if (!present?.spec || stackOf(present) !== plan.stack) return [];
-    const before = describe(present.spec, naming);
-    const after = describe(withIds(spec, references), naming);
+    const before = writtenFields(present.spec, naming);
+    const after = writtenFields(withIds(spec, references), naming);
     // A variable that is only listed, and that the service has never had, stays without a value.
     const fields = differingFields(before, after).filter(
       (field) => before.has(field) || (!skipsNew && after.get(field) !== "unset"),
@@ -171,13 +171,13 @@ export function fieldsOfStack({ name, services, secrets, configs }: Stack): Read
   return new Map(
     services.map((service) => {
       const ofRoutes = routeSecrets(name, service.spec).map((one) => [`route secret ${one}`, content(one)] as const);
-      return [nameOf(service), new Map([...describe(service.spec, naming), ...ofRoutes])];
+      return [nameOf(service), new Map([...writtenFields(service.spec, naming), ...ofRoutes])];
     }),
   );
 }
 
 /** Returns the fields of a service, with its images as they were written: this check comes before they are built and resolved. */
-function describe(spec: ServiceSpec, naming: ObjectNaming): SpecFields {
+export function writtenFields(spec: ServiceSpec, naming: ObjectNaming): SpecFields {
   const fields = new Map(PARTS.flatMap((part) => [...fieldsOf(part, spec, naming)]));
   fields.set("image", spec.annotations?.labels[IMAGE_LABEL] ?? "");
   fields.delete(`label ${IMAGE_LABEL}`);

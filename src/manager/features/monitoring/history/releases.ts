@@ -13,6 +13,7 @@ import {
 } from "../../../../api/generated/tswarm/v1/releases.js";
 import { STACK_NAME } from "../../../../model/labels/stack-labels.js";
 import { expiredReleases, isGood, MAX_RELEASE_MESSAGE } from "../../../../model/stacks/releases.js";
+import { limitUnapplied } from "../../../../model/stacks/unapplied.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../../../rpc/status-error.js";
 import { StoreError } from "../../../../store/errors.js";
 import type { Store } from "../../../../store/store.js";
@@ -66,7 +67,8 @@ export function beginRelease(tx: Transaction, request: BeginReleaseRequest, auth
       : 0;
   }
   const number = recordPresent(tx, stack) + 1;
-  save(tx, Release.fromPartial({ stack, number, time: tx.now, author, origin, state: State.UNFINISHED }));
+  const limited = { ...origin, unapplied: limitUnapplied(origin.unapplied) };
+  save(tx, Release.fromPartial({ stack, number, time: tx.now, author, origin: limited, state: State.UNFINISHED }));
   removeReleases(tx, expiredReleases(releasesOf(tx, stack)));
   return number;
 }
