@@ -21,6 +21,7 @@ import { HANDSHAKES } from "./features/monitoring/handshakes/feature.js";
 import { HISTORY } from "./features/monitoring/history/feature.js";
 import { LOCAL_VIEW } from "./features/monitoring/local-view/feature.js";
 import { NOTIFICATIONS } from "./features/monitoring/notifications/feature.js";
+import { TEAM_NOTIFICATIONS } from "./features/monitoring/notifications/release-announcer.js";
 import { SILENCING } from "./features/monitoring/notifications/silences.js";
 import { ALLOW_LISTS } from "./features/networks/allow-lists/feature.js";
 import { ALLOW_LIST_NAMES } from "./features/networks/allow-lists/names-feature.js";
@@ -122,6 +123,7 @@ export const FEATURES: Features = combineFeatures([
   PROJECT_FILES,
   NOTIFICATIONS,
   SILENCING,
+  TEAM_NOTIFICATIONS,
   REHEARSAL,
   RECOVERY,
   HISTORY,

@@ -30,6 +30,7 @@ const SAMPLES: Readonly<Record<Feature, ServiceSpec | null>> = {
   "pre-start": labelled({ "tswarm.pre-start": "migrate" }),
   "host-gateway": specOf({ host: ["outside:host-gateway"] }),
   "change-backups": null,
+  "team-notifications": null,
   "image-look-up": null,
   "refused-gateways": null,
   "shared-addresses": null,

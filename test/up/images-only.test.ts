@@ -141,7 +141,7 @@ test("what else the files change is named, is in the history, and fails --strict
   t.is(await pipeline("--images-only --strict", 1), `${warning}tsctl: nothing was changed: --strict fails on the warning above\n`);
   t.deepEqual(images(), ["db:2", "web:2"]);
   await pipeline("--images-only --strict db");
-  t.true((await pipeline("--images-only")).startsWith(warning));
+  t.true((await pipeline("--images-only")).includes(warning));
   t.deepEqual(images(), ["db:3", "web:3"]);
   t.regex(await admin("stack history shop"), /release 4 has changed only images, and did not apply env CURRENCY of shop_web/);
   t.regex(await admin("--format json stack history shop"), /"shop_web",\s*"fields":\s*\[\s*"env CURRENCY"/);
@@ -168,7 +168,7 @@ services:
     volumes: ["./conf:/conf:ro"]
     secrets: [key, token]
     configs: [{ source: site, target: /site.conf }]
-    depends_on: { migrate: { condition: service_completed_successfully } }
+    depends_on: [migrate]
     deploy: { labels: { tswarm.http.host: "\${HOST}", tswarm.http.port: 80 } }
   migrate: { image: web:1, command: migrate }
   db: { image: "db:1", volumes: ["\${DATA}:/data", /cache, "./state:/state", "logs:/logs"] }

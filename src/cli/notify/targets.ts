@@ -37,6 +37,7 @@ export const NOTIFY_ADD_COMMAND: CommandDefinition = {
       .option("--kind <kind>", `One of ${NOTIFICATION_KINDS.join(", ")} (default: by the URL, or else webhook)`)
       .option("--cluster-name <name>", "Begin each message with this name")
       .option("--errors-only", "Send errors and their ends, but no warnings")
+      .option("--deployments", "Also send who has released which commit, and whether it has succeeded")
       .option("--no-test", "Add the target without sending a test message");
   },
   helpText: `
@@ -62,7 +63,11 @@ Example:
     // A leader that knows no silences would ignore the field.
     if (errorsOnly)
       await requireSupport("--errors-only", (await invocation.connect()).call(SilencesService.listSilences, {}));
-    const request = { name, kind, urlSecret, clusterName: text("--cluster-name"), skipsTest, errorsOnly };
+    const deployments = flags.switched("--deployments") === true;
+    if (deployments && !(await call(invocation, NotificationsService.listTargets, {})).sendsDeployments)
+      throw new CommandError("--deployments needs this release of tswarm on all managers: upgrade them first");
+    const clusterName = text("--cluster-name");
+    const request = { name, kind, urlSecret, clusterName, skipsTest, errorsOnly, deployments };
     const target = await call(invocation, NotificationsService.addTarget, request, invocation.settings.longTimeoutMs);
     const what = isHeartbeat(target) ? "a heartbeat" : `a test message (${target.kind})`;
     if (!skipsTest) invocation.terminal.writeError(`${name} has accepted ${what}\n`);
@@ -97,9 +102,11 @@ function statusOf({ error, pausedBecause, lastSent }: NotificationTarget): strin
   return pausedBecause ? "paused" : error ? "failing" : lastSent ? "ok" : "untested";
 }
 
-function remarksOf({ name, error, pausedBecause, dropped, errorsOnly }: NotificationTarget): readonly string[] {
+function remarksOf(target: NotificationTarget): readonly string[] {
+  const { name, error, pausedBecause, dropped, errorsOnly, deploymentsSince } = target;
   const remarks = [pausedBecause || error, dropped > 0 && `${counted(dropped, "message")} dropped since it was added`];
-  if (errorsOnly) remarks.push("it gets only errors");
+  if (errorsOnly) remarks.push(`it gets only errors${deploymentsSince ? " and deployments" : ""}`);
+  else if (deploymentsSince) remarks.push("it also gets deployments");
   return remarks.filter(Boolean).map((remark) => `${name}: ${remark}`);
 }
 
@@ -108,7 +115,8 @@ function rowJson(target: NotificationTarget): Record<string, unknown> {
   const { name, kind, urlSecret, clusterName, waiting, dropped } = target;
   const state = { status: statusOf(target), reason: target.pausedBecause || target.error };
   const lastSent = target.lastSent ? new Date(timestampMs(target.lastSent)).toISOString() : "";
-  return { name, kind, urlSecret, clusterName, ...state, waiting, dropped, lastSent, errorsOnly: target.errorsOnly };
+  const wishes = { errorsOnly: target.errorsOnly, deployments: target.deploymentsSince !== undefined };
+  return { name, kind, urlSecret, clusterName, ...state, waiting, dropped, lastSent, ...wishes };
 }
 
 /** Defines `tsctl notify test`. */

@@ -121,6 +121,7 @@ export const FEATURES = [
   "refused-gateways",
   "shared-addresses",
   "recovery-holds",
+  "team-notifications",
   "allow-list-names",
   "project-variables",
 ] as const;

@@ -2,6 +2,7 @@
  * Reads a project in a checkout that lacks its variables and private files, as a pipeline's does. The files are read
  * twice, with other stand-ins for what is missing. A setting is known if both readings agree on it.
  */
+import { getOrAdd, groupBy } from "../../async/get-or-add.js";
 import type { Stack } from "../../rollout/stack.js";
 import { loadStack } from "../compose/load.js";
 import { StackFileError } from "../compose/node.js";
@@ -51,7 +52,7 @@ function readWith(given: StackRequest, absent: string, values: readonly string[]
       return Buffer.from(absent);
     }
   };
-  let firstError: unknown;
+  const errors = new Map<string, StackFileError[]>();
   for (let count = 0; count < MAX_ATTEMPTS; count++) {
     let last: string | undefined;
     const whenUsed = (name: string, isSet: boolean): void => {
@@ -70,14 +71,20 @@ function readWith(given: StackRequest, absent: string, values: readonly string[]
       return { stack: loadStack(request()), missing, standIns };
     } catch (error) {
       if (!(error instanceof StackFileError) || last === undefined) throw error;
-      if (!standIns.has(last)) firstError = error;
+      getOrAdd(errors, last, () => []).push(error);
       const value = [...values, ...(error.choices ?? [])].find((one) => !tried.has(`${last}=${one}`));
-      if (value === undefined) throw firstError ?? error;
+      if (value === undefined) throw commonest(errors.get(last)!);
       tried.add(`${last}=${value}`);
       standIns.set(last, value);
     }
   }
-  throw firstError ?? new StackFileError("too many variables are not set");
+  throw new StackFileError("too many variables are not set");
+}
+
+/** A mistake in the files gives the same error for each valid value of the variable that was blamed for it. */
+function commonest(errors: readonly StackFileError[]): StackFileError {
+  const groups = [...groupBy(errors, ({ message }) => message).values()];
+  return groups.sort((a, b) => b.length - a.length)[0]![0]!;
 }
 
 /** Lists the variables that are the content of a secret or config, and are not set. */

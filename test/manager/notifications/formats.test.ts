@@ -27,6 +27,9 @@ test("the kind follows from the URL only where that is certain", (t) => {
     "hooks.slack.com/triggers/T/1/x": "webhook",
     "discord.com/api/webhooks/1/a-b?thread_id=2": "discord",
     "discord.com/api/webhooks/1/a/slack": "webhook",
+    "prod-1.westeurope.logic.azure.com:443/workflows/1/triggers/manual/paths/invoke": "teams",
+    "a.1.environment.api.powerplatform.com/powerautomate/automations/direct/workflows/1/triggers": "teams",
+    "a.logic.azure.com.example/workflows/1": "webhook",
     "hc-ping.com/1": "heartbeat",
   }))
     t.is(kindOf(new URL(`https://${url}`)), kind, url);
@@ -58,4 +61,15 @@ test("many long problems stay within each receiver's limit, and are counted", (t
     t.regex(body("discord"), /\(and 29 more\).*\d+ problems not shown here/);
     t.is(JSON.parse(body("webhook")).problems.length, 30);
   }
+});
+
+test("Teams gets an Adaptive Card, also at a target that 0.6.0 has stored as a webhook", (t) => {
+  const lines = ["[prod] Error: node h1: the node is down", "Cause: it is off", "Next step: docker pull a@sha256:1"];
+  const body = lines.map((text) => ({ type: "RichTextBlock", inlines: [{ type: "TextRun", text }] }));
+  const attachments = [{ contentType: "application/vnd.microsoft.card.adaptive", content: { type: "AdaptiveCard", body } }];
+  const message = { id: "m", timeMs: 0, entries: [ENTRY], omitted: 0 };
+  const url = new URL("https://a.logic.azure.com/workflows/1");
+  for (const sent of [request("teams", [ENTRY]), requestOf({ kind: "webhook", clusterName: "prod" }, url, message, 0)])
+    t.like(JSON.parse(sent.body!), { type: "message", attachments, title: lines[0] });
+  t.is(JSON.parse(request("webhook", [ENTRY]).body!).attachments, undefined);
 });

@@ -13,6 +13,7 @@ import {
   UpdateConfig_FailureAction as FailureAction,
   TaskState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { ReleaseOrigin, ReleasesService, Release_State as State } from "../../../src/api/generated/tswarm/v1/releases.js";
 import { clusterPage } from "../../../src/cli/why/page.js";
 import { openConnection } from "../../../src/client/open-connection.js";
 import { ClusterMirror } from "../../../src/dashboard/mirror/cluster-mirror.js";
@@ -22,6 +23,7 @@ import { enqueue, queueOf } from "../../../src/manager/features/monitoring/notif
 import { FEATURES } from "../../../src/manager/features.js";
 import { checkPromotion } from "../../../src/manager/mixed-versions/feature-use.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
+import { STACK_LABEL } from "../../../src/model/labels/stack-labels.js";
 import { processService, TestCluster } from "../test-cluster.js";
 
 /** It is in every URL and every response. */
@@ -272,4 +274,41 @@ test.serial("an automatic rollback is sent, and one that was asked for is not", 
   cluster.agents[0]!.outcome = ({ spec }) => (spec!.forceUpdate > 0 ? TaskState.FAILED : TaskState.RUNNING);
   await change("service update -d --force web", "rollback completed");
   t.deepEqual(titles("a"), ["Warning: service web: its update has failed, and was rolled back"]);
+});
+
+test.serial("a target that asks for deployments gets the outcome of each later release once", async (t) => {
+  const { cluster, tsctl, add, to, titles, list } = await start(t);
+  await cluster.createService(processService("", 1, { annotations: { name: "shop_web", labels: { [STACK_LABEL]: "shop" } } }));
+  const origin = ReleaseOrigin.fromPartial({ commit: "abc1234".padEnd(40, "0"), message: "Free shipping" });
+  const finish = async (number: number, state: State) => {
+    await cluster.call(ReleasesService.finish, { stack: "shop", number, state });
+    await cluster.manager.idle();
+    await cluster.pass(3000);
+  };
+  const release = async (state: State) => {
+    const { number } = await cluster.call(ReleasesService.begin, { stack: "shop", origin, changesServices: true });
+    await finish(number, state);
+    return number;
+  };
+  await release(State.DEPLOYED);
+  await add("team", "--deployments");
+  await add("phone");
+  t.regex((await add("beat", "--kind heartbeat --deployments")).stderr, /leave out --deployments/);
+  t.like(await list(), [{ deployments: false }, { deployments: true }]);
+  const good = await release(State.DEPLOYED);
+  const bad = await release(State.FAILED);
+  await finish(bad, State.DEPLOYED);
+  await cluster.pass(20_000);
+  t.deepEqual(titles("team"), [
+    `Release ${good} of shop has succeeded`,
+    `Release ${bad} of shop has failed`,
+    `Release ${bad} of shop has succeeded`,
+  ]);
+  t.deepEqual(titles("phone"), []);
+  const { message, deployment } = JSON.parse(to("team")[2]!.body);
+  t.regex(message, /^Author: a client on .*\nCommit: abc1234\d*\nMessage: Free shipping\nNext step: tsctl why shop$/);
+  t.like(deployment, { stack: "shop", release: bad, state: "failed", commit: origin.commit });
+
+  await cluster.addOlderManager();
+  t.regex((await tsctl("notify add other --url-secret team --deployments")).stderr, /upgrade n1 first/);
 });

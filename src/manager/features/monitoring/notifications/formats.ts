@@ -18,6 +18,7 @@ const KNOWN_URLS: Readonly<Record<string, RegExp>> = {
   ntfy: /^ntfy\.sh\//,
   slack: /^hooks\.slack\.com\/services\//,
   discord: /^(\w+\.)?discord(app)?\.com\/api\/(v\d+\/)?webhooks\/\d+\/[\w-]+$/,
+  teams: /^[\w.-]+\.(api\.powerplatform\.com\/powerautomate\/automations\/direct|logic\.azure\.com)\/(.*\/)?workflows\//,
   heartbeat: /^hc-ping\.com\//,
 };
 
@@ -34,12 +35,12 @@ export function requestOf(
   const title = titleOf(message, clusterName);
   const body = (maxBytes: number) => bodyOf(message, nowMs, maxBytes - Buffer.byteLength(title));
   const text = (maxBytes: number) => withoutMentions(`${title}\n${body(maxBytes)}`);
-  const { id, timeMs, entries, omitted } = message;
+  const { id, timeMs, entries, omitted, release } = message;
   switch (kind) {
     case "heartbeat":
       return { url, method: "GET" };
     case "ntfy": {
-      const style = NTFY_STYLES[entries[0]?.status === "firing" ? entries[0].severity : "other"];
+      const style = NTFY_STYLES[severityOf(message)];
       const headers = { "content-type": "text/plain; charset=utf-8" };
       return { url: withDefaults(url, { title, ...style }), method: "POST", headers, body: body(MAX_BYTES) };
     }
@@ -55,10 +56,31 @@ export function requestOf(
         flags: DISCORD_SUPPRESS_EMBEDS,
       });
     default: {
-      const about = { id, time: new Date(timeMs).toISOString(), cluster: clusterName, test: entries.length === 0 };
-      return json(url, { ...about, title, message: body(MAX_BYTES), problems: entries, omitted });
+      const test = entries.length === 0 && !release;
+      const about = { id, time: new Date(timeMs).toISOString(), cluster: clusterName, test };
+      const own = { ...about, title, message: body(MAX_BYTES), problems: entries, omitted, deployment: release };
+      // A workflow may post to Teams or read our keys, so it gets both. Up to 0.6.0 its URL had the kind webhook.
+      const isWorkflow = kind === "teams" || kindOf(url) === "teams";
+      return json(url, isWorkflow ? { ...own, ...teamsMessage(title, own.message) } : own);
     }
   }
+}
+
+function severityOf({ entries: [first], release }: Message): keyof typeof NTFY_STYLES {
+  if (release) return release.state === "failed" ? "error" : release.state === "interrupted" ? "warning" : "other";
+  return first?.status === "firing" ? first.severity : "other";
+}
+
+/** A workflow of Teams accepts any JSON, and posts only the Adaptive Cards in it. A TextRun is no Markdown. */
+function teamsMessage(title: string, text: string): object {
+  const paragraph = (line: string, style: object = {}) => ({
+    type: "RichTextBlock",
+    inlines: [{ type: "TextRun", text: line, ...style }],
+  });
+  const lines = text.split("\n").filter(Boolean);
+  const body = [paragraph(title, { weight: "Bolder" }), ...lines.map((line) => paragraph(line))];
+  const content = { type: "AdaptiveCard", version: "1.2", body };
+  return { type: "message", attachments: [{ contentType: "application/vnd.microsoft.card.adaptive", content }] };
 }
 
 /** Mattermost and Rocket.Chat take Slack's format, and find mentions in plain text. The sign within a word, as in an image's digest, stays. */

@@ -5,6 +5,7 @@ import { groupBy } from "../../../../async/get-or-add.js";
 import type { WordedProblem } from "../../../../diagnosis/problem.js";
 import { counted } from "../../../../model/text/format.js";
 import { type AlertPlan, type Condition, hasBeenError } from "./plan.js";
+import { type ReleaseNews, releaseLines, releaseTitle } from "./release-news.js";
 
 /** Webhooks get these keys, which are documented and must not change. */
 export interface Entry extends Pick<WordedProblem, "severity" | "subject" | "summary" | "cause" | "command"> {
@@ -25,10 +26,11 @@ export interface Entry extends Pick<WordedProblem, "severity" | "subject" | "sum
 export interface Message {
   readonly id: string;
   readonly timeMs: number;
-  /** None in a test message. */
+  /** None in a test message, and in that of a release. */
   readonly entries: readonly Entry[];
   /** The number of entries beyond the limit. */
   readonly omitted: number;
+  readonly release?: ReleaseNews;
 }
 
 const MAX_ENTRIES = 30;
@@ -79,15 +81,17 @@ export function messageOf(
 }
 
 /** Returns the first line of a message. It names the worst problem. */
-export function titleOf({ entries: [first, ...rest], omitted }: Message, clusterName: string): string {
+export function titleOf({ entries: [first, ...rest], omitted, release }: Message, clusterName: string): string {
+  const other = release ? releaseTitle(release) : "Test message from tswarm";
   const more = rest.length > 0 ? ` (and ${rest.length + omitted} more)` : "";
-  return `${clusterName && `[${clusterName}] `}${first ? headingOf(first) : "Test message from tswarm"}${more}`;
+  return `${clusterName && `[${clusterName}] `}${first ? headingOf(first) : other}${more}`;
 }
 
 /** Returns the lines below the title, with as many whole entries as fit. */
-export function bodyOf({ entries, omitted, timeMs }: Message, nowMs: number, maxBytes: number): string {
-  if (entries.length === 0) return "Problems that last for a minute will be sent here.";
+export function bodyOf({ entries, omitted, timeMs, release }: Message, nowMs: number, maxBytes: number): string {
   const late = nowMs - timeMs > LATE_MS ? [`This message was delayed. It is from ${utcText(timeMs)}.`] : [];
+  if (release) return [...releaseLines(release), ...late].join("\n");
+  if (entries.length === 0) return "Problems that last for a minute will be sent here.";
   const parts: string[] = [];
   for (const entry of entries) {
     const details = detailsOf(entry);

@@ -43,12 +43,12 @@ export function targetsService(
     if (failure) throw failedPrecondition(`the test of ${target.name} failed: ${failure.error}; ${advice}`);
   };
   return unaryService(NotificationsService, context, {
-    listTargets: () => store.view((read) => ({ targets: TARGETS.all(read).map((one) => sender.statusOf(read, one)) })),
+    listTargets: () => store.view((read) => ({ targets: TARGETS.all(read).map((one) => sender.statusOf(read, one)), sendsDeployments: true })),
     async addTarget(request, cause) {
       const checked = store.view((read) => newTarget(read, request, nodeId));
       if (!request.skipsTest) await test(checked, "check the URL and --kind, or add it with --no-test");
       return store.update((tx) => {
-        const target = newTarget(tx, request, nodeId);
+        const target = { ...newTarget(tx, request, nodeId), deploymentsSince: request.deployments ? tx.now : undefined };
         for (const { kind } of [TARGETS, ALERTS, QUEUE]) addExtension(tx, kind);
         TARGETS.put(tx, target);
         if (!request.skipsTest) recordResult(tx, target, undefined, store.clock.now());
@@ -99,6 +99,10 @@ function newTarget(read: StoreReader, request: AddNotificationTargetRequest, sel
   if (errorsOnly && isHeartbeat({ kind }))
     throw invalidArgument("a heartbeat gets no messages: leave out --errors-only");
   if (errorsOnly) checkManagers(read, selfId, "silences", "--errors-only");
+  if (request.deployments && isHeartbeat({ kind }))
+    throw invalidArgument("a heartbeat gets no messages: leave out --deployments");
+  if (request.deployments || kind === "teams")
+    checkManagers(read, selfId, "team-notifications", request.deployments ? "--deployments" : "the kind teams");
   const isNew = !isHeartbeat({ kind }) && storedAlerts(read).length > 0;
   return NotificationTarget.fromPartial({ name, kind, urlSecret, clusterName, isNew, errorsOnly });
 }
