@@ -138,12 +138,18 @@ test("what else the files change is named, is in the history, and fails --strict
   write({ "compose.yaml": composeFile("3").replace("environment: [", 'environment: ["CURRENCY=$CURRENCY", ') });
   const warning =
     'tsctl: warning: --images-only does not apply env CURRENCY of shop_web\n  To apply your files, run "tsctl up" with full access.\n';
-  t.is(await pipeline("--images-only --strict", 1), `${warning}tsctl: nothing was changed: --strict fails on the warning above\n`);
+  t.is(
+    await pipeline("--images-only --strict", 1),
+    `${warning}tsctl: nothing was changed: --strict fails on the warning above\n`,
+  );
   t.deepEqual(images(), ["db:2", "web:2"]);
   await pipeline("--images-only --strict db");
   t.true((await pipeline("--images-only")).includes(warning));
   t.deepEqual(images(), ["db:3", "web:3"]);
-  t.regex(await admin("stack history shop"), /release 4 has changed only images, and did not apply env CURRENCY of shop_web/);
+  t.regex(
+    await admin("stack history shop"),
+    /release 4 has changed only images, and did not apply env CURRENCY of shop_web/,
+  );
   t.regex(await admin("--format json stack history shop"), /"shop_web",\s*"fields":\s*\[\s*"env CURRENCY"/);
 
   write({ ...PRIVATE, ".env": "PASSWORD=secret\nCURRENCY=EUR" });
@@ -190,7 +196,8 @@ const EDITS: readonly (readonly [before: string, after: string, named: string])[
 
 test("a checkout without the private files finds each edit, and nothing else", async (t) => {
   const { folder, write, up, admin, pipeline } = await start(t);
-  const variables = "MODE=prod PASSWORD=p TOKEN=t PORT=8080 MEMORY=1g GRACE=5s IS_READ_ONLY=true HOST=shop.test DATA=data";
+  const variables =
+    "MODE=prod PASSWORD=p TOKEN=t PORT=8080 MEMORY=1g GRACE=5s IS_READ_ONLY=true HOST=shop.test DATA=data";
   mkdirSync(join(folder, "conf"));
   write({ ...PRIVATE, ".env": `${variables} TOKEN_OF_SECRET=s`.replaceAll(" ", "\n"), "conf/a": "a" });
   write({ "defaults.env": "A=0\n", "compose.yaml": RICH });
@@ -199,9 +206,14 @@ test("a checkout without the private files finds each edit, and nothing else", a
   const named = async (file: string) => {
     write({ "compose.yaml": file });
     const output = await pipeline("--images-only --dry-run");
-    return [...output.matchAll(/warning: (?:--images-only does not apply |(?=the other))(.*)/g)].map(([, text]) => text);
+    return [...output.matchAll(/warning: (?:--images-only does not apply |(?=the other))(.*)/g)].map(
+      ([, text]) => text,
+    );
   };
   t.deepEqual(await named(RICH), []);
   for (const [before, after, text] of EDITS) t.deepEqual(await named(RICH.replace(before, after)), [text]);
-  t.regex((await named(RICH.replace("command: migrate", "init: perhaps")))[0]!, /^the other settings were not compared.*init/);
+  t.regex(
+    (await named(RICH.replace("command: migrate", "init: perhaps")))[0]!,
+    /^the other settings were not compared.*init/,
+  );
 });

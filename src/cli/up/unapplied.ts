@@ -58,7 +58,11 @@ function compare(
   const { services } = running;
   const names = services.flatMap(({ spec }) => readWorkload(spec?.task).settings.env.map((one) => one.split("=")[0]!));
   try {
-    return unappliedSettings(readPartially(request, services.flatMap(variablesOf), [...new Set(names)]), running, chosen);
+    return unappliedSettings(
+      readPartially(request, services.flatMap(variablesOf), [...new Set(names)]),
+      running,
+      chosen,
+    );
   } catch (error) {
     if (error instanceof ClientError) return error;
     throw error;

@@ -25,9 +25,14 @@ const SECOND_VALUES = [RARE_VALUE, `${RARE_VALUE}s`, `/${RARE_VALUE}`, "127.0.0.
 export function readPartially(request: StackRequest, wereSet: readonly string[], running: readonly string[]): Readings {
   const first = readWith(request, "", FIRST_VALUES, new Map());
   const unknown = [...first.missing].filter((name) => first.standIns.has(name) || wereSet.includes(name));
-  const lines = ["UNKNOWN", ...running.filter((name) => /^[a-z_]\w*$/i.test(name))].map((one) => `${one}=${RARE_VALUE}`);
+  const lines = ["UNKNOWN", ...running.filter((name) => /^[a-z_]\w*$/i.test(name))].map(
+    (one) => `${one}=${RARE_VALUE}`,
+  );
   const standIns = new Map(unknown.map((name) => [name, RARE_VALUE]));
-  return [first.stack, readWith(request, lines.join("\n"), [...SECOND_VALUES, "false", ...FIRST_VALUES], standIns).stack];
+  return [
+    first.stack,
+    readWith(request, lines.join("\n"), [...SECOND_VALUES, "false", ...FIRST_VALUES], standIns).stack,
+  ];
 }
 
 interface Reading {
@@ -41,7 +46,12 @@ interface Reading {
  * variable gets one value after the other.
  * @param absent the content of each absent file
  */
-function readWith(given: StackRequest, absent: string, values: readonly string[], standIns: Map<string, string>): Reading {
+function readWith(
+  given: StackRequest,
+  absent: string,
+  values: readonly string[],
+  standIns: Map<string, string>,
+): Reading {
   const missing = new Set<string>();
   const tried = new Set([...standIns].map(([name, value]) => `${name}=${value}`));
   const readFile = (path: string): Uint8Array => {

@@ -48,7 +48,8 @@ export function unappliedSettings(
 ): UnappliedSettings[] {
   return running.services.flatMap((live): UnappliedSettings | [] => {
     const service = nameOf(live);
-    if (live.spec!.annotations!.labels[PRE_START_OF_LABEL] !== undefined || chosen?.includes(service) === false) return [];
+    if (live.spec!.annotations!.labels[PRE_START_OF_LABEL] !== undefined || chosen?.includes(service) === false)
+      return [];
     const [first, second] = readings.map(({ services }) => services.find((one) => nameOf(one) === service));
     if (!first || !second) {
       const isListed = first || second || readings.some(({ inactive }) => inactive?.includes(service));
@@ -88,7 +89,9 @@ function wantedFields(service: StackService, { services, configs }: Stack, live:
   // The file of a secret or config may be a folder, which becomes a mount.
   const mounted = mountedPaths(live);
   const isFolder = (field: string) => !field.startsWith("mount ") && mounted.includes(field.replace(/^\w+ /, ""));
-  const own = files.map(([field, value]) => (isFolder(field) ? [field.replace(/^\w+/, "mount"), PRESENT] as const : [field, value] as const));
+  const own = files.map(([field, value]) =>
+    isFolder(field) ? ([field.replace(/^\w+/, "mount"), PRESENT] as const) : ([field, value] as const),
+  );
   return new Map([...plainFields(spec, (name) => name), ...own]);
 }
 

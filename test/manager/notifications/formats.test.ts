@@ -66,7 +66,9 @@ test("many long problems stay within each receiver's limit, and are counted", (t
 test("Teams gets an Adaptive Card, also at a target that 0.6.0 has stored as a webhook", (t) => {
   const lines = ["[prod] Error: node h1: the node is down", "Cause: it is off", "Next step: docker pull a@sha256:1"];
   const body = lines.map((text) => ({ type: "RichTextBlock", inlines: [{ type: "TextRun", text }] }));
-  const attachments = [{ contentType: "application/vnd.microsoft.card.adaptive", content: { type: "AdaptiveCard", body } }];
+  const attachments = [
+    { contentType: "application/vnd.microsoft.card.adaptive", content: { type: "AdaptiveCard", body } },
+  ];
   const message = { id: "m", timeMs: 0, entries: [ENTRY], omitted: 0 };
   const url = new URL("https://a.logic.azure.com/workflows/1");
   for (const sent of [request("teams", [ENTRY]), requestOf({ kind: "webhook", clusterName: "prod" }, url, message, 0)])

@@ -13,7 +13,11 @@ import {
   UpdateConfig_FailureAction as FailureAction,
   TaskState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { ReleaseOrigin, ReleasesService, Release_State as State } from "../../../src/api/generated/tswarm/v1/releases.js";
+import {
+  ReleaseOrigin,
+  ReleasesService,
+  Release_State as State,
+} from "../../../src/api/generated/tswarm/v1/releases.js";
 import { clusterPage } from "../../../src/cli/why/page.js";
 import { openConnection } from "../../../src/client/open-connection.js";
 import { ClusterMirror } from "../../../src/dashboard/mirror/cluster-mirror.js";
@@ -278,7 +282,9 @@ test.serial("an automatic rollback is sent, and one that was asked for is not", 
 
 test.serial("a target that asks for deployments gets the outcome of each later release once", async (t) => {
   const { cluster, tsctl, add, to, titles, list } = await start(t);
-  await cluster.createService(processService("", 1, { annotations: { name: "shop_web", labels: { [STACK_LABEL]: "shop" } } }));
+  await cluster.createService(
+    processService("", 1, { annotations: { name: "shop_web", labels: { [STACK_LABEL]: "shop" } } }),
+  );
   const origin = ReleaseOrigin.fromPartial({ commit: "abc1234".padEnd(40, "0"), message: "Free shipping" });
   const finish = async (number: number, state: State) => {
     await cluster.call(ReleasesService.finish, { stack: "shop", number, state });

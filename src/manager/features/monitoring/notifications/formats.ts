@@ -18,7 +18,8 @@ const KNOWN_URLS: Readonly<Record<string, RegExp>> = {
   ntfy: /^ntfy\.sh\//,
   slack: /^hooks\.slack\.com\/services\//,
   discord: /^(\w+\.)?discord(app)?\.com\/api\/(v\d+\/)?webhooks\/\d+\/[\w-]+$/,
-  teams: /^[\w.-]+\.(api\.powerplatform\.com\/powerautomate\/automations\/direct|logic\.azure\.com)\/(.*\/)?workflows\//,
+  teams:
+    /^[\w.-]+\.(api\.powerplatform\.com\/powerautomate\/automations\/direct|logic\.azure\.com)\/(.*\/)?workflows\//,
   heartbeat: /^hc-ping\.com\//,
 };
 

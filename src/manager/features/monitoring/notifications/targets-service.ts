@@ -43,12 +43,19 @@ export function targetsService(
     if (failure) throw failedPrecondition(`the test of ${target.name} failed: ${failure.error}; ${advice}`);
   };
   return unaryService(NotificationsService, context, {
-    listTargets: () => store.view((read) => ({ targets: TARGETS.all(read).map((one) => sender.statusOf(read, one)), sendsDeployments: true })),
+    listTargets: () =>
+      store.view((read) => ({
+        targets: TARGETS.all(read).map((one) => sender.statusOf(read, one)),
+        sendsDeployments: true,
+      })),
     async addTarget(request, cause) {
       const checked = store.view((read) => newTarget(read, request, nodeId));
       if (!request.skipsTest) await test(checked, "check the URL and --kind, or add it with --no-test");
       return store.update((tx) => {
-        const target = { ...newTarget(tx, request, nodeId), deploymentsSince: request.deployments ? tx.now : undefined };
+        const target = {
+          ...newTarget(tx, request, nodeId),
+          deploymentsSince: request.deployments ? tx.now : undefined,
+        };
         for (const { kind } of [TARGETS, ALERTS, QUEUE]) addExtension(tx, kind);
         TARGETS.put(tx, target);
         if (!request.skipsTest) recordResult(tx, target, undefined, store.clock.now());
