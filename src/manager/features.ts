@@ -21,6 +21,7 @@ import { HANDSHAKES } from "./features/monitoring/handshakes/feature.js";
 import { HISTORY } from "./features/monitoring/history/feature.js";
 import { LOCAL_VIEW } from "./features/monitoring/local-view/feature.js";
 import { NOTIFICATIONS } from "./features/monitoring/notifications/feature.js";
+import { TEAM_NOTIFICATIONS } from "./features/monitoring/notifications/release-announcer.js";
 import { SILENCING } from "./features/monitoring/notifications/silences.js";
 import { ALLOW_LISTS } from "./features/networks/allow-lists/feature.js";
 import { ALLOW_LIST_NAMES } from "./features/networks/allow-lists/names-feature.js";
@@ -36,6 +37,7 @@ import { PUBLISH_ADDRESSES } from "./features/networks/publish-addresses/feature
 import { SHARED_ADDRESSES } from "./features/networks/shared-addresses/feature.js";
 import { COMPOSE_MEANING } from "./features/stacks/compose-meaning/feature.js";
 import { STACK_DEPLOYMENTS } from "./features/stacks/deployments/feature.js";
+import { EARLIER_CLIENTS } from "./features/stacks/earlier-clients/feature.js";
 import { KEPT_HOSTNAMES } from "./features/stacks/hostnames/feature.js";
 import { MIGRATION_HOLDS } from "./features/stacks/migration-holds/feature.js";
 import { PROJECT_DEFAULTS } from "./features/stacks/project-defaults/feature.js";
@@ -112,6 +114,7 @@ export const FEATURES: Features = combineFeatures([
   STACK_DEPLOYMENTS,
   COMPOSE_MEANING,
   PROJECT_DEFAULTS,
+  EARLIER_CLIENTS,
   KEPT_HOSTNAMES,
   REPLACED_VALUES,
   SOCKETS,
@@ -122,6 +125,7 @@ export const FEATURES: Features = combineFeatures([
   PROJECT_FILES,
   NOTIFICATIONS,
   SILENCING,
+  TEAM_NOTIFICATIONS,
   REHEARSAL,
   RECOVERY,
   HISTORY,

@@ -1,4 +1,6 @@
-/** Tests how `tsctl up` uses the variables that the cluster keeps, in checkouts with and without their private files. */
+/**
+ * Tests how `tsctl up` uses the variables that the cluster keeps, in checkouts with and without their private files.
+ */
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are variables of Compose files
 
 import { chmodSync, readFileSync, rmSync, writeFileSync } from "node:fs";

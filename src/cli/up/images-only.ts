@@ -28,6 +28,7 @@ import { withPulls } from "./pull-policy.js";
 import { planRelease } from "./release.js";
 import { selectServices } from "./selection.js";
 import { showSourcesOfImages, withStoredVariables } from "./stored-variables.js";
+import { withUnapplied } from "./unapplied.js";
 import { lostTexts } from "./variables.js";
 
 /** The flags of `up` that are about other things than images. */
@@ -60,10 +61,12 @@ export async function upImagesOnly(run: DeploymentCommand, project: ComposeProje
   const lost = flags.isSet("--accept-defaults") ? [] : lostTexts(lostInImages(request, stack, services));
   const obstacles = [...(stack.obstacles ?? []), ...lost];
   if (obstacles.length > 0) throw new Refusal(obstacles);
+  // Only the stored variables of images were read, and they must not pass for the whole of an absent `.env`.
+  const noted = await withUnapplied(run, connection, { ...request, storedVariables: undefined }, stack, services);
   sources.show();
   showSourcesOfImages(given, stored);
   if (flags.isSet("--dry-run")) return dryRun(run, connection, stack);
-  const release = await planRelease(run, connection, stack, isNew);
+  const release = await planRelease(noted, connection, stack, isNew);
   const status = await deployLoaded(release.command, connection, stack, {
     adjust: release.adjust,
     builds: stack.services.some(({ build }) => build),

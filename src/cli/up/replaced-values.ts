@@ -83,7 +83,9 @@ export class ValueGuard {
     if (found.length > 0) throw refusal(found, this.#project.directory);
   }
 
-  /** Checks again, since a build may have taken minutes, and tells the leader whose values follow. @throws ClientError */
+  /**
+   * Checks again, since a build may have taken minutes, and tells the leader whose values follow. @throws ClientError
+   */
   async announce(): Promise<void> {
     await this.check();
     const isWhole = this.#stack.services.length === this.#loaded.services.length;

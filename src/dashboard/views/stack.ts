@@ -138,7 +138,8 @@ function currentRelease(releases: readonly Release[], entries: readonly Entry[])
   const states = new Map(entries.map(({ deployment }) => [deployment!.release, deployment!.state]));
   return releases.findLast((release) => {
     const state = states.get(release.number);
-    // Only the last deployment is kept for long. An earlier release that has failed counts as rolled back, like that one.
+    // Only the last deployment is kept for long. An earlier release that has failed counts as rolled back, like that
+    // one.
     if (state === undefined) return isGood(release) || release === releases.at(-1);
     return state !== DeploymentState.ROLLED_BACK;
   });

@@ -46,7 +46,10 @@ export function dotenvReaders(request: ProjectRequest): readonly DotenvReader[] 
   );
 }
 
-/** Lists the lines that count: the last of each name for interpolation, and all that services get. @throws StackFileError */
+/**
+ * Lists the lines that count: the last of each name for interpolation, and all that services get. @throws
+ * StackFileError
+ */
 export function localVariables(request: ProjectRequest, readers: readonly DotenvReader[]): readonly LocalVariable[] {
   const { env, envFile = [], directory, meaning, storedVariables = {} } = request;
   const stored = new Map(Object.entries(storedVariables));

@@ -17,7 +17,10 @@ export interface Draft {
   /** The name of what it changes. */
   readonly object: string;
   readonly field?: { readonly label: string; readonly initial: string; readonly isNumber?: boolean };
-  /** @param value that of the field, or of the choice in the plan @returns a sentence instead, where the value makes no action */
+  /**
+   * @param value that of the field, or of the choice in the plan @returns a sentence instead, where the value makes no
+   * action
+   */
   action(value: string): Action | string;
 }
 
