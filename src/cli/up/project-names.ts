@@ -112,7 +112,12 @@ const FINDERS: Readonly<Partial<Record<NameKind, Finder>>> = {
 };
 
 /** Returns the name that the files give to an object. @param valid changes a name that the cluster would refuse */
-function writtenName(search: Search, section: string, key: string, valid: (name: string) => string): string | undefined {
+function writtenName(
+  search: Search,
+  section: string,
+  key: string,
+  valid: (name: string) => string,
+): string | undefined {
   const read = (field: Field) => externalName(field, key) ?? valid(field.get("name")?.text() || search.names.of(key));
   return inFiles(search, section, key, read);
 }
