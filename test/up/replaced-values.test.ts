@@ -48,6 +48,22 @@ test("a stale checkout is refused, also after down, until a flag confirms it", a
   t.regex(await bob.up("", 1), REFUSED);
 });
 
+for (const [use, files] of Object.entries({ interpolation: {}, env_file: web("image: a, env_file: .env") })) {
+  test(`a stale checkout cannot store its values for the other clones: ${use}`, async (t) => {
+    const { alice, bob, tsctl } = await start(t, { ...OLD, ...files });
+    await alice.up();
+    await bob.write(NEW).up();
+    const importing = ({ folder }: Checkout, status: number, flags = "") =>
+      tsctl(`env import -p shop ${folder}/.env ${flags}`.trim(), status);
+    t.regex(await importing(alice, 1), /outdated value of PASSWORD\n.*--allow-replaced-values/s);
+    await importing(bob, 0);
+    t.regex(await importing(alice, 1, "--replace"), REFUSED);
+    t.regex(await tsctl("env get -p shop PASSWORD"), /^rotated$/m);
+    await importing(alice, 0, "--replace --allow-replaced-values");
+    t.regex(await tsctl("env get -p shop PASSWORD"), /^leaked$/m);
+  });
+}
+
 test("a checkout goes back and forth, also by a rollback, whose plan has the names", async (t) => {
   const { alice, bob, tsctl } = await start(t);
   for (const files of [OLD, NEW, OLD, NEW]) await alice.write(files).up();

@@ -39,7 +39,8 @@ const createContext: Action = async ({ args: [name = ""], settings: { given }, t
     throw new UsageError("--socket is required: specify ssh://USER@HOST, the manager's HOST:PORT or a local socket");
   const context = contextFor(given.socket, readCertificate(given.certificate));
   changeContexts(terminal.env, (known) => {
-    if (Object.hasOwn(known.contexts, name)) throw new UsageError(`context ${name} already exists: remove it first`);
+    if (Object.hasOwn(known.contexts, name))
+      throw new UsageError(`context ${name} already exists: remove it first, or change it with "tsctl context update"`);
     return { ...known, contexts: { ...known.contexts, [name]: context } };
   });
   terminal.write(`${name}\n`);

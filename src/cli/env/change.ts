@@ -1,5 +1,5 @@
 /** Implements `tsctl env set`, `env import` and `env rm`. */
-import { join, relative } from "node:path";
+import { join, relative, resolve } from "node:path";
 import { ChangeVariablesRequest, ProjectVariablesService } from "../../api/generated/tswarm/v1/project_variables.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { counted } from "../../model/text/format.js";
@@ -10,6 +10,7 @@ import type { CommandDefinition } from "../command-maker.js";
 import type { Invocation } from "../invocation.js";
 import { printChanged } from "../render/list.js";
 import { searchProject } from "../up/project-flags.js";
+import { refuseReplacedImport } from "../up/replaced-values.js";
 import { addProjectFlag, projectArguments, projectName, STORING } from "./project.js";
 import { givenValues, importedValues } from "./values.js";
 
@@ -30,11 +31,16 @@ Examples:
 
 export const ENV_IMPORT_COMMAND: CommandDefinition = {
   configure(command) {
-    addProjectFlag(command).option("--replace", "Also replace stored values that differ from the file's");
+    addProjectFlag(command)
+      .option("--replace", "Also replace stored values that differ from the file's")
+      .option("--allow-replaced-values", "Store values although another checkout has replaced them since");
   },
   async run(invocation) {
     const project = await projectName(invocation);
-    const values = await importedValues(invocation, invocation.args[0] ?? (await defaultFile(invocation)));
+    const { projectDirectory = resolve() } = (await searchProject(invocation)) ?? {};
+    const path = invocation.args[0] ?? relative(".", join(projectDirectory, ".env"));
+    const values = await importedValues(invocation, path);
+    await refuseReplacedImport(invocation, await invocation.connect(), { project, path, values }, projectDirectory);
     await change(invocation, { project, values, onlyAdds: invocation.flags.replace !== true }, "stored");
   },
 };
@@ -46,11 +52,6 @@ export const ENV_RM_COMMAND: CommandDefinition = {
     await change(invocation, { project, removedNames: [...new Set(invocation.args)] }, "removed");
   },
 };
-
-async function defaultFile(invocation: Invocation): Promise<string> {
-  const { projectDirectory = "." } = (await searchProject(invocation)) ?? {};
-  return relative(".", join(projectDirectory, ".env"));
-}
 
 async function change(
   invocation: Invocation,

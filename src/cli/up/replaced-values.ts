@@ -23,7 +23,7 @@ import type { Stack } from "../../rollout/stack.js";
 import { unsetChanges, unsetUses } from "../../stacks/deploy/unset-variables.js";
 import { type ValueSource, ValueSources, valuesOfStack } from "../../stacks/deploy/value-sources.js";
 import { loadWith } from "../../stacks/deploy/variable-uses.js";
-import { openCheckout } from "../../stacks/project/checkout.js";
+import { type Checkout, openCheckout } from "../../stacks/project/checkout.js";
 import { DetailedError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
@@ -65,9 +65,7 @@ export class ValueGuard {
     this.#stack = { ...stack, services: stack.services.filter(({ name, isKept }) => !isKept && name !== oneOff) };
     this.#sources = new ValueSources(project, loaded, checkout);
     this.#values = this.#stack.services.length > 0 ? [...this.#sources.variables, ...valuesOfStack(this.#stack)] : [];
-    // A new clone at the same path is another checkout, and so is that of a machine with the same name.
-    const inode = statSync(checkout.directory, { throwIfNoEntry: false })?.ino;
-    this.#checkout = shortDigest(JSON.stringify([hostname(), checkout.directory, inode]));
+    this.#checkout = checkoutId(checkout);
   }
 
   /** Changes nothing. @throws ClientError */
@@ -127,6 +125,36 @@ export class ValueGuard {
     ];
     return new Map(variables.map((name) => [name, changes.some(({ variable }) => variable === name)]));
   }
+}
+
+/**
+ * Refuses to store the values of a file that another checkout has replaced, since any clone would then deploy them.
+ * @throws ClientError
+ */
+export async function refuseReplacedImport(
+  { flags, terminal }: Invocation,
+  connection: Connection,
+  file: { readonly project: string; readonly path: string; readonly values: Readonly<Record<string, string>> },
+  projectDirectory: string,
+): Promise<void> {
+  if (new FlagReader(flags).isSet(FLAG)) return;
+  const { project, path } = file;
+  // With `env_file: .env`, the managers know a variable only as an entry of some service's environment.
+  const values = Object.entries(file.values).flatMap(([name, value]): readonly ProjectValue[] => [
+    { kind: Kind.VARIABLE, name, service: "", digest: shortDigest(value) },
+    { kind: Kind.ENVIRONMENT, name, service: "", digest: shortDigest(`${name}=${value}`) },
+  ]);
+  const checkout = checkoutId(openCheckout(projectDirectory, terminal.env));
+  const comparison = connection.call(ReplacedValuesService.compareValues, { project, checkout, values });
+  const { replaced = [] } = (await ifGuarded(comparison)) ?? {};
+  const found = replaced.map((one) => ({ ...one, kind: "variable" as const, name: values[one.index]!.name, path }));
+  if (found.length > 0) throw refusal(found, ".");
+}
+
+/** A new clone at the same path is another checkout, and so is that of a machine with the same name. */
+function checkoutId({ directory }: Checkout): string {
+  const inode = statSync(directory, { throwIfNoEntry: false })?.ino;
+  return shortDigest(JSON.stringify([hostname(), directory, inode]));
 }
 
 /** An older leader keeps no history, and a client without full access can change no value. */
