@@ -2,6 +2,7 @@
 import { Cluster, Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { IngressStatus } from "../../src/api/generated/tswarm/v1/ingress.js";
 import { ListNotificationTargetsResponse } from "../../src/api/generated/tswarm/v1/notifications.js";
+import { ListVariablesResponse } from "../../src/api/generated/tswarm/v1/project_variables.js";
 import { ListSchedulesResponse } from "../../src/api/generated/tswarm/v1/schedules.js";
 import { ListSilencesResponse } from "../../src/api/generated/tswarm/v1/silences.js";
 import { withToken } from "../../src/model/labels/dashboard-tokens.js";
@@ -29,11 +30,13 @@ test("keys of JSON lists are those that the documentation promises", async (t) =
   peer.overrides.set("getBackups", () => overview(status()));
   peer.overrides.set("listTargets", () => ListNotificationTargetsResponse.fromPartial({ targets: [{}] }));
   peer.overrides.set("listSilences", () => ListSilencesResponse.fromPartial({ silences: [{ scope: {} }] }));
+  peer.overrides.set("listVariables", () => ListVariablesResponse.fromPartial({ projects: [{ variables: [{}] }] }));
   peer.overrides.set("listVolumes", () => ({ target: "s3", volumes: ["old"], problem: "" }));
   const names: Readonly<Record<string, string>> = {
     "service ps": "web",
     "stack ps": "shop",
     ps: "--project-name=shop",
+    "env ls": "--project-name=shop",
   };
   for (const [list, keys] of documentedKeys()) {
     const args = [...list.split(" "), ...(names[list] === undefined ? [] : [names[list]])];

@@ -31,6 +31,7 @@ import { LocalManagerService, ManagerStatusResponse } from "../../src/api/genera
 import { NodeMembersService } from "../../src/api/generated/tswarm/v1/members.js";
 import { NotificationsService } from "../../src/api/generated/tswarm/v1/notifications.js";
 import { PlannerService } from "../../src/api/generated/tswarm/v1/planner.js";
+import { ProjectVariablesService } from "../../src/api/generated/tswarm/v1/project_variables.js";
 import { RestoresService } from "../../src/api/generated/tswarm/v1/restores.js";
 import { SchedulesService } from "../../src/api/generated/tswarm/v1/schedules.js";
 import { SilencesService } from "../../src/api/generated/tswarm/v1/silences.js";
@@ -109,6 +110,7 @@ export class Peer {
       BackupsService,
       NotificationsService,
       SilencesService,
+      ProjectVariablesService,
       RestoresService,
       SchedulesService,
     ];
