@@ -217,7 +217,7 @@ test("a failed update without a passing old task pauses, and the next one is not
   site.setFault("2", "503");
   await site.update("--detach --env-add VERSION=2");
   await site.untilShown("service inspect", "answers 503");
-  const failed = await site.update("--update-progress-deadline 1s");
+  const failed = await site.update("--update-progress-deadline 8s");
   t.is(failed.status, 1);
   t.regex(failed.stderr, /is paused: .* answers 503 .* may be migrating its data/);
   t.is(await site.answers(), "2 503");
