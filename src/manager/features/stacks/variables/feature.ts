@@ -6,6 +6,7 @@ import {
 } from "../../../../api/generated/tswarm/v1/project_variables.js";
 import { timestampOf } from "../../../../api/time.js";
 import { authorText } from "../../../../model/history/author.js";
+import { STACK_NAME } from "../../../../model/labels/stack-labels.js";
 import { MAX_PROJECT_BYTES } from "../../../../model/stacks/variable-names.js";
 import { firstFew } from "../../../../model/text/format.js";
 import { tsctl } from "../../../../model/text/shell-quote.js";
@@ -20,7 +21,6 @@ import { afterDeployment, withChanges } from "./changes.js";
 import { VARIABLES, VARIABLES_KIND } from "./records.js";
 
 const MAX_PROJECTS = 1000;
-const PROJECT_NAME = /^[a-z0-9][a-z0-9_.-]{0,62}$/;
 /** An event lists no more names than these. */
 const MAX_NAMED = 10;
 
@@ -59,7 +59,7 @@ function variablesService(context: FeatureContext) {
     }),
     changeVariables: (request, cause) =>
       store.update((tx) => {
-        if (!PROJECT_NAME.test(request.project)) throw invalidArgument("invalid argument: that is no project's name");
+        if (!STACK_NAME.test(request.project)) throw invalidArgument("invalid argument: that is no project's name");
         if (Object.keys(request.values).length > 0) checkManagers(tx, nodeId, "project-variables", "storing variables");
         if (!VARIABLES.get(tx, request.project) && VARIABLES.all(tx).length >= MAX_PROJECTS) {
           throw invalidArgument(`a cluster stores the variables of at most ${MAX_PROJECTS} projects`);
