@@ -2,6 +2,7 @@
 
 import { type Command, CommanderError } from "commander";
 import { stackOf } from "../log/stack-trace.js";
+import type { MessageParts } from "../model/text/message-parts.js";
 import { ClientError } from "../operations/failure.js";
 import type { Perform } from "./command-maker.js";
 import { buildCommandTree, loadCommands } from "./command-tree.js";
@@ -16,8 +17,7 @@ import {
 import { CommandError, DetailedError, ExitCode } from "./failure.js";
 import type { Action } from "./invocation.js";
 import { LocalConnections, sshSettings } from "./local-connections.js";
-import { detailsText } from "./render/error-details.js";
-import { visible } from "./render/table.js";
+import { printMessage } from "./render/message.js";
 import { readSettings, type Settings } from "./settings.js";
 import type { Terminal } from "./terminal.js";
 import { lacksStack, typedNames } from "./up/name-arguments.js";
@@ -35,16 +35,18 @@ export async function runCommandLine(args: readonly string[], terminal: Terminal
   } catch (error) {
     return report(error, terminal);
   }
-  let usageMessage = "";
+  let usageMessage: MessageParts | undefined;
   configure(program, terminal, (text) => {
-    usageMessage = text;
+    // A simple mistake needs only one line.
+    usageMessage = { headline: text, details: [], hints: [] };
   });
   try {
     if (args.length === 0) program.outputHelp();
     else await program.parseAsync(words, { from: "user" });
     return exitCode;
   } catch (error) {
-    terminal.writeError((await dockerHint(error, program, words)) ?? usageMessage);
+    const message = (await dockerHint(error, program, words)) ?? usageMessage;
+    if (message) printMessage(terminal, message);
     return report(error, terminal);
   }
 }
@@ -56,17 +58,17 @@ async function dockerHint(error: unknown, program: Command, args: readonly strin
   // The flags of a command that tsctl does not have may fail before its name does, as in `rm -s`.
   const command = args[commandAt(args)] ?? "";
   const otherCommand = error.exitCode === 0 ? undefined : alternativeToCommand(command, args);
-  if (otherCommand) return `tsctl: unknown command ${command}: ${otherCommand}\n`;
+  if (otherCommand) return `unknown command ${command}: ${otherCommand}`;
   if (what !== "option") return undefined;
   const option = word.split("=", 1)[0]!;
   const instead = alternativeToOption(program, args, option);
-  if (instead) return `tsctl: ${option}: use ${instead} to add to an existing service\n`;
+  if (instead) return `${option}: use ${instead} to add to an existing service`;
   const isOfService = args.includes("service") || args.includes("svc");
   const reason = isOfService
     ? (await import("./service/refused-flags.js")).whyRefused(option)
     : alternativeToComposeFlag(args, option);
   // Compose's --timeout 30 has been rewritten for the parser.
-  return reason && `tsctl: ${option.replace(/^--stop-timeout$/, "--timeout")}: ${reason}\n`;
+  return reason && `${option.replace(/^--stop-timeout$/, "--timeout")}: ${reason}`;
 }
 
 async function perform(
@@ -85,7 +87,7 @@ async function perform(
   const nameTarget = (): void => {
     const notice = isTargetNamed ? undefined : contextNotice(settings, terminal.env);
     isTargetNamed = true;
-    if (notice) terminal.writeError(`tsctl: ${visible(notice)}\n`);
+    if (notice) printMessage(terminal, notice);
   };
   // Without named hosts, an upgrade logs in to the managers of the context by itself.
   if (command.name() === "upgrade" && command.args.length === 0) nameTarget();
@@ -156,7 +158,7 @@ function configure(command: Command, terminal: Terminal, onUsageError: (text: st
         .replace(/^error: /, "")
         .replace(/\.$/, "")
         .replace(/\s*\n\s*/g, " ");
-      onUsageError(`tsctl: ${line}; see ${commandPath(command)} --help\n`);
+      onUsageError(`${line}; see ${commandPath(command)} --help`);
     },
   });
   for (const child of command.commands) configure(child, terminal, onUsageError);
@@ -169,8 +171,7 @@ function commandPath(command: Command): string {
 function report(error: unknown, terminal: Terminal): number {
   if (error instanceof CommanderError) return error.exitCode === 0 ? ExitCode.success : ExitCode.usage;
   if (error instanceof ClientError) {
-    terminal.writeError(`tsctl: ${visible(error.message)}\n`);
-    if (error instanceof DetailedError) terminal.writeError(detailsText(error, terminal));
+    printMessage(terminal, error instanceof DetailedError ? error.parts() : error.message);
     return error instanceof CommandError ? error.exitCode : ExitCode.failure;
   }
   // An unexpected error is a bug of tsctl, so the stack is printed.

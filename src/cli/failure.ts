@@ -1,3 +1,4 @@
+import { type Hint, type MessageParts, messageParts } from "../model/text/message-parts.js";
 import { ClientError } from "../operations/failure.js";
 
 /** The exit statuses of tsctl. */
@@ -20,10 +21,14 @@ export class DetailedError extends CommandError {
   constructor(
     message: string,
     readonly details: readonly string[],
-    /** Commands that help, each after what it is for. */
-    readonly hints: readonly (readonly [purpose: string, command: string])[] = [],
+    readonly hints: readonly Hint[] = [],
   ) {
     super(message);
+  }
+
+  parts(): MessageParts {
+    const { headline, details, hints } = messageParts(this.message);
+    return { headline, details: [...details, ...this.details], hints: [...hints, ...this.hints] };
   }
 }
 

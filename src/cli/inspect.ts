@@ -5,8 +5,8 @@ import { CommandError, ExitCode } from "./failure.js";
 import type { Invocation } from "./invocation.js";
 import { withTemplates } from "./leaf-command.js";
 import { printJson } from "./render/list.js";
+import { printMessage } from "./render/message.js";
 import { canonicalJson, type PayloadTypes } from "./render/protobuf-json.js";
-import { visible } from "./render/table.js";
 
 /** Defines how the objects of a kind are found and shown. */
 export interface Inspection<T> {
@@ -66,7 +66,7 @@ export async function forEachArgument(
       // When the daemon is unreachable, it is so for the other arguments too.
       if (!(error instanceof ClientError) || error.name === "UnreachableError") throw error;
       if (error instanceof CommandError && error.exitCode === ExitCode.interrupted) throw error;
-      terminal.writeError(`tsctl: ${visible(error.message)}\n`);
+      printMessage(terminal, error.message);
       failed = true;
     }
   }

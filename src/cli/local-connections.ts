@@ -8,7 +8,7 @@ import type { SshSettings } from "../client/ssh/manager-dialer.js";
 import { DEFAULT_CONTROL_SOCKET } from "../model/nodes/local-sockets.js";
 import type { Connection } from "../operations/connection.js";
 import { CommandError } from "./failure.js";
-import { visible } from "./render/table.js";
+import { printMessage } from "./render/message.js";
 import { infoSocket, isThisNode, nodeSocket, type Settings } from "./settings.js";
 import type { Terminal } from "./terminal.js";
 
@@ -43,7 +43,7 @@ export function sshSettings(terminal: Terminal, isSilent: boolean): SshSettings 
   if (isSilent) return { env, sshOptions: ["-o", "BatchMode=yes"] };
   return {
     env,
-    onSkip: (line) => terminal.writeError(`tsctl: ${visible(line)}\n`),
+    onSkip: (line) => printMessage(terminal, line),
     sudoPassword: terminal.input.isTerminal
       ? (host) => terminal.readSecret(`Password for sudo at ${formatSshHost(host)}: `)
       : undefined,

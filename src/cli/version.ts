@@ -6,8 +6,8 @@ import type { CommandDefinition } from "./command-maker.js";
 import type { Action } from "./invocation.js";
 import { agentOf } from "./node/containers.js";
 import { printJson } from "./render/list.js";
+import { printMessage } from "./render/message.js";
 import { renderSections, type Section } from "./render/sections.js";
-import { visible } from "./render/table.js";
 
 /** Implements `tsctl version`, which also succeeds when no server answers, and then says why. */
 export const version: Action = async (invocation) => {
@@ -38,7 +38,7 @@ export const version: Action = async (invocation) => {
     ["Server", serverSections],
   ];
   invocation.terminal.write(renderSections(sections));
-  if ("error" in server) invocation.terminal.writeError(`tsctl: ${visible(server.error)}\n`);
+  if ("error" in server) printMessage(invocation.terminal, server.error);
 };
 
 /** Defines `tsctl version`. */

@@ -7,7 +7,7 @@ import { textFileAt } from "../../security/at-rest/text-file.js";
 import { LogLockedError, parseUnlockKey } from "../../security/at-rest/unlock-key.js";
 import { checkedUnlockKey } from "../cluster/unlock.js";
 import { CommandError } from "../failure.js";
-import { visible } from "../render/table.js";
+import { printMessage } from "../render/message.js";
 import type { Terminal } from "../terminal.js";
 
 /** A key ring without keys, with which whatever needs no key is still shown. */
@@ -24,7 +24,7 @@ export async function openLogKeys(
   terminal: Terminal,
 ): Promise<Pick<KeyRing, "get">> {
   const file = textFileAt(path);
-  const say = (line: string) => terminal.writeError(`tsctl: ${visible(line)}\n`);
+  const say = (line: string) => printMessage(terminal, line);
   try {
     const state = await KeyFile.look(file);
     if (state === "missing") {

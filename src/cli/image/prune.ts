@@ -5,7 +5,7 @@ import { ExitCode } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { printList, printRemarks } from "../render/list.js";
-import { visible } from "../render/table.js";
+import { printMessage } from "../render/message.js";
 import { askNodes } from "./ask-nodes.js";
 import { imageList } from "./image-rows.js";
 
@@ -29,7 +29,7 @@ const pruneImages: Action = async (invocation) => {
   if (images.length > 0 || problems.length === 0) {
     printRemarks(invocation, [summary(images.length, dryRun)], "tsctl image prune");
   }
-  for (const problem of problems) invocation.terminal.writeError(`tsctl: ${visible(problem)}\n`);
+  for (const problem of problems) printMessage(invocation.terminal, problem);
   return problems.length > 0 ? ExitCode.failure : ExitCode.success;
 };
 

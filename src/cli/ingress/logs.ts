@@ -12,6 +12,7 @@ import type { Action } from "../invocation.js";
 import { addGrepFlag, parsePattern } from "../logs/line-search.js";
 import { parseSince } from "../logs/since.js";
 import { visible } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
 import { parseWhole } from "../values/amount.js";
 
 const MAX_TAIL = 1_000_000_000;
@@ -34,7 +35,7 @@ const ingressLogs: Action = async (invocation) => {
   const services = await Promise.all(filter.services.map((name) => findService(connection, name)));
   const nodesOf = ({ proxies }: IngressStatus) =>
     named.length > 0 ? named.map((node) => ({ nodeId: node.id, hostname: nodeName(node) || node.id })) : proxies;
-  const warn = (text: string) => terminal.writeError(`tsctl: warning: ${visible(text)}\n`);
+  const warn = (text: string) => printWarnings(terminal, [text]);
   if (!status.settings?.isEnabled || !status.settings.logsAccess) {
     // A node keeps its files, and one that is named is asked for them.
     if (follows || named.length === 0) throw new CommandError(`the access log is off: ${TURN_ON}`);

@@ -11,7 +11,7 @@ import { findService, findTask, listTasks, serviceName } from "../../operations/
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Action, Invocation } from "../invocation.js";
-import { visible } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
 import { LineSearch } from "./line-search.js";
 import { LinesUntil } from "./lines-until.js";
 import { addLogFlags, type LogFlags, readLogFlags } from "./log-flags.js";
@@ -39,7 +39,7 @@ export const serviceLogs: Action = async (invocation) => {
     const own = ofServices.filter(({ serviceId }) => serviceId === service?.id);
     if (!service || !lacksFirstFailure(own, terminal.now())) continue;
     const text = `the log of the first failure is gone: see "tsctl why ${serviceName(service)}"`;
-    terminal.writeError(`tsctl: warning: ${visible(text)}\n`);
+    printWarnings(terminal, [text]);
   }
   return await showLogs(invocation, flags, connection, { selector, tasks: [...ofServices, ...tasks] });
 };
@@ -106,7 +106,7 @@ export async function showLogs(
   const show = (messages: readonly LogMessage[]) => output.show(search ? search.take(messages) : messages);
   const consumer: LogConsumer = {
     show: (messages) => show(untilFilter ? untilFilter.take(messages) : messages),
-    warn: (text) => terminal.writeError(`tsctl: warning: ${visible(text)}\n`),
+    warn: (text) => printWarnings(terminal, [text]),
     now: () => terminal.now(),
   };
   const read = (one: LogSelector, tail: number, signal?: AbortSignal) =>

@@ -1,9 +1,9 @@
 import type { Terminal } from "../terminal.js";
-import { visible } from "./table.js";
+import { printMessage } from "./message.js";
 
 export const WARNING = "tsctl: warning: ";
 
-/** Prints warnings to standard error, one on a line. */
+/** Prints warnings to standard error, laid out like errors. */
 export function printWarnings(terminal: Terminal, warnings: readonly string[]): void {
-  for (const text of warnings) terminal.writeError(`${WARNING}${visible(text)}\n`);
+  for (const text of warnings) printMessage(terminal, `warning: ${text}`);
 }

@@ -9,6 +9,7 @@ import { chooseByName, findByNames } from "../../operations/image/short-names.js
 import type { ResolvedImage } from "../../operations/services/service-edits.js";
 import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
+import { printWarnings } from "../render/warnings.js";
 import type { ImageEdit } from "./spec/image.js";
 import { platformText, runsOn } from "./spec/platforms.js";
 
@@ -70,7 +71,7 @@ export async function findCredentials(
   try {
     const credentials = await credentialsFor(domain, terminal.env);
     if (!credentials && isNeeded) {
-      terminal.writeError(`tsctl: warning: no credentials found for ${domain}: run "docker login ${domain}"\n`);
+      printWarnings(terminal, [`no credentials found for ${domain}: run "docker login ${domain}"`]);
     }
     return credentials;
   } catch (error) {

@@ -1,4 +1,5 @@
 /** Runs a command in a task that exists only for it, for `tsctl run` and `tsctl exec --image`. */
+
 import { OneOffAccessService, type OneOffProgress } from "../../api/generated/tswarm/v1/one_off.js";
 import { within } from "../../async/timeout.js";
 import { readReport } from "../../model/status/task-report.js";
@@ -6,7 +7,7 @@ import { KILLED_STATUS } from "../../model/task-states.js";
 import { type Connection, RpcError } from "../../operations/connection.js";
 import { Status } from "../../operations/rpc-status.js";
 import { CommandError } from "../failure.js";
-import { visible } from "../render/table.js";
+import { printMessage } from "../render/message.js";
 import type { Terminal } from "../terminal.js";
 import { followCommand, type RemoteCommand } from "./remote-command.js";
 
@@ -42,7 +43,7 @@ export async function runOneOff(
       await exit.catch(() => {});
     });
     const reason = await within(status === KILLED_STATUS ? REASON_TIMEOUT_MS : 0, task.stopped);
-    if (reason) terminal.writeError(`tsctl: the ${kind.noun} was stopped: ${visible(reason)}\n`);
+    if (reason) printMessage(terminal, `the ${kind.noun} was stopped: ${reason}`);
     return status;
   } catch (error) {
     if (!(error instanceof RpcError)) throw error;
@@ -53,7 +54,7 @@ export async function runOneOff(
     const reason = isOlder ? `a manager runs an older tswarm without ${kind.feature}: upgrade it` : error.message;
     const status = statusOfFailedStart(error);
     if (status === undefined) throw new CommandError(`${kind.failure}: ${reason}`);
-    terminal.writeError(`tsctl: ${visible(reason)}\n`);
+    printMessage(terminal, reason);
     return status;
   } finally {
     done.abort();
@@ -84,7 +85,7 @@ class HeldTask {
 
   async #follow(progress: AsyncIterable<OneOffProgress>, terminal: Terminal): Promise<never> {
     for await (const one of progress) {
-      for (const note of one.notes) terminal.writeError(`tsctl: ${visible(note)}\n`);
+      for (const note of one.notes) printMessage(terminal, note);
       this.isAssigned = one.nodeId !== "";
       if (this.isAssigned) this.#onAssigned(one);
       if (one.stopReason !== "") this.#onStopped(one.stopReason);

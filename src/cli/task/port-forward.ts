@@ -1,4 +1,5 @@
 /** Implements `tsctl port-forward SERVICE|TASK [LOCAL:]PORT…`. */
+
 import type { Server, Socket } from "node:net";
 import { relaySocket, resetSocket } from "../../async/socket-relay.js";
 import { aborted, pause } from "../../async/timeout.js";
@@ -8,6 +9,7 @@ import { Status } from "../../operations/rpc-status.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
 import type { Action } from "../invocation.js";
+import { printWarnings } from "../render/warnings.js";
 import type { Terminal } from "../terminal.js";
 import { ForwardTarget, NoTaskError, type OpenForward } from "./forward-target.js";
 import { listenOnLoopback, parsePortPairs } from "./local-ports.js";
@@ -122,7 +124,7 @@ class Forwarder {
   }
 
   #warn(port: number, text: string): void {
-    if (!this.end.signal.aborted) this.terminal.writeError(`tsctl: warning: local port ${port}: ${text}\n`);
+    if (!this.end.signal.aborted) printWarnings(this.terminal, [`local port ${port}: ${text}`]);
   }
 }
 

@@ -14,6 +14,7 @@ import type { Action, Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { Redraw } from "../render/redraw.js";
 import { renderTable, visible } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
 import { nodesOf, type TaskNodes } from "./nodes.js";
 import { findRunningTask, isRunning } from "./running.js";
 import { type UsageView, usageColumns, usageJson, usageView } from "./usage-view.js";
@@ -103,7 +104,7 @@ function display(invocation: Invocation, isOnce: boolean): (views: readonly Usag
     const errors = [...new Set(views.map(({ usage }) => usage.error).filter((error) => error !== ""))].map(visible);
     if (!screen) {
       terminal.write(table);
-      for (const error of errors) terminal.writeError(`tsctl: warning: ${error}\n`);
+      for (const error of errors) printWarnings(terminal, [error]);
       return;
     }
     const lines = [...table.trimEnd().split("\n"), ...errors];

@@ -5,7 +5,7 @@ import { ClientError, unlessFailed } from "../../operations/failure.js";
 import { changesCluster } from "../context/notice.js";
 import { CommandError, DetailedError, ExitCode } from "../failure.js";
 import type { Action, Invocation } from "../invocation.js";
-import { detailsText } from "../render/error-details.js";
+import { detailsText } from "../render/message.js";
 import { lacksStack, needsFullNames, typedNames } from "./name-arguments.js";
 import { ShortNames } from "./short-name.js";
 
@@ -32,8 +32,7 @@ function withAdvice(command: Command, action: Action): Action {
       throw details.length > 0 ? new DetailedError((error as Error).message, details) : error;
     }
     const details = status === ExitCode.failure ? await adviceLines(command, invocation) : [];
-    if (details.length > 0)
-      invocation.terminal.writeError(detailsText(new DetailedError("", details), invocation.terminal));
+    if (details.length > 0) invocation.terminal.writeError(detailsText({ details, hints: [] }, invocation.terminal));
     return status;
   };
 }

@@ -1,9 +1,11 @@
 /** Runs scripts on a host over one login, so that ssh and sudo ask the user at most once. */
+
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { humanDuration } from "../../api/time.js";
 import { temporaryFolder } from "../../host/temporary-folder.js";
+import { oneLine } from "../../model/text/message-parts.js";
 import { lastLine, SshError } from "./failure.js";
 import type { SshHost } from "./host.js";
 import { type RemoteScript, SSH_FAILED, type StartOptions, startScript } from "./start.js";
@@ -66,7 +68,8 @@ export async function logIn(host: SshHost, options: LoginOptions = {}): Promise<
     start: (script, more) => startScript(host, script, { ...common, ...more }),
     async output(script, more) {
       const { status, stdout, stderr } = await run(script, more);
-      if (status !== 0) throw new SshError(host, lastLine(stderr) || `a command failed with exit status ${status}`);
+      if (status !== 0)
+        throw new SshError(host, lastLine(oneLine(stderr)) || `a command failed with exit status ${status}`);
       return stdout;
     },
     async close() {

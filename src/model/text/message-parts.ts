@@ -1,0 +1,84 @@
+/**
+ * Divides a message of one line into the parts that tsctl and the dashboard show on lines of their own. Logs, events,
+ * JSON and RPC errors keep the one line. Only the layout depends on this module, and no decision. It is pure.
+ *
+ * A message is a list of clauses with "; " between them: what failed, then causes and effects, then advice. Advice
+ * that ends with `run "COMMAND"` or `see "COMMAND"` shows its command apart, where it can be copied.
+ */
+
+/** A command that helps, after what it is for. */
+export type Hint = readonly [purpose: string, command: string];
+
+export interface MessageParts {
+  /** What failed. It stands alone, because a script or a notification may show nothing else. */
+  readonly headline: string;
+  /** Whole sentences. One that begins with a space is quoted from elsewhere, such as a log. */
+  readonly details: readonly string[];
+  readonly hints: readonly Hint[];
+}
+
+/** Quotes, parentheses and brackets keep a semicolon from ending a clause. */
+const CLAUSE = /(?:"[^"]*"|\([^()]*\)|\[[^\][]*\]|[^;]|;(?! ))+/g;
+const ENDS_WITH_COMMAND =
+  /^((?:.* )?(?:run|see)) "((?:sudo |tsctl|tswarmd|docker|systemctl|journalctl|ssh|git|apt)[^"]*)"$/i;
+
+/** A clause may begin with the name of a service, a file or a program, which must keep its case. These are no names. */
+const OPENING_WORDS = new Set(
+  `a add after all allow also an another any as ask at because before begin behind both bring build but by change check
+  choose close compare copy correct create delete deploy do download drain each earlier edit either else enable end
+  every find first fix for free from give here however if in inside install instead it its join keep later leave let
+  list look make meanwhile most mount move name neither new no nobody nodes none not nothing now old on once one only open
+  or other others otherwise outside pass promote publish pull push put raise remove rename repeat replace restart restore
+  resume return roll rotate run save scale see send separate services set since so some specify start stop such take
+  tasks that the their then there these they this those to try two type unless unlike until update upgrade use values
+  visitors wait what when where which while with without write you your`.split(/\s+/),
+);
+
+export function messageParts(message: string): MessageParts {
+  const [headline = "", ...clauses] = clausesOf(message);
+  const hints: Hint[] = [];
+  // Advice in the middle stays where it is, because what follows may depend on it, as "otherwise" does.
+  for (let hint = hintOf(clauses.at(-1)); hint; hint = hintOf(clauses.at(-1))) {
+    hints.unshift(hint);
+    clauses.pop();
+  }
+  return { headline, details: clauses.map(asSentence), hints };
+}
+
+/** Undoes the layout in what a tsctl without a screen has printed, so that each message is one line again. */
+export function oneLine(printed: string): string {
+  return printed.replace(/^tsctl: .*(?:\n{1,2} {2}.+)+/gm, (message) => {
+    const [headline, ...lines] = message.split(/\n+ +/);
+    return [headline, ...lines.map(asClause)].join("; ");
+  });
+}
+
+function asClause(line: string): string {
+  const [, purpose, command] = /^(.*?): {2,}(.*)$/.exec(line) ?? [];
+  const clause =
+    purpose === undefined
+      ? line.replace(/\.$/, "")
+      : `${purpose}${/\b(?:run|see)$/i.test(purpose) ? "" : ", run"} "${command}"`;
+  return clause.replace(/^[A-Z][a-z]*(?=,? )/, (word) =>
+    OPENING_WORDS.has(word.toLowerCase()) ? word.toLowerCase() : word,
+  );
+}
+
+export function clausesOf(message: string): string[] {
+  return (message.match(CLAUSE) ?? []).map((clause) => clause.trim()).filter((clause) => clause !== "");
+}
+
+export function asSentence(clause: string): string {
+  return /[.:?!…]$/.test(clause) ? withCapital(clause) : `${withCapital(clause)}.`;
+}
+
+function hintOf(clause: string | undefined): Hint | undefined {
+  const [, purpose, command] = ENDS_WITH_COMMAND.exec(clause ?? "") ?? [];
+  if (purpose === undefined || command === undefined) return undefined;
+  return [withCapital(purpose.replace(/^(to .*), run$/i, "$1")), command];
+}
+
+function withCapital(clause: string): string {
+  const [word = ""] = clause.split(/,? /, 1);
+  return OPENING_WORDS.has(word) ? word[0]!.toUpperCase() + clause.slice(1) : clause;
+}
