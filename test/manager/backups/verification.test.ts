@@ -133,3 +133,17 @@ test("a volume without backups is named until it has one or needs none, and a re
   await world.volumes.store.update((tx) => forgetCopy(tx, "data", "b"));
   t.deepEqual([backupState(world.status()), world.status().last], ["ok", snapshot]);
 });
+
+test("a volume that is removed before the end of its last task is reported has no problem either", async (t) => {
+  const world = await BackupWorld.of(t);
+  await world.start();
+  world.fail("open");
+  await world.start();
+  t.is(backupState(world.status()), "failed");
+  await world.volumes.store.update((tx) => {
+    tx.remove("service", world.volumes.idOf("db"));
+    forgetCopy(tx, "data", "b");
+  });
+  await world.volumes.settle();
+  t.is(backupState(world.status()), "ok");
+});

@@ -121,12 +121,17 @@ export function forgetCopy(tx: RecordWriter, name: string, nodeId: string): void
   if (pin.nodeId === nodeId) {
     // The removed copy may have been an unrelated one of the same name, so the pin stays.
     if (pin.doubt) PINS.put(tx, { ...pin, doubt: undefined });
-    else if (liveUsers(tx, nodeId, [name]).length === 0) PINS.remove(tx, name);
+    else if (liveUsers(tx, nodeId, [name]).every((task) => isOfRemovedService(tx, task))) PINS.remove(tx, name);
     else PINS.put(tx, { ...pin, hasData: false, lineage: undefined, copyId: undefined });
   } else if (pin.copies.some((copy) => copy.nodeId === nodeId)) {
     // Without its services, the pin is decided anew when the next task needs it.
     PINS.put(tx, { ...pin, copies: pin.copies.filter((copy) => copy.nodeId !== nodeId), serviceIds: [] });
   }
+}
+
+/** A node can remove a volume before it has reported that the last task of a removed service has ended. */
+function isOfRemovedService(read: StoreReader, { serviceId }: Task): boolean {
+  return serviceId !== "" && !read.get("service", serviceId);
 }
 
 function unlockedPin(read: StoreReader, name: string): VolumePin | undefined {
