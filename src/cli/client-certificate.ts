@@ -18,7 +18,7 @@ export function clientTls(text: string, where: string): TlsSettings {
     return { key, certificate: [certificate, ...roots].join(""), roots: roots.join("") };
   }
   const missing = !key ? "private key" : !certificate ? "certificate" : "root CA certificate";
-  throw new UsageError(`${where}: no ${missing} found: create the file with "tsctl cluster client-certificate"`);
+  throw new UsageError(`${where}: no ${missing} found; create the file with "tsctl cluster client-certificate"`);
 }
 
 function blocksOf(text: string, where: string): readonly PemBlock[] {

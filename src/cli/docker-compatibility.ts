@@ -111,7 +111,7 @@ export function alternativeToComposeFlag(args: readonly string[], option: string
   if (CLUSTER_WIDE.includes(command) && PROJECT_FLAG.test(flag) && !(command === "version" && args[0] === command))
     return command === "exec" || command === "cp"
       ? "use the service's full name, such as shop_web, or set COMPOSE_PROJECT_NAME or COMPOSE_FILE"
-      : `${command} reads no Compose file: leave this flag out`;
+      : `${command} reads no Compose file; leave this flag out`;
   const isOfCompose = [...PROJECT_COMMANDS, ...CLUSTER_WIDE, "run", "config"].includes(command);
   return isOfCompose ? answerToComposeFlag(command, flag) : undefined;
 }

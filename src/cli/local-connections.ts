@@ -35,7 +35,7 @@ function groupHint(path: string): string {
 }
 
 const NO_CLUSTER =
-  'no cluster is chosen, and a node needs Linux: run "tsctl setup HOST…", or choose a cluster with "tsctl context" or -s ssh://USER@HOST';
+  'no cluster is chosen; this machine cannot be a node itself, because it does not run Linux; choose an existing cluster with "tsctl context" or -s ssh://USER@HOST; to create a cluster, run "tsctl setup USER@HOST"';
 
 /** @param isSilent whether nothing may be asked or printed, as while the shell completes a word */
 export function sshSettings(terminal: Terminal, isSilent: boolean): SshSettings {

@@ -69,6 +69,6 @@ export function staleError(staleMs: number, nowMs: number, isExplained = false):
   if (isExplained) return new CommandError("the managers have had no leader, so this diagnosis is incomplete");
   const since = utcText(nowMs - staleMs);
   return new CommandError(
-    `the managers have had no leader for at least ${humanDuration(staleMs)}: the output is the state at ${since}, and nothing can be changed until more than half of them are online; "tsctl why" says what to do`,
+    `the managers have had no leader for at least ${humanDuration(staleMs)}; the output shows the state at ${since}; nothing can be changed until more than half of the managers are online; to find out what to do, run "tsctl why"`,
   );
 }

@@ -187,9 +187,9 @@ export function requireThisNode(control: SocketAddress): asserts control is Sock
     const login = ["ssh", ...sshDestination(control.hosts[0]!)].join(" ");
     throw new UsageError(`this command must be run on the host itself: log in with "${login}", and run it there`);
   }
-  if (process.platform !== "linux") throw new CommandError("this command needs a Linux node: run it on the host");
+  if (process.platform !== "linux") throw new CommandError("this command needs a Linux node; run it on the host");
   const text = formatSocketAddress(control);
   throw new UsageError(
-    `this command only works on the local node, but ${text} is not a unix socket: omit --socket, or use --context default`,
+    `this command only works on the local node, but ${text} is not a unix socket; omit --socket, or use --context default`,
   );
 }

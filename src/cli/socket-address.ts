@@ -16,7 +16,7 @@ export function parseSocketAddress(text: string, flag: string): SocketAddress {
   }
   const scheme = /^(?!unix:|tcp:)\w+:\/\//.exec(text)?.[0];
   if (scheme)
-    throw new UsageError(`${flag}: ${scheme} is not supported: use ssh://USER@HOST, HOST:PORT or a socket path`);
+    throw new UsageError(`${flag}: ${scheme} is not supported; use ssh://USER@HOST, HOST:PORT or a socket path`);
   const path = text.replace(/^unix:(?:\/\/)?/, "");
   if (text.startsWith("unix:") || (path.includes("/") && !/(?:^|,\s*)tcp:\/\//.test(text))) {
     if (path === "" || path.includes("\0")) throw new UsageError(`${flag}: "${text}" is not a socket path`);

@@ -39,11 +39,11 @@ test("files are listed and fetched, by those who may, and a failure leaves nothi
     const stamps = () => execFileSync("find", [join(nas, "volume-data"), "-printf", "%p %C@\\n"]).toString();
     const before = stamps();
 
-    refuses("backup data", 2, /data is a volume: back it up with "tsctl backup create data"/);
+    refuses("backup data", 2, /data is a volume, .*; to back up the volume, run "tsctl backup create data"/);
     refuses(`cluster client-certificate ls -o ${at("ls.pem")}`, 0, /warning: a certificate named "ls" was issued/);
     const inDirectory = ["env", "--chdir", cluster.directory, ...TSCTL, "-s", cluster.socket];
     const bare = cluster.run("host1", ["sh", "-c", '"$@" 2>&1', "sh", ...inDirectory, "backup", "status"]);
-    t.regex(bare, /warning: "status" is taken as a file.*"tsctl backup ls"\?\nBackup of host1 written/);
+    t.regex(bare, /warning: "status" is used as the name of a file.*"tsctl backup ls"\?\nBackup of host1 written/);
     t.is(tsctl("backup files -q data"), "big\ndocs\nsum\n");
     const listed = tsctl("backup files data /docs/");
     t.regex(listed, /^-rwxr-xr-x +0:0 +4B .* docs\/note$/m);

@@ -49,7 +49,7 @@ test("the warning's advice takes the data along, with a target and without one",
     const [create = "", restore = ""] = /"tsctl (.*)"/.exec(warning)![1]!.split(" && tsctl ");
     tsctl(create);
     t.regex(outcome(restore.replace(" --replace", "")).stderr, /market_data already exists.*--replace/);
-    t.regex(outcome(restore).stderr, /replaces volume market_data.*\n.*nothing was changed: add --force/);
+    t.regex(outcome(restore).stderr, /replaces volume market_data.*\n.*nothing was changed, .* add --force/);
     tsctl(restore, "--force");
     await untilData("market", "shop");
     t.regex(tsctl("volume ls"), /market_data\.before-restore-/);

@@ -35,7 +35,7 @@ test("a volume is restored in place, beside itself, on another node, and after i
 
     const unconfirmed = restore("data");
     t.is(unconfirmed.status, 2);
-    t.regex(unconfirmed.stderr, /replaces volume data on node host1.*\n.*nothing was changed: add --force/);
+    t.regex(unconfirmed.stderr, /replaces volume data on node host1.*\n.*nothing was changed, .* add --force/);
     const inPlace = restore("data --force");
     t.like(inPlace, { status: 0, stdout: "data\n" }, inPlace.stderr);
     const kept = /host1 keeps the previous data as (\S+)/.exec(inPlace.stderr)?.[1];

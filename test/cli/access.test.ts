@@ -52,7 +52,7 @@ test("a task is named by its id or a part of it, by slot, as in logs, by node, o
   }
   t.like(await tsctl(peer, "task", "top", "web"), {
     status: 1,
-    stderr: "tsctl: service web has 2 running tasks: specify one of web.1, web.2\n",
+    stderr: "tsctl: service web has 2 running tasks; specify one of web.1, web.2\n",
   });
   peer.tasks = () => [];
   t.is((await tsctl(peer, "exec", "web", "ls")).stderr, "tsctl: service web has no running task\n");

@@ -38,13 +38,13 @@ const EDITS: readonly (readonly [object, object, Record<string, string> | RegExp
   [
     { allowTo: ["public"] },
     { allowToRm: ["public"] },
-    /^--allow-to-rm: no entry would be left: add --allow-to-add none .* --label-rm tswarm.allow-to /,
+    /^--allow-to-rm: the allow list would be empty: add --allow-to-add none .* --label-rm tswarm.allow-to /,
   ],
-  [{ allowFrom: ["10.0.0.1"] }, { allowFromRm: ["10.0.0.1"] }, /^--allow-from-rm: no entry would be left: /],
+  [{ allowFrom: ["10.0.0.1"] }, { allowFromRm: ["10.0.0.1"] }, /^--allow-from-rm: the allow list would be empty: /],
   [
     { allowFrom: ["none:80,10.0.0.1:5432"] },
     { allowFromRm: ["10.0.0.1:5432"] },
-    /left for port 5432\/tcp: add --allow-from-add none:5432\/tcp /,
+    /empty for port 5432\/tcp: add --allow-from-add none:5432\/tcp /,
   ],
   [
     { allowFrom: ["10.0.0.0/24"] },

@@ -12,7 +12,7 @@ test("the name of a volume is refused, whatever the flags are", async (t) => {
   for (const flags of [[], ["--target", "s3"], ["--detach"]]) {
     const { status, stderr } = await tsctl(peer, "backup", "shop_data", ...flags);
     t.is(status, 2);
-    t.regex(stderr, /shop_data is a volume: back it up with "tsctl backup create shop_data", or write \.\/shop_data/);
+    t.regex(stderr, /shop_data is a volume, .*write \.\/shop_data; .* run "tsctl backup create shop_data"/);
   }
 });
 

@@ -27,7 +27,7 @@ test("exactly one argument names a task", (t) => {
   t.deepEqual(parsePlaces("a/b:c", "web:tmp"), [{ path: "a/b:c" }, { task: "web", path: "tmp" }]);
   for (const [source, destination, message] of [
     ["a", "b", /^no task specified/],
-    ["web:a", "db:b", /^cannot copy between tasks/],
+    ["web:a", "db:b", /^cannot copy from one task to another/],
     ["web:", "b", /^no path in "web:"/],
     ["web:a", "-", /standard input or output/],
   ] as const) {

@@ -122,7 +122,7 @@ test("the senders of the PROXY protocol reach the nodes, and outlast a client th
   t.regex((await from("::/0")).stderr, /would let every client choose its address/);
   t.deepEqual(await stored(), senders);
   const { stderr } = await from("127.0.0.0/8,172.16.0.0/12");
-  t.regex(stderr.replace(/\s+/g, " "), /covers .*host2.* the gateway subnet 172.18.0.0\/16, so tasks there can forge/);
+  t.regex(stderr.replace(/\s+/g, " "), /covers .*host2.* the gateway subnet 172.18.0.0\/16 Tasks there can forge/);
   t.is((await from("")).status, 0);
   t.is(nodes[1].configs.at(-1)!.proxyProtocol, undefined);
 });
@@ -280,7 +280,7 @@ test("ls shows routes with their backends and requests, and disable protects the
   const { service } = await host.call(ControlService.createService, routed("web", 2, { "tswarm.http.weight": "9" }));
   await host.call(ControlService.createService, routed("canary", 0, { "tswarm.http.weight": "1" }));
   await host.call(ControlService.createService, routed("api", 0, { "tswarm.http.path": "/api" }));
-  t.regex((await tsctl("ingress", "ls")).stderr, /^the HTTPS proxy is disabled: run "tsctl ingress enable --email/);
+  t.regex((await tsctl("ingress", "ls")).stderr, /^the HTTPS proxy is disabled; run "tsctl ingress enable --email/);
   await output(...ENABLE);
   const counts = { requests: 10, clientErrors: 3, serverErrors: 1 };
   for (const node of nodes) node.report({ services: [{ serviceId: service!.id, counts }] });
@@ -298,7 +298,7 @@ shop.test/api   api                 0          0        0   none
   t.is(await output("ingress", "ls", "-q"), "shop.test\nshop.test/api\n");
   t.is(await output("ingress", "ls", "--format", "{{.Service}}={{.Weight}}"), "web=9\ncanary=1\napi=100\n");
 
-  const refusal = "tsctl: shop.test would no longer be served: use --force to disable the HTTPS proxy anyway\n";
+  const refusal = "tsctl: shop.test would no longer be served; use --force to disable the HTTPS proxy anyway\n";
   t.like(await tsctl("ingress", "disable"), { status: 1, stderr: refusal });
   t.true(nodes[0].isServing);
   await output("ingress", "disable", "--force");

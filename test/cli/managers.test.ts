@@ -155,7 +155,7 @@ test("cluster update changes only the given settings", async (t) => {
 test("autolock shows the key when it comes on; unlock-key shows it again, or makes a new one", async (t) => {
   const { peer } = t.context;
   const without = await tsctl(peer, "cluster", "unlock-key");
-  t.is(without.stderr, 'tsctl: no unlock key is set: enable autolock with "tsctl update --autolock"\n');
+  t.is(without.stderr, 'tsctl: no unlock key is set; to enable autolock, run "tsctl update --autolock"\n');
   peer.unlockKey = KEK;
   t.is(await output(t, "update", "--autolock"), `Swarm updated.\n${ADVICE}`);
   t.true(peer.clusters[0]?.spec?.encryptionConfig?.autoLockManagers);

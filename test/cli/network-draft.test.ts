@@ -3,7 +3,7 @@ import { UsageError } from "../../src/cli/failure.js";
 import { draftNetwork } from "../../src/cli/network/create.js";
 
 for (const [what, flags, message] of [
-  ["an IPv6 subnet without --ipv6", { subnet: ["fd00:1::/64"] }, "--subnet: fd00:1::/64 is an IPv6 subnet: add --ipv6"],
+  ["an IPv6 subnet without --ipv6", { subnet: ["fd00:1::/64"] }, "--subnet: fd00:1::/64 is an IPv6 subnet; add --ipv6"],
   [
     "a gateway of the other family",
     { ipv6: true, subnet: ["fd00:1::/64"], gateway: ["10.0.0.1"] },

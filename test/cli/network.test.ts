@@ -67,7 +67,7 @@ test("network create with both families", async (t) => {
     ],
   );
   const without = await tsctl(t.context.peer, "network", "create", "--subnet", "fd00:1::/64", "both");
-  t.deepEqual(without.stderr, "tsctl: --subnet: fd00:1::/64 is an IPv6 subnet: add --ipv6\n");
+  t.deepEqual(without.stderr, "tsctl: --subnet: fd00:1::/64 is an IPv6 subnet; add --ipv6\n");
 });
 
 test("net inspect asks for the network or the service, and its status tells of drift on request", async (t) => {

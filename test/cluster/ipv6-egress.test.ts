@@ -175,7 +175,7 @@ async function checkPostfix(t: ExecutionContext, cluster: Cluster): Promise<void
 
 function checkSetting(t: ExecutionContext, cluster: Cluster): void {
   const reaches = () => ask(taskOn(cluster, "bare", "host2"), ["get", FAR, 6])[0] !== NO_ROUTE;
-  t.regex(cluster.outcome(["update", "--ipv6-egress", "false"]).stderr, /applies to new tasks/);
+  t.regex(cluster.outcome(["update", "--ipv6-egress", "false"]).stderr, /applies only to new tasks/);
   t.true(reaches());
   cluster.control(["service", "update", "--force", "--update-parallelism", "0", "--update-monitor", "100ms", "bare"]);
   t.false(reaches());

@@ -143,7 +143,7 @@ test("managers are promoted, demoted, lost, replaced, forced, locked; tasks go o
     t.is(read.status, 1, "what is read may be old, and the status says so");
     t.regex(
       read.stderr,
-      /^tsctl: the managers have had no leader for [^\n]*: the output is the state at \d{4}-\S+Z, and nothing can be changed [^\n]*\n$/,
+      /^tsctl: the managers have had no leader for [^\n]*; the output shows the state at \d{4}-\S+Z; nothing can be changed [^\n]*\n$/,
     );
     const known = JSON.parse(read.stdout) as readonly NodeRow[];
     t.deepEqual(Object.fromEntries(known.map(({ hostname, managerStatus }) => [hostname, managerStatus])), {

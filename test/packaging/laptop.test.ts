@@ -90,7 +90,7 @@ async function useCommands(bed: Bed): Promise<void> {
   t.regex(await laptop.run("TSWARM_HOST=ssh://root@host2:22 tsctl version"), /Socket: +ssh:\/\/root@host2:22\n/);
   await laptop.run("head -c 20M /dev/urandom >data; tsctl exec -i web cat <data >copy; cmp data copy");
   await laptop.run("tsctl cp data web:/tmp/data && tsctl cp web:/tmp/data back && cmp data back");
-  await fails(bed, "tsctl port-forward web 80", /local port 80 needs root: choose another, as in 10080:80/);
+  await fails(bed, "tsctl port-forward web 80", /local port 80 needs root; choose another, as in 10080:80/);
   await laptop.run(`tsctl service create --name db --runtime process --constraint node.hostname==host3 \\
     -- /usr/lib/tswarm/bin/node -e 'require("http").createServer((_, out) => out.end("rows")).listen(80, "127.0.0.1")'`);
   const forward = onTerminal(bed, "tsctl port-forward db 8080:80");

@@ -48,15 +48,15 @@ const KEYS: readonly (readonly [keys: string, message: string])[] = [
   ],
   [
     "stop_grace_period: 10",
-    'web.yaml:4: services.web.stop_grace_period: "10" is not a duration: use a number with a unit, such as 500ms, 10s or 1m30s',
+    'web.yaml:4: services.web.stop_grace_period: "10" is not a duration; use a number with a unit, such as 500ms, 10s or 1m30s',
   ],
   [
     "deploy: {resources: {limits: {memory: lots}}}",
-    'web.yaml:4: services.web.deploy.resources.limits.memory: "lots" is not a size: use a number with a unit b, k, m, g or t, such as 64M',
+    'web.yaml:4: services.web.deploy.resources.limits.memory: "lots" is not a size; use a number with a unit b, k, m, g or t, such as 64M',
   ],
   [
     "deploy: {placement: {constraints: [node.role=manager]}}",
-    'web.yaml:4: services.web.deploy.placement.constraints[0]: "node.role=manager" is not a constraint: use KEY == VALUE or KEY != VALUE, such as node.role == worker',
+    'web.yaml:4: services.web.deploy.placement.constraints[0]: "node.role=manager" is not a constraint; use KEY == VALUE or KEY != VALUE, such as node.role == worker',
   ],
   ["tty: maybe", 'web.yaml:4: services.web.tty: "maybe" is not true or false'],
   [
@@ -82,7 +82,7 @@ const KEYS: readonly (readonly [keys: string, message: string])[] = [
   ["tty: ${TTY}", 'web.yaml:4: services.web.tty: "" (from ${TTY}) is not true or false'],
   [
     "cap_add: [NET]",
-    'web.yaml:4: services.web.cap_add[0]: "NET" is not a capability: use a name such as NET_ADMIN, or ALL',
+    'web.yaml:4: services.web.cap_add[0]: "NET" is not a capability; use a name such as NET_ADMIN, or ALL',
   ],
   ["command: sh -c 'x", "web.yaml:4: services.web.command: the command has an unclosed quote or a trailing backslash"],
   ["image: Nginx", "web.yaml:4: services.web.image: duplicate key: remove one"],

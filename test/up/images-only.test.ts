@@ -114,7 +114,7 @@ test("a certificate's content in place of its path is not printed", async (t) =>
   for (const TSWARM_CERTIFICATE of [pem, btoa(pem)]) {
     t.is(
       await expectStatus(t, "127.0.0.1:1", ["service", "ls"], 2, { TSWARM_CERTIFICATE }),
-      "tsctl: TSWARM_CERTIFICATE: this is the content of a PEM file: write it to a file, and give the path\n",
+      "tsctl: TSWARM_CERTIFICATE: this is the content of a PEM file; write it to a file, and give the path\n",
     );
   }
   const elsewhere = await expectStatus(t, "127.0.0.1:1", ["secret", "create", "ci", pem], 2);

@@ -145,6 +145,9 @@ test("a flag or a name that cannot work gets one line, and nothing is changed", 
     t.deepEqual([status, stderr.split("\n").length], [2, 2], words);
     t.regex(stderr, wanted);
   }
-  t.regex((await tsctl("run --build web true")).stderr, /^tsctl: --build: it needs the name that a service has/);
+  t.regex(
+    (await tsctl("run --build web true")).stderr,
+    /^tsctl: --build: this flag works only in the folder of a project/,
+  );
   t.deepEqual(names(), []);
 });

@@ -22,7 +22,7 @@ const createTarget: Action = async (invocation) => {
     throw new UsageError("--repository is required: a location as restic takes it, such as s3:HOST/BUCKET");
   }
   if (target.passwordSecret === "") {
-    throw new UsageError('--password-secret is required: store a recovery key with "tsctl secret create", and name it');
+    throw new UsageError('--password-secret is required; store a recovery key with "tsctl secret create", and name it');
   }
   await putTarget(invocation, target, false);
   const stored = (await findBackups(await invocation.connect()))?.targets.find((one) => one.name === name);
@@ -32,7 +32,7 @@ const createTarget: Action = async (invocation) => {
     clusterSchedule === ""
       ? "the cluster's state is not backed up without --cluster-schedule"
       : `the cluster's state is backed up at "${clusterSchedule}" (${timeZone || "UTC"})`;
-  const key = `keep a copy of the recovery key (secret ${passwordSecret}) outside the cluster, or its backups are lost with it`;
+  const key = `keep a copy of the recovery key (secret ${passwordSecret}) outside the cluster; without that key, no backup can be restored after the cluster is lost`;
   invocation.terminal.writeError(`${visible(`${key}; ${state}`)}\n`);
 };
 
@@ -47,7 +47,7 @@ async function putTarget(invocation: Invocation, target: BackupTarget, isUpdate:
   if ((target.takesOver || target.isReadOnly) && (await getBackups(connection)).makerId === undefined) {
     const flag = target.takesOver ? "--take-over" : "--read-only";
     throw new CommandError(
-      `${flag}: the leader runs an older tswarm, which would ignore it: upgrade the managers first`,
+      `${flag}: the leader runs an older tswarm, which would ignore this flag; upgrade the managers first`,
     );
   }
   const call = connection.call(BackupsService.putTarget, { target, isUpdate }, invocation.settings.longTimeoutMs);

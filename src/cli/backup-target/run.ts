@@ -82,7 +82,9 @@ async function waitForEarlier(invocation: Invocation, manager: Connection, earli
   const { terminal, flags } = invocation;
   const what = `an earlier backup of ${subjectText(earlier)}`;
   if (flags.detach === true) {
-    throw new CommandError(`${what} is in progress, and may lack the latest changes: omit --detach to wait for it`);
+    throw new CommandError(
+      `${what} is already in progress; that backup may not have the latest changes; to wait for it and start a new one, leave out --detach`,
+    );
   }
   tell(invocation, `waiting for ${what}`);
   const display = flags.quiet === true ? undefined : new RunDisplay(terminal);
@@ -162,7 +164,7 @@ async function waitForServices(
   if (await untilRunning(connection, ids, options)) {
     const span = sinceMs === undefined ? "" : `, after ${((options.now() - sinceMs) / 1000).toFixed(1)} s`;
     tell(invocation, `  ${names} ${runs} again${span}`);
-  } else printWarnings(invocation.terminal, [`${names} ${is} not running yet: see "tsctl why"`]);
+  } else printWarnings(invocation.terminal, [`${names} ${is} not running yet; see "tsctl why"`]);
 }
 
 async function cancelBackup(invocation: Invocation, manager: Connection, subject: BackupSubject): Promise<undefined> {

@@ -50,7 +50,7 @@ export async function printSnapshots(invocation: Invocation, subject: BackupSubj
   const remarks = [
     ...remark("damaged", damaged),
     ...remark("could not be loaded", unloadable),
-    ...remark("as after a crash, because a task was killed", killed),
+    ...remark("a task was killed, so the data is as after a crash", killed),
   ];
   printRemarks(invocation, [...remarks, ...none], "");
   return undefined;

@@ -40,7 +40,7 @@ async function fetchToOutput(invocation: Invocation, request: ReadBackupRequest)
   const backup = await openBackup(invocation, request);
   const content = await contentOf(backup);
   if (terminal.isOutputScreen && content.entry!.type === "dir") {
-    throw new UsageError("a folder is written as a tar archive: redirect the output, or name a destination");
+    throw new UsageError("a folder is written as a tar archive; redirect the output, or name a destination");
   }
   const showsProgress = flags.quiet !== true && !terminal.isOutputScreen;
   for await (const data of dataOf(invocation, backup, content, showsProgress)) await terminal.pass(data, "output");
@@ -90,7 +90,7 @@ async function checkFree(destination: string, isForced: boolean, isFolder = fals
 
 async function contentOf({ next }: OpenBackup): Promise<BackupContent> {
   const part = await next();
-  if (part?.$case !== "content") throw new CommandError("the node has sent no file");
+  if (part?.$case !== "content") throw new CommandError("the node did not send the file");
   return part.value;
 }
 
@@ -118,7 +118,9 @@ async function* dataOf(
   }
   if (hasShown) show();
   if (entry!.type === "dir" ? bytes < totalBytes : bytes !== totalBytes) {
-    throw new CommandError(`${bytes} of ${totalBytes} bytes have arrived: check the backup with "tsctl backup verify"`);
+    throw new CommandError(
+      `the file is incomplete; only ${bytes} of ${totalBytes} bytes were received; to check the backup, run "tsctl backup verify"`,
+    );
   }
 }
 

@@ -28,7 +28,7 @@ export async function refuseVolume(invocation: Invocation, word: string): Promis
   if (!(await isKnownVolume(await invocation.connect(), volume))) return;
   const command = backupCommand({ volume, target: "" });
   throw new UsageError(
-    `${word} is a volume: back it up with "${command}", or write ./${word} for a file with the cluster's state`,
+    `${word} is a volume, not a file for the cluster's state; for a file of that name, write ./${word}; to back up the volume, run "${command}"`,
   );
 }
 
@@ -37,7 +37,9 @@ export function bareWordWarnings(word: string): readonly string[] {
   if (word.includes("/")) return [];
   const [meant] = Object.entries(MEANT).find(([, words]) => words.some((one) => isLike(word, one))) ?? [];
   const guess = meant === undefined ? "" : `; did you mean "tsctl backup ${meant}"?`;
-  return [`"${word}" is taken as a file for the cluster's state, without volumes: write ./${word} to say so${guess}`];
+  return [
+    `"${word}" is used as the name of a file; that file gets the cluster's state, but no volumes; to avoid this warning, write ./${word}${guess}`,
+  ];
 }
 
 /** Only longer words may be misspelled, because any two short ones are near each other. */

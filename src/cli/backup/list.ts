@@ -58,7 +58,7 @@ const listStatuses: Action = async (invocation) => {
   });
   const remarks = [
     ...(overview.targets.length === 0
-      ? ['there is no backup target: create one with "tsctl backup-target create"']
+      ? ['there is no backup target; to create one, run "tsctl backup-target create"']
       : []),
     ...backupProblemLines(rows),
     ...overview.volumesWithoutBackups.map((name) => `volume ${name} has no backup, and no schedule`),

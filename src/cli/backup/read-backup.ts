@@ -41,7 +41,7 @@ export function readRequest(invocation: Invocation, lists: boolean): ReadBackupR
   const flags = new FlagReader(invocation.flags);
   if (flags.has("--backup")) flags.refuse(["--at"], "cannot be combined with --backup");
   const path = pathInVolume(invocation.args[1] ?? "");
-  if (path === undefined) throw new UsageError('PATH: begins at the top of the volume, and must not contain ".."');
+  if (path === undefined) throw new UsageError('PATH must not contain ".."; it is relative to the top of the volume');
   return {
     volume: volumeArgument(invocation),
     target: flags.value("--target", nonEmpty) ?? "",
@@ -75,7 +75,7 @@ export async function openBackup(
     );
     return openBackup(invocation, { ...request, at: undefined, snapshotId }, signal);
   }
-  if (first?.$case !== "source") throw new CommandError("the manager has named no backup");
+  if (first?.$case !== "source") throw new CommandError("the manager did not say which backup it is reading");
   const { snapshot, target, warnings } = first.value;
   tell(invocation, `reading backup ${snapshot!.id} of ${utcText(timestampMs(snapshot!.time))} from ${target}`);
   printWarnings(terminal, warnings);

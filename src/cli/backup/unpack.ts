@@ -63,6 +63,7 @@ async function unpackFolder(
     await lutimes(path, modified, modified);
     written++;
   }
-  if (written !== count) throw new ClientError(`${written} of the folder's ${count} entries have arrived`);
+  if (written !== count)
+    throw new ClientError(`the folder is incomplete; only ${written} of its ${count} entries were received`);
   while (open.length > 0) await leave(open.pop()!);
 }

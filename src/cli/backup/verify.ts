@@ -24,7 +24,7 @@ const verify: Action = async (invocation) => {
   const isRemoved = flags.removeDamaged === true && ids.length > 0;
   if (settings.format === "json") printJson(invocation, { volume, target, damaged: ids, removed: isRemoved });
   if (damage?.remedy || (damage && ids.length > 0 && !isRemoved)) {
-    const advice = `a new backup may repair them: run "${backupCommand({ volume, target })}"`;
+    const advice = `a new backup may repair them; to make one, run "${backupCommand({ volume, target })}"`;
     throw new CommandError(`${what} are damaged: ${damageText(damage)}${damage.remedy ? "" : `; ${advice}`}`);
   }
   if (damage) printWarnings(terminal, [isRemoved ? `${damage.cause}; removed: ${ids.join(", ")}` : damageText(damage)]);

@@ -27,7 +27,7 @@ const writeBackup: Action = async (invocation) => {
   const keyFile = new FlagReader(invocation.flags).value("--key-file", nonEmpty);
   const { stateDir, controlAvailable, hostname } = await invocation.nodeInfo();
   printWarnings(terminal, bareWordWarnings(args[0] ?? ""));
-  if (!controlAvailable) throw new CommandError("no manager is running on this node: run the backup on a manager");
+  if (!controlAvailable) throw new CommandError("no manager is running on this node; run the backup on a manager");
   const key = keyFile === undefined ? makeKek() : await keyFromFile(keyFile);
   if (keyFile !== undefined) printWarnings(terminal, exposedKeyWarnings(resolve(keyFile), terminal.env));
   await checkReplaceable(target, keyFile);
@@ -111,7 +111,7 @@ Examples:
 async function checkReplaceable(target: string, keyFile: string | undefined): Promise<void> {
   const found = await (dirname(target) === "/dev" ? lstat : stat)(target).catch(() => undefined);
   if (!found) return;
-  if (!found.isFile()) throw new CommandError(`${target} is not a regular file: give the name of the file to write`);
+  if (!found.isFile()) throw new CommandError(`${target} is not a regular file; give the name of the file to write`);
   const key = keyFile === undefined ? undefined : await stat(keyFile);
   if (key?.dev === found.dev && key.ino === found.ino)
     throw new CommandError(`${target} is the key file: write the backup to another file`);

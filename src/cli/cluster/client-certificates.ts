@@ -41,7 +41,7 @@ const clientCertificate: Action = async (invocation) => {
   }
   await issue(invocation, name, reader);
   if (!LIST_WORDS.includes(name)) return;
-  const advice = `to list them, give no name; to take it back, run "tsctl cluster client-certificate --revoke ${name}"`;
+  const advice = `to list the certificates, leave out the name; to revoke this certificate, run "tsctl cluster client-certificate --revoke ${name}"`;
   printWarnings(invocation.terminal, [`a certificate named "${name}" was issued: ${advice}`]);
 };
 
@@ -108,7 +108,7 @@ export function parseExpiry(text: string, flag: string) {
     return parseDuration(days === undefined ? text : `${Number(days) * 24}h`, flag);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
-    throw new UsageError(`${flag}: "${text}" is not a validity period: use days or hours, such as 90d or 12h`);
+    throw new UsageError(`${flag}: "${text}" is not a validity period; use days or hours, such as 90d or 12h`);
   }
 }
 
@@ -117,7 +117,7 @@ function open(file: string): number {
     return openSync(file, "wx", 0o600);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    throw new CommandError(code === "EEXIST" ? `${file} already exists: choose another file with --output` : message);
+    throw new CommandError(code === "EEXIST" ? `${file} already exists; choose another file with --output` : message);
   }
 }
 

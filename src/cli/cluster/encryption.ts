@@ -23,7 +23,7 @@ export async function reportEncryption(
     .map(networkName);
   if (isNew && clear.length > 0) {
     throw new CommandError(
-      'tswarmd is too old for --network-encryption: run "tsctl leave --force", upgrade it, and try again',
+      'tswarmd is too old for --network-encryption; run "tsctl leave --force", upgrade it, and try again',
     );
   }
   const gap = encryptionGap(setting, isNew, nodes);

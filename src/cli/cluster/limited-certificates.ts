@@ -20,7 +20,8 @@ export function readLimit(flags: FlagReader): ClientLimit | undefined {
   flags.refuse(["--read-only"], "cannot be combined with --service or --stack");
   if (stacks.length === 0) return { kind: "service", names: services };
   flags.refuse(["--service"], "cannot be combined with --stack");
-  if (stacks.length > 1) throw new UsageError("--stack: a certificate covers one stack: create one for each");
+  if (stacks.length > 1)
+    throw new UsageError("--stack: a certificate covers only one stack; create a certificate for each stack");
   return { kind: "stack", names: stacks };
 }
 
@@ -33,7 +34,7 @@ export async function issueLimited(
   const limit = kind === "stack" ? { stack: names[0]!, services: [] } : { stack: "", services: [...names] };
   const call = connection.call(ClientCertificatesService.issueLimited, { ...request, ...limit });
   const made = await unlessStatus(Status.UNIMPLEMENTED, call);
-  if (!made) throw new CommandError(`--${kind} needs this release of tswarm on the managers: upgrade them first`);
+  if (!made) throw new CommandError(`--${kind} needs this release of tswarm on the managers; upgrade them first`);
   return made;
 }
 

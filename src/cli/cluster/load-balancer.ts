@@ -80,11 +80,11 @@ export async function requireNewManagers(
   if (dockers.length > 0) {
     const where = visible(hostnamesText(dockers));
     throw new CommandError(
-      `${what} needs tswarm on all managers, and Docker runs on ${where}: run "tsctl migrate host" there first`,
+      `${what} needs tswarm on all managers, and Docker runs on ${where}; run "tsctl migrate host" there first`,
     );
   }
   const names = visible(older.map(nodeName).sort().join(", "));
-  throw new CommandError(`${what} needs this release of tswarm on all managers: upgrade ${names} first`);
+  throw new CommandError(`${what} needs this release of tswarm on all managers; upgrade ${names} first`);
 }
 
 /** Refuses a change of a service's algorithm in the same way. @throws CommandError */
@@ -111,17 +111,21 @@ export async function waitForSwitch(
   await poll({ now: () => terminal.now(), signal: new AbortController().signal, waitTimeoutMs }, async () => {
     progress = assessSwitch(await listNodes(connection), choice);
     if (progress.pending.length > 0 && !isAnnounced) {
-      terminal.writeError("waiting for the nodes; one that changes its driver resets its connections\n");
+      terminal.writeError("waiting for the nodes; a node that changes its load balancer resets its open connections\n");
       isAnnounced = true;
     }
     return progress.pending.length === 0 || undefined;
   });
   const { pending, absent, differing } = progress;
   if (absent.length > 0)
-    terminal.writeError(`not waiting for ${remarksText(absent)}: a node follows when it is back\n`);
+    terminal.writeError(
+      `not waiting for ${remarksText(absent)}: each node changes its load balancer when it is back\n`,
+    );
   if (pending.length + differing.length === 0) return;
   const remedy =
-    differing.length > 0 ? "correct that and restart tswarmd there, or choose another" : 'see "tsctl info" later';
+    differing.length > 0
+      ? "correct the cause and restart tswarmd on each of these nodes, or choose another load balancer"
+      : 'see "tsctl info" later';
   throw new CommandError(
     `the cluster's load balancer is now ${choice}, but not on ${remarksText([...differing, ...pending])}: ${remedy}`,
   );

@@ -85,13 +85,15 @@ export async function fetchUnlockKey(connection: Connection, since = 0): Promise
       return formatUnlockKey(bytes);
     }
     if (tries === MAX_TRIES)
-      throw new CommandError('this manager is behind the leader: run "tsctl unlock-key" once it has caught up');
+      throw new CommandError(
+        'this manager has not yet received the latest changes from the leader; in a moment, run "tsctl unlock-key"',
+      );
     await sleep(POLL_INTERVAL_MS);
   }
 }
 
 function noKey(): CommandError {
-  return new CommandError('no unlock key is set: enable autolock with "tsctl update --autolock"');
+  return new CommandError('no unlock key is set; to enable autolock, run "tsctl update --autolock"');
 }
 
 /** Returns the advice on how to unlock a manager, in Docker's words. */

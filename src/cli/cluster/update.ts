@@ -47,7 +47,7 @@ export const updateCluster: Action = async (invocation) => {
   for (const [flag, read] of Object.entries({ "--ipv6-egress": egressSettingOf, "--internal-dns": internalDnsOf })) {
     if (read(after.spec) === read(before.spec)) continue;
     const remedy = 'run "tsctl service update --force SERVICE"';
-    printWarnings(terminal, [`${flag} applies to new tasks: to replace those that run, ${remedy}`]);
+    printWarnings(terminal, [`${flag} applies only to new tasks; to replace the running tasks, ${remedy}`]);
   }
   await reportEncryption(invocation, networkEncryption, false);
   if (loadBalancer) await waitForSwitch(invocation, connection, loadBalancer);
@@ -68,6 +68,6 @@ function readSettings(values: Readonly<Record<string, unknown>>): ClusterSetting
   // The flag without a value means true.
   const autolock = flags.value("--autolock", oneOf("true", "false"));
   const settings = { ...readClusterSettings(flags), ...(autolock ? { autolock: autolock === "true" } : {}) };
-  if (isEmpty(settings)) throw new UsageError("nothing to update: specify at least one flag");
+  if (isEmpty(settings)) throw new UsageError("nothing to update; specify at least one flag");
   return settings;
 }

@@ -70,7 +70,7 @@ Examples:
 
 function parsePort(text: string, flag: string): number {
   if (/^[1-9]\d{0,4}$/.test(text) && Number(text) <= 65_535) return Number(text);
-  throw new UsageError(`${flag}: "${text}" is not a port: use a number from 1 to 65535`);
+  throw new UsageError(`${flag}: "${text}" is not a port; use a number from 1 to 65535`);
 }
 
 /** Finds out who runs tsctl. The call also shows that the manager accepts them, before a link is printed. */

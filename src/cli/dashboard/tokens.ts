@@ -45,10 +45,12 @@ const createToken: Action = async (invocation) => {
     const current = expired.reduce((all, one) => withoutToken(all, one.name), labels);
     const valid = dashboardTokens(current);
     if (valid.some((one) => one.name === name)) {
-      throw new CommandError(`token ${name} already exists: revoke it first with "tsctl dashboard token rm ${name}"`);
+      throw new CommandError(`token ${name} already exists; to revoke it, run "tsctl dashboard token rm ${name}"`);
     }
     if (valid.length >= MAX_TOKENS) {
-      throw new CommandError(`limit of ${MAX_TOKENS} tokens reached: revoke some with "tsctl dashboard token rm"`);
+      throw new CommandError(
+        `limit of ${MAX_TOKENS} tokens reached; to revoke a token, run "tsctl dashboard token rm"`,
+      );
     }
     return withToken(current, { name, hash: hashOfSecret(token), role, expiresMs, canRestore });
   });

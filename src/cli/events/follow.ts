@@ -28,7 +28,7 @@ const showEvents: Action = async (invocation) => {
   if (gap) printWarnings(terminal, [gap]);
   const onTruncated = (keptSince: Timestamp) =>
     printWarnings(terminal, [
-      `events before ${utcText(timestampMs(keptSince))} may be missing: the history is limited`,
+      `events before ${utcText(timestampMs(keptSince))} may be missing, because the cluster keeps only its recent events`,
     ]);
   for await (const event of followEvents(connection, { ...span, now: () => terminal.now(), onTruncated })) {
     if (fits(event)) terminal.write(`${eventText(event, settings, terminal.outputColumns())}\n`);

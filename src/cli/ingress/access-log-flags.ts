@@ -31,12 +31,12 @@ export async function checkAccessLog({ terminal }: Invocation, connection: Conne
   const { settings, proxies } = await requireIngress(connection);
   if (!settings?.logsAccess) {
     throw new CommandError(
-      "the access log is still off, since the leader runs an earlier release: upgrade all managers",
+      "the access log is still off, since the leader runs an earlier release; upgrade all managers",
     );
   }
   const older = (await listNodes(connection)).filter(
     ({ id, description }) => proxies.some(({ nodeId }) => nodeId === id) && !hasFeature(description, "route-rules"),
   );
   if (older.length === 0) return;
-  printWarnings(terminal, [`no access log is written on ${nameList(older.map(nodeName))}: upgrade tswarm there`]);
+  printWarnings(terminal, [`no access log is written on ${nameList(older.map(nodeName))}; upgrade tswarm there`]);
 }

@@ -59,7 +59,7 @@ const convertLabels: Action = async (invocation) => {
 function filesAt(path: string): readonly string[] {
   if (!attempt(() => statSync(path).isDirectory())) return [path];
   const names = attempt(() => readdirSync(path, { recursive: true, encoding: "utf8" }));
-  if (!names) throw new UsageError(`cannot read the folder ${path}: check its permissions, and those below it`);
+  if (!names) throw new UsageError(`cannot read the folder ${path}; check its permissions, and those below it`);
   const files = names.filter((name) => /\.(?:ya?ml|toml)$/i.test(name));
   if (files.length === 0) throw new UsageError(`the folder ${path} has no file that ends in .yml, .yaml or .toml`);
   return files.sort().map((name) => join(path, name));
@@ -75,7 +75,7 @@ function failureOf({ services, notes, lacksFiles, lacksSettings }: Conversion, h
   ].filter(Boolean);
   const retry = steps.length > 0 ? `; to convert more, ${steps.join(", and ")}` : "";
   const accept = lacksSettings
-    ? "; if Traefik serves everybody on the ports 80 and 443, --assume-public accepts that its settings are not known"
+    ? "; if Traefik serves the public on the ports 80 and 443, add --assume-public to convert without its settings"
     : "";
   const state =
     closed.length > 0
@@ -106,7 +106,9 @@ async function clusterInput(
   const request = { files: [], env: terminal.env, envFile, directory: process.cwd(), readFile: readLimited };
   const isOfStack = chosen.some(({ spec }) => spec?.annotations?.labels[STACK_LABEL] !== undefined);
   const remarks = isOfStack
-    ? ["the next deployment of a stack removes labels that its file lacks: convert that with --compose-file"]
+    ? [
+        "the next deployment of the stack removes all labels that are not in its Compose file; to convert that file, use --compose-file",
+      ]
     : [];
   return [readOrRefuse(() => readClusterInput({ all, chosen, configs }, request, others)), remarks];
 }

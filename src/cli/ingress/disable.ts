@@ -15,7 +15,7 @@ const disableIngress: Action = async (invocation) => {
   await changeIngress(connection, (settings, { routes }) => {
     if (settings.isEnabled && routes.length > 0 && !flags.isSet("--force")) {
       const hosts = nameList([...new Set(routes.map(({ route }) => route?.host ?? ""))]);
-      throw new CommandError(`${hosts} would no longer be served: use --force to disable the HTTPS proxy anyway`);
+      throw new CommandError(`${hosts} would no longer be served; use --force to disable the HTTPS proxy anyway`);
     }
     return { ...settings, isEnabled: false };
   });
@@ -24,7 +24,7 @@ const disableIngress: Action = async (invocation) => {
   if (status.settings?.isEnabled) throw new CommandError("another client has enabled the HTTPS proxy meanwhile");
   if (!isDetached && status.stopping.length > 0) {
     printLaggards(invocation, status);
-    throw new CommandError('the HTTPS proxy is disabled, but may still run on a node: see "tsctl ingress inspect"');
+    throw new CommandError('the HTTPS proxy is disabled, but may still run on a node; see "tsctl ingress inspect"');
   }
   printOutcome(invocation, status, "HTTPS proxy disabled. Its settings and certificates are kept.");
 };

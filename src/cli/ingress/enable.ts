@@ -32,7 +32,7 @@ const enableIngress: Action = async (invocation) => {
   });
   if (change.after.dns?.provider && !change.before.dns && !(await requireIngress(connection)).settings?.dns) {
     throw new CommandError(
-      "a manager runs an earlier release of tswarm, and has dropped the --dns flags: upgrade all managers first",
+      "a manager runs an earlier release of tswarm, and has dropped the --dns flags; upgrade all managers first",
     );
   }
   printWarnings(terminal, warningsOf(change, named));
@@ -52,7 +52,7 @@ const enableIngress: Action = async (invocation) => {
   if (proxies.length === 0) {
     const wanted = settings.constraints.join(" and ") || "its constraints";
     throw new CommandError(
-      `the HTTPS proxy is enabled, but no node matches ${wanted}: label a node with "tsctl node update --label-add", or change --constraint`,
+      `the HTTPS proxy is enabled, but no node matches ${wanted}; label a node with "tsctl node update --label-add", or change --constraint`,
     );
   }
   if (laggards(status).length > 0) {
@@ -61,8 +61,10 @@ const enableIngress: Action = async (invocation) => {
     const state =
       serving < proxies.length
         ? `${serving} of ${proxies.length} nodes serve`
-        : "it has not stopped on a node that is no longer chosen";
-    throw new CommandError(`the HTTPS proxy is enabled, but ${state}: nodes keep trying; see "tsctl ingress inspect"`);
+        : "it still runs on a node that no longer matches the constraints";
+    throw new CommandError(
+      `the HTTPS proxy is enabled, but ${state}; the nodes keep trying; see "tsctl ingress inspect"`,
+    );
   }
   printOutcome(invocation, status, `HTTPS proxy enabled on ${nameList(proxies.map(({ hostname }) => hostname))}.`);
 };
@@ -130,7 +132,9 @@ function isNewAuthority({ before, after }: SettingsChange): boolean {
 function warningsOf({ before, after }: SettingsChange, named: Partial<IngressSettings>): readonly string[] {
   const warnings: string[] = [];
   if (before.acmeDirectory !== after.acmeDirectory && after.acmeRoots !== "" && named.acmeRoots === undefined) {
-    warnings.push('the roots of the former directory are still the only ones trusted: --acme-roots "" clears them');
+    warnings.push(
+      `only the root certificates that were set for the previous ACME directory are trusted; to trust the system's roots again, add --acme-roots ""`,
+    );
   }
   const dropped = [
     ...before.constraints.filter((one) => !after.constraints.includes(one)),
@@ -143,7 +147,7 @@ function warningsOf({ before, after }: SettingsChange, named: Partial<IngressSet
   if (dropped.length > 0) warnings.push(`the new settings replace ${nameList(dropped)}`);
   if (named.constraints?.every((one) => SELF_REPORTED.test(one)) && named.constraints.length > 0) {
     warnings.push(
-      "nodes report their own host names and engine labels: use node.labels.* to keep the keys from untrusted nodes",
+      "a node can meet this constraint by itself, because it reports its own host name and engine labels; to keep the TLS keys away from untrusted nodes, use node.labels.* instead",
     );
   }
   if (named.trustedProxies?.some((one) => one.endsWith("/0"))) {
@@ -152,7 +156,7 @@ function warningsOf({ before, after }: SettingsChange, named: Partial<IngressSet
   const { secret, endpoint = "" } = after.dns ?? {};
   const isNewPair = secret !== before.dns?.secret || endpoint !== before.dns?.endpoint;
   if (secret && isNewPair && /^http:(?!\/\/(127\.[\d.]+|localhost|\[::1\])([:/]|$))/i.test(endpoint)) {
-    warnings.push(`--dns-endpoint: secret ${secret} crosses the network unencrypted: use https`);
+    warnings.push(`--dns-endpoint: secret ${secret} crosses the network unencrypted; use https`);
   }
   return warnings;
 }

@@ -71,7 +71,7 @@ function readSettings(pairs: readonly string[]): Record<string, string> {
   for (const [index, pair] of pairs.entries()) {
     const [, key, text = ""] = /^(?:tswarm\.http\.)?([^=]+)=(.*)$/s.exec(pair) ?? [];
     if (key === undefined) throw new UsageError(`setting ${index + 1} is not KEY=VALUE, such as compress=true`);
-    if (settings.has(key)) throw new UsageError(`${key} is given twice: separate the items of a list by commas`);
+    if (settings.has(key)) throw new UsageError(`${key} is given twice; separate the items of a list by commas`);
     settings.set(key, text);
   }
   return Object.fromEntries(settings);
@@ -93,7 +93,7 @@ async function change(invocation: Invocation, name: string, write: () => Promise
   if (!isDetached && laggards(status).length > 0) {
     printLaggards(invocation, status);
     throw new CommandError(
-      `the change of policy ${name} is stored, but the HTTPS proxy does not apply it on every node: see "tsctl ingress inspect"`,
+      `the change of policy ${name} is stored, but the HTTPS proxy does not apply it on every node; see "tsctl ingress inspect"`,
     );
   }
   if (invocation.settings.format === "json") printJson(invocation, { name });

@@ -10,7 +10,7 @@ const printPrivateRoot: Action = async (invocation) => {
   const { privateRoot } = await requireIngress(await invocation.connect());
   if (privateRoot === "") {
     throw new CommandError(
-      `there is no private CA yet: it is created when the HTTPS proxy is enabled and a service has the label ${HTTP_CERTIFICATE_LABEL}=private`,
+      `there is no private CA yet; the CA is created when the HTTPS proxy is enabled and a service has the label ${HTTP_CERTIFICATE_LABEL}=private`,
     );
   }
   if (invocation.settings.format === "json") printJson(invocation, { certificate: privateRoot });

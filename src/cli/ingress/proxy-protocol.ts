@@ -19,7 +19,7 @@ export async function checkSenders({ terminal }: Invocation, connection: Connect
   const senders = (await requireIngress(connection)).settings?.proxyProtocol?.senders;
   if (!senders) {
     throw new CommandError(
-      "the PROXY protocol is still off, since the leader runs an earlier release: upgrade all managers",
+      "the PROXY protocol is still off, since the leader runs an earlier release; upgrade all managers",
     );
   }
   const isCovered = (text: string): boolean => {
@@ -31,6 +31,6 @@ export async function checkSenders({ terminal }: Invocation, connection: Connect
   const covered = [...nodes.map(nodeName).sort(), ...(isCovered(bridge) ? [`the gateway subnet ${bridge}`] : [])];
   if (covered.length === 0) return;
   printWarnings(terminal, [
-    `--proxy-protocol-from covers ${nameList(covered)}, so tasks there can forge their address, and their plain requests fail: name only the load balancer's addresses`,
+    `--proxy-protocol-from covers ${nameList(covered)}; tasks there can forge their address, and their requests without the PROXY header fail; name only the load balancer's addresses`,
   ]);
 }

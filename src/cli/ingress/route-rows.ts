@@ -112,9 +112,9 @@ export function remarkLines(status: IngressStatus, nowMs: number): readonly stri
   const ofServices = unmet.map(({ serviceName, text }) => `service ${serviceName}: ${text}`);
   if (!settings?.isEnabled) {
     const email = settings?.email ? "" : " --email ADDRESS";
-    return [`the HTTPS proxy is disabled: run "tsctl ingress enable${email}"`, ...ofProxies, ...ofServices];
+    return [`the HTTPS proxy is disabled; run "tsctl ingress enable${email}"`, ...ofProxies, ...ofServices];
   }
-  const noNode = proxies.length === 0 ? ['no node matches the constraints: see "tsctl ingress inspect"'] : [];
+  const noNode = proxies.length === 0 ? ['no node matches the constraints; see "tsctl ingress inspect"'] : [];
   // One cause, such as a CA that cannot be reached, often concerns all hosts.
   const hostsByText = new Map<string, string[]>();
   for (const one of certificates) {

@@ -13,8 +13,9 @@ import { runJson } from "./runs.js";
 
 const RESTORE_PAUSES: Readonly<Record<number, string>> = {
   [RestorePause.RESTORE_PAUSE_UNTIL_RESUMED]:
-    'schedules are paused since the restore: when their data is back, run "tsctl job resume --restored"',
-  [RestorePause.RESTORE_PAUSE_REHEARSAL]: 'a rehearsal runs no schedules: "tsctl job run" starts a job by hand',
+    'all schedules have been paused since the cluster was restored; when the data of the jobs is back, run "tsctl job resume --restored"',
+  [RestorePause.RESTORE_PAUSE_REHEARSAL]:
+    'this cluster is a recovery rehearsal, so no job runs on its schedule; to start a job by hand, run "tsctl job run JOB"',
 };
 
 /** Implements `tsctl job ls`. */
@@ -70,7 +71,7 @@ function remarksOf({ serviceName, problem, active, last, skipped }: ScheduleStat
     last?.state === RunState.MISSED ? `its last time was missed: ${last.reason}` : "",
     last?.state === RunState.REPLACED ? `run ${last.number} did not finish: ${last.reason}` : "",
     skipped > 0
-      ? `run ${active.at(-1)?.number} has not ended, so ${skippedText(skipped)}; "tsctl job stop ${serviceName}" ends it`
+      ? `run ${active.at(-1)?.number} has not ended, so ${skippedText(skipped)}; to end that run, run "tsctl job stop ${serviceName}"`
       : "",
   ].flatMap((text) => (text ? `${serviceName}: ${text}` : []));
 }

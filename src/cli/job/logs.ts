@@ -19,7 +19,9 @@ const runLogs: Action = async (invocation) => {
   const run = runs.find((one) => (number === undefined ? one.started : one.number === number));
   if (!run && number === undefined) throw new CommandError(`job ${name} has not run yet`);
   if (!run)
-    throw new CommandError(`job ${name} has no run ${number}: "tsctl job runs ${name}" lists those that are kept`);
+    throw new CommandError(
+      `job ${name} has no run ${number}; to list the runs that are kept, run "tsctl job runs ${name}"`,
+    );
   const { taskIds } = run;
   if (taskIds.length === 0) throw new CommandError(`run ${run.number} of job ${name} has no tasks, and so no logs`);
   const tasks = (await listTasks(connection, { serviceIds: [serviceId] })).filter(({ id }) => taskIds.includes(id));

@@ -22,7 +22,7 @@ async function setPaused(connection: Connection, argument: string, isPaused: boo
   const resumed = (await findJob(connection, service.id)).status;
   if (resumed.restorePause) await resumeRestored(connection, [service.id]);
   else if (resumed.isCronjob && resumed.isPaused) {
-    throw new CommandError(`job ${name} stays paused: set its label swarm.cronjob.enable to true`);
+    throw new CommandError(`job ${name} stays paused; set its label swarm.cronjob.enable to true`);
   }
   return { id: service.id, name };
 }
@@ -38,7 +38,9 @@ const resumeAll: Action = async (invocation) => {
     "name",
   );
   for (const { serviceName } of jobs.filter(({ isPaused }) => isPaused)) {
-    invocation.terminal.writeError(`job ${serviceName} stays paused by its own label\n`);
+    invocation.terminal.writeError(
+      `job ${serviceName} stays paused, because its label swarm.cronjob.enable is false\n`,
+    );
   }
 };
 

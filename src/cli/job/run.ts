@@ -53,7 +53,7 @@ async function waitForRun(
   const { terminal, settings, flags } = invocation;
   const name = serviceName(service);
   const what = `run ${number} of job ${name}`;
-  const continues = `it continues in the background, see "tsctl job runs ${name}"`;
+  const continues = `the run continues in the background; see "tsctl job runs ${name}"`;
   const display = flags.quiet === true ? silentDisplay : progressDisplay(terminal, name, nodeOf);
   const interrupt = new AbortController();
   const restore = terminal.onInterrupt(() => interrupt.abort());

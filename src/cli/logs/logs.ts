@@ -38,7 +38,7 @@ export const serviceLogs: Action = async (invocation) => {
   for (const { service } of flags.since ? [] : found) {
     const own = ofServices.filter(({ serviceId }) => serviceId === service?.id);
     if (!service || !lacksFirstFailure(own, terminal.now())) continue;
-    const text = `the log of the first failure is gone: see "tsctl why ${serviceName(service)}"`;
+    const text = `the log of the first failure is gone; see "tsctl why ${serviceName(service)}"`;
     printWarnings(terminal, [text]);
   }
   return await showLogs(invocation, flags, connection, { selector, tasks: [...ofServices, ...tasks] });

@@ -34,7 +34,7 @@ export function parseSince(text: string, flag: string, nowMs: number): Timestamp
     }
   }
   throw new UsageError(
-    `${flag}: "${text}" is not a valid time: use 2026-01-31T12:00:00Z, Unix time, or a relative time such as 10m or 3d`,
+    `${flag}: "${text}" is not a valid time; use 2026-01-31T12:00:00Z, Unix time, or a relative time such as 10m or 3d`,
   );
 }
 

@@ -86,13 +86,19 @@ export function draftNetwork(values: Readonly<Record<string, unknown>>, args: re
     options.encrypted = encrypted;
   }
   const scope = flags.value("--scope", nonEmpty) ?? "swarm";
-  if (scope !== "swarm") throw new UsageError(`--scope: ${scope} is not swarm: use docker for a node's own networks`);
+  if (scope !== "swarm")
+    throw new UsageError(
+      `--scope: ${scope} is not supported; tsctl creates only networks with the scope swarm; for a network on one node, use docker on that node`,
+    );
   const source = flags.value("--config-from", nonEmpty);
   if (flags.isSet("--config-only"))
-    flags.refuse(CLUSTER_FLAGS, "it belongs to the cluster's network, not to a configuration");
+    flags.refuse(
+      CLUSTER_FLAGS,
+      "this flag cannot be combined with --config-only; set it on the network that uses the configuration",
+    );
   const configs = readAddressing(flags);
   const six = configs.find(({ family }) => family === Family.IPV6);
-  if (six && !flags.isSet("--ipv6")) throw new UsageError(`--subnet: ${six.subnet} is an IPv6 subnet: add --ipv6`);
+  if (six && !flags.isSet("--ipv6")) throw new UsageError(`--subnet: ${six.subnet} is an IPv6 subnet; add --ipv6`);
   return NetworkSpec.fromPartial({
     annotations: { name, labels: parseLabels(flags.texts("--label"), "--label") },
     driverConfig: { name: flags.value("--driver", nonEmpty) ?? "overlay", options },

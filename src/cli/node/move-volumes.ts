@@ -60,7 +60,7 @@ export async function drainWithVolumes(
   });
   const warnings = [...staying].map(
     ([volume, refusal]) =>
-      `${refusal}, so it stays on node ${name}, and its task waits until that node is active again; to move it anyway, run "tsctl volume move ${volume} --to NODE"`,
+      `${refusal}; the volume stays on node ${name}; its task waits until that node is active again; to move the volume anyway, run "tsctl volume move ${volume} --to NODE"`,
   );
   printWarnings(invocation.terminal, warnings);
 }
@@ -89,7 +89,7 @@ async function moveAll(
   for (;;) {
     const next = await nextVolume(connection, node, await list(), staying);
     if (next === undefined) return;
-    if (tried.has(next)) throw new ClientError(`volume ${next} is pinned to the node again`);
+    if (tried.has(next)) throw new ClientError(`volume ${next} was moved, but is now pinned to this node again`);
     tried.add(next);
     // A move that is under way already is returned as it is.
     const request = { name: next, toNodeId: "" };

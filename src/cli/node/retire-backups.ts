@@ -42,7 +42,9 @@ export async function findRestores(
     if (pin?.operation === "restore")
       return { restore: (await connection.call(RestoresService.getRestore, { id: pin.moveId })).restore };
     if (pin?.nodeId !== facts.node.id)
-      return { problem: `it has copies on other nodes: choose one with "tsctl volume pin ${volume} --node NODE"` };
+      return {
+        problem: `other nodes have copies of the volume; to choose a copy, run "tsctl volume pin ${volume} --node NODE"`,
+      };
     const known = restorableVolume(overview, volume)?.target;
     for (const target of known ? [known] : overview.targets.map(({ name }) => name)) {
       try {

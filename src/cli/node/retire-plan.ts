@@ -42,7 +42,7 @@ export function retirementRefusal(facts: RetirementFacts): string | undefined {
   const { node, nodes, volumes, isOnlyWayIn, plan } = facts;
   const name = nodeName(node) || node.id;
   const others = nodes.filter(({ id }) => id !== node.id);
-  if (others.length === 0) return `${name} is the only node: to end the cluster, run "tsctl leave --force" on it`;
+  if (others.length === 0) return `${name} is the only node; to end the cluster, run "tsctl leave --force" on it`;
   if (isDown(node)) {
     const isDrained = node.spec?.availability === Availability.DRAIN;
     const isNeeded = volumes.length > 0 || facts.services.some(({ spec }) => tiedNode(spec) === node.id);
@@ -50,17 +50,18 @@ export function retirementRefusal(facts: RetirementFacts): string | undefined {
     if (isDrained && !isManager(node) && !isNeeded) return undefined;
     const commands =
       isNeeded || facts.unpinned?.length ? `"${retireCommand(name)}"` : lostNodeCommands(name, isManager(node));
-    return `${name} is down, so its volumes cannot move and it cannot leave: start it, or if it is lost for good, run ${commands}`;
+    return `${name} is down, so its volumes cannot be moved and it cannot leave the cluster; start the host again; if the host is lost for good, run ${commands}`;
   }
   const managers = others.filter(isManager);
   if (isManager(node) && managers.length === 0) {
-    return `${name} is the only manager: first run "tsctl node promote NODE" for another node`;
+    return `${name} is the only manager; to make another node a manager first, run "tsctl node promote NODE"`;
   }
   const absent = managers.filter(({ managerStatus }) => managerStatus?.reachability !== Reachability.REACHABLE);
   if (isManager(node) && absent.length * 2 >= managers.length) {
-    return `the other managers would have no majority without ${name}: first bring back or remove ${nameList(absent.map(nodeName))}`;
+    return `the other managers would have no majority without ${name}; first bring back or remove ${nameList(absent.map(nodeName))}`;
   }
-  if (isOnlyWayIn) return `this command reaches the cluster only through ${name}: run it against another manager`;
+  if (isOnlyWayIn)
+    return `this command reaches the cluster only through ${name}; connect to another manager, and run the command again`;
   return plan ? planRefusal(plan) : constraintRefusal(facts);
 }
 
@@ -98,7 +99,7 @@ function constraintRefusal({ node, nodes, services, tasks }: RetirementFacts): s
       !otherNodes.some((one) => fits(service, one)),
   );
   if (stuck.length === 0) return undefined;
-  return `no other active node can run ${nameList(stuck.map(serviceName))}: add a node, change the constraints, or scale to 0`;
+  return `no other active node can run ${nameList(stuck.map(serviceName))}; add a node, change the constraints, or scale to 0`;
 }
 
 /** Returns the commands that remove a node that will not come back. */
@@ -111,14 +112,15 @@ export function retirementText({ node, nodes, tasks, volumes, unpinned, plan }: 
   const name = nodeName(node) || node.id;
   const left = (unpinned ?? []).map(({ name: path, services, project }) => {
     const users = services.length > 0 ? nameList(services) : `the project ${project}`;
-    return `- ${path} is not pinned and does not move: what ${users} kept there stays on the host`;
+    return `- ${path} is not moved, because it is not a pinned volume; the files of ${users} stay on the host`;
   });
   if (isDown(node)) return [`${name} is drained and down, and will be removed from the cluster.`, ...left];
   const alive = tasks.filter((task) => !hasEnded(task));
   const attached = alive.filter(({ serviceId }) => serviceId === "").length;
   const managers = nodes.filter(isManager).length - 1;
   const moves =
-    plan?.moves ?? volumes.map((volume) => ({ volumes: [volume], toNodeName: "another node, if one takes it" }));
+    plan?.moves ??
+    volumes.map((volume) => ({ volumes: [volume], toNodeName: "another node, if there is a suitable one" }));
   return [
     `${name} will be retired:`,
     ...moves.flatMap(({ volumes, toNodeName }) =>

@@ -46,7 +46,7 @@ export async function runRecovery(
   }
   const plan = planWith(failed);
   const givenUp = plan.data.filter(({ fate }) => fate === "given-up");
-  let outcome = "the same command continues";
+  let outcome = "to continue, run the same command again";
   const work = async (reader: Connection, options: PollOptions): Promise<readonly string[]> => {
     await checkStillDown(reader, node);
     // A project's folder keeps its pin, or its services would take any folder at the same path on another node.
@@ -99,7 +99,9 @@ async function restore(
 
 async function checkStillDown(connection: Connection, node: Node): Promise<void> {
   if (isDown(await findNode(connection, node.id))) return;
-  throw new ClientError(`${nodeName(node)} has come back: see "tsctl why", or switch it off`);
+  throw new ClientError(
+    `${nodeName(node)} is online again, so its data is not restored; switch the host off and try again, or see "tsctl why"`,
+  );
 }
 
 function isRestoredServer(service: Service, { data }: RecoveryPlan): boolean {

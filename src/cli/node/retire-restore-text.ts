@@ -63,7 +63,8 @@ function fateText(data: PlannedData, nowMs: number): string {
   const age = restore && humanDuration(Math.max(1000, nowMs - timestampMs(restore.snapshot?.time)));
   if (fate === "restored") return `restored on ${restore!.nodeName} from a backup that is ${age} old`;
   if (fate === "deferred") return "left as it is, since its services would start without their other data";
-  if (fate === "left") return `not pinned, and no copy; ${data.services.join(", ")} did not wait for it`;
+  if (fate === "left")
+    return `not pinned, and there is no copy; ${data.services.join(", ")} already started without this data`;
   const lack = volume ? "NO BACKUP" : "NO BACKUP, since it is not pinned";
   if (fate === "open") return problem ? `NOT RESTORED: ${problem}` : lack;
   return `${restore ? `its backup, which is ${age} old, is not used` : problem ? "NOT RESTORED" : lack}; ${lossText(data)}`;
@@ -71,10 +72,12 @@ function fateText(data: PlannedData, nowMs: number): string {
 
 /** Says what takes the place of data that is given up. */
 export function lossText({ project, volume, isSentFile, services, name }: PlannedData): string {
-  if (project) return `"${FROM_CHECKOUT}" then makes it anew from the checkout of ${project}`;
-  if (isSentFile) return "it starts as the checkout had it at the last deployment";
+  if (project) return `"${FROM_CHECKOUT}" then creates it again from the project folder of ${project}`;
+  if (isSentFile) return "it starts with the files that the project folder had at the last deployment";
   if (services.length === 0) return "it is given up";
-  return volume || !name.startsWith("/") ? "it starts empty" : "its services get what their new node has at this path";
+  return volume || !name.startsWith("/")
+    ? "it starts empty"
+    : "its services get whatever is at this path on their new node";
 }
 
 function downLines(services: readonly PlannedService[]): string[] {

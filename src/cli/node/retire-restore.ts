@@ -71,7 +71,9 @@ function checkDown({ args }: Invocation, node: Node): void {
 /** Asks about each loss by itself, and then about the whole plan. @returns the names of the losses that are accepted */
 async function confirm(invocation: Invocation, name: string, plan: RecoveryPlan): Promise<readonly string[]> {
   if (!invocation.terminal.input.isTerminal)
-    throw new UsageError("nothing was changed: add --yes to go on without a terminal");
+    throw new UsageError(
+      "nothing was changed, because there is no terminal to ask for confirmation; to go on without asking, add --yes",
+    );
   const answers = new Answers(invocation.terminal);
   const agrees = async (question: string): Promise<boolean> => {
     write(invocation, `${question} [y/N]`, "");

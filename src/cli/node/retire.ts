@@ -40,7 +40,7 @@ import { waitForMembers } from "./wait-for-members.js";
 const ASK_TIMEOUT_MS = 3000;
 
 const UNPLANNED =
-  'the leader is too old to say whether other nodes can take all tasks and volumes, so only constraints were checked: run "tsctl upgrade" first to be sure';
+  'only the placement constraints were checked; the leader runs an older tswarm, which cannot tell whether other nodes can take all tasks and volumes; to get the full check, run "tsctl upgrade"';
 
 const retireNode: Action = async (invocation) => {
   const { terminal } = invocation;
@@ -77,7 +77,7 @@ const retireNode: Action = async (invocation) => {
     );
     await waitForMembers(invocation, connection, node);
   }
-  const outcome = () => `${name} is drained, and the same command continues`;
+  const outcome = () => `${name} is drained; to continue, run the same command again`;
   await followOperation(invocation, connection, outcome, async (reader, options) => {
     const step = { ...options, waitTimeoutMs: options.waitTimeoutMs ?? STEP_TIMEOUT_MS };
     await checkNoVolumes(reader, node);
@@ -140,7 +140,7 @@ async function checkDeparture(connection: Connection, node: Node): Promise<void>
   } catch (error) {
     if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
     throw new CommandError(
-      `${nodeName(node)} or a manager runs a release that cannot retire a node: run "tsctl upgrade" first; nothing was changed`,
+      `${nodeName(node)} or a manager runs a release that cannot retire a node; nothing was changed; to upgrade the cluster, run "tsctl upgrade"`,
     );
   }
 }
@@ -149,7 +149,7 @@ async function checkDeparture(connection: Connection, node: Node): Promise<void>
 async function checkNoVolumes(connection: Connection, node: Node): Promise<void> {
   const held = heldBy(node.id, await listPins(connection)).filter(({ services }) => services.length > 0);
   if (held.length === 0) return;
-  throw new ClientError(`${nameList(held.map(({ name }) => name))} must move first: add a node, or move it by hand`);
+  throw new ClientError(`${nameList(held.map(({ name }) => name))} must move first; add a node, or move it by hand`);
 }
 
 /** The cluster may have changed since the plan was made, and the next steps cannot be undone. */

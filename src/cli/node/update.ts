@@ -76,7 +76,7 @@ function readChange(values: Readonly<Record<string, unknown>>): (spec: NodeSpec)
   if (availability !== Availability.DRAIN)
     flags.refuse(["--move-volumes", "--ignore-budget"], "requires --availability drain");
   if (availability === undefined && !role && Object.keys(added).length === 0 && removed.length === 0)
-    throw new UsageError("nothing to update: specify --availability, --role, --label-add or --label-rm");
+    throw new UsageError("nothing to update; specify --availability, --role, --label-add or --label-rm");
   return (spec) => {
     const { name = "", indices = [], labels = {} } = spec.annotations ?? {};
     const kept = Object.entries(labels).filter(([key]) => !removed.includes(key));

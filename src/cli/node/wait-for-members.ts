@@ -21,7 +21,8 @@ export async function waitForMembers(invocation: Invocation, manager: Connection
   const name = nodeName(node) || node.id;
   const told = new Set<string>();
   let left: readonly string[] = [];
-  const outcome = () => `do not shut ${name} down while it runs ${nameList(left) || "members with a budget"}`;
+  const outcome = () =>
+    `do not shut ${name} down while it runs ${nameList(left) || "tasks of services with tswarm.max-unavailable"}`;
   await followOperation(invocation, manager, outcome, (connection, options) => {
     const attempt = async () => {
       const members = await readMembers(connection, node.id);

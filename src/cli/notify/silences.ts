@@ -46,8 +46,8 @@ Examples:
     const duration = flags.value("--for", parseSpan);
     if (another) throw new UsageError(`--${objectKind} and --${another} need a silence each`);
     if (!objectKind && !problem) throw new UsageError("say what to silence: --node, --stack, --service or --problem");
-    if (!duration) throw new UsageError("--for is required: say how long the silence lasts, such as 2h");
-    if (!reason) throw new UsageError("--reason is required: say why no message is needed");
+    if (!duration) throw new UsageError("--for is required; say how long the silence lasts, such as 2h");
+    if (!reason) throw new UsageError("--reason is required; say why no message is needed");
     const connection = await invocation.connect();
     const scope = SilenceScope.fromPartial({
       objectKind,
@@ -88,11 +88,14 @@ async function findProblem(
   if (Object.hasOwn(KINDS, argument)) return argument;
   const problems = findProblems(await takeSnapshot(connection), nowMs).flatMap((one) => [one, ...(one.parts ?? [])]);
   const found = problems.find((one) => one.key === argument || problemId(one) === argument);
-  if (found && objectKind) throw new UsageError(`a problem's key names its object: leave out --${objectKind}`);
+  if (found && objectKind)
+    throw new UsageError(
+      `--${objectKind} cannot be combined with the key of a problem, which already names the object`,
+    );
   if (found) return problemId(found);
   const kinds = [...new Set(problems.map(({ kind }) => kind))];
   const present = kinds.length > 0 ? `the present kinds are ${nameList(kinds)}` : "the cluster has none now";
-  throw new NotFoundError(`no such kind or key of a problem: ${argument}; ${present}`);
+  throw new NotFoundError(`--problem: ${argument} is neither the kind nor the key of a problem; ${present}`);
 }
 
 function untilText({ until }: Silence): string {

@@ -53,7 +53,7 @@ Example:
     const urlSecret = text("--url-secret");
     const kind = text("--kind");
     if (urlSecret === "") {
-      throw new UsageError('--url-secret is required: store the URL with "tsctl secret create", and name the secret');
+      throw new UsageError('--url-secret is required; store the URL with "tsctl secret create", and name the secret');
     }
     if (kind !== "" && !NOTIFICATION_KINDS.includes(kind)) {
       throw new UsageError(`--kind must be one of ${NOTIFICATION_KINDS.join(", ")}`);
@@ -65,7 +65,7 @@ Example:
       await requireSupport("--errors-only", (await invocation.connect()).call(SilencesService.listSilences, {}));
     const deployments = flags.switched("--deployments") === true;
     if (deployments && !(await call(invocation, NotificationsService.listTargets, {})).sendsDeployments)
-      throw new CommandError("--deployments needs this release of tswarm on all managers: upgrade them first");
+      throw new CommandError("--deployments needs this release of tswarm on all managers; upgrade them first");
     const clusterName = text("--cluster-name");
     const request = { name, kind, urlSecret, clusterName, skipsTest, errorsOnly, deployments };
     const target = await call(invocation, NotificationsService.addTarget, request, invocation.settings.longTimeoutMs);
@@ -124,7 +124,8 @@ export const NOTIFY_TEST_COMMAND: CommandDefinition = {
   async run(invocation) {
     const { args, settings } = invocation;
     const names = args.length > 0 ? args : (await listTargets(invocation)).map(({ name }) => name);
-    if (names.length === 0) throw new CommandError('there is no notification target: add one with "tsctl notify add"');
+    if (names.length === 0)
+      throw new CommandError('there is no notification target; to add one, run "tsctl notify add"');
     return changeEach({ ...invocation, args: names }, async (name) => {
       await call(invocation, NotificationsService.testTarget, { name }, settings.longTimeoutMs);
       return { id: name, name };

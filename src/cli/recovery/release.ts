@@ -9,7 +9,9 @@ export const RECOVERY_RELEASE_COMMAND: CommandDefinition = {
     const { services = [] } = (await readRecovery(connection)) ?? {};
     const names = services.flatMap(({ name, stack }) => (name === argument || stack === argument ? name : []));
     if (names.length === 0)
-      throw new CommandError(`no stack or service ${argument} is held: "tsctl why" lists those that are`);
+      throw new CommandError(
+        `no stack or service ${argument} is held after a recovery; to list what is held, run "tsctl why"`,
+      );
     await endHolds(connection, names);
     return { id: argument, name: argument };
   }),

@@ -91,7 +91,7 @@ export function printRemarks(
   const columns = terminal.isScreen ? terminal.columns() : Number.POSITIVE_INFINITY;
   for (const line of lines.slice(0, MAX_LINES)) terminal.writeError(`${wrap(visible(line), columns).join("\n")}\n`);
   const left = lines.length - MAX_LINES;
-  if (left > 0) terminal.writeError(`and ${left} more: see "${command} --format json"\n`);
+  if (left > 0) terminal.writeError(`and ${left} more; see "${command} --format json"\n`);
 }
 
 /** The length of a truncated id, the same as in Docker's lists. */

@@ -42,6 +42,6 @@ export async function confirmLists(connection: Connection, before: Service): Pro
   }
   if (silent.length === 0) return;
   throw new CommandError(
-    `the new ${label} is stored, but may not hold on ${nameList(silent.map(({ hostname }) => hostname))} yet: ${nodeError(silent[0]!)}; check with "tsctl net inspect ${serviceName(before)}"`,
+    `the new ${label} is stored, but may not be enforced on ${nameList(silent.map(({ hostname }) => hostname))} yet; ${nodeError(silent[0]!)}; to check the nodes, run "tsctl net inspect ${serviceName(before)}"`,
   );
 }

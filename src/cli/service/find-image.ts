@@ -71,7 +71,7 @@ export async function findCredentials(
   try {
     const credentials = await credentialsFor(domain, terminal.env);
     if (!credentials && isNeeded) {
-      printWarnings(terminal, [`no credentials found for ${domain}: run "docker login ${domain}"`]);
+      printWarnings(terminal, [`no credentials found for ${domain}; run "docker login ${domain}"`]);
     }
     return credentials;
   } catch (error) {

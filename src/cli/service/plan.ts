@@ -45,7 +45,7 @@ export const planService: Action = async (invocation) => {
   else invocation.terminal.write(planText(serviceName(service), plan, updateText(spec.update), nodeOf));
   if (isScheduled({ ...service, spec, previousSpec: service.spec })) {
     invocation.terminal.writeError(
-      "the update starts no run of this scheduled job: the plan is that of its next run\n",
+      "the update does not start this scheduled job; the plan shows what its next run will use\n",
     );
   }
 };

@@ -49,7 +49,7 @@ export function portWarnings(
     ),
     ...absent.map((address) => {
       const what = isInterface(address) ? "the interface" : address.includes("/") ? "an address in" : "the address";
-      return `no node has ${what} ${address}: ports open there once one does`;
+      return `no node has ${what} ${address}; the ports open on that address when a node gets it`;
     }),
     ...(named.size > 0 ? leaderWarnings(nodes) : []),
   ];

@@ -3,9 +3,9 @@
 const OUTPUT = "only containers have log drivers; nodes store the recent output of processes themselves";
 const SYSCTL = "kernel parameters can only be set for containers";
 const LABEL =
-  "only containers have their own labels: use --label for service labels, and --env for the hooks and checks of a process";
+  "only containers have their own labels; use --label for service labels, and --env for the hooks and checks of a process";
 const NO_IMAGE = "a process has no image";
-const DEVICES = "a process sees the host's devices: choose a --user that has permission to open them";
+const DEVICES = "a process sees the host's devices; choose a --user that has permission to open them";
 
 const REASONS: Readonly<Record<string, string>> = {
   "--credential-spec": "only supported for Windows containers",
@@ -28,13 +28,13 @@ export const CONTAINERS_ONLY: Readonly<Record<string, string>> = {
   "--log-driver": OUTPUT,
   "--log-opt": OUTPUT,
   "--no-resolve-image": NO_IMAGE,
-  "--oom-score-adj": "the OOM score of a process cannot be set: use --limit-memory and --reserve-memory",
+  "--oom-score-adj": "the OOM score of a process cannot be set; use --limit-memory and --reserve-memory",
   "--privileged": "use --cap-add to add capabilities to a process",
   "--pull": NO_IMAGE,
   "--read-only":
-    "a process uses the host's filesystem: choose a --user without write permission, or use readonly mounts",
+    "a process uses the host's filesystem; choose a --user without write permission, or use readonly mounts",
   "--security-opt":
-    "a process uses the host's security policy: use --cap-add and --cap-drop to change its capabilities",
+    "a process uses the host's security policy; use --cap-add and --cap-drop to change its capabilities",
   "--sysctl": SYSCTL,
   "--sysctl-add": SYSCTL,
   "--sysctl-rm": SYSCTL,

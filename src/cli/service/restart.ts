@@ -25,10 +25,13 @@ const restartServices: Action = async (invocation) => {
   const services = new Map((await Promise.all(invocation.args.map(find))).map((one) => [one.id, one]));
   for (const service of services.values()) {
     const name = serviceName(service);
-    if (isStoppedByUser(service.spec)) throw new CommandError(`service ${name} is stopped: use "tsctl start"`);
-    if (isScheduled(service)) throw new CommandError(`job ${name} has a schedule: use "tsctl job run ${name}"`);
+    if (isStoppedByUser(service.spec)) throw new CommandError(`service ${name} is stopped; use "tsctl start"`);
+    if (isScheduled(service))
+      throw new CommandError(
+        `job ${name} has a schedule, and cannot be restarted; to start it now, run "tsctl job run ${name}"`,
+      );
     if (tasksAtOnce(service.spec) === 0)
-      throw new CommandError(`service ${name} has no replicas: start it with "tsctl service scale ${name}=1"`);
+      throw new CommandError(`service ${name} has no replicas; to start it, run "tsctl service scale ${name}=1"`);
     const spec = forced(service.spec!);
     await warnOfVolumes(invocation, connection, { current: service, spec });
     await warnOfUpdate(invocation, connection, service, spec, "update");

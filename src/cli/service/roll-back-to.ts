@@ -79,7 +79,7 @@ export async function warnOfHalfRelease(
   const others = changed.filter(({ id }) => id !== service.id).map(({ name }) => name);
   if (others.length === 0 || others.length === changed.length) return;
   printWarnings(terminal, [
-    `release ${newest!.number} also changed ${others.join(", ")}: "tsctl stack rollback ${stack}" takes back all of it`,
+    `release ${newest!.number} also changed ${others.join(", ")}; to roll back the whole release, run "tsctl stack rollback ${stack}"`,
   ]);
 }
 

@@ -69,7 +69,7 @@ export function readScales(args: readonly string[]): Scale[] {
     const next = args[position + 1] ?? "";
     if (at < 1) {
       const instead = `${argument || "web"}=${/^\d+$/.test(next) ? next : 5}`;
-      throw new UsageError(`"${argument}" is not SERVICE=REPLICAS: use ${instead}`);
+      throw new UsageError(`"${argument}" is not SERVICE=REPLICAS; use ${instead}`);
     }
     return { argument, service: argument.slice(0, at), replicas: parseWhole(argument.slice(at + 1), argument) };
   });

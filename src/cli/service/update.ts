@@ -33,7 +33,7 @@ export const updateService: Action = async (invocation) => {
   const isChange = asksForChange(invocation.flags, command);
   if (rollback && isChange) throw new UsageError("--rollback cannot be combined with other changes");
   if (!rollback && !isChange && invocation.flags.ignoreBudget !== true)
-    throw new UsageError("nothing to update: specify at least one flag, or a command after --");
+    throw new UsageError("nothing to update; specify at least one flag, or a command after --");
   const update = readServiceUpdate(invocation.flags, command, invocation.terminal.env);
   const connection = await invocation.connect();
   const service = await findService(connection, name);

@@ -66,6 +66,6 @@ export class ForwardTarget {
     if (named) throw new NoTaskError(`task ${taskName(named)} is not running`);
     const other = bestTask(running, nodes);
     if (!other) throw new NoTaskError(`service ${service} has no running task`);
-    throw new NoTaskError(`no task of ${service} gets traffic: specify one, such as ${taskName(other)}`);
+    throw new NoTaskError(`no task of ${service} gets traffic; specify one, such as ${taskName(other)}`);
   }
 }

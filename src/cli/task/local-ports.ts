@@ -19,7 +19,7 @@ export function parsePortPairs(texts: readonly string[]): readonly PortPair[] {
     const local = Number(localText ?? remoteText);
     const remote = Number(remoteText);
     if (local <= MAX_PORT && remote >= 1 && remote <= MAX_PORT) return { local, remote };
-    throw new UsageError(`invalid port ${JSON.stringify(text)}: use a TCP port, or LOCAL:PORT such as 15432:5432`);
+    throw new UsageError(`invalid port ${JSON.stringify(text)}; use a TCP port, or LOCAL:PORT such as 15432:5432`);
   });
   const twice = pairs.find(({ local }, at) => local !== 0 && pairs.findIndex((one) => one.local === local) < at);
   if (twice) throw new UsageError(`local port ${twice.local} is specified twice`);
@@ -49,7 +49,7 @@ export async function listenOnLoopback(
       if (host === "::1" && ["EADDRNOTAVAIL", "EAFNOSUPPORT"].includes(code)) continue;
       const reason = { EADDRINUSE: "is in use", EACCES: "needs root" }[code] ?? `cannot be opened (${message})`;
       const other = port < 50_000 ? port + 10_000 : port - 10_000;
-      throw new CommandError(`local port ${port} ${reason}: choose another, as in ${other}:${remote}`);
+      throw new CommandError(`local port ${port} ${reason}; choose another, as in ${other}:${remote}`);
     }
   }
   return port;

@@ -7,5 +7,5 @@ import { CommandError } from "../failure.js";
 export function explainOlder(error: unknown, command: string, taskName: string): unknown {
   if (!hasStatus(error, Status.UNIMPLEMENTED) || !/Task(Access|Capture)/.test(error.message)) return error;
   const who = refusalOf(error, "node-lacks-call") ? `the node of ${taskName} runs` : "a manager runs Docker or";
-  return new CommandError(`${who} an older tswarm without ${command}: upgrade it`);
+  return new CommandError(`${who} an older tswarm without ${command}; upgrade it`);
 }

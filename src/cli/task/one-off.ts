@@ -51,7 +51,7 @@ export async function runOneOff(
       throw new CommandError(`the command was aborted: ${error.message}`);
     }
     const isOlder = error.code === Status.UNIMPLEMENTED && error.message.includes("OneOffTasks");
-    const reason = isOlder ? `a manager runs an older tswarm without ${kind.feature}: upgrade it` : error.message;
+    const reason = isOlder ? `a manager runs an older tswarm without ${kind.feature}; upgrade it` : error.message;
     const status = statusOfFailedStart(error);
     if (status === undefined) throw new CommandError(`${kind.failure}: ${reason}`);
     printMessage(terminal, reason);

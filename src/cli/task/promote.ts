@@ -18,13 +18,15 @@ const promote: Action = async (invocation) => {
   const name = taskName(task);
   // A manager of an earlier release could only say that it does not know the call.
   if (!hasSinglePrimary(task.spec)) {
-    throw new CommandError(`cannot promote ${name}: without the label ${SINGLE_PRIMARY_LABEL}, no task is superseded`);
+    throw new CommandError(
+      `cannot promote ${name}: its service does not have the label ${SINGLE_PRIMARY_LABEL}; without that label, every task that passes its primary check gets traffic`,
+    );
   }
   await connection.call(PrimariesService.promote, { taskId: task.id });
   const endMs = performance.now() + LIMIT_MS;
   while (readinessOf(await findTask(connection, task.id)) !== "primary") {
     if (performance.now() > endMs) {
-      throw new CommandError(`${name} was promoted, but has not passed its check within a minute: see "tsctl why"`);
+      throw new CommandError(`${name} was promoted, but has not passed its check within a minute; see "tsctl why"`);
     }
     await pause(POLL_MS);
   }

@@ -44,7 +44,7 @@ export function addCommandFlags(command: Command): Command {
 export function readCommand({ args, flags: given, terminal }: Invocation, usage: string | undefined): RemoteCommand {
   const flags = new FlagReader(given);
   const command = args.slice(args[1] === "--" ? 2 : 1);
-  if (command.length === 0 && usage) throw new UsageError(`no command specified: use ${usage}`);
+  if (command.length === 0 && usage) throw new UsageError(`no command specified; use ${usage}`);
   const stdio = readStdioMode(flags, terminal);
   return {
     command,
@@ -65,7 +65,7 @@ export function readStdioMode(
   const isTerminal = flags.isSet("--tty") || (isBoth && !flags.isFalse("--tty"));
   const isInteractive = flags.isSet("--interactive");
   if (flags.isSet("--tty") && isInteractive && !input.isTerminal)
-    throw new UsageError("-t: standard input is not a TTY: omit -t to forward piped input");
+    throw new UsageError("-t: standard input is not a TTY; omit -t to forward piped input");
   // Keys may be meant for another program, as in `tsctl exec web.1 cat log | less`; input from a pipe is meant for this one.
   return { isTerminal, hasInput: isInteractive || isBoth || !(input.isTerminal || isTerminal) };
 }

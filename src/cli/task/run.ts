@@ -29,7 +29,7 @@ import { addCommandFlags, readCommand } from "./remote-command.js";
 /** Users of `docker run` name an image in place of a service. */
 const FOR_IMAGES = 'to run an image, use "tsctl service create --name NAME --image IMAGE"';
 
-const NO_COMMAND = `no command specified: use tsctl run SERVICE -- COMMAND [ARG…]; ${FOR_IMAGES}`;
+const NO_COMMAND = `no command specified; use tsctl run SERVICE -- COMMAND [ARG…]; ${FOR_IMAGES}`;
 const PROJECT_FLAGS = ["--file", "--project-name", "--project-directory", "--env-file", "--profile"];
 /** These have no effect on a deployed service's settings. */
 const FILE_FLAGS = [
@@ -102,10 +102,17 @@ async function findTarget(
     }
   }
   if (!hasCommand) throw new UsageError(NO_COMMAND);
-  flags.refuse(FILE_FLAGS, "it needs the name that a service has in the files of this folder's project");
+  flags.refuse(
+    FILE_FLAGS,
+    "this flag works only in the folder of a project, with a service's name from the Compose file",
+  );
   const service = await findRunnable(await invocation.connect(), await fullName(invocation, typed));
   const isOfProject = hasComposeMeaning(service.spec?.annotations?.labels);
-  if (!isOfProject) flags.refuse(["--write-volumes"], 'it is for services of "tsctl up": use "tsctl exec" to write');
+  if (!isOfProject)
+    flags.refuse(
+      ["--write-volumes"],
+      'this flag works only for services of "tsctl up"; to write to the volumes of another service, use "tsctl exec"',
+    );
   return { serviceId: service.id, spec: undefined, resolve: 0, name: serviceName(service), isOfProject };
 }
 

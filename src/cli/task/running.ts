@@ -90,7 +90,7 @@ async function onlyTaskOf(connection: Connection, name: string): Promise<Task | 
   const names = running.map(taskName).sort(byName);
   const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : "";
   throw new CommandError(
-    `service ${name} has ${names.length} running tasks: specify one of ${names.slice(0, MAX_NAMED).join(", ")}${more}`,
+    `service ${name} has ${names.length} running tasks; specify one of ${names.slice(0, MAX_NAMED).join(", ")}${more}`,
   );
 }
 

@@ -27,6 +27,6 @@ export function silenceRemarks(nodes: readonly Node[], tasks: readonly Task[], n
   return nodes.flatMap((node) => {
     const names = new Set(byNode.get(node.id)?.map((task) => task.serviceAnnotations?.name || task.serviceId));
     if (names.size === 0) return [];
-    return `${nodeName(node)} has been ${silenceText(node, nowMs)}: the state of ${nameList([...names])} there is unknown`;
+    return `${nodeName(node)} has been ${silenceText(node, nowMs)}; the state of ${nameList([...names])} on that node is unknown`;
   });
 }

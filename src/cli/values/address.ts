@@ -61,6 +61,6 @@ function readCidr(text: string, flag: string): Cidr | undefined {
   const range = rangeAround(text);
   if (!range) return undefined;
   const canonical = formatRange(range);
-  if (!parseRange(text)) throw new UsageError(`${flag}: "${text}" has host bits set: use ${canonical}`);
+  if (!parseRange(text)) throw new UsageError(`${flag}: "${text}" has host bits set; use ${canonical}`);
   return { ...range, text: canonical };
 }

@@ -19,7 +19,7 @@ export function parseWhole(text: string, flag: string, min = 0, max = Number.MAX
 export function parseSize(text: string, flag: string): number {
   const bytes = readSize(text);
   if (bytes === undefined) {
-    throw new UsageError(`${flag}: "${text}" is not a size: use a number with a unit b, k, m, g or t, such as 64M`);
+    throw new UsageError(`${flag}: "${text}" is not a size; use a number with a unit b, k, m, g or t, such as 64M`);
   }
   return bytes;
 }

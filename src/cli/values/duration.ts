@@ -11,7 +11,7 @@ export { formatDuration } from "../../model/text/duration.js";
 export function parseDuration(text: string, flag: string): Duration {
   const duration = readDuration(text);
   if (!duration) {
-    throw new UsageError(`${flag}: "${text}" is not a duration: use numbers with units, such as 500ms, 10s or 1m30s`);
+    throw new UsageError(`${flag}: "${text}" is not a duration; use numbers with units, such as 500ms, 10s or 1m30s`);
   }
   return duration;
 }

@@ -54,5 +54,5 @@ export function readEnvFile(
 export function textLines(bytes: Uint8Array, where: string): readonly string[] {
   const decoded = decodeText(bytes);
   if ("text" in decoded) return decoded.text.split(/\r\n|\n|\r/);
-  throw new UsageError(`${where}: line ${decoded.badLine} is not valid UTF-8: save the file as UTF-8`);
+  throw new UsageError(`${where}: line ${decoded.badLine} is not valid UTF-8; save the file as UTF-8`);
 }

@@ -31,7 +31,7 @@ export function parseEnv(
     }
     const value = given ?? ownEnv[name];
     if (value === undefined) {
-      throw new UsageError(`${flag}: ${name} has no value and is not set in the environment: use ${name}=VALUE`);
+      throw new UsageError(`${flag}: ${name} has no value and is not set in the environment; use ${name}=VALUE`);
     }
     env.set(name, value);
   }

@@ -46,21 +46,21 @@ function parseLong(text: string, errors: PortErrors): AskedPort[] {
   for (const [given, value] of text.split(",").map(splitPair)) {
     const key = /^host[-_]?ip$/i.test(given) ? "host_ip" : given;
     if (value === undefined || !["published", "target", "protocol", "mode", "name", "host_ip"].includes(key)) {
-      throw wrong(`has an invalid field "${key}": use published=, target=, protocol=, mode=, host_ip= or name=`);
+      throw wrong(`has an invalid field "${key}"; use published=, target=, protocol=, mode=, host_ip= or name=`);
     }
     if (values.has(key)) throw wrong(`sets ${key} twice`);
     values.set(key, value);
   }
   if (!values.has("target")) throw wrong("has no target=PORT");
   const protocol = PROTOCOLS[(values.get("protocol") ?? "tcp").toLowerCase() as keyof typeof PROTOCOLS];
-  if (typeof protocol !== "number") throw wrong("has an unknown protocol: use tcp, udp or sctp");
+  if (typeof protocol !== "number") throw wrong("has an unknown protocol; use tcp, udp or sctp");
   const publishMode = PUBLISH_MODES[(values.get("mode") ?? "ingress").toLowerCase() as keyof typeof PUBLISH_MODES];
-  if (typeof publishMode !== "number") throw wrong("has an unknown mode: use ingress or host");
+  if (typeof publishMode !== "number") throw wrong("has an unknown mode; use ingress or host");
   const [target, published] = ["target", "published"].map((key) =>
     values.has(key) ? portRange(values.get(key)!) : [0],
   );
   if (!target || !published) {
-    throw wrong(`has an invalid port: use a number from 1 to ${MAX_PORT}`);
+    throw wrong(`has an invalid port; use a number from 1 to ${MAX_PORT}`);
   }
   if (target.length !== published.length) throw wrong("needs ranges of the same length in published= and target=");
   const hostIp = values.get("host_ip");

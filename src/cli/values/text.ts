@@ -9,7 +9,7 @@ const MAX_SIGNAL = 64;
 export function parseName(text: string, flag: string): string {
   if (text.length > MAX_NAME_LENGTH || !/^[a-zA-Z0-9](?:[-_]*[A-Za-z0-9]+)*$/.test(text)) {
     throw new UsageError(
-      `${flag}: "${text}" is not a valid name: use up to ${MAX_NAME_LENGTH} letters, digits, - and _, with a letter or digit at both ends`,
+      `${flag}: "${text}" is not a valid name; use up to ${MAX_NAME_LENGTH} letters, digits, - and _, with a letter or digit at both ends`,
     );
   }
   return text;
@@ -19,7 +19,7 @@ export function parseName(text: string, flag: string): string {
 export function parseHostname(text: string, flag: string): string {
   const label = /^[a-zA-Z0-9](?:[a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$/;
   if (!text.includes("{{") && (text.length > 253 || !text.split(".").every((part) => label.test(part)))) {
-    throw new UsageError(`${flag}: "${text}" is not a valid hostname: use letters, digits, - and dots`);
+    throw new UsageError(`${flag}: "${text}" is not a valid hostname; use letters, digits, - and dots`);
   }
   return text;
 }
@@ -35,7 +35,7 @@ export function parseDirectory(text: string, flag: string): string {
 /** Checks `USER[:GROUP]`, names or numbers. @throws UsageError */
 export function parseUser(text: string, flag: string): string {
   if (!/^[^\s:]+(?::[^\s:]+)?$/.test(text)) {
-    throw new UsageError(`${flag}: "${text}" is not a user: use USER or USER:GROUP, as names or IDs`);
+    throw new UsageError(`${flag}: "${text}" is not a user; use USER or USER:GROUP, as names or IDs`);
   }
   return text;
 }
@@ -45,7 +45,7 @@ export function parseSignal(text: string, flag: string): string {
   if (/^\d{1,2}$/.test(text) && Number(text) >= 1 && Number(text) <= MAX_SIGNAL) return text;
   const name = `SIG${text.toUpperCase().replace(/^SIG/, "")}`;
   if (Object.hasOwn(constants.signals, name) || /^SIGRT(?:MIN(?:\+\d{1,2})?|MAX(?:-\d{1,2})?)$/.test(name)) return name;
-  throw new UsageError(`${flag}: "${text}" is not a signal: use a name such as SIGTERM or a number from 1 to 64`);
+  throw new UsageError(`${flag}: "${text}" is not a signal; use a name such as SIGTERM or a number from 1 to 64`);
 }
 
 /** Checks `KEY==VALUE` or `KEY!=VALUE`. @throws UsageError */
@@ -54,14 +54,14 @@ export function parseConstraint(text: string, flag: string): string {
   const [, key = "", operator = "", value = ""] = match ?? [];
   if (!match || !/^[a-z_][a-z0-9\-_.]+$/i.test(key) || !/^[a-z0-9:\-_\s.*()?+[\]\\^$|/]+$/i.test(value)) {
     throw new UsageError(
-      `${flag}: "${text}" is not a constraint: use KEY==VALUE or KEY!=VALUE, such as node.hostname==host1`,
+      `${flag}: "${text}" is not a constraint; use KEY==VALUE or KEY!=VALUE, such as node.hostname==host1`,
     );
   }
   const known = ["node.id", "node.hostname", "node.ip", "node.role", "node.platform.os", "node.platform.arch"];
   const lower = key.toLowerCase();
   if (!known.includes(lower) && !lower.startsWith("node.labels.") && !lower.startsWith("engine.labels.")) {
     throw new UsageError(
-      `${flag}: "${key}" is not a constraint key: use ${known.join(", ")}, node.labels.* or engine.labels.*`,
+      `${flag}: "${key}" is not a constraint key; use ${known.join(", ")}, node.labels.* or engine.labels.*`,
     );
   }
   return `${key}${operator}${value.trim()}`;
@@ -72,7 +72,7 @@ export function parseSpread(text: string, flag: string): string {
   const match = /^spread=((?:node|engine)\.labels\.[^\s=]+)$/.exec(text);
   if (!match) {
     throw new UsageError(
-      `${flag}: "${text}" is not a preference: use spread=node.labels.NAME or spread=engine.labels.NAME`,
+      `${flag}: "${text}" is not a preference; use spread=node.labels.NAME or spread=engine.labels.NAME`,
     );
   }
   return match[1]!;
@@ -90,7 +90,7 @@ export function parseNetworkFlag(text: string, flag: string): NetworkFlag {
   const [first = "", ...rest] = text.split(",");
   const network = first.startsWith("name=") ? first.slice("name=".length) : first;
   if (network === "" || /[\s=]/.test(network)) {
-    throw new UsageError(`${flag}: "${text}" has no network name: use NETWORK or NETWORK,alias=NAME`);
+    throw new UsageError(`${flag}: "${text}" has no network name; use NETWORK or NETWORK,alias=NAME`);
   }
   const aliases = rest.map((field) => {
     const alias = /^alias=([^\s=]+)$/.exec(field)?.[1];

@@ -28,7 +28,7 @@ const createVolume: Action = async (invocation) => {
   const ignored = Object.keys(draft.labels).find(isBackupLabel);
   if (ignored !== undefined) {
     throw new UsageError(
-      `--label: ${ignored} has no effect here: set it on the service, or as volume-label of its mount`,
+      `--label: ${ignored} has no effect here; set it on the service, or as volume-label of its mount`,
     );
   }
   const wanted = flags.value("--node", nonEmpty);
@@ -41,7 +41,7 @@ const createVolume: Action = async (invocation) => {
   printWarnings(terminal, labelWarnings("volume", draft.labels));
   if (pin?.nodeId && pin.nodeId !== node.id) {
     printWarnings(terminal, [
-      `volume ${name} is pinned to node ${pin.nodeName}, so tasks do not use this copy: "tsctl volume move" moves the data, and "tsctl volume pin" chooses a copy`,
+      `volume ${name} is pinned to node ${pin.nodeName}, so tasks do not use this copy; to move the data here, use "tsctl volume move"; to use this copy instead, use "tsctl volume pin"`,
     ]);
   }
   if (settings.format === "json") printJson(invocation, [{ id: made, name: made, node: nodeName(node) }]);

@@ -25,7 +25,8 @@ const moveVolume: Action = async (invocation) => {
     flags.refuse(["--to", "--ignore-budget"], "cannot be combined with --cancel");
     return cancelMove(invocation, name);
   }
-  if (target === undefined) throw new UsageError(`--to is required: use tsctl volume move ${name} --to NODE`);
+  if (target === undefined)
+    throw new UsageError(`--to is required; to name the new node, run "tsctl volume move ${name} --to NODE"`);
   const connection = await invocation.connect();
   const node = await findNode(connection, target);
   await warnOfVolumeStop(invocation, connection, name, node.id);

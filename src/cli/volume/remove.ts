@@ -30,7 +30,7 @@ const removeVolumes: Action = async (invocation) => {
       await connection.call(VolumeAccessService.remove, { nodeId: volume.nodeId, name });
       if (directoryOf(name) !== undefined) {
         printWarnings(invocation.terminal, [
-          `the files stay in ${directoryOf(name)} on node ${volume.node}: tswarm never deletes a directory or file of a host`,
+          `the files stay in ${directoryOf(name)} on node ${volume.node}; tswarm never deletes a directory or file of a host`,
         ]);
       }
       if (pins.pins.some((pin) => pin.name === name)) await forgetCopy(invocation, connection, volume);
@@ -57,7 +57,7 @@ async function forgetCopy({ terminal }: Invocation, connection: Connection, volu
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     printWarnings(terminal, [
-      `volume ${name} was removed, but may still be pinned (${error.message}): run "tsctl volume release ${name}" to let tasks start without it`,
+      `volume ${name} was removed, but may still be pinned (${error.message}); to let tasks start without it, run "tsctl volume release ${name}"`,
     ]);
   }
 }

@@ -51,11 +51,11 @@ export async function askForBackup(
     candidates,
   );
   terminal.writeError(`${visible(reason)}\n${table}"tsctl backup ls ${volume}" lists all backups\n`);
-  if (!answers) throw new UsageError("nothing was changed: choose a backup with --backup ID or --at TIME");
+  if (!answers) throw new UsageError("nothing was changed; choose a backup with --backup ID or --at TIME");
   const answer = await answers.ask("ID of the backup to restore: ");
   if (answer === "") throw new CommandError("nothing was changed");
   // "1" or "2" is meant as a row, and could be the start of another row's ID.
   if (!/^[0-9a-f]{4,}$/.test(answer))
-    throw new CommandError("nothing was changed: answer with an ID, or at least its first 4 characters");
+    throw new CommandError("nothing was changed; answer with an ID, or at least its first 4 characters");
   return answer;
 }

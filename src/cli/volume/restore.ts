@@ -105,7 +105,10 @@ async function agree(
   tell(invocation, restoreText(plan!), id === "");
   printWarnings(terminal, [...risks, ...warnings]);
   if (id !== "") return plan!;
-  if (!answers) throw new UsageError("nothing was changed: add --force to go on without a terminal");
+  if (!answers)
+    throw new UsageError(
+      "nothing was changed, because there is no terminal to ask for confirmation; to go on without asking, add --force",
+    );
   if (!/^y(es)?$/i.test(await answers.ask("Go on? [y/N] "))) throw new CommandError("nothing was changed");
   // The consent is for this backup and this node, whatever has happened while the question was open.
   const agreed = await start({ ...request, at: undefined, snapshotId: snapshot!.id, nodeId, isConfirmed: true });
@@ -141,7 +144,7 @@ async function migrationLines(connection: Connection, { id }: VolumeRestore): Pr
 
 function dumpLines({ snapshot, loader }: VolumeRestore): readonly string[] {
   if (!isDump(snapshot)) return [];
-  if (loader) return [`it holds the files that service ${loader.serviceName} has made of the dump`];
+  if (loader) return [`it holds the files that service ${loader.serviceName} wrote when it loaded the dump`];
   return [`it holds the file "dump": load that only into an empty database`];
 }
 

@@ -32,7 +32,7 @@ test("queries take the task's way, also after a restart of the agent", async (t)
   await untilAnswer("closed", "NXDOMAIN");
   await untilAnswer("client", OF_SERVICE);
 
-  t.regex(cluster.outcome(["update", "--internal-dns", "open"], entry).stderr, /applies to new tasks/);
+  t.regex(cluster.outcome(["update", "--internal-dns", "open"], entry).stderr, /applies only to new tasks/);
   create("open --network vault");
   await untilAnswer("open", OF_HOST);
 

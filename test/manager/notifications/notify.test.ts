@@ -193,7 +193,10 @@ test.serial("bad input gets one line without the URL, and stores nothing", async
     [await tsctl("silence add --node host1 --stack a --for 1h --reason r"), /need a silence each/],
     [await tsctl("silence add --node none --for 1h --reason r"), /no such node: none/],
     [await tsctl("silence add --stack none --for 1h --reason r"), /no such stack: none/],
-    [await tsctl("silence add --problem none --for 1h --reason r"), /no such kind or key of a problem: none/],
+    [
+      await tsctl("silence add --problem none --for 1h --reason r"),
+      /none is neither the kind nor the key of a problem/,
+    ],
     [await tsctl("silence rm none"), /no such silence: none/],
     [await tsctl("notify rm a"), /no such notification target: a/],
     [await tsctl("notify test"), /there is no notification target/],

@@ -55,7 +55,7 @@ test("after a restore no job runs until it is resumed, which catches nothing up 
   t.like(await tsctl("job resume --restored"), {
     status: 0,
     stdout: "report\n",
-    stderr: "job idle stays paused by its own label\n",
+    stderr: "job idle stays paused, because its label swarm.cronjob.enable is false\n",
   });
   await job.pass(1);
   t.is(job.states, "STOPPED");

@@ -22,7 +22,7 @@ const why = (cluster: Cluster, ...flags: string[]) => cluster.control(["why", "a
 
 async function untilPruned(cluster: Cluster): Promise<string> {
   await cluster.until("the first task has left the history", () =>
-    /first failure is gone: see "tsctl why app"/.test(cluster.outcome(["service", "logs", "app"]).stderr),
+    /first failure is gone\n {2}See: {2}tsctl why app/.test(cluster.outcome(["service", "logs", "app"]).stderr),
   );
   let page = "";
   await cluster.until("why shows both failures", () => {

@@ -92,7 +92,7 @@ function refuseOpening(
   const refusal = (what: string, none: string, all: string) =>
     new UsageError(`${flag}-rm: ${what}: add ${flag}-add ${none} to allow nothing, or use ${all} to allow all`);
   if (label !== ALLOW_FROM_LABEL) {
-    if (after.length === 0) throw refusal("no entry would be left", "none", `--label-rm ${label}`);
+    if (after.length === 0) throw refusal("the allow list would be empty", "none", `--label-rm ${label}`);
     return;
   }
   const [had, has] = [{ entries: before }, { entries: after }];
@@ -100,9 +100,9 @@ function refuseOpening(
     (port) => isAbout(had, transportPort(port)) && !isAbout(has, transportPort(port)),
   );
   if (!opened) return;
-  if (after.length === 0) throw refusal("no entry would be left", "none", `--label-rm ${label}`);
+  if (after.length === 0) throw refusal("the allow list would be empty", "none", `--label-rm ${label}`);
   const at = opened.publishedPort === 0 ? "" : `:${portKey(opened)}`;
-  const what = `no entry would be left for port ${portKey(opened).replace(/^:/, "::")}`;
+  const what = `the allow list would be empty for port ${portKey(opened).replace(/^:/, "::")}`;
   throw refusal(what, `none${at}`, `${flag}-add 0.0.0.0/0${at},[::/0]${at}`);
 }
 

@@ -122,7 +122,7 @@ function parseStep(text: string, flag: string): readonly string[] {
   const operator = shellOperator(text);
   if (operator === undefined) return words;
   throw new UsageError(
-    `${flag}: the command does not run in a shell, so ${operator} would be an argument: use "sh -c '…'", or repeat the flag for each command`,
+    `${flag}: the command does not run in a shell, so ${operator} would be an argument; use "sh -c '…'", or repeat the flag for each command`,
   );
 }
 

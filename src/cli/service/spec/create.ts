@@ -160,8 +160,8 @@ function readRuntime(
   if (first === undefined) {
     throw new UsageError(
       runtime === "process"
-        ? "nothing to run: specify --image, or a command after the flags, such as -- node server.js"
-        : "nothing to run: specify --image",
+        ? "nothing to run; specify --image, or a command after the flags, such as -- node server.js"
+        : "nothing to run; specify --image",
     );
   }
   if (first === "") throw new UsageError("nothing to run: the first argument is empty");

@@ -61,7 +61,7 @@ export function editEndpoint(
   const ingress = ports.find((port) => port.publishMode === PublishMode.INGRESS);
   if (mode === Mode.DNSRR && ingress !== undefined) {
     throw new UsageError(
-      `${flag}: ${formatPort(ingress)} needs a virtual IP, which --endpoint-mode dnsrr does not provide: publish it with mode=host`,
+      `${flag}: ${formatPort(ingress)} needs a virtual IP, which --endpoint-mode dnsrr does not provide; publish it with mode=host`,
     );
   }
   return { mode, ports };

@@ -68,7 +68,7 @@ function editDevices(current: readonly string[], add: readonly string[], remove:
 function parseDevice(text: string, flag: string): string {
   if (text === "" || text.includes(",") || isBad(DEVICES_LABEL, text)) {
     throw new UsageError(
-      `${flag}: "${text}" is not a device: use /dev/fuse, /dev/sda:/dev/xvda:r (permissions r, w, m), or a CDI name such as nvidia.com/gpu=all`,
+      `${flag}: "${text}" is not a device; use /dev/fuse, /dev/sda:/dev/xvda:r (permissions r, w, m), or a CDI name such as nvidia.com/gpu=all`,
     );
   }
   return text;

@@ -101,7 +101,7 @@ export function parseFileFlag(text: string, flag: string): FileFlag {
   }
   const source = values.get("source");
   if (source === undefined || /[\s,]/.test(source))
-    throw new UsageError(`${flag}: "${text}" has no source: add source=NAME`);
+    throw new UsageError(`${flag}: "${text}" has no source; add source=NAME`);
   return {
     source,
     target: values.get("target"),
@@ -157,6 +157,6 @@ function idOf(text: string | undefined, what: string): string {
 function modeOf(text: string | undefined, flag: string): number {
   if (text === undefined) return READ_BY_ALL;
   if (!/^0?[0-7]{3}$/.test(text))
-    throw new UsageError(`${flag} mode: "${text}" is not a file mode: use three octal digits, such as 0400`);
+    throw new UsageError(`${flag} mode: "${text}" is not a file mode; use three octal digits, such as 0400`);
   return Number.parseInt(text, 8);
 }

@@ -62,7 +62,7 @@ export function genericText({ resource }: GenericResource): string {
 function parseGeneric(text: string, flag: string): GenericResource {
   const [kind, count] = splitPair(text);
   if (!isKind(kind) || count === undefined) {
-    throw new UsageError(`${flag}: "${text}" is not a resource: use KIND=NUMBER, such as gpu=2`);
+    throw new UsageError(`${flag}: "${text}" is not a resource; use KIND=NUMBER, such as gpu=2`);
   }
   return { resource: { $case: "discreteResourceSpec", value: { kind, value: parseWhole(count, flag, 1) } } };
 }

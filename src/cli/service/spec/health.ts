@@ -58,7 +58,7 @@ export function readHealthEdit(flags: FlagReader): HealthEdit | undefined {
     const before = current?.test[0] === "NONE" ? { ...current, test: [] } : current;
     const health = { ...NONE, test: [], ...before, ...asked };
     if (health.test.length === 0 && !hasImage) {
-      throw new UsageError(`${given}: the service has no health check: add --health-cmd`);
+      throw new UsageError(`${given}: the service has no health check; add --health-cmd`);
     }
     return health;
   };

@@ -78,7 +78,7 @@ export function readHttpLabels(flags: FlagReader, of: FlagsOf): (labels: NamedVa
     const pathEdit = { ...paths, add: spelt(paths.add), remove: spelt(paths.remove) };
     const newPaths = edited(routing?.paths.map(barePath) ?? itemsOf(HTTP_PATH_LABEL), pathEdit, "path");
     if (isAsked(paths) && newPaths.length === 0) {
-      throw new UsageError("--http-path-rm: a route needs a path: add another one, or remove the hosts instead");
+      throw new UsageError("--http-path-rm: a route needs a path; add another one, or remove the hosts instead");
     }
     const changed = withChanges(labels, {
       ...settings,

@@ -38,13 +38,13 @@ export function readMode(flags: FlagReader): Mode {
   if (isGlobal) {
     flags.refuse(
       ["--replicas", "--replicas-max-per-node"],
-      `a ${mode === "global" ? "global service" : "global job"} runs one task on each node: remove the flag, or use --mode ${mode === "global" ? "replicated" : "replicated-job"}`,
+      `a ${mode === "global" ? "global service" : "global job"} runs one task on each node; remove the flag, or use --mode ${mode === "global" ? "replicated" : "replicated-job"}`,
     );
   }
   if (mode !== "replicated-job") {
     flags.refuse(
       ["--max-concurrent"],
-      "only applies to replicated jobs: remove the flag, or use --mode replicated-job",
+      "only applies to replicated jobs; remove the flag, or use --mode replicated-job",
     );
   }
   if (mode.endsWith("-job")) {

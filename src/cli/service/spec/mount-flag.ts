@@ -186,6 +186,6 @@ function yesOrNo(text: string, what: string): boolean {
 
 function parseMode(text: string, what: string): number {
   if (!/^[01]?[0-7]{3}$/.test(text))
-    throw new UsageError(`${what}: "${text}" is not a file mode: use octal digits, such as 1777`);
+    throw new UsageError(`${what}: "${text}" is not a file mode; use octal digits, such as 1777`);
   return Number.parseInt(text, 8);
 }

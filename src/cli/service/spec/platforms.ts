@@ -9,7 +9,7 @@ export function parsePlatforms(texts: readonly string[], flag: string): readonly
   return texts.map((text) => {
     const platform = readPlatform(text);
     if (!platform) {
-      throw new UsageError(`${flag}: "${text}" is not a platform: use OS/ARCHITECTURE such as linux/amd64, or any`);
+      throw new UsageError(`${flag}: "${text}" is not a platform; use OS/ARCHITECTURE such as linux/amd64, or any`);
     }
     return platform;
   });

@@ -57,7 +57,7 @@ function refuseOpening(restricted: readonly AskedPort[], edit: PortsEdit, addres
     if (!old) continue;
     const only = addresses.get(portKey(old))!.map(bracketed).join(", ");
     throw new UsageError(
-      `${flag}: port ${portKey(old)} is published only on ${only}: name an address, or 0.0.0.0 for all of them`,
+      `${flag}: port ${portKey(old)} is published only on ${only}; name an address, or 0.0.0.0 for all of them`,
     );
   }
 }

@@ -40,7 +40,7 @@ export function readRightsEdit(flags: FlagReader): RightsEdit {
   const capabilityAdd = flags.values("--cap-add", parseCapability);
   const capabilityDrop = flags.values("--cap-drop", parseCapability);
   const both = capabilityAdd.find((name) => capabilityDrop.includes(name));
-  if (both !== undefined) throw new UsageError(`--cap-add: ${both} is also in --cap-drop: remove one of them`);
+  if (both !== undefined) throw new UsageError(`--cap-add: ${both} is also in --cap-drop; remove one of them`);
   const add = [...flags.values("--ulimit", parseUlimit), ...flags.values("--ulimit-add", parseUlimit)];
   const twice = add.find(({ name }, at) => add.findIndex((other) => other.name === name) < at);
   if (twice) throw new UsageError(`--ulimit: ${twice.name} is specified twice`);
@@ -72,7 +72,7 @@ export function ulimitText({ name, soft, hard }: Ulimit): string {
 
 function parseCapability(text: string, flag: string): string {
   const name = capabilityName(text);
-  if (!name) throw new UsageError(`${flag}: "${text}" is not a capability: use a name such as NET_ADMIN, or ALL`);
+  if (!name) throw new UsageError(`${flag}: "${text}" is not a capability; use a name such as NET_ADMIN, or ALL`);
   return name;
 }
 
@@ -83,7 +83,7 @@ function parseUlimit(text: string, flag: string): Ulimit {
   if (!ULIMITS.includes(name)) throw new UsageError(`${flag}: "${name}" is not one of ${ULIMITS.join(", ")}`);
   const isNumber = (part: string) => /^(?:-1|\d{1,15})$/.test(part);
   if (rest.length > 0 || !isNumber(soft) || !isNumber(hard)) {
-    throw new UsageError(`${flag}: "${text}" is not a ulimit: use NAME=SOFT or NAME=SOFT:HARD, -1 for unlimited`);
+    throw new UsageError(`${flag}: "${text}" is not a ulimit; use NAME=SOFT or NAME=SOFT:HARD, -1 for unlimited`);
   }
   const rank = (part: string) => (part === "-1" ? Number.POSITIVE_INFINITY : Number(part));
   if (rank(soft) > rank(hard)) throw new UsageError(`${flag}: "${text}": the soft limit exceeds the hard limit`);

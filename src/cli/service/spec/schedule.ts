@@ -54,7 +54,7 @@ export function readScheduleLabels(flags: FlagReader, of: "create" | "update"): 
   // An unset variable in a script must not create a job that runs at once.
   const schedule = flags.value("--schedule", of === "create" ? nonEmpty : String);
   if (of === "create" && flags.value("--mode", String)?.endsWith("-job") !== true) {
-    flags.refuse(["--schedule"], "only jobs have a schedule: add --mode replicated-job or --mode global-job");
+    flags.refuse(["--schedule"], "only jobs have a schedule; add --mode replicated-job or --mode global-job");
   }
   if (schedule === "") {
     flags.refuse(

@@ -60,7 +60,7 @@ async function writeEntries(
     const slash = name.lastIndexOf("/");
     let path = Buffer.from(join(plan.folder, plan.name));
     if (isFirst && entry.type !== (isFolder ? FOLDER : FILE))
-      throw new ClientError("the source has changed meanwhile: try again");
+      throw new ClientError("the source has changed while it was copied; try again");
     if (!isFirst) {
       const own = name.slice(slash + 1);
       while (open.length > 0 && open.at(-1)!.name !== name.slice(0, Math.max(0, slash))) await leave(open.pop()!);
@@ -76,7 +76,7 @@ async function writeEntries(
       files.set(name, path);
     } else skipped.push(Buffer.from(name, "latin1").toString());
   }
-  if (isFirst) throw new ClientError("the source has changed meanwhile: try again");
+  if (isFirst) throw new ClientError("the source has changed while it was copied; try again");
   while (open.length > 0) await leave(open.pop()!);
   return skipped;
 }
