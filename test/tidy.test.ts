@@ -8,7 +8,7 @@ import { importsOf, PROJECT, projectFiles, sourceText } from "./sources.js";
 
 const MAX_BLOB_BYTES = 1 << 20;
 const KNOWN_TYPES =
-  /\.(tsx?|c|css|png|[cm]js|json|md|proto|sh|bin|hex|txt|pem|yml|yaml|cnf|service|path)$|(^|\/)(LICENSE|Dockerfile|\.gitignore|\.npmrc|\.ci\/run|\.gitattributes)$/;
+  /\.(tsx?|c|css|png|svg|[cm]js|json|md|proto|sh|bin|hex|txt|pem|yml|yaml|cnf|service|path)$|(^|\/)(LICENSE|Dockerfile|\.gitignore|\.npmrc|\.ci\/run|\.gitattributes)$/;
 
 const files = projectFiles();
 const code = files.filter((path) => /\.(tsx?|css|[cm]js|sh)$/.test(path));

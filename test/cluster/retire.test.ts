@@ -20,7 +20,7 @@ test("one command moves a manager's volume, demotes it, lets it leave and drops 
 
     t.throws(() => control("node retire host3"), { message: /cannot run service db .*nothing was changed/ });
     control("service update --constraint-rm node.hostname==host3 db");
-    t.throws(() => control("node retire host3", "host3"), { message: /only through host3\s+connect to another/ });
+    t.throws(() => control("node retire host3", "host3"), { message: /only through host3\s+Connect to another/ });
     control("node retire --dry-run host3");
     t.regex(control("node ls"), /host3 +Ready +Active +Reachable/);
 
