@@ -128,7 +128,9 @@ export class LocalConnections {
       const ssh = { ...this.ssh, logins: this.logins };
       const advice = socket.kind === "tcp" ? await import("./context/remote-advice.js") : undefined;
       const hints = { ...HINTS, certificate: advice?.certificateAdvice(this.settings) ?? "" };
-      return openConnection(socket, { timeoutMs, tls, ssh, whyAway, hints });
+      const { nodeLogins } = await import("./context/node-logins.js");
+      const loginOf = nodeLogins(socket, this.ssh.env ?? {});
+      return Object.assign(openConnection(socket, { timeoutMs, tls, ssh, whyAway, hints }), { loginOf });
     }
     const explain = async () => {
       const { whyNoManager } = await import("./no-manager.js");

@@ -1,8 +1,10 @@
 /** Names the cluster's objects in sentences and in commands. This module is pure. */
+
 import { isIP } from "node:net";
 import type { Network, Node, Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
-import { quote, tsctl } from "../model/text/shell-quote.js";
+import { tsctl } from "../model/text/shell-quote.js";
 import { nameList } from "../operations/name-list.js";
+import { hostCommand } from "../operations/nodes/host-command.js";
 import { networkName, nodeName, serviceName, taskName } from "../operations/objects.js";
 import type { ClusterSnapshot } from "../operations/snapshot/cluster-snapshot.js";
 import { distinctSubjects, type Problem, type Subject } from "./problem.js";
@@ -107,5 +109,5 @@ export function nodeArgument({ nodes }: ClusterSnapshot, node: Node): string {
 export function onHost(node: Node, command: string): string {
   const address = node.status?.addr ?? "";
   const isKnown = isIP(address) !== 0 && address !== "0.0.0.0";
-  return isKnown ? `ssh ${quote(address)} ${command}` : tsctl("node inspect", node.id);
+  return isKnown ? hostCommand(node, address, command) : tsctl("node inspect", node.id);
 }

@@ -3,6 +3,7 @@
  * such a connection to a manager, and the leader has one to itself.
  */
 import type { CallRefusal } from "../api/call-refusal.js";
+import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { AuthorName } from "../model/history/author.js";
 import { ClientError } from "./failure.js";
 
@@ -19,6 +20,8 @@ export interface Connection {
   readonly address: string;
   /** Whether several managers were named, so that another one takes over when this one fails. */
   readonly hasOthers?: boolean;
+  /** Returns the words with which the user runs a command on a node's host, such as "ssh root@host2", if known. */
+  readonly loginOf?: (node: Node) => string | undefined;
   /**
    * Makes a unary call.
    * @param timeoutMs overrides the limit of `--timeout`

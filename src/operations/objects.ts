@@ -27,12 +27,14 @@ import { createdMs } from "../model/task-states.js";
 import { compareBytes } from "../model/text/format.js";
 import { type Connection, unlessStatus } from "./connection.js";
 import { ClientError, NotFoundError } from "./failure.js";
+import { withLogin } from "./nodes/host-command.js";
 import { mayBeId, pickOne } from "./resolve.js";
 import { Status } from "./rpc-status.js";
 
 /** Lists the nodes that fit the filters; all of them without filters. */
 export async function listNodes(connection: Connection, filters?: Partial<NodeFilters>): Promise<readonly Node[]> {
-  return (await connection.call(ControlService.listNodes, nodesRequest(filters))).nodes;
+  const { nodes } = await connection.call(ControlService.listNodes, nodesRequest(filters));
+  return nodes.map((node) => withLogin(connection, node));
 }
 
 export function nodesRequest(filters?: Partial<NodeFilters>): ListNodesRequest {

@@ -1,4 +1,5 @@
 /** Tests which addresses a deployment tries at its end, and what it says of them. */
+
 import test from "ava";
 import { Node, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
@@ -11,11 +12,12 @@ import { IngressStatus } from "../../src/api/generated/tswarm/v1/ingress.js";
 import { CheckOutcome, CheckResult } from "../../src/api/generated/tswarm/v1/route_checks.js";
 import type { RouteRules } from "../../src/api/generated/tswarm/v1/route_rules.js";
 import { timestampOf } from "../../src/api/time.js";
-import { addressLines } from "../../src/cli/stack/addresses/lines.js";
+import { addressLines, privateAddressNote } from "../../src/cli/stack/addresses/lines.js";
 import { planAddresses } from "../../src/cli/stack/addresses/plan.js";
 import { resultsLabel } from "../../src/model/ingress/check-results.js";
 import { ADDRESSES_LABEL, FEATURES, FEATURES_LABEL } from "../../src/model/labels/node-labels.js";
 import { CHECK_RESULTS_LABEL } from "../../src/model/labels/task-label.js";
+import { addressedNode, type NodeAddresses } from "../model/addressed-node.js";
 
 interface Case {
   readonly labels?: Readonly<Record<string, string>>;
@@ -25,6 +27,8 @@ interface Case {
   /** One for each task; undefined for a task that is not checked. */
   readonly checks?: readonly (Partial<CheckResult> | undefined)[];
   readonly features?: string;
+  /** The first one runs the tasks. */
+  readonly nodes?: readonly NodeAddresses[];
   /** What a node finds, if it is asked. */
   readonly answer?: Partial<AddressAnswer>;
 }
@@ -36,6 +40,8 @@ const BROKEN_LOGIN = { outcome: CheckOutcome.CHECK_BAD_STATUS, status: 500, isRe
 const PUBLISHED = `web is published at ${SHOP}`;
 const OFF = { settings: { isEnabled: false } };
 const PORT: Case = { ingress: OFF, ports: [{ publishedPort: 81 }] };
+const CLOSED = "the label tswarm.allow-from allows no client";
+const TRIED = "web is published at 203.0.113.1:81: the port was tried only on node h1 itself, where it";
 const OTHER = { serviceId: "other", weight: 1 };
 
 function linesOf({
@@ -45,18 +51,22 @@ function linesOf({
   ingress,
   checks = [PASSED],
   features = FEATURES.join(),
+  nodes: addressed,
   answer,
 }: Case): string {
   const annotations = { name: "web", labels: { "tswarm.http.host": host, "tswarm.http.port": "80", ...labels } };
   const engine = { labels: { [FEATURES_LABEL]: features, [ADDRESSES_LABEL]: "lo=127.0.0.1" } };
+  const nodes = addressed?.map((one, at) => addressedNode(`h${at + 1}`, one)) ?? [
+    Node.fromPartial({ id: "n", description: { hostname: "a", engine }, status: { addr: "192.0.2.1" } }),
+  ];
   const addresses = planAddresses({
     nowMs: 1000,
     services: [Service.fromPartial({ id: "s", spec: { annotations, endpoint: { ports } }, endpoint: { ports } })],
-    nodes: [Node.fromPartial({ id: "n", description: { hostname: "a", engine }, status: { addr: "192.0.2.1" } })],
+    nodes,
     tasks: checks.map((check) =>
       Task.fromPartial({
         serviceId: "s",
-        nodeId: "n",
+        nodeId: nodes[0]!.id,
         status: { state: TaskState.RUNNING },
         annotations: check && {
           labels: { [CHECK_RESULTS_LABEL]: resultsLabel([CheckResult.create({ url: SHOP, ...check })])! },
@@ -72,7 +82,8 @@ function linesOf({
     }),
   });
   const found = AddressAnswer.create({ outcome: Outcome.ANSWERED, status: 200, notAfterMs: 2000, ...answer });
-  return addressLines(addresses, new Map(addresses.map((one) => [one, one.trial && found]))).join("\n");
+  const lines = addressLines(addresses, new Map(addresses.map((one) => [one, one.trial && found])));
+  return [...lines, privateAddressNote(addresses, nodes) ?? []].flat().join("\n");
 }
 
 const CASES: Readonly<Record<string, readonly [Case, string]>> = {
@@ -137,6 +148,44 @@ const CASES: Readonly<Record<string, readonly [Case, string]>> = {
     "web answers at 127.0.0.1:81 on node a",
   ],
   "a port of an older node": [{ ...PORT, features: "" }, "web is published at 192.0.2.1:81"],
+  "a public interface": [{ ...PORT, nodes: [{ links: "eth0=203.0.113.1" }] }, "web answers at 203.0.113.1:81"],
+  "another node's public interface": [
+    { ...PORT, nodes: [{}, { links: "eth0=203.0.113.2" }] },
+    "web answers at 203.0.113.2:81",
+  ],
+  "an address from the label": [{ ...PORT, nodes: [{ label: "203.0.113.1" }] }, `${TRIED} answers`],
+  "a closed port behind NAT": [
+    { ...PORT, nodes: [{ nat: "203.0.113.1" }], answer: { outcome: Outcome.REFUSED } },
+    `${TRIED} refuses connections`,
+  ],
+  "a LAN": [{ ...PORT, nodes: [{ own: "192.168.1.5" }] }, "web answers at 192.168.1.5:81"],
+  "a LAN by the label": [{ ...PORT, nodes: [{ label: "10.88.0.11" }] }, "web answers at 10.88.0.11:81"],
+  "an unknown public address": [
+    { ...PORT, nodes: [{}] },
+    "web answers at 10.88.0.11:81\nno public address is known for h1; " +
+      "a private address works only for visitors in the same network, such as a LAN; " +
+      'to set the address that visitors use, run "tsctl node update --label-add tswarm.public-address=ADDRESS h1"',
+  ],
+  "a port on a chosen private address": [
+    { ...PORT, nodes: [{ links: "eth0=203.0.113.1" }], labels: { "tswarm.publish-on": "10.88.0.11:81" } },
+    "web answers at 10.88.0.11:81",
+  ],
+  "a port that its list closes to all": [
+    { ...PORT, labels: { "tswarm.allow-from": "none" } },
+    `web is closed to outside clients at 192.0.2.1:81: ${CLOSED}`,
+  ],
+  "one closed port of two": [
+    { ...PORT, ports: [{ publishedPort: 81 }, { publishedPort: 91 }], labels: { "tswarm.allow-from": "none:91" } },
+    `web answers at 192.0.2.1:81\nweb is closed to outside clients at 192.0.2.1:91: ${CLOSED}`,
+  ],
+  "a list that names a port which is not published": [
+    { ...PORT, labels: { "tswarm.allow-from": "10.0.0.0/8:82" } },
+    `web is closed to outside clients at 192.0.2.1:81: ${CLOSED}`,
+  ],
+  "a port for some clients": [
+    { ...PORT, labels: { "tswarm.allow-from": "10.0.0.0/8" } },
+    "web answers at 192.0.2.1:81",
+  ],
   UDP: [{ ...PORT, ports: [{ publishedPort: 53, protocol: Protocol.UDP }] }, "web is published at 192.0.2.1:53/udp"],
 };
 

@@ -8,6 +8,7 @@ import { KeepAliveLoad } from "../https/keep-alive-load.js";
 import type { Echo } from "../https/programs/backend.js";
 import { kernelTest } from "../kernel/kernel-test.js";
 import { runSuggested, untilProblems } from "../monitoring/faults/fault.js";
+import { followOuterAdvice } from "./outer-addresses.js";
 import { running } from "./with-cluster.js";
 
 const HOSTS = ["host1", "host2"];
@@ -19,7 +20,7 @@ const NEEDS = ["ipv6", "vxlan", "load-balancer", "packet-filter", "native-speed"
 
 kernelTest.serial("two labels give a service HTTPS on every node", { needs: NEEDS }, async (t) => {
   t.timeout(1_200_000);
-  const bed = await HttpsBed.start({ tag: `hs${process.pid % 10_000}`, hosts: HOSTS });
+  const bed = await HttpsBed.start({ tag: `hs${process.pid % 10_000}`, hosts: HOSTS, subnet: "10.88.0" });
   const { cluster } = bed;
   t.teardown(async () => {
     if (!t.passed) t.log(cluster.logs());
@@ -103,7 +104,9 @@ kernelTest.serial("two labels give a service HTTPS on every node", { needs: NEED
   await bed.point(WIKI);
   const lastLines = [
     /^wiki_web answers at https:\/\/wiki.example.test\/, [\d.]+:8081$/m,
-    /^wiki_web has no certificate yet at https:\/\/lost.example.test\/: .*add an A or AAAA record/m,
+    /^wiki_web has no certificate yet at https:\/\/lost.example.test\/: .*\n {2}Add an A or AAAA record/m,
+    /^ {2}No public address is known for host1, host2\.$/m,
+    /^no public address is known for host\d\n.*\n\n.* tsctl node update --label-add tswarm.public-address=ADDRESS host\d$/m,
     /^wiki_web refuses connections at [\d.]+:8082$/m,
   ];
   const deploys = async (...flags: readonly string[]): Promise<boolean> => {
@@ -116,6 +119,7 @@ kernelTest.serial("two labels give a service HTTPS on every node", { needs: NEED
   // On a busy machine, the program or the CA may take longer than a deployment waits.
   await cluster.until("a deployment ends with what it saw", () => deploys());
   await deploys("--strict");
+  await followOuterAdvice(t, bed);
 
   await bed.tsctl("ingress", "disable", "--force");
   for (const node of HOSTS) {

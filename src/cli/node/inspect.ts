@@ -3,6 +3,7 @@ import type { ManagerStatusResponse } from "../../api/generated/tswarm/v1/manage
 import { Node } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
 import { diskProblem, encryptionText, networkProblems } from "../../diagnosis/nodes/node-remarks.js";
 import { silenceText } from "../../diagnosis/nodes/silent-nodes.js";
+import { visitorAddress } from "../../model/network/visitor-address.js";
 import { deniesHostAccess } from "../../model/privileges/host-access.js";
 import {
   findNode,
@@ -81,6 +82,7 @@ function describe(
     ["Reports", silence && `${silence}, so its facts and tasks may have changed`],
     ["Availability", availability(node)],
     ["Address", status?.addr ?? ""],
+    ["Public address", visitorAddress(node) ?? "unknown"],
     ["Created", timestampText(node.meta?.createdAt)],
     ["Labels", labelLines(spec?.annotations?.labels)],
     [

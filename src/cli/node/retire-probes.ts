@@ -1,4 +1,5 @@
 /** Finds out whether the host of a node that is down still runs. Its kernel answers probes without the daemon. */
+
 import { isIP } from "node:net";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -8,6 +9,7 @@ import { GOSSIP_PORT } from "../../model/network/gossip-port.js";
 import { isDown, isHostSilent } from "../../model/nodes/node-state.js";
 import type { Connection } from "../../operations/connection.js";
 import { askEachNode } from "../../operations/nodes/ask-each-node.js";
+import { hostCommand } from "../../operations/nodes/host-command.js";
 import { nodeName } from "../../operations/objects.js";
 import { DetailedError } from "../failure.js";
 import { isManager } from "./retire-plan.js";
@@ -65,7 +67,7 @@ export async function checkHostSilent(connection: Connection, node: Node, nodes:
         "A database runs on without tswarmd, and a restore would lose what it writes.",
         "Start tswarmd on the host, or switch the host off and repeat this command.",
       ],
-      [["To see why tswarmd is away", `ssh ${answer.address} systemctl status tswarmd`]],
+      [["To see why tswarmd is away", hostCommand(node, answer.address ?? "", "systemctl status tswarmd")]],
     );
   }
   if (isHostSilent(node) || results.some(({ outcome }) => outcome !== ProbeOutcome.PROBE_FAILED)) return;

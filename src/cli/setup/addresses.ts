@@ -1,6 +1,8 @@
 /** Chooses the addresses at which the hosts reach each other, from their own addresses and routes. The name in an SSH login may be no address at all. Pure. */
+
 import { about, type Finding, type Phrase, say } from "../../model/findings/finding.js";
 import { contains, type IpFamily, type IpRange, parseAddress, rangeOf } from "../../model/network/address.js";
+import { LOCAL_DEVICE, VPN_DEVICE } from "../../model/network/link-kinds.js";
 import { isPlaceholder, isPublicAddress } from "../../model/network/public-address.js";
 
 export interface OwnAddress {
@@ -19,9 +21,6 @@ export interface HostNetwork {
   readonly routes: readonly { readonly range: IpRange; readonly device: string }[];
 }
 
-/** The bridges of containers and virtual machines lead to no other host. */
-const LOCAL_DEVICE = /^(docker|br-[0-9a-f]{12}$|tswarm|tsw-|virbr|lx[cd]br|incusbr|cni|podman|veth)/;
-const VPN_DEVICE = /^(tailscale|wg|tun|tap|zt|nebula|wt)/;
 /** A VPN's device may have any other name. */
 const NETWORK_CARD = /^(eth|en|em\d|bond|venet)/;
 const NAME_NAT = "name the public address of each host behind 1:1 NAT with --advertise-addr HOST=ADDRESS";

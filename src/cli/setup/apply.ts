@@ -1,4 +1,5 @@
 /** Carries out the plan of setup. All hosts take each step at the same time, and a failure ends the run after that step. */
+
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { SshError } from "../../client/ssh/failure.js";
 import { ENCRYPTION_NAMES } from "../../model/encryption/node-encryption.js";
@@ -28,6 +29,7 @@ import {
   resticWarnings,
 } from "./host-steps.js";
 import type { SetupOptions, SetupPlan } from "./plan.js";
+import { settlePublicAddresses } from "./public-addresses.js";
 
 const READY_TIMEOUT_MS = 60_000;
 const NETWORK_TIMEOUT_MS = 20_000;
@@ -98,6 +100,7 @@ export async function applySetup(setup: Setup): Promise<void> {
   const ofRestic = await Promise.all(hosts.map((host) => resticWarnings(host).catch(() => [])));
   const warnings = [...ofRestic.flat(), ...(await firewallProblems(setup))];
   if (warnings.length > 0) terminal.writeError(`\nWarnings:\n${problemsText(warnings)}`);
+  await settlePublicAddresses(terminal, connection, new Map([...ids].map(([{ login }, id]) => [id, login.host])));
 }
 
 function waitOptions({ terminal, settings }: Invocation) {

@@ -10,6 +10,7 @@ import type { Source } from "../../diagnosis/sources/source.js";
 import { ALL_SOURCES, type SourceName } from "../../diagnosis/sources/sources.js";
 import { listCluster } from "../../diagnosis/take-snapshot.js";
 import { type Connection, TimeoutError } from "../../operations/connection.js";
+import { withLogin } from "../../operations/nodes/host-command.js";
 import { nodesRequest } from "../../operations/objects.js";
 import type { Answers, ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { askIfLeaderless } from "../../operations/snapshot/leaderless.js";
@@ -47,7 +48,7 @@ function noLeaderText(forMs: number): string {
 
 export class ClusterMirror {
   readonly #connection: Connection;
-  readonly #objects = new MirroredObjects();
+  readonly #objects = new MirroredObjects((node) => withLogin(this.#connection, node));
   readonly #objectsChanged = new Wakeup();
   readonly #outdated = new Map(ALL_SOURCES.map(([name]) => [name, new Wakeup()]));
   readonly #snapshotTaken = new Wakeup();

@@ -26,6 +26,9 @@ export class MirroredObjects {
   readonly #answers: Partial<Record<SourceName, unknown>> = {};
   #leaderless: Leaderless | undefined;
 
+  /** @param complete adds to a node of an event what `listNodes` adds to those of a list */
+  constructor(private readonly complete: (node: Node) => Node = (node) => node) {}
+
   snapshot(): ClusterSnapshot {
     return snapshotOf({
       nodes: this.#nodes.values(),
@@ -50,7 +53,7 @@ export class MirroredObjects {
 
   apply({ action, object }: WatchMessage_Event): void {
     const watched = object?.Object;
-    if (watched?.$case === "node") change(this.#nodes, action, this.#withKnownStatus(watched.value));
+    if (watched?.$case === "node") change(this.#nodes, action, this.complete(this.#withKnownStatus(watched.value)));
     else if (watched?.$case === "service") change(this.#services, action, watched.value);
     else if (watched?.$case === "task") change(this.#tasks, action, watched.value);
     else if (watched?.$case === "network") change(this.#networks, action, watched.value);
@@ -77,7 +80,7 @@ export class MirroredObjects {
       const known = this.#nodes.get(listed.id);
       if (!known || versionOf(known) !== versionOf(listed)) continue;
       if (isDeepStrictEqual(known.managerStatus, listed.managerStatus)) continue;
-      this.#nodes.set(listed.id, listed);
+      this.#nodes.set(listed.id, this.complete(listed));
       hasChanged = true;
     }
     return hasChanged;

@@ -1,4 +1,5 @@
 /** The list of nodes, and the view of one. */
+
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -7,6 +8,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { shownTaskName } from "../../diagnosis/wording.js";
 import { ENGINE_LABEL, isDockerNode, LOAD_BALANCER_LABEL } from "../../model/labels/node-labels.js";
+import { visitorAddress } from "../../model/network/visitor-address.js";
 import { hasEnded, isWanted } from "../../model/task-states.js";
 import { NANO } from "../../model/text/amount.js";
 import { capital, formatEnum } from "../../model/text/format.js";
@@ -55,6 +57,8 @@ export interface NodeData extends NodeRow {
   readonly problems: readonly ProblemRow[];
   readonly availability: string;
   readonly platform: string;
+  /** Empty while it is unknown. */
+  readonly publicAddress: string;
   readonly agent: string;
   readonly engine: string;
   readonly loadBalancer: string;
@@ -146,6 +150,7 @@ export function nodeData(assessment: Assessment, node: Node): NodeData {
     problems: problemRowsOf(assessment, node.id),
     availability: formatEnum(Availability, node.spec?.availability),
     platform: description?.platform ? `${description.platform.os}/${description.platform.architecture}` : "",
+    publicAddress: visitorAddress(node) ?? "",
     agent: engineVersion && `${isDockerNode(description) ? "Docker" : "tswarm"} ${engineVersion}`,
     engine: labels[ENGINE_LABEL] ?? "",
     loadBalancer: labels[LOAD_BALANCER_LABEL] ?? "",

@@ -23,7 +23,7 @@ import { checkPromotion } from "../mixed-versions/feature-use.js";
 import { atVersion, type ControlContext, controlMethods, type Methods } from "./context.js";
 import { anyOf, fitsFilters, hasLabels } from "./filter.js";
 import { checkId } from "./validation/name.js";
-import { checkLabels } from "./validation/service-labels.js";
+import { checkLabels, labelRegistry } from "./validation/service-labels.js";
 
 export function nodeMethods(context: ControlContext): Methods {
   return controlMethods(context, { getNode, listNodes }, { updateNode, removeNode });
@@ -60,7 +60,8 @@ async function updateNode(
   await store.update((tx) => {
     const node = existing(tx, "node", nodeId);
     checkNodeSpec(spec);
-    checkLabels(labelsAt("node", spec.annotations?.labels), labelsAt("node", node.spec?.annotations?.labels));
+    const stored = labelsAt("node", node.spec?.annotations?.labels);
+    checkLabels(labelsAt("node", spec.annotations?.labels), stored, labelRegistry(context.features));
     if (spec.desiredRole === NodeRole.WORKER && node.spec?.desiredRole === NodeRole.MANAGER) {
       checkDemotion(context, nodeId, tx);
     }

@@ -17,6 +17,7 @@ export const LABEL_NAMES: readonly Label[] = [
     com.tswarm.primary-check.single com.tswarm.pull`),
   ...named({ places: ["cluster"] }, `tswarm.cert-grace-period tswarm.load-balancer tswarm.default-ipv6-egress
     tswarm.internal-dns tswarm.network-encryption`),
+  ...named({ places: ["node"] }, `tswarm.public-address`),
   ...named({ places: ["service"], isInternal: true }, `tswarm.placement.platforms tswarm.migration.hold
     tswarm.stack.stopped com.tswarm.wide-integers tswarm.node-addresses tswarm.proxy-ports tswarm.pre-start.of
     tswarm.stack.joined-volumes tswarm.resolved-images tswarm.stack.variables tswarm.stack.overrides

@@ -52,7 +52,13 @@ test("a new leader sends nothing until it has started, and then all at once, wit
   t.like(n1.configs, [{ isEnabled: true, routes: [{ host: "shop.test" }], hosts: [{ certificateId: "c1" }] }]);
   t.like(n3.configs, [{ isEnabled: false, routes: [], hosts: [] }]);
   t.deepEqual([n1.keys, n3.keys], [1, 0]);
-  t.deepEqual(feed.addresses(), ["192.0.2.1", "192.0.2.2"]);
+  t.deepEqual(
+    feed
+      .nodes()
+      .map(({ status }) => status?.addr)
+      .sort(),
+    ["192.0.2.1", "192.0.2.2"],
+  );
 });
 
 test("a node that reads nothing gets nothing more, and then only the newest config", async (t) => {

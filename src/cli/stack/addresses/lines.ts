@@ -1,4 +1,5 @@
 /** Says what was seen at the addresses of a stack. This module is pure. */
+import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   type AddressAnswer,
   AddressAnswer_Outcome as Outcome,
@@ -7,7 +8,8 @@ import { timestampMs } from "../../../api/time.js";
 import { groupBy } from "../../../async/get-or-add.js";
 import { answerText, fails, passes } from "../../../model/ingress/check-results.js";
 import { shortList } from "../../../stacks/compose/warnings.js";
-import type { Address, Sighting } from "./plan.js";
+import { unknownAddressNote } from "../../node/unknown-address.js";
+import type { Address, Sighting } from "./address.js";
 
 const PUBLISHED = "is published";
 const FAILURES: Readonly<Partial<Record<Outcome, string>>> = {
@@ -34,6 +36,12 @@ export function addressLines(
   return [...new Set([...lines, ...addresses.flatMap(failedCheck)])].sort();
 }
 
+/** Returns the note that follows the lines if they show a private address, which visitors may be unable to use. */
+export function privateAddressNote(addresses: readonly Address[], nodes: readonly Node[]): string | undefined {
+  const unknown = [...new Set(addresses.flatMap(({ privateNode }) => privateNode ?? []))];
+  return unknown.length > 0 ? unknownAddressNote(unknown, nodes) : undefined;
+}
+
 /** The checks have asked every task and followed its redirects, so they know more than one request does. */
 function failedCheck({ service, checks = [] }: Address): readonly string[] {
   const failed = checks.filter(fails);
@@ -41,8 +49,17 @@ function failedCheck({ service, checks = [] }: Address): readonly string[] {
   return failed[0] ? [`${service} ${answerText(failed[0])}${share}`] : [];
 }
 
-function judge({ certificate, checks = [], isGuarded, isH2c }: Address, answer: AddressAnswer | undefined): Sighting {
+function judge(address: Address, answer: AddressAnswer | undefined): Sighting {
   if (!answer) return { verb: PUBLISHED };
+  const seen = judgeAnswer(address, answer);
+  if (address.triedOn === undefined) return seen;
+  return {
+    verb: PUBLISHED,
+    detail: `the port was tried only on node ${address.triedOn} itself, where it ${seen.verb}`,
+  };
+}
+
+function judgeAnswer({ certificate, checks = [], isGuarded, isH2c }: Address, answer: AddressAnswer): Sighting {
   const { outcome, status, notAfterMs } = answer;
   const failure = FAILURES[outcome];
   if (failure) return { verb: failure };

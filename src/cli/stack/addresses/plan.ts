@@ -1,25 +1,17 @@
 /** Lists the addresses of a stack, and decides which node tries each. This module is pure. */
-import { isIP } from "node:net";
 import type { Node, Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
-import {
-  PortConfig_Protocol as Protocol,
-  PortConfig_PublishMode as PublishMode,
-  TaskState,
-} from "../../../api/generated/docker/swarmkit/v1/types.js";
-import type { TryPortRequest, TryRouteRequest } from "../../../api/generated/tswarm/v1/address_check.js";
-import type { CertificateStatus, IngressStatus, RouteShare } from "../../../api/generated/tswarm/v1/ingress.js";
-import { CheckOutcome, type CheckResult } from "../../../api/generated/tswarm/v1/route_checks.js";
+import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import type { IngressStatus, RouteShare } from "../../../api/generated/tswarm/v1/ingress.js";
+import { CheckOutcome } from "../../../api/generated/tswarm/v1/route_checks.js";
 import { checkResults, fails } from "../../../model/ingress/check-results.js";
 import { certificateState } from "../../../model/ingress/host-certificate.js";
 import { isWildcard } from "../../../model/ingress/http-routes.js";
 import { routeOfRequest } from "../../../model/ingress/route-paths.js";
 import { LOCAL_CLIENT, type RouteUrl, routeUrls } from "../../../model/ingress/route-urls.js";
-import { hasFeature, outerAddress } from "../../../model/labels/node-labels.js";
-import { bracketed, coversAddress } from "../../../model/ports/host-address.js";
-import { portRanges, publishedText } from "../../../model/ports/port-ranges.js";
-import { restrictionOf } from "../../../model/ports/publish-label.js";
-import { openAddresses } from "../../../model/ports/publish-nodes.js";
-import { nodeName, serviceName } from "../../../operations/objects.js";
+import { coversAddress } from "../../../model/ports/host-address.js";
+import { serviceName } from "../../../operations/objects.js";
+import { type Address, canTry } from "./address.js";
+import { portAddresses } from "./ports.js";
 
 export interface StackFacts {
   readonly services: readonly Service[];
@@ -27,30 +19,6 @@ export interface StackFacts {
   readonly nodes: readonly Node[];
   readonly ingress: IngressStatus | undefined;
   readonly nowMs: number;
-}
-
-/** Completes "SERVICE … at ADDRESS". */
-export interface Sighting {
-  readonly verb: string;
-  readonly detail?: string | undefined;
-}
-
-export interface Address {
-  readonly service: string;
-  /** As it is shown. */
-  readonly text: string;
-  /** What is wrong, as far as the cluster knows it already. */
-  readonly obstacle?: Sighting;
-  /** What is on its way, and would change the line. */
-  readonly awaits?: "certificate" | "node" | undefined;
-  /** Undefined for an address that is not tried. */
-  readonly trial?: TryPortRequest | Omit<TryRouteRequest, "waitMs"> | undefined;
-  readonly certificate?: CertificateStatus | undefined;
-  /** The route's results in all running tasks. */
-  readonly checks?: readonly CheckResult[];
-  /** Whether an access rule may answer in the application's place. */
-  readonly isGuarded?: boolean;
-  readonly isH2c?: boolean;
 }
 
 export function planAddresses(facts: StackFacts): readonly Address[] {
@@ -64,10 +32,6 @@ export function planAddresses(facts: StackFacts): readonly Address[] {
       ...portAddresses(service, running, facts.nodes),
     ];
   });
-}
-
-function canTry(node: Node | undefined): boolean {
-  return hasFeature(node?.description, "route-checks");
 }
 
 /** @returns undefined for a route that denies all requests */
@@ -98,7 +62,9 @@ function routeAddress(
   if (state !== "valid") {
     const { problem } = certificate!;
     const verb = state === "expired" ? "has an expired certificate" : "has no certificate yet";
-    const reasons = problem ? [problem.text, problem.remedy] : ["it is being ordered", 'see "tsctl ingress ls"'];
+    const reasons = problem
+      ? [problem.text, problem.remedy]
+      : ["it is being ordered", 'to see the state of the order, run "tsctl ingress ls"'];
     const awaits = !problem && able.length > 0 ? "certificate" : undefined;
     return { ...address, awaits, obstacle: { verb, detail: reasons.filter(Boolean).join("; ") } };
   }
@@ -133,35 +99,4 @@ function routeAddress(
 
 function hasLocalClient(prefixes: readonly string[] = []): boolean {
   return prefixes.some((prefix) => coversAddress(prefix, { interfaceName: "lo", address: LOCAL_CLIENT }));
-}
-
-/** Every node has the ports of the routing mesh, so that of the first task stands for all that have the address. */
-function portAddresses(service: Service, running: readonly Task[], nodes: readonly Node[]): readonly Address[] {
-  const { addressesOf } = restrictionOf(service.spec);
-  const inMesh = service.endpoint?.ports.filter(({ publishMode }) => publishMode !== PublishMode.HOST) ?? [];
-  return running.flatMap(({ nodeId, status }, at) => {
-    const node = nodes.find(({ id }) => id === nodeId);
-    if (!node) return [];
-    const host = node.managerStatus?.addr.replace(/^\[|]?:\d+$/g, "") || outerAddress(node) || nodeName(node);
-    const ranges = portRanges([...(at === 0 ? inMesh : []), ...(status?.portStatus?.ports ?? [])], addressesOf);
-    return ranges.flatMap((range) => {
-      const isTcp = range.protocol === Protocol.TCP;
-      const port = publishedText(range) + (isTcp ? "" : `/${Protocol[range.protocol].toLowerCase()}`);
-      const tried = (text: string, by: Node, address: string | undefined): Address => ({
-        service: serviceName(service),
-        text,
-        trial:
-          isTcp && range.count === 1 && address && canTry(by)
-            ? { nodeId: by.id, serviceId: service.id, address, port: range.publishedPort }
-            : undefined,
-      });
-      const restricted = (address: string): Address => {
-        const openAt = (one: Node): string | undefined => openAddresses(one, [address])?.[0]?.address;
-        const by = [node, ...(range.publishMode === PublishMode.HOST ? [] : nodes)].find(openAt) ?? node;
-        const namesHost = isIP(address) !== 0 && !/^(127\.|::1$)/.test(address);
-        return tried(`${bracketed(address)}:${port}${namesHost ? "" : ` on node ${nodeName(by)}`}`, by, openAt(by));
-      };
-      return addressesOf(range)?.map(restricted) ?? tried(`${bracketed(host)}:${port}`, node, host);
-    });
-  });
 }

@@ -2,12 +2,14 @@
  * Ends a deployment with what the stack's addresses answer. Nodes try them, since tsctl may have no way there. Nothing
  * here changes the exit status.
  */
+import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { type AddressAnswer, AddressCheckService } from "../../../api/generated/tswarm/v1/address_check.js";
 import { aborted, within } from "../../../async/timeout.js";
 import { CHECK_TIMEOUT_MS, passes } from "../../../model/ingress/check-results.js";
 import { serviceRouting } from "../../../model/ingress/http-routes.js";
 import { STACK_LABEL } from "../../../model/labels/stack-labels.js";
+import { messageParts } from "../../../model/text/message-parts.js";
 import type { Connection } from "../../../operations/connection.js";
 import { unlessFailed } from "../../../operations/failure.js";
 import { getIngress } from "../../../operations/ingress/status.js";
@@ -15,11 +17,13 @@ import { listNodes, listServices, listTasks } from "../../../operations/objects.
 import { poll } from "../../../operations/poll.js";
 import { shortList } from "../../../stacks/compose/warnings.js";
 import type { Invocation } from "../../invocation.js";
+import { detailsText } from "../../render/message.js";
 import { visible } from "../../render/table.js";
 import { wrap } from "../../render/wrap.js";
 import type { Terminal } from "../../terminal.js";
-import { addressLines } from "./lines.js";
-import { type Address, planAddresses } from "./plan.js";
+import type { Address } from "./address.js";
+import { addressLines, privateAddressNote } from "./lines.js";
+import { planAddresses } from "./plan.js";
 
 /** Let's Encrypt usually takes a few seconds. */
 const CERTIFICATE_MS = 15_000;
@@ -31,6 +35,13 @@ const CALL_MS = 4000;
 /** They are few, because the proxy counts each 503 of its own as a server error. */
 const RETRY_PAUSES_MS: readonly number[] = [500, 2500, 7000];
 const CALLS_AT_ONCE = 16;
+
+interface Planned {
+  readonly addresses: readonly Address[];
+  readonly nodes: readonly Node[];
+}
+
+const NOTHING: Planned = { addresses: [], nodes: [] };
 
 /** @param beganMs when the deployment began */
 export async function reportAddresses(
@@ -46,8 +57,10 @@ export async function reportAddresses(
   const restore = terminal.onInterrupt(() => interrupt.abort());
   const look: Look = { terminal, connection, patienceMs, signal: interrupt.signal };
   try {
-    const addresses = (await unlessFailed(settledAddresses(look, stack))) ?? [];
+    const { addresses, nodes } = (await unlessFailed(settledAddresses(look, stack))) ?? NOTHING;
     for (const line of addressLines(addresses, await tryAll(look, addresses))) print(terminal, line);
+    const note = privateAddressNote(addresses, nodes);
+    if (note) print(terminal, note);
   } finally {
     restore();
   }
@@ -62,16 +75,17 @@ interface Look {
 }
 
 function print(terminal: Terminal, text: string): void {
-  const lines = terminal.isScreen ? wrap(visible(text), terminal.columns()) : [visible(text)];
-  terminal.writeError(`${lines.join("\n")}\n`);
+  const { headline, ...rest } = messageParts(text);
+  const lines = terminal.isScreen ? wrap(visible(headline), terminal.columns()) : [visible(headline)];
+  terminal.writeError(`${lines.join("\n")}\n${detailsText(rest, terminal)}`);
 }
 
 /** Waits a little for certificates, for the proxies to get them and the routes, and for the tasks' first checks. */
-async function settledAddresses(look: Look, stack: string): Promise<readonly Address[] | undefined> {
+async function settledAddresses(look: Look, stack: string): Promise<Planned | undefined> {
   const { terminal, connection, patienceMs, signal } = look;
   const services = await listServices(connection, { labels: { [STACK_LABEL]: stack } });
   const hasRoutes = services.some(({ spec }) => serviceRouting(spec));
-  if (!hasRoutes && !services.some(({ endpoint }) => endpoint?.ports.length)) return [];
+  if (!hasRoutes && !services.some(({ endpoint }) => endpoint?.ports.length)) return NOTHING;
   const listedNodes = listNodes(connection);
   const beganMs = terminal.now();
   let orderingMs: number | undefined;
@@ -83,7 +97,7 @@ async function settledAddresses(look: Look, stack: string): Promise<readonly Add
     ]);
     const nowMs = terminal.now();
     const addresses = planAddresses({ services, tasks, nodes, ingress, nowMs });
-    if (signal.aborted || nowMs - beganMs >= CERTIFICATE_MS) return addresses;
+    if (signal.aborted || nowMs - beganMs >= CERTIFICATE_MS) return { addresses, nodes };
     const hosts = new Set(addresses.flatMap((one) => (one.awaits === "certificate" ? one.certificate!.host : [])));
     if (hosts.size > 0) {
       if (orderingMs === undefined)
@@ -91,7 +105,7 @@ async function settledAddresses(look: Look, stack: string): Promise<readonly Add
       orderingMs = nowMs;
     }
     const waits = addresses.some(({ awaits }) => awaits) && nowMs - (orderingMs ?? beganMs) < patienceMs;
-    return waits ? undefined : addresses;
+    return waits ? undefined : { addresses, nodes };
   });
 }
 

@@ -148,7 +148,8 @@ function Tasks({ cpus, memoryBytes, availability }: NodeData) {
   );
 }
 
-function Details({ id, availability, platform, agent, engine, loadBalancer, labels, volumes, joinedMs }: NodeData) {
+function Details(node: NodeData) {
+  const { id, availability, publicAddress, platform, agent, engine, loadBalancer, labels, volumes, joinedMs } = node;
   const volumeList = (
     <>
       {volumes.length > 0 && <Tags texts={volumes} />} <Link to={{ view: "volumes", node: id }}>All its volumes</Link>
@@ -160,6 +161,7 @@ function Details({ id, availability, platform, agent, engine, loadBalancer, labe
         facts={[
           ["ID", <code key="id">{id}</code>],
           ["Availability", capital(availability)],
+          ["Public address", publicAddress || "Unknown"],
           ["Platform", platform],
           ["Agent", agent],
           ["Container engine", engine],

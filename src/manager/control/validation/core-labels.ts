@@ -5,6 +5,7 @@ import * as names from "../../../model/labels/spec-labels.js";
 import { VERSION_LABEL } from "../../../model/labels/stack-labels.js";
 import { INGRESS_LENGTH_LABEL } from "../../../model/network/address.js";
 import * as traffic from "../../../model/network/service-traffic.js";
+import { PUBLIC_ADDRESS } from "../../../model/network/visitor-address.js";
 import { GRACE_PERIOD } from "../../../model/nodes/certificate-grace.js";
 import { STOPPED_LABEL } from "../../../model/stacks/handover-stop.js";
 import { parseProgressDeadline } from "../../../model/updates/progress-deadline.js";
@@ -39,6 +40,7 @@ export const CORE_LABELS: readonly Label[] = [
   containerLabel(names.GPUS_LABEL, "the GPUs that it gets", "all, a number, or device=ID,ID"),
   containerLabel(names.SYSTEM_PATHS_LABEL, "lifts the masks from its /proc and /sys", oneOf("unconfined")),
   GRACE_PERIOD,
+  PUBLIC_ADDRESS,
   ...[names.PLATFORMS_LABEL, HOLD_LABEL, STOPPED_LABEL, "com.tswarm.wide-integers"].map((name) =>
     internalLabel(name, "service"),
   ),

@@ -1,4 +1,5 @@
 /** What the leader's two halves of the ingress need of each other: the one that has the certificates, and the one that feeds the proxies. */
+import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { CertificateStatus, ProxyCertificate, ProxyChallenge } from "../../../api/generated/tswarm/v1/ingress.js";
 
 export interface Certificates {
@@ -19,6 +20,6 @@ export interface Proxies {
    * @returns the number of proxies that answer it
    */
   untilAnswered(token: string, signal: AbortSignal): Promise<number>;
-  /** Returns the addresses at which the leader knows the nodes that run a proxy. */
-  addresses(): readonly string[];
+  /** Returns the nodes that run a proxy. */
+  nodes(): readonly Node[];
 }

@@ -9,7 +9,7 @@ import { LastResult } from "../../../async/last-result.js";
 import type { Log } from "../../../log/log.js";
 import { checkResults } from "../../../model/ingress/check-results.js";
 import { forReleasedProxy } from "../../../model/ingress/released-proxy.js";
-import { hasFeature, outerAddress } from "../../../model/labels/node-labels.js";
+import { hasFeature } from "../../../model/labels/node-labels.js";
 import { isDown } from "../../../model/nodes/node-state.js";
 import type { ResponseStream } from "../../../rpc/server-call.js";
 import type { StoreEvent } from "../../../store/change.js";
@@ -157,9 +157,8 @@ export class ProxyFeed implements Proxies {
     });
   }
 
-  addresses(): readonly string[] {
-    const nodes = [...this.#running].flatMap((nodeId) => this.#node(nodeId) ?? []);
-    return nodes.flatMap((node) => outerAddress(node) || []).sort();
+  nodes(): readonly Node[] {
+    return [...this.#running].flatMap((nodeId) => this.#node(nodeId) ?? []);
   }
 
   table(): Omit<RouteTable, "sources"> {

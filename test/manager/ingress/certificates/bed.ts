@@ -159,7 +159,8 @@ export class Bed {
       if (proxy && this.#leader === leader) proxy.challenges = leader.challenges();
       return proxy ? 1 : 0;
     };
-    const proxies = { untilAnswered, addresses: () => (proxy ? [proxy.address] : []) };
+    const nodes = () => (proxy ? [Node.fromPartial({ id: "proxy", status: { addr: proxy.address } })] : []);
+    const proxies = { untilAnswered, nodes };
     const log = (line: string) => void this.lines.push(line);
     const options = { store, clock: this.clock, nodeId: "leader", proxies, log, lookUp, httpPort: proxy?.port };
     const leader = new LeaderCertificates({ ...options, dnsPort });

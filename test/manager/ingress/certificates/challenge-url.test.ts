@@ -1,4 +1,5 @@
 /** Tests the URL against real web servers on loopback addresses, and the look-up of names. */
+
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
@@ -12,11 +13,15 @@ import {
   testUrl,
   type UrlOutcome,
 } from "../../../../src/manager/features/ingress/certificates/challenge-url.js";
+import { recordTarget } from "../../../../src/manager/features/ingress/certificates/record-target.js";
 import { ownLoopbackAddress } from "../../../loopback-address.js";
+import { addressedNode } from "../../../model/addressed-node.js";
 import { temporaryDirectory } from "../../../temporary-directory.js";
 import { serve } from "./bed.js";
 
 const HOST = "shop.test";
+const PROXIES = [addressedNode("a", { own: "10.0.0.1", label: "10.0.0.1" })];
+const IN_LAN = { proxies: PROXIES, target: recordTarget(PROXIES, false) };
 const probe = { token: "token", answer: "token.secret" };
 /** The servers share a thread with other tests, which may compute for seconds. */
 const timeoutMs = 60_000;
@@ -28,7 +33,8 @@ async function tested(t: ExecutionContext, answer: RequestListener) {
   return testUrl({
     host: HOST,
     probe,
-    proxyAddresses: [],
+    proxies: [],
+    target: recordTarget([], false),
     isLenient: false,
     lookUp: async () => [address],
     httpPort,
@@ -108,7 +114,7 @@ const JUDGED: readonly (readonly [string, readonly UrlOutcome[], isLenient: bool
 
 for (const [what, findings, isLenient, cause, remedy = /^$/] of JUDGED) {
   test(`the findings at all addresses are judged: ${what}`, (t) => {
-    const problem = judge({ host: HOST, proxyAddresses: ["10.0.0.1"], isLenient }, findings);
+    const problem = judge({ host: HOST, ...IN_LAN, isLenient }, findings);
     t.is(problem?.cause, cause);
     t.regex(problem?.remedy ?? "", remedy);
   });
@@ -138,7 +144,7 @@ test("a name is looked up in the hosts file, and then at the name server, which 
   const problem = await testUrl({
     host: "new.test",
     probe,
-    proxyAddresses: ["10.0.0.1"],
+    ...IN_LAN,
     isLenient: false,
     lookUp,
     httpPort: 80,

@@ -1,8 +1,10 @@
 /** Carries out the actions of the plan, for as long as the settings name one CA. */
+
 import { randomBytes } from "node:crypto";
 import { CertificateCause as Cause, type ProxyChallenge } from "../../../../api/generated/tswarm/v1/ingress.js";
 import type { LookUp } from "../../../../http/look-up.js";
 import { NoAnswerError } from "../../../../http/timed-request.js";
+import { isLetsEncrypt } from "../../../../model/ingress/acme-directory.js";
 import { AcmeClient } from "../acme/acme-client.js";
 import { txtValue } from "../acme/signing.js";
 import type { Proxies } from "../contract.js";
@@ -17,6 +19,7 @@ import { OrderRun } from "./order-run.js";
 import { type Action, type HostFacts, type Memory, needsTest, ordersUntested, STRICT_TESTS } from "./plan.js";
 import { signPrivately } from "./private-ca.js";
 import { problemOf } from "./problems.js";
+import { type RecordTarget, recordTarget } from "./record-target.js";
 import { askAdvice } from "./renewal-advice.js";
 
 export interface HostJobsOptions extends Omit<Job, "signal"> {
@@ -106,7 +109,8 @@ export class HostJobs {
     };
     const isUntested = ordersUntested(facts, job.clock.now());
     const { client } = this.#accounts;
-    await new OrderRun({ job, subject, client, account, challengeType, isUntested, untilReachable }).run();
+    const target = this.#recordTarget();
+    await new OrderRun({ job, subject, client, account, challengeType, target, isUntested, untilReachable }).run();
   }
 
   async #test({ signal }: Job, { host, memory }: HostFacts): Promise<void> {
@@ -120,9 +124,13 @@ export class HostJobs {
     const probe = this.#probe;
     await this.#untilAnswered(probe.token, signal);
     const isLenient = (memory.localFailure?.count ?? 0) >= STRICT_TESTS;
-    const proxyAddresses = proxies.addresses();
-    const problem = await testUrl({ host, probe, proxyAddresses, isLenient, lookUp, httpPort, signal });
+    const test = { host, probe, proxies: proxies.nodes(), target: this.#recordTarget(), isLenient };
+    const problem = await testUrl({ ...test, lookUp, httpPort, signal });
     if (problem) throw new LocalFailure(problem);
+  }
+
+  #recordTarget(): RecordTarget {
+    return recordTarget(this.options.proxies.nodes(), isLetsEncrypt(this.options.directory));
   }
 
   async #untilAnswered(token: string, signal: AbortSignal): Promise<void> {

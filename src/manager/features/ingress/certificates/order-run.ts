@@ -2,6 +2,7 @@
  * Takes one order to its end, from wherever an earlier leader has left it. The CA's view of the order says which step is next, and what a step needs
  * is committed before the CA hears of it. So a leader that was deposed, and can commit nothing, starts no step that its successor does not know.
  */
+
 import type { CertificateOrder, CertificateRecord } from "../../../../api/generated/tswarm/v1/certificates.js";
 import type { ProxyChallenge } from "../../../../api/generated/tswarm/v1/ingress.js";
 import { utcText } from "../../../../api/time.js";
@@ -19,6 +20,7 @@ import { failedEvent, obtainedEvent } from "./events.js";
 import { commit, type Job, pause } from "./job.js";
 import { DAY_MS, MINUTE_MS, nextFailure, withFinalization, withOrder } from "./limits.js";
 import { obtainedOf } from "./obtained.js";
+import { type RecordTarget, withRecordTarget } from "./record-target.js";
 import { CERTIFICATES, changeAccount, changeRecord, keyOf, type Subject } from "./records.js";
 import { sealKey, unsealKey } from "./sealed-keys.js";
 
@@ -28,6 +30,8 @@ export interface OrderOptions {
   readonly client: AcmeClient;
   readonly account: Account;
   readonly challengeType: ChallengeType;
+  /** For the advice after a failed validation. */
+  readonly target: RecordTarget;
   /** Whether the URL test has failed. A failure is then expected, and must not lengthen the wait of an order whose test passes. */
   readonly isUntested: boolean;
   /** Resolves when the CA would find the answer. One for HTTP-01 is stored by then. @throws LocalFailure */
@@ -218,7 +222,7 @@ export class OrderRun {
     // A CA that has lost its data, or an order that has expired, says nothing about the name. Only the first time counts as no failure, so that it cannot loop.
     const hasLapsed = isForgotten || (!this.#done.has("order") && record?.order && (type === LAPSED || status === 404));
     const isFirstLapse = hasLapsed && !record?.failure;
-    const problem = refusalProblem(error, challengeType);
+    const problem = withRecordTarget(refusalProblem(error, challengeType), this.#options.target);
     // Another order would give another certificate that the leader's clock refuses, and use up the week's.
     const canGoOn = !this.#isVoid && (error.isTemporary || type === EARLY);
     const change = ({ order, failure, finalizedMs }: CertificateRecord) => ({
