@@ -114,14 +114,12 @@ for (const [title, [socket, saved, addresses, words]] of Object.entries(LOGINS))
 }
 
 test("why suggests the context's login for a node that is down", async (t) => {
-  const cluster = await startCluster(t, 2);
+  const cluster = await startCluster(t, 1);
   const nodes = { [nodeId(2)]: "ssh://root@second" };
   const env = laptop(t, { shop: { socket: `ssh://root@first${cluster.socket}`, nodes } });
-  cluster.agents[1]!.stop();
-  await cluster.manager.store.update((tx) => {
-    const node = tx.get("node", nodeId(2))!;
-    tx.update("node", { ...node, status: { ...node.status!, addr: "10.88.0.12", state: NodeState.DOWN } });
-  });
+  const node = addressedNode("host2");
+  const status = { ...node.status!, state: NodeState.DOWN };
+  await cluster.manager.store.update((tx) => tx.create("node", { ...node, id: nodeId(2), status }));
   const { stdout, stderr } = await execute(["--context", "shop", "why", "host2"], env);
   t.regex(stdout, /^ +ssh root@second systemctl status tswarmd$/m, stderr);
 });
