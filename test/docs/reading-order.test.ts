@@ -22,6 +22,6 @@ test("each guide links to the next one of the index, and the last one to the ref
 
 test("the index lists every page of the manual once", (t) => {
   const index = ["docs/README.md", ...["Guides", "Reference"].flatMap(indexRows).flat()];
-  const isPage = (path: string) => /^docs\/(reference\/)?[^/]+\.md$/.test(path);
+  const isPage = (path: string) => /^docs\/(reference\/|upgrade-notes\/)?[^/]+\.md$/.test(path);
   t.deepEqual(index.filter(isPage).sort(), projectFiles().filter(isPage).sort());
 });
