@@ -140,7 +140,7 @@ function tryIpvs(): UsableDriver | string {
   if (!hasIpvs()) return "the kernel has no IPVS (module ip_vs)";
   const candidates = FLAVOURS.map((flavour) => ({ flavour, commands: findIptables(flavour) }));
   if (candidates.every(({ commands }) => typeof commands === "string")) {
-    return "iptables is missing: install it, and restart tswarmd";
+    return "iptables is missing; install iptables, and restart tswarmd";
   }
   const reasons: string[] = [];
   for (const { flavour, commands } of candidates) {

@@ -251,7 +251,7 @@ export class NftSocket implements Disposable {
       setsockoptInt(fd, SOL_SOCKET, SO_SNDBUF, writer.length);
       if (writer.length + RESERVED_BYTES > getsockoptInt(fd, SOL_SOCKET, SO_SNDBUF)) {
         throw new NetlinkTransportError(
-          `nf_tables: the rules are too large for a user namespace: set net.core.wmem_max=${writer.length} on the container's host`,
+          `nf_tables: the rules are too large for a user namespace; set net.core.wmem_max=${writer.length} on the container's host`,
         );
       }
     }

@@ -89,7 +89,7 @@ export function checkPropagation(mountInfo: string): void {
   const mountPoint = [NAMESPACE_FOLDER, "/run", "/"].find((folder) => mountState(mountInfo, folder) !== "none");
   if (mountPoint !== undefined && mountState(mountInfo, mountPoint) === "private") {
     throw new Error(
-      `${mountPoint} is not a shared mount: run "mount --make-rshared ${mountPoint}" before starting tswarmd`,
+      `${mountPoint} is not a shared mount; run "mount --make-rshared ${mountPoint}" before starting tswarmd`,
     );
   }
 }

@@ -5,7 +5,7 @@
 import { quote } from "./shell.js";
 
 const REFUSAL =
-  "tswarm starts this unit only once: what it ran has ended, and the cluster decides whether to repeat it";
+  "tswarm starts this unit only once; its process has ended, and the cluster decides whether to start a new one";
 
 /** Returns the first line of a unit's script. @param trace a file that the first start creates before it does any work */
 export function refuseSecondStart(trace: string): string {

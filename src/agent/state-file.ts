@@ -30,7 +30,9 @@ export function readStateFile<Value>(path: string, parse: (contents: Buffer) => 
     return parse(contents);
   } catch (error) {
     if (isFromBeforeBoot(path)) return undefined;
-    throw new Error(`${path} is corrupt (${(error as Error).message}): remove it when no task is running on this node`);
+    throw new Error(
+      `${path} is corrupt (${(error as Error).message}); remove the file when no task is running on this node`,
+    );
   }
 }
 

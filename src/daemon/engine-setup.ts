@@ -70,12 +70,12 @@ export async function setUpEngine(stateDir: string, setup: EngineSetup): Promise
   if (setup.onlyIfInstalled && !engine && !hasDockerd) return "Docker Engine is not installed";
   if (engine && !isSameFile(configFile, engine.configFile)) {
     throw new Error(
-      `Docker Engine reads ${engine.configFile}, not ${configFile}: leave out --config-file, or name another engine with --pid-file`,
+      `Docker Engine reads ${engine.configFile}, not ${configFile}; leave out --config-file, or name another engine with --pid-file`,
     );
   }
   if (engine?.hasRuntimeFlag) {
     throw new Error(
-      `Docker Engine has the flag --add-runtime, and would not start with a runtime in ${configFile} too: move its runtimes to that file, and restart it`,
+      `Docker Engine has the flag --add-runtime, and would not start with a runtime in ${configFile} too; move the runtimes from the flag to that file, and restart Docker Engine`,
     );
   }
 
@@ -107,7 +107,7 @@ async function loadRuntime({ pid, configFile }: EngineProcess, path: string): Pr
   while (!(await isLoaded())) {
     if (performance.now() > endMs) {
       throw new Error(
-        `Docker Engine has not loaded the runtime ${OCI_RUNTIME} from ${configFile}: fix the error that "journalctl -u docker" shows, and run "systemctl reload docker"`,
+        `Docker Engine has not loaded the runtime ${OCI_RUNTIME} from ${configFile}; fix the error that "journalctl -u docker" shows, and run "systemctl reload docker"`,
       );
     }
     await setTimeout(POLL_INTERVAL_MS);
@@ -132,7 +132,7 @@ function editConfig(stateDir: string, configFile: string, isRemoval: boolean, en
   if (user !== undefined) {
     const which = `container ${user.slice(0, 12)}${more.length > 0 ? ` and ${more.length} more` : ""}`;
     throw new Error(
-      `the runtime ${OCI_RUNTIME} is in use by ${which}: remove them, or recreate them through Docker Engine's own socket`,
+      `the runtime ${OCI_RUNTIME} is in use by ${which}; remove each such container, or recreate it through Docker Engine's own socket`,
     );
   }
   if (isRemoval) removeRuntime(stateDir);
@@ -156,7 +156,7 @@ function describeChange(previous: string | undefined, own: string, isRemoval: bo
   const runtime = `the runtime ${OCI_RUNTIME}`;
   if (previous === undefined || previous === own) return `${isRemoval ? "removed" : "added"} ${runtime}`;
   const change = isRemoval ? `removed ${runtime} (${previous})` : `replaced ${runtime} (${previous}) with ${own}`;
-  return `${change}; it belonged to another state directory, whose node can no longer start containers`;
+  return `${change}; the old runtime belonged to a tswarmd with another state directory, which can no longer start containers`;
 }
 
 /**
@@ -199,12 +199,12 @@ function parse(text: string, file: string): EngineConfig {
   } catch (error) {
     // The parser's message may quote the file, which can hold a proxy's password, and this one reaches all clients.
     const reason = /^.* at position \d+.*$/.exec((error as Error).message)?.[0] ?? "it is not valid JSON";
-    throw new Error(`cannot parse ${file}: ${reason}: fix it and try again`);
+    throw new Error(`cannot parse ${file}: ${reason}; fix the file and try again`);
   }
-  if (!isMapping(value)) throw new Error(`${file} is not a JSON object: fix it and try again`);
+  if (!isMapping(value)) throw new Error(`${file} is not a JSON object; fix the file and try again`);
   const config: EngineConfig = value;
   if (!isMapping(config.runtimes ?? {}))
-    throw new Error(`"runtimes" in ${file} is not an object: fix it and try again`);
+    throw new Error(`"runtimes" in ${file} is not an object; fix the file and try again`);
   return config;
 }
 

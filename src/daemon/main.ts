@@ -143,7 +143,7 @@ async function run(flags: RunFlags, state: StateDirectory): Promise<void> {
 async function main(): Promise<void> {
   const command = readCommandLine(process.argv.slice(2));
   if (process.getuid?.() !== 0)
-    throw new Error("the daemon must run as root: it manages namespaces, links and packet filters");
+    throw new Error("the daemon must run as root, because it manages namespaces, links and packet filters");
   if (command.kind === "engine-setup") {
     process.stdout.write(`${await setUpEngine(command.stateDir, command.setup)}\n`);
     process.exit(0);

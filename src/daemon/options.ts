@@ -282,7 +282,9 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
       }
       const opening = flags.allow ? "--allow" : flags.dockerApiAddr && "--docker-api-addr";
       if (flags.hostAccess === false && opening) {
-        program.error(`error: --no-host-access conflicts with ${opening}, which gives access to the host: remove one`);
+        program.error(
+          `error: --no-host-access conflicts with ${opening}, which gives access to the host; remove one of the two flags`,
+        );
       }
       const problem = dashboardProblem(flags);
       if (problem) program.error(`error: ${problem}`);

@@ -34,10 +34,10 @@ export async function connectAsManager(host: ThisHost): Promise<Connection | und
 /** @throws ClientError when the host's manager waits for the unlock key */
 export function checkUnlocked({ engineInfo, daemon }: ThisHost): void {
   if (engineInfo.Swarm.LocalNodeState === "locked") {
-    throw new ClientError('Docker\'s manager on this host is locked: run "docker swarm unlock" first');
+    throw new ClientError('Docker\'s manager on this host is locked; to unlock the manager, run "docker swarm unlock"');
   }
   if (daemon?.state === LocalNodeState.NODE_LOCKED) {
-    throw new ClientError('the manager on this host is locked: run "tsctl unlock" first');
+    throw new ClientError('the manager on this host is locked; to unlock the manager, run "tsctl unlock"');
   }
 }
 

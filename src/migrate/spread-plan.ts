@@ -70,8 +70,8 @@ export function planSpread(
 
 function whyTasksStay({ spec }: Service, sample: Task): string | undefined {
   if (spec?.task?.restart?.condition === RestartCondition.NONE) return 'its restart condition is "none"';
-  if (atMostOneSetting(spec)) return "a slot must never have two tasks";
-  if (volumeUses(sample).some(({ isPerSlot }) => isPerSlot)) return "each slot has a volume of its own";
+  if (atMostOneSetting(spec)) return "the old and the new task of a replica must never run at the same time";
+  if (volumeUses(sample).some(({ isPerSlot }) => isPerSlot)) return "each replica has a volume of its own";
   const isPerNode = spec?.annotations?.labels[VOLUME_SCOPE_LABEL] === PER_NODE;
   const mount = readWorkload(spec?.task).settings.mounts.find((one) => holdsData(one, isPerNode));
   return mount && `its tasks keep data on their nodes in ${mount.target}`;

@@ -60,7 +60,7 @@ export async function issueTemporaryManager(
   if (!isManagerCertificate(certificatePem)) {
     // Both tokens look alike, so only the cluster's answer tells them apart.
     throw new FatalError(
-      `this is the worker join token: use the manager's; that will also remove the unused node ${issued.nodeId}, which this attempt has left`,
+      `this is the worker join token, but the move needs the manager join token; this attempt has left the unused node ${issued.nodeId} in the cluster; run the command again with the manager join token, which also removes that node`,
     );
   }
   return { certificatePem, keyPem, rootPem };

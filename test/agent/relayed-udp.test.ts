@@ -81,7 +81,7 @@ kernelTest.serial("one socket answers from each address, also from those that ap
 kernelTest.serial("neither ports nor clients take all of the agent's file descriptors", NEEDS, async (t) => {
   const relay = await startRelay(t, 300);
   await until("the relay warns", () => relay.output() !== "");
-  t.regex(relay.output(), /^IPv6 clients cannot reach udp\/10180, .* and 12 more: raise the limit/);
+  t.regex(relay.output(), /^IPv6 clients cannot reach udp\/10180, .* and 12 more; raise the limit/);
   const files = () => readdirSync(`/proc/${relay.agent.pid}/fd`).length;
   const before = files();
   const client = await relay.open(CLIENT);

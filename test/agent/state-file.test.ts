@@ -37,7 +37,7 @@ test("a state file that was damaged since the last boot is an error, because tas
   await replaceStateFile(join(directory, "local.json"), "{");
   t.deepEqual(readdirSync(directory), ["local.json"]);
   t.throws(() => new NetworkStateFile(directory).readLocal(), {
-    message: /local\.json is corrupt .*: remove it when/,
+    message: /local\.json is corrupt .*; remove the file when/,
   });
 });
 

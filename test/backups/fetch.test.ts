@@ -57,7 +57,7 @@ test("files are listed and fetched, by those who may, and a failure leaves nothi
     refuses(`backup fetch --force data docs ${out}`, 1, /already exists: name another destination\n/);
     refuses(`backup fetch data sum ${out}/docs/note`, 1, /already exists.*--force/);
     tsctl(`backup fetch --force data sum ${out}/docs/note`);
-    refuses(`backup fetch data mnt/sum ${out}`, 1, /has no "mnt\/sum": paths begin at the top of the volume/);
+    refuses(`backup fetch data mnt/sum ${out}`, 1, /has no "mnt\/sum"; a path begins at the top of the volume/);
     refuses(`backup fetch data ../repository ${out}`, 2, /must not contain "\.\."/);
     refuses(`backup fetch cluster state ${out}`, 1, /has no backup of volume cluster/);
     refuses(`backup fetch data sum ${out}/no/such`, 1, /cannot write .*: no such file or directory/);

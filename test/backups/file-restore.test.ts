@@ -52,7 +52,7 @@ test("a locked cluster of two managers comes back from a file, on another host",
     await cluster.startWaiting("host2");
     await cluster.until("the manager is locked", () => /locked/.test(cluster.outcome(["node", "ls"], "host2").stderr));
     const init = ["init", "--force-new-cluster", "--advertise-addr", cluster.host("host2").address];
-    refuses(/run "tsctl unlock" first/, init, "host2");
+    refuses(/this manager is locked\b.*tsctl unlock/s, init, "host2");
     execFileSync(process.execPath, [TSCTL, "-s", cluster.socketOf("host2"), "unlock"], { input: unlockKey });
     t.regex(cluster.control([...init, "--task-history-limit", "7"], "host2"), /is now a manager/);
     t.regex(cluster.control(["info"], "host2"), /Retention Limit: +7\n/);

@@ -60,7 +60,7 @@ test.serial("a file that the server has overwritten is not switched to, and an o
   await tsctl("backup create data");
   const failed = await outcome("backup restore data --force");
   t.is(failed.status, 1);
-  t.regex(failed.stderr, /the load has left only .*load-offline=true/);
+  t.regex(failed.stderr, /the volume has only .* after loading a dump .*load-offline=true/);
   await untilKeys("one.1", KEYS);
   await tsctl("backup create data");
   t.regex(await tsctl("backup ls"), /^data +nas +unloadable /m);

@@ -139,7 +139,9 @@ test.serial("a flipped bit is found by reading, and is repaired or its file is n
     // restic 0.17 and later repair it.
     if (found.remedy !== "") {
       t.regex(found.remedy, /^move data\/\S+ out of the repository, then back up again$/);
-      await t.throwsAsync(run(bed, VERIFY, REMOVE_DAMAGED), { message: /no backup was removed, because a repair may/ });
+      await t.throwsAsync(run(bed, VERIFY, REMOVE_DAMAGED), {
+        message: /no backup was removed, because the damaged backups may be repairable/,
+      });
       shell(bed.repository.location, `rm ${found.remedy.split(" ")[1]}`);
       await run(bed, CHECK);
     }
@@ -225,7 +227,7 @@ test.serial(
     const second = await run(bed, PREPARE, COPY, CHECK, PRUNE);
     t.like(second, { cause: "", warnings: [] });
     const { warnings } = await run(bed, keep(1));
-    t.regex(warnings.join("\n"), /^the retention is not applied, .* is append-only: .*: set keep=all, [^\n]*$/);
+    t.regex(warnings.join("\n"), /^old backups are not removed, .* is append-only: .*; set keep=all, [^\n]*$/);
     const facts = { kind: "stopped", timeMs: Date.now(), bytes: 0, nodeName: "", labels: {} } as const;
     const verify = () => Promise.reject(new Error("a file has changed"));
     await t.throwsAsync(bed.restic().save({ data: bed.data, facts, parent: undefined, verify }, NEVER), {

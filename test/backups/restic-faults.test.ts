@@ -107,7 +107,7 @@ test.serial("a full repository and a wrong password are named, and the earlier b
   bed.markTarget();
   const earlier = await bed.run(CREATE, COPY);
   shell(bed.data, "head -c 30M /dev/urandom >large");
-  const full = { message: /repository .*volume-data is full: free space there/ };
+  const full = { message: /repository .*volume-data is full; .*free space there/ };
   await t.throwsAsync(bed.run(COPY), full);
   shell(bed.target, "cat /dev/zero >filler 2>/dev/null || :");
   await t.throwsAsync(bed.run(COPY), full);
@@ -117,7 +117,7 @@ test.serial("a full repository and a wrong password are named, and the earlier b
 
   const { repository } = bed;
   bed.repository = { ...repository, password: "another" };
-  await t.throwsAsync(bed.run(CREATE), { message: /wrong password for repository .*: use the recovery key/ });
+  await t.throwsAsync(bed.run(CREATE), { message: /wrong password for repository .*; use the recovery key/ });
   bed.repository = repository;
   t.regex(bed.byHand("check", "--read-data"), /no errors were found/);
 });
@@ -138,10 +138,10 @@ test.serial("a server that is silent or gone is named without its password", asy
   const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
   bed.repository = { ...bed.repository, location: `rest:http://me:hidden-word@${address}/data/` };
   const silent = await t.throwsAsync(bed.restic({ stallMs: 3000 }).backups(NEVER));
-  t.regex(silent.message, /^repository rest:http:\/\/me:\*\*\*@.* does not respond: check/);
+  t.regex(silent.message, /^repository rest:http:\/\/me:\*\*\*@.* does not respond; check/);
   await once(server.close(), "close");
   const gone = await t.throwsAsync(bed.run(CREATE));
-  t.regex(gone.message, /cannot reach repository .*: connection refused: check that the server runs/);
+  t.regex(gone.message, /cannot reach repository .*: connection refused; check that the server runs/);
   t.notRegex(gone.message, /hidden-word/);
 });
 

@@ -129,7 +129,10 @@ test.serial("a project's database is backed up on a schedule with its log, and f
     t.regex((await cluster.outcomeMeanwhile(["why"])).stdout, new RegExp(`has\\s+no\\s+backup:\\s+${name}`));
 
     await sql("shop_app", "INSERT INTO rows VALUES (1)");
-    t.regex(await tsctl("backup create", name), /side file \/app\.db-wal is not in the mount: the backup has its/);
+    t.regex(
+      await tsctl("backup create", name),
+      /side file \/app\.db-wal is not in the mount; the backup has the commits/,
+    );
     await sql("shop_app", "INSERT INTO rows VALUES (2)");
     t.is(shell("host1", "sqlite3 'file:shop/app.db?immutable=1' 'SELECT count(*) FROM rows'"), "0");
     await tsctl("service update shop_app --label-add", "tswarm.backup.schedule=* * * * *");
@@ -174,7 +177,10 @@ test.serial("a database that is taken over, or sent to a volume, is backed up wi
       ["sent_app", sent],
     ] as const) {
       await sql(service, "INSERT INTO rows VALUES (1)");
-      t.regex(await tsctl("backup create", name), /side file \/app\.db-wal is not in the mount: the backup has its/);
+      t.regex(
+        await tsctl("backup create", name),
+        /side file \/app\.db-wal is not in the mount; the backup has the commits/,
+      );
       await sql(service, "INSERT INTO rows VALUES (2)");
       t.is(await sql(service, ROWS), "1,2");
       await tsctl(`backup restore ${name} --force`);

@@ -97,7 +97,7 @@ function restore(stateDir: string, target = share, ...flags: readonly string[]) 
 slowTest("a layer is stored once, and expires with its last backup; a lost one is a warning", (t) => {
   const first = backUp();
   t.is(first.status, 0);
-  t.regex(first.stderr, /the backup lacks the image tswarm.internal\/lost:1@sha256:\w{12}: a layer is on no node/);
+  t.regex(first.stderr, /the backup lacks the image tswarm.internal\/lost:1@sha256:\w{12}: no running node has one of/);
   t.notRegex(first.stderr, /does not include/);
   const firstBytes = storedBytes();
   t.true(firstBytes > 3 * LAYER_BYTES);

@@ -62,15 +62,15 @@ test("a manager comes back from a scheduled or an earlier backup, also with expi
     await cluster.until("the schedule has made a backup", () => backups().length > 1);
     tsctl("backup-target", "update", "--cluster-schedule", "", "main");
 
-    refuses(/the recovery key is not that of this target/, [], KEY.replace("0", "1"));
+    refuses(/the recovery key does not open this backup target/, [], KEY.replace("0", "1"));
     refuses(/recovery key must be one line/, [], "");
     refuses(/there is no backup target/, ["--repository", directory]);
     refuses(/folder is missing or empty/, ["--repository", join(directory, "none")]);
-    refuses(/no backup is that old; the oldest is of /, ["--at", "2020-01-01T00:00:00Z"]);
+    refuses(/no backup is that old; the oldest backup is from /, ["--at", "2020-01-01T00:00:00Z"]);
     refuses(/--env-file: cannot read the file/, ["--env-file", join(directory, "none")]);
     refuses(/none0: advertise address must be/, ["--advertise-addr", "none0"]);
     const stateDir = cluster.stateDir("host1");
-    t.regex(restore(stateDir).stderr, /stop it first/);
+    t.regex(restore(stateDir).stderr, /to stop that tswarmd/);
 
     const replaceManager = async (flags: readonly string[], meanwhile?: () => Promise<void>) => {
       await cluster.stopDaemon("host1");

@@ -93,7 +93,7 @@ async function processTask(t: ExecutionContext, cluster: Cluster): Promise<void>
   await tsctl(cluster, "exec own.1 sh -c", "echo row >/srv/rows");
   const { status, stderr } = await cluster.outcomeMeanwhile(["volume", "backup", "own"]);
   t.not(status, 0);
-  t.regex(stderr, /own\.1 has files in an anonymous volume at \/srv, which a stop of the process would delete/);
+  t.regex(stderr, /own\.1 has files in an anonymous volume at \/srv, which would be deleted when the backup stops/);
   t.is(await tsctl(cluster, "exec own.1 cat /srv/rows"), "row\n");
   await tsctl(cluster, "service rm own");
 }

@@ -43,11 +43,11 @@ test("a lost cluster comes back from its backup, with its services, secrets and 
       const { status, stderr } = spawnSync(program!, args, { encoding: "utf8" });
       return { status, stderr };
     };
-    t.regex(restore(file).stderr, /another tswarmd .* is using the state directory.*stop it first/);
+    t.regex(restore(file).stderr, /another tswarmd .* is using the state directory.*to stop that tswarmd/);
     // A manager that has only lost its daemon shuts down in its own time, and writes to its folder meanwhile.
     cluster.killManager("host1");
     await cluster.stopDaemon("host1", "SIGKILL");
-    t.regex(restore(file).stderr, /already belongs to a node of a cluster: .*tswarmd leave --force/);
+    t.regex(restore(file).stderr, /already belongs to a node of a cluster; .*tswarmd leave --force/);
     cluster.leave("host1");
     rmSync(stateDir, { recursive: true, force: true });
 

@@ -172,7 +172,10 @@ async function change(t: ExecutionContext, cluster: Cluster): Promise<void> {
       cluster.control(words("service ps --no-trunc bare")).includes("172.18.0.0/29 is full")
     );
   });
-  t.regex(await refusal(cluster, "host1", "net gateway auto"), /cannot change their address: stop bare\./);
+  t.regex(
+    await refusal(cluster, "host1", "net gateway auto"),
+    /cannot move to another gateway subnet while they run; stop bare\./,
+  );
   await works("172.18.0.0/29");
 }
 

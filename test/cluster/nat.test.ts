@@ -37,7 +37,7 @@ asRoot("tunnels stay on a shared private network, and pass NAT where there is no
       remoteAddrs: [cluster.remoteAddress("a")],
       dataPathAddr: publicOf("c"),
     });
-    await t.throwsAsync(joining, { message: /uses IPsec, which does not pass this host's NAT/ });
+    await t.throwsAsync(joining, { message: /uses IPsec, which does not work through NAT/ });
     await Promise.all([node("a").leave(true), node("b").leave(true)]);
 
     const init = cluster.outcome(["init", "--data-path-addr", publicOf("c"), "--network-encryption", "ipsec"], "c");

@@ -91,14 +91,14 @@ test("an engine with --add-runtime gets no runtime in its file, with which it wo
   t.teardown(() => void engine.kill());
   await once(engine.stdout, "data");
   writeFileSync(setup.pidFile, `${engine.pid}`);
-  await t.throwsAsync(setUpEngine(folder, setup), { message: /has the flag --add-runtime.*move its runtimes/ });
+  await t.throwsAsync(setUpEngine(folder, setup), { message: /has the flag --add-runtime.*move the runtimes/ });
   t.false(existsSync(setup.configFile));
 });
 
 for (const text of ["{", "[]", "null", '{"a": 1,}', '{"runtimes": []}']) {
   test(`a configuration that the engine could not read is named and left alone: ${text}`, (t) => {
     t.throws(() => withRuntime(text, "/etc/docker/daemon.json", PATH), {
-      message: /\/etc\/docker\/daemon\.json.*: fix it and try again$/,
+      message: /\/etc\/docker\/daemon\.json.*; fix the file and try again$/,
     });
   });
 }
@@ -120,7 +120,7 @@ test("set-up makes the runtime and the configuration, and its removal leaves nei
   t.true(
     (await setUpEngine(other, setup)).includes(`replaced the runtime tswarm (${runtimes.tswarm.path}) with ${other}/`),
   );
-  t.regex(await setUpEngine(folder, setup), /it belonged to another state directory/);
+  t.regex(await setUpEngine(folder, setup), /the old runtime belonged to a tswarmd with another state directory/);
   await setUpEngine(folder, { ...setup, isRemoval: true });
   t.false(existsSync(setup.configFile) || existsSync(runtimes.tswarm.path));
 });

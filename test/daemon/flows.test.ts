@@ -182,7 +182,7 @@ async function removed(t: ExecutionContext, one: DaemonHost, two: DaemonHost, jo
   const { nodeId } = await two.node.info();
   await removeNode(one.control, nodeId);
   await until("it has heard of it", async () => (await two.node.info()).state === LocalNodeState.NODE_ERROR);
-  t.regex((await two.node.info()).error, /^the cluster has removed this node: run "tsctl leave"/);
+  t.regex((await two.node.info()).error, /^the cluster has removed this node; .*run "tsctl leave"/);
   await two.stop();
   await two.start();
   await until("it is told again", async () => (await two.node.info()).state === LocalNodeState.NODE_ERROR);

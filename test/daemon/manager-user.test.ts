@@ -108,7 +108,7 @@ asRoot("a socket where it can make none is a link to one that it can", (t) => {
   t.throws(() => linkedSocket(socket, USER), { message: /exists and is not a socket/ });
   chmodSync(path, 0o700);
   t.throws(() => linkedSocket(join(path, "other.sock"), USER), {
-    message: /has no permission to access .*: chmod o\+x/,
+    message: /has no permission to access .*; .*run "chmod o\+x/,
   });
 });
 

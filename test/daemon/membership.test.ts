@@ -51,7 +51,7 @@ test("a corrupt membership file is rejected in one line with a remedy", (t) => {
     writeFileSync(join(path, "membership.json"), text);
     const error = t.throws(() => readMembership(path), {
       name: "MembershipError",
-      message: /membership\.json .*: restore it from a backup/,
+      message: /membership\.json .*; restore the file from a backup/,
     });
     t.false(error?.message.includes("\n"));
   }

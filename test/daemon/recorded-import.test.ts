@@ -23,7 +23,7 @@ test.serial("a locked backup of one of three managers becomes a cluster that ope
   mkdirSync(join(stateDir, "volumes"), { recursive: true });
   writeFileSync(join(stateDir, "volumes/kept"), "");
   await refused(join(folder, "state"), /^the state directory .* overlaps /);
-  await refused(stateDir, /is locked: give the unlock key with --unlock-key-file$/);
+  await refused(stateDir, /is locked; give the unlock key with --unlock-key-file$/);
   t.deepEqual(host!.files(), ["volumes"]);
 
   const [program, ...args] = inNamespaceCommand(host!.host.namespace, [

@@ -19,7 +19,7 @@ test("the newest backup up to a time is chosen, by the whole seconds that lists 
     [undefined, 5000, 4999, 1000].map((atMs) => backupAt(BACKUPS, atMs).id),
     ["5500", "5500", "1500", "1500"],
   );
-  t.throws(() => backupAt(BACKUPS, 999), { message: /the oldest is of 1970-01-01T00:00:01Z/ });
+  t.throws(() => backupAt(BACKUPS, 999), { message: /the oldest backup is from 1970-01-01T00:00:01Z/ });
   t.throws(() => backupAt([]), { message: /has no backup/ });
 });
 

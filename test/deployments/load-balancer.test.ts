@@ -182,7 +182,11 @@ kernelTest.serial(
       await cluster.until("host2 reports the algorithm", () =>
         /fix: service web is balanced by round robin/.test(cluster.outcome(["net", "inspect", "shop"]).stdout),
       );
-      await untilLogged(cluster, "host2", /service web is balanced by round robin, because .* lacks least-connections/);
+      await untilLogged(
+        cluster,
+        "host2",
+        /service web is balanced by round robin, because .* does not support least-connections/,
+      );
       await cluster.until("host2 serves", () => answersAt(cluster, cluster.host("host2").address).join() === "1,2");
       cluster.control(algorithm("round-robin"));
 

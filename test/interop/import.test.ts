@@ -133,7 +133,9 @@ const moveOneHost = test.macro((t: ExecutionContext, isLocked: boolean) =>
       (await shop.docker("service", "ps", "--format", "{{.CurrentState}}", "shop_web")).includes("Shutdown"),
     );
     shop.copy();
-    t.throws(() => shop.import(shop.backup, ...flags), { message: /can be imported, but .* is still this node/ });
+    t.throws(() => shop.import(shop.backup, ...flags), {
+      message: /can be imported, but .* is still running as this swarm node/,
+    });
     await shop.docker("swarm", "leave", "--force");
     t.throws(() => shop.import(shop.swarmFolder), { message: /is empty, as after "docker swarm leave"/ });
 
@@ -195,7 +197,7 @@ test.serial("a stopped manager's folder with a long log and running tasks is res
     rmSync(join(shop.backup, LOG_FOLDER, segments().sort().at(-1)!));
     t.throws(() => shop.import(shop.backup), { message: /the segment after it is missing/ });
     const report = shop.import(shop.swarmFolder);
-    t.regex(report, /2 nodes, 2 services, 2 networks, 2 secrets.*cannot run.*service odd.*Before it starts, move/);
+    t.regex(report, /2 nodes, 2 services, 2 networks, 2 secrets.*cannot run.*service odd.*Before dockerd starts, move/);
     renameSync(shop.swarmFolder, `${shop.swarmFolder}.saved`);
     await engine.restart();
     await cluster.startDaemon("m");

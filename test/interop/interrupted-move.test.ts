@@ -110,20 +110,28 @@ test.serial("a move asks first, outlasts a lost connection, and needs the manage
       t.not(status, 0);
       t.regex(output, expected);
     };
-    await refused("m", ["host"], /m will move from Docker to tswarm[\s\S]*nothing was changed: add --yes/);
+    await refused(
+      "m",
+      ["host"],
+      /m will move from Docker to tswarm[\s\S]*nothing was changed, because there is no terminal[\s\S]*[Aa]dd --yes/,
+    );
     await refused("w", ["host", "--yes"], /a worker needs the manager join token/);
-    await refused("w", ["host", "--token-file", hosts.tokenFile], /nothing was changed: add --yes/);
+    await refused(
+      "w",
+      ["host", "--token-file", hosts.tokenFile],
+      /nothing was changed, because there is no terminal[\s\S]*[Aa]dd --yes/,
+    );
     await one.expectWorking("docker");
     const workerToken = await hosts.docker("m", "swarm", "join-token", "--quiet", "worker");
     await refused("w", ["host", "--yes", "--token-file", "-"], /this is the worker join token/, workerToken);
     const hangUp = { signalAt: "Drain this node ...", signal: "SIGHUP" } as const;
     t.like(await hosts.migrate("w", ["host", "--yes", "--token-file", hosts.tokenFile], hangUp), { status: 0 });
-    t.like(await hosts.migrate("w", ["host"]), { status: 0, output: "This host is tswarm's node already.\n" });
+    t.like(await hosts.migrate("w", ["host"]), { status: 0, output: "This host already runs tswarm.\n" });
     await one.expectWorking("docker");
     const interrupt = { signalAt: "Demote this node ...", signal: "SIGINT" } as const;
     const { status, output } = await hosts.migrate("m", ["host", "--yes"], interrupt);
     t.is(status, 130);
-    t.regex(output, /run "tsctl migrate host" to continue, or "tsctl migrate back"/);
+    t.regex(output, /To continue the move: +tsctl migrate host\s+To reverse the move: +tsctl migrate back/);
     await one.finish("tswarm");
   }),
 );

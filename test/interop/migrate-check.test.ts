@@ -79,7 +79,7 @@ test.serial("check names what stands in the way, and holds keep a volume without
       await operator.containers("w"),
     ];
     const before = await state();
-    t.regex(await operator.findings(), /^refusal host m: tswarmd does not run/m);
+    t.regex(await operator.findings(), /^refusal host m: tswarmd is not running/m);
     // This is what the package's installation does: it registers the runtime, which reloads the engine, and starts tswarmd.
     for (const host of ["m", "w"]) await cluster.startWaiting(host);
     const isRegistered = async (host: string) =>
@@ -99,7 +99,7 @@ test.serial("check names what stands in the way, and holds keep a volume without
     t.regex(report.all, /1\. w \(worker\)\n +2\. m \(leader\)/);
     t.notRegex(report.all, /.{81}/);
     t.regex((await operator.tsctl("migrate check", "w")).all, /this host is a worker/);
-    t.regex(found, /^warning host w: this check sees only its own host's firewall/m);
+    t.regex(found, /^warning host w: the firewall was not checked/m);
     t.like(await operator.tsctl("migrate check --this-host", "w"), { exitCode: 0 });
     t.like(await operator.status(), { order: ["w", "m"], holds: [], temporaryNodes: [] });
     t.like(await operator.status("w"), { thisHost: { side: "docker" }, hosts: undefined });
@@ -162,7 +162,7 @@ test.serial("an only host is checked for its import, and a follower sees that an
     await operator.tsctl(`init --advertise-addr ${cluster.host("f").address}`, "f");
     const back = await operator.tsctl("migrate check --back", "f");
     t.is(back.exitCode, 1);
-    t.regex(back.all, /has no saved state/);
+    t.regex(back.all, /no saved Docker state/);
     await operator.tsctl("leave --force", "f");
 
     for (const host of ["f", "x"]) await swarm.join(host, "m", await swarm.token("m", "manager"));

@@ -23,7 +23,7 @@ test.serial("hosts behind 1:1 NAT move, unless a network needs IPsec", (t) =>
     t.is(refused.status, 1);
     t.regex(
       refused.output.replace(/\s+/g, " "),
-      /its tunnels pass NAT at [\d.]+, which IPsec cannot: create safe again/,
+      /is behind NAT at [\d.]+, and .* IPsec do not work through NAT[\s\S]*[Cc]reate safe again/,
     );
     await swarm.docker("m", ["network", "rm", "safe"]);
 

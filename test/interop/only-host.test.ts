@@ -43,7 +43,10 @@ for (const flags of [[], ["--autolock"]]) {
       await hosts.docker("m", "network", "create", "--driver", "overlay", "later");
       const refused = await hosts.migrate("m", ["back", "--yes"]);
       t.is(refused.status, 1);
-      t.regex(refused.output.replace(/\s+/g, " "), /lacks the changes to network later: add --discard-changes/);
+      t.regex(
+        refused.output.replace(/\s+/g, " "),
+        /loses the changes to network later To accept that, add --discard-changes/,
+      );
       await finish("back", "--discard-changes");
     }),
   );
@@ -73,10 +76,10 @@ test.serial("the only host returns after deployments of an unchanged file, and n
     t.like(await hosts.migrate("m", ["host", "--yes"]), { status: 0 });
     const check = async () => (await hosts.migrate("m", ["check", "--back"])).output.replace(/\s+/g, " ");
     await hosts.docker("m", ...deploy);
-    t.notRegex(await check(), /lacks the changes/);
+    t.notRegex(await check(), /loses the changes/);
     write("debug");
     await hosts.docker("m", ...deploy);
-    t.regex(await check(), /lacks the changes to service shop_web: add --discard-changes/);
+    t.regex(await check(), /loses the changes to service shop_web To accept that, add --discard-changes/);
     write("info");
     t.like(await cluster.outcomeMeanwhile(deploy, "m"), { status: 0 });
     const { status, output } = await hosts.migrate("m", ["back", "--yes"]);
@@ -94,7 +97,7 @@ test.serial("a host with its own docker_gwbridge stays within that subnet, and r
     const ping = `ping -c 1 ${cluster.host("m").address} >/dev/null && ip route`;
     const { status, output } = await hosts.migrate("m", ["host", "--yes"]);
     t.is(status, 0, output);
-    t.regex(output.replace(/\s+/g, " "), /do not apply to tswarm0: com.docker.network.driver.mtu=1400/);
+    t.regex(output.replace(/\s+/g, " "), /do not apply to tswarm's bridge tswarm0: com.docker.network.driver.mtu=1400/);
     t.regex(await hosts.exec("m", "db", ping), /default via 10.11.0.129 /);
     t.like(await hosts.migrate("m", ["back", "--yes"]), { status: 0 });
     t.regex(await hosts.exec("m", "db", ping), /default via 10.11.0.1 /);

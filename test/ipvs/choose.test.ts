@@ -87,7 +87,7 @@ kernelTest("choosing leaves the thread in its namespace", { needs: ["load-balanc
 
 kernelTest("without iptables, IPVS is refused with what to install", { needs: ["ipvs"] }, (t) => {
   withPath("/nonexistent", () => {
-    const reason = "iptables is missing: install it, and restart tswarmd";
+    const reason = "iptables is missing; install iptables, and restart tswarmd";
     t.deepEqual(chooseLoadBalancer({ only: "ipvs" }), { name: "none", refused: [{ name: "ipvs", reason }] });
   });
 });

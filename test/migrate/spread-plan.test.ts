@@ -61,7 +61,7 @@ for (const [title, task, obstacle] of [
   ["a named volume", volume("data"), KEEPS_DATA],
   ["an anonymous volume", volume(""), KEEPS_DATA],
   ["a volume of another driver", volume("data", "ebs"), KEEPS_DATA],
-  ["a volume for each slot", volume("data{{.Task.Slot}}", "", { type: "nfs" }), "each slot has a volume of its own"],
+  ["a volume for each slot", volume("data{{.Task.Slot}}", "", { type: "nfs" }), "each replica has a volume of its own"],
   ["a writable folder of the host", mounting({ source: "/srv" }), KEEPS_DATA],
   ["no restarts", { restart: { condition: RestartCondition.NONE } }, 'its restart condition is "none"'],
   ["a volume on NFS", volume("data", "local", { type: "nfs" }), undefined],

@@ -21,10 +21,11 @@ a *        Docker   Leader    Ready    Active
 b          Docker   Manager   Ready    Active
 c          tswarm   Worker    Ready    Active
 
-Held with their volumes: db on b.
+Held by a constraint on the host of their volumes: db on b.
 
-Not held, because they were created or deployed since: new on c. Docker's
-scheduler could start them without their volumes until the next move holds them.
+Not held on the host of their volumes, because they were created or deployed
+after the last move: new on c. Docker could start these services on a host
+without their volumes, until the move of the next host adds the constraint.
 
 1 of 3 hosts runs tswarm. Next: run "tsctl migrate host" on b.
 `;
@@ -39,7 +40,7 @@ test("a host that is between the sides says how to go on", (t) => {
   t.deepEqual(status.thisHost, { hostname: "a", nodeId: "a", side: null, move: { goal: "tswarm", step: "enter" } });
   t.regex(
     statusText(status, 0).replaceAll("\n", " "),
-    /"tsctl migrate host" continues it, and "tsctl migrate back" rev/,
+    /To continue the move, run "tsctl migrate host"\. To reverse the move, run "tsctl migrate back"/,
   );
 });
 
@@ -60,9 +61,10 @@ test("once all hosts are back, the status names what remains, and the commands t
   const text = (hosts?: string[]) =>
     statusText(migrationStatus(ON_A, survey([web, HELD, { name: "plain" }], hosts), "docker"), 0);
   const expected = `These services still have constraints or labels that tswarm has added. Docker
-ignores the labels. A constraint keeps its service on the host of its volume:
-without it, Docker may start the service elsewhere with an empty volume.
-Removing a container label restarts the tasks. To remove them, run on a manager:
+ignores the labels. A constraint keeps a service on the host that has its
+volume. Without the constraint, Docker may start the service elsewhere with an
+empty volume. Removing a container label restarts the tasks. To remove the
+constraints and labels, run on a manager:
 
   docker service update db \\
     --constraint-rm node.id==b \\

@@ -95,7 +95,7 @@ test.serial("parts of a volume are shared, keep it in use, and never lead out of
   const whole = await run(taskWith([{ target: "/all" }], [volume("shared", "/all")]));
   t.is(whole.sh("cat /all/etc/conf /all/www/page"), "one more\npage");
   whole.sh(`mv /all/www /all/old; ln -s ${bed.folder} /all/www`);
-  await t.throwsAsync(run(parts("two")), { message: /www leads out of its volume/ });
+  await t.throwsAsync(run(parts("two")), { message: /www is missing, or is a link that points outside its volume/ });
   whole.sh("ln -sfn old /all/www");
   t.is((await run(parts("two"))).sh("cat /www/page"), "page");
 });

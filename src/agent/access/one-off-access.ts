@@ -16,7 +16,7 @@ export function oneOffAccess(find: (taskId: string) => TaskController | undefine
     const deadline = performance.now() + ASSIGNMENT_TIMEOUT_MS;
     while (!find(taskId) && !gone.aborted && performance.now() < deadline) await pause(POLL_MS, gone);
     const controller = find(taskId);
-    if (!controller?.attach) throw notFound(`the one-off task ${taskId} has not reached its node`);
+    if (!controller?.attach) throw notFound(`the one-off task ${taskId} was not delivered to its node in time`);
     return controller.attach(spec, gone).catch((error: unknown) => {
       throw error instanceof TaskError ? failedPrecondition(error.message) : error;
     });

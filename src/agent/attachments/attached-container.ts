@@ -133,7 +133,7 @@ function publishedPorts(
       if (!ANY_ADDRESS.has(address) && !IPV4.test(address)) {
         if (isOnEngineNetwork) return [];
         throw new AttachmentRequestError(
-          `port ${port} cannot be published at ${address}: specify an IPv4 address of this node, or none`,
+          `port ${port} cannot be published at ${address}; specify an IPv4 address of this node, or leave the address out`,
         );
       }
       const [first = 0, last = first] = wanted.split("-").map(Number);

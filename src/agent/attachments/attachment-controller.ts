@@ -125,7 +125,7 @@ export class AttachmentController implements TaskController {
   }
 
   async terminate(): Promise<void> {
-    throw new TaskError("this is a standalone container: stop it with docker", true);
+    throw new TaskError("this is a standalone container; stop the container with docker", true);
   }
 
   async remove(): Promise<void> {

@@ -55,7 +55,7 @@ export function backupFilesHandler(node: BackupNode): CallHandler {
   let running = 0;
   const handler = streamHandler(ResticFilesService.read, async ({ requests, send, over }) => {
     for await (const request of requests) {
-      if (running >= MAX_AT_ONCE) throw resourceExhausted(`${running} backups are being read: try again later`);
+      if (running >= MAX_AT_ONCE) throw resourceExhausted(`${running} backups are being read; try again later`);
       running++;
       return serve(node, request, (part) => send({ part }), over).finally(() => running--);
     }
@@ -101,7 +101,9 @@ async function list(reading: Reading): Promise<void> {
     await reading.send({ $case: "entries", value: { entries: entries.splice(0, ENTRIES_IN_PART) } });
   }
   if (count > MAX_LISTED) {
-    throw resourceExhausted(`only ${MAX_LISTED} of the folder's ${count} entries are listed: fetch it to see all`);
+    throw resourceExhausted(
+      `only ${MAX_LISTED} of the folder's ${count} entries are listed; fetch the folder to see all entries`,
+    );
   }
 }
 
@@ -120,7 +122,10 @@ async function fetch(reading: Reading): Promise<void> {
     }
   });
   if (entry.type !== "file" && entry.type !== "dir") {
-    const what = entry.type === "symlink" ? "a symbolic link: fetch its folder" : "neither a file nor a folder";
+    const what =
+      entry.type === "symlink"
+        ? "a symbolic link; fetch the folder that contains the link"
+        : "neither a file nor a folder";
     throw failedPrecondition(`${JSON.stringify(path)} in backup ${snapshotId} is ${what}`);
   }
   const content: BackupContent = { ...below, entry, sizeBytes: below.sizeBytes + entry.sizeBytes };
@@ -147,8 +152,8 @@ async function walk(
   };
   await restic.inspect({ args: ["ls", "--json", ...flags, snapshotId, top], onLine }, signal);
   if (own) return own;
-  const advice = `paths begin at the top of the volume, and "tsctl backup files ${volume}" lists that`;
-  throw notFound(`backup ${snapshotId} of volume ${volume} has no ${JSON.stringify(path)}: ${advice}`);
+  const advice = `a path begins at the top of the volume; to list the top folder, run "tsctl backup files ${volume}"`;
+  throw notFound(`backup ${snapshotId} of volume ${volume} has no ${JSON.stringify(path)}; ${advice}`);
 }
 
 function entryOf({ path = "", type, size = 0, mode = 0, uid, gid, mtime }: ListedNode): BackupEntry {

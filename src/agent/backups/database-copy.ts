@@ -50,7 +50,7 @@ export async function copyDatabase(
     if (during === before && (await fetchLog(stateOf)) === before) return;
   }
   const advice = `mount the database's folder instead of the file, or set ${BACKUP_LABEL.dump}`;
-  throw new Error(`SQLite's side file ${sideFile} is not in the mount, and changes too fast to be copied: ${advice}`);
+  throw new Error(`SQLite's side file ${sideFile} is not in the mount, and changes too fast to be copied; ${advice}`);
 }
 
 /** Writes nothing if the container has no such file, as after the database was closed. */

@@ -12,9 +12,9 @@ const QUOTED = /\\.|'[^']*'|"(?:\\.|[^"\\])*"/gs;
 /** Matches the start of a line that is given to another shell, as in `su postgres -c '…'`. */
 const INNER_SHELL = /\b(su|runuser|sh|ash|dash|bash|ksh|zsh)\b[^|;&'"]*\s-[a-z]*c\s+$/;
 
-const RISK = "a failure before a pipe of the dump command goes unnoticed";
-const NO_PIPEFAIL = `${RISK}, because the task has neither bash nor a shell with pipefail: use a command without a pipe, such as "pg_dump --compress=6"`;
-const INNER_PIPE = `${RISK}, because another shell runs the pipe: begin that shell's line with "${PIPEFAIL};", or move the pipe out of it`;
+const RISK = "the dump command has a pipe, and a failure of the program before the pipe goes unnoticed";
+const NO_PIPEFAIL = `${RISK}; the task has neither bash nor a shell with pipefail; use a command without a pipe, such as "pg_dump --compress=6"`;
+const INNER_PIPE = `${RISK}; the pipe runs in an inner shell; begin that shell's line with "${PIPEFAIL};", or move the pipe out of the inner shell`;
 
 export interface DumpPlan {
   readonly command: readonly string[];

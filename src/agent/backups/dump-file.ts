@@ -105,6 +105,6 @@ async function checkSpace(folder: string): Promise<void> {
   const { bavail, bsize } = await statfs(folder);
   if (bavail * bsize >= RESERVE_BYTES) return;
   throw new Error(
-    "this node has too little space for the dump: free space in its state directory, or compress the dump",
+    "this node has too little space for the dump; free space in the node's state directory, or compress the dump",
   );
 }

@@ -115,7 +115,9 @@ export class DumpLoad {
       });
     }
     if ((await readdir(staging.mountpoint)).length === 0) {
-      throw new Error(`${service} has written nothing into volume ${load.volume}: check where it keeps its data`);
+      throw new Error(
+        `${service} has written nothing into volume ${load.volume}; check that the volume is mounted where the service keeps its data`,
+      );
     }
     if (isOffline ? !isMember : first.standIns.length > 0) await this.#tryStart(place, signal);
     const problem = acceptsSize ? undefined : await sizeProblem(staging.mountpoint, snapshot.bytes, isOffline);
@@ -248,7 +250,7 @@ export class DumpLoad {
     const disk = await statfs(this.#options.staging.mountpoint).catch(() => undefined);
     // A file system without a fixed size reports no blocks at all.
     if (!disk?.blocks || disk.bavail * disk.bsize >= RESERVE_BYTES) return;
-    this.#failed.abort(new Error("the load would fill the disk: free space, or choose another node with --to"));
+    this.#failed.abort(new Error("loading the dump would fill the disk; free space, or choose another node with --to"));
   }
 }
 

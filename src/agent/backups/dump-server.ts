@@ -61,7 +61,8 @@ export async function whileServing(
   await abortable(controller.shutdown(), signal);
   const end = await abortable(exit, signal);
   if (isClean(end, task)) return;
-  const advice = end.code === 128 + constants.signals.SIGKILL ? ": check its stop signal and grace period" : "";
+  const advice =
+    end.code === 128 + constants.signals.SIGKILL ? "; check the service's stop signal and grace period" : "";
   throw await failure(`${exitText(end)} when it was stopped, so its data may be incomplete${advice}`);
 }
 

@@ -15,8 +15,8 @@ export async function sizeProblem(folder: string, dumpBytes: number, isOffline: 
   }
   const advice = isOffline
     ? "check that the server reads the file that the load command writes"
-    : `if the load command writes a file of the server, set ${BACKUP_LABEL.loadOffline}=true`;
-  return `the load has left only ${formatBytes(bytes)} of a dump of ${formatBytes(dumpBytes)}: ${advice}; if the size is right, add --accept-size`;
+    : `if the load command writes the server's data file directly, set ${BACKUP_LABEL.loadOffline}=true`;
+  return `the volume has only ${formatBytes(bytes)} after loading a dump of ${formatBytes(dumpBytes)}; ${advice}; if the size is right, add --accept-size`;
 }
 
 /** du would count folders too, which outweigh a small dump. Names are kept as bytes, since they need not be UTF-8. */

@@ -50,8 +50,8 @@ export async function findDatabase(node: NodeTasks, volume: Volume): Promise<Mou
 export function sideFileWarning({ sideFile }: MountedDatabase, hasLog: boolean): string {
   const fact = `SQLite's side file ${sideFile} is not in the mount`;
   return hasLog
-    ? `${fact}: the backup has its commits, but a new container loses them unless the database was closed; ${ADVICE}`
-    : `${fact}, so it is in no backup: ${ADVICE}`;
+    ? `${fact}; the backup has the commits from that file, but a new container loses them unless the database was closed; ${ADVICE}`
+    : `${fact}, so it is in no backup; ${ADVICE}`;
 }
 
 /** Warns of the logs that a stop of a volume's users would leave behind in their containers. */
@@ -63,7 +63,7 @@ export async function endangeredLogs(node: NodeTasks, volume: string): Promise<r
       const log = `${cleanPath(target)}-wal`;
       if (mounts.some((one) => isWithin(log, cleanPath(one.target))) || !(await withData(node, task, log))) continue;
       const effect = `its commits are lost unless task ${taskLabel(task)} closes the database when it is stopped`;
-      warnings.push(`SQLite's side file ${log} is not in a mount, so ${effect}: ${ADVICE}`);
+      warnings.push(`SQLite's side file ${log} is not in a mount, so ${effect}; ${ADVICE}`);
     }
   }
   return warnings;
@@ -74,7 +74,7 @@ export async function withFile<Result>(path: string, use: (file: FileHandle) => 
   const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
   try {
     const isPlain = (await file.stat()).isFile() && (await realpath(`/proc/self/fd/${file.fd}`)) === path;
-    if (!isPlain) throw new Error(`${path} is behind a link, or is not a regular file`);
+    if (!isPlain) throw new Error(`${path} has a symbolic link in its path, or is not a regular file`);
     return await use(file);
   } finally {
     await file.close();

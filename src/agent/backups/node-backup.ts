@@ -1,4 +1,5 @@
 /** Carries out the steps of one backup on its node. None needs an earlier one, so it survives an agent's restart. */
+
 import { existsSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, renameSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
@@ -13,6 +14,7 @@ import type {
   Snapshot,
 } from "../../api/generated/tswarm/v1/restic.js";
 import { timestampMs } from "../../api/time.js";
+import { BACKUP_LABEL } from "../../model/backups/labels.js";
 import { removableBackups, rivalText } from "../../model/backups/makers.js";
 import { withSideFiles } from "../../model/volumes/side-files.js";
 import type { TaskController } from "../runtime/contract.js";
@@ -198,7 +200,10 @@ export class NodeBackup {
     const foreign = references.filter(({ taskId, isRunning }) => taskId === undefined && isRunning);
     if (foreign.length > 0) {
       const what = `containers that are not tasks of the cluster (${foreign.map(({ name }) => name).join(", ")})`;
-      throw new VolumeError(`volume ${this.#name} is used by ${what}: stop them, or allow a live copy`, "used");
+      throw new VolumeError(
+        `volume ${this.#name} is used by ${what}; stop these containers, or allow a live copy with the label ${BACKUP_LABEL.live}=true`,
+        "used",
+      );
     }
     const ofDatabase = await this.#copyDatabase(restic, volume, signal);
     if (ofDatabase) return ofDatabase;
@@ -311,7 +316,8 @@ export class NodeBackup {
   async #prune(restic: Restic, { retention, keepsBefore, removesDamaged }: Prune, signal: AbortSignal): Promise<void> {
     const { damage, otherIds = [] } = this.#checked ?? {};
     if (damage?.remedy) {
-      if (removesDamaged) throw new Error(`no backup was removed, because a repair may heal them: ${damage.remedy}`);
+      if (removesDamaged)
+        throw new Error(`no backup was removed, because the damaged backups may be repairable; ${damage.remedy}`);
       return;
     }
     // This run's backup counts as the newest, even if the node's clock is behind.
@@ -331,8 +337,8 @@ export class NodeBackup {
       await restic.forget(ids, left.length === 0, signal);
     } catch (error) {
       if (!isProblem(error, "append-only") || removesDamaged) throw error;
-      const remedy = "set keep=all, and remove old backups on the store's side";
-      if (backups.length > 0) this.#warn(`the retention is not applied, because ${error.message}: ${remedy}`);
+      const remedy = "set keep=all, and remove old backups on the storage server itself";
+      if (backups.length > 0) this.#warn(`old backups are not removed, because ${error.message}; ${remedy}`);
       return;
     }
     const foreign = left.filter((id) => !snapshots.some((one) => one.id === id));
@@ -341,8 +347,8 @@ export class NodeBackup {
       if (removesDamaged) throw new Error(text);
       this.#warn(text);
     } else if (left.length > 0 && backups.length > 0) {
-      const remedy = 'remove them with "tsctl backup verify --remove-damaged"';
-      this.#warn(`no space is freed in ${restic.name} until its damaged backups expire: ${remedy}`);
+      const remedy = 'to remove the damaged backups now, run "tsctl backup verify --remove-damaged"';
+      this.#warn(`no space is freed in ${restic.name} until its damaged backups expire; ${remedy}`);
     }
   }
 

@@ -102,7 +102,8 @@ export class NodeRestore {
       case "claim":
         if (!(await context.find(this.#name))) return {};
         // It may be the very directory that was restored, on storage that the nodes share.
-        if (directoryOf(this.#name)) throw new VolumeError("a directory of the host keeps its name", "refused");
+        if (directoryOf(this.#name))
+          throw new VolumeError("the volume is a directory of the host, so the old copy is not renamed", "refused");
         await this.#swap.checkUsers("nothing may run");
         await context.claim();
         return { hasOldCopy: true };
@@ -189,7 +190,8 @@ export class NodeRestore {
 
   #expect(state: "begun" | "filled"): void {
     this.#over.signal.throwIfAborted();
-    if (this.#state !== state) throw new VolumeError("its agent or the cluster was restarted meanwhile", "refused");
+    if (this.#state !== state)
+      throw new VolumeError("tswarmd on the node, or the cluster, was restarted during the restore", "refused");
   }
 }
 
@@ -200,8 +202,9 @@ function whyNotRenamable(name: string, isFile = false): string | undefined {
   const reason = directoryNameReason(name);
   if (reason !== undefined) return `${path} ${reason}`;
   if (!mountPoints().includes(path)) return undefined;
-  if (isFile) return `${path} is a mount point, which cannot be moved aside: restore with --as ${name}.restored`;
-  return `${path} is a mount point, which cannot be moved aside: restore with --as ${name}--restored, which fills ${path}/restored, and mount that instead`;
+  if (isFile)
+    return `${path} is a mount point, which cannot be renamed to keep the previous data; restore with --as ${name}.restored`;
+  return `${path} is a mount point, which cannot be renamed to keep the previous data; restore with --as ${name}--restored, which writes to ${path}/restored; then mount that folder instead`;
 }
 
 async function freeBytesAt(path: string): Promise<number> {

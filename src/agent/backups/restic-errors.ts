@@ -96,44 +96,44 @@ export function resticFailure(
   const find = (pattern: RegExp) => lines.find((line) => pattern.test(line));
   const cause = (line: string) => causeOf(repository, line);
   if (lines.includes(NO_TARGET)) {
-    const remedy = "mount or create it, at the same path on all nodes";
-    return new ResticError(`cannot reach ${name}: the target's folder is missing or empty: ${remedy}`, "unreachable");
+    const remedy = "mount or create the folder, at the same path on all nodes";
+    return new ResticError(`cannot reach ${name}: the target's folder is missing or empty; ${remedy}`, "unreachable");
   }
   if (lines.includes(NO_CONFIG)) {
-    return new ResticError(`${name} has lost its file "config": put that back, or move the repository away`);
+    return new ResticError(`${name} has lost its file "config"; put that file back, or move the repository away`);
   }
   const text = lines.join("\n");
   if (find(/repository already contains (keys|snapshots)/)) {
     const remedy = 'if its folder "data" has no files, delete its folder "keys"; otherwise put "config" back';
-    return new ResticError(`${name} has keys, but no file "config": ${remedy}`);
+    return new ResticError(`${name} has keys, but no file "config"; ${remedy}`);
   }
   const key = /config or key (\w+) is damaged/.exec(text)?.[1];
   if (key !== undefined) {
     const problem = `${name} is damaged: its key ${key} does not open its configuration`;
-    const ifStray = 'if its folder "keys" has other keys, move this one out of the repository';
+    const ifStray = 'if its folder "keys" has other keys, move this key out of the repository';
     const otherwise = 'otherwise put back the file "config", or move the repository away';
-    return new ResticError(`${problem}: ${ifStray}; ${otherwise}`, "other", key);
+    return new ResticError(`${problem}; ${ifStray}; ${otherwise}`, "other", key);
   }
   if (status === STATUS.missing || lines.includes(NO_REPOSITORY) || find(MISSING) || MISSING_ON_AZURE.test(text)) {
-    return new ResticError(`${name} does not exist: check the target's location`, "missing");
+    return new ResticError(`${name} does not exist; check the target's location`, "missing");
   }
   if (find(/unsupported repository version/)) {
     return new ResticError(
-      `this node's restic is too old for ${name}, which a newer one has created: ${RESTIC_REMEDY}`,
+      `this node's restic is too old for ${name}, which a newer restic has created; ${RESTIC_REMEDY}`,
     );
   }
   if (find(/parsing repository location failed: invalid backend/)) {
     const lacks = `this node's restic was built without the ${backendOf(repository.location)} back end`;
-    return new ResticError(`${lacks}, so it cannot open ${name}: ${RESTIC_REMEDY}`);
+    return new ResticError(`${lacks}, so it cannot open ${name}; ${RESTIC_REMEDY}`);
   }
   if (status === STATUS.password || find(/wrong password or no key found/)) {
-    const remedy = "use the recovery key with which it was created, or another location";
-    return new ResticError(`wrong password for ${name}: ${remedy}`, "password");
+    const remedy = "use the recovery key with which the repository was created, or choose another location";
+    return new ResticError(`wrong password for ${name}; ${remedy}`, "password");
   }
   const holder = /already locked (?:exclusively )?by (PID \d+ on \S+)/.exec(text)?.[1];
   if (status === STATUS.locked || holder !== undefined) {
     const remedy = "try again when that restic has ended; if it was killed, its lock expires within 30 minutes";
-    return new ResticError(`${name} is locked by ${cause(holder ?? "another restic")}: ${remedy}`, "locked");
+    return new ResticError(`${name} is locked by ${cause(holder ?? "another restic")}; ${remedy}`, "locked");
   }
   if (find(REFUSED_REMOVAL))
     return new ResticError(`${name} is append-only: its store refuses to delete files`, "append-only");
@@ -142,21 +142,29 @@ export function resticFailure(
   const full = find(FULL);
   if (full !== undefined) {
     return OWN_FOLDER.test(full)
-      ? new ResticError("this node has no space left for restic's temporary files: free space in its state directory")
-      : new ResticError(`${name} is full: free space there or enlarge it; earlier backups are intact`, "full");
+      ? new ResticError(
+          "this node has no space left for restic's temporary files; free space in the node's state directory",
+        )
+      : new ResticError(
+          `${name} is full; earlier backups are intact; free space there, or enlarge the storage`,
+          "full",
+        );
   }
   if (find(REFUSED_WRITE)) {
-    return new ResticError(`${name} is full, or its disk fails: free space there; earlier backups are intact`, "full");
+    return new ResticError(
+      `${name} is full, or its disk is failing; earlier backups are intact; free space there, or check the disk`,
+      "full",
+    );
   }
   const denied = find(DENIED);
   if (denied !== undefined) {
-    return new ResticError(`cannot access ${name}: ${cause(denied)}: check the target's credentials and certificates`);
+    return new ResticError(`cannot access ${name}: ${cause(denied)}; check the target's credentials and certificates`);
   }
   // restic may end before it has passed on what ssh said.
   const unreachable = find(UNREACHABLE) ?? find(/unable to start the sftp session/);
   if (unreachable !== undefined) {
     const remedy = "check that the server runs and that this node can connect to it";
-    return new ResticError(`cannot reach ${name}: ${cause(unreachable)}: ${remedy}`, "unreachable");
+    return new ResticError(`cannot reach ${name}: ${cause(unreachable)}; ${remedy}`, "unreachable");
   }
   // What restic ignores, and what its helpers report, says more than its own summary.
   const other = find(/^(ignoring error|subprocess |rclone: )/) ?? find(/^Fatal: /) ?? find(RETRY) ?? lines[0];

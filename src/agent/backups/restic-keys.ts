@@ -54,7 +54,7 @@ async function checkReadable(run: KeyedRun, name: string): Promise<void> {
   } catch (error) {
     if (!isProblem(error, "damaged")) throw error;
     const remedy = 'put back its former file "config", or move the repository away';
-    throw new ResticError(`${name} has data from before its configuration was lost: ${remedy}`);
+    throw new ResticError(`${name} has data from before its configuration was lost; ${remedy}`);
   }
 }
 

@@ -75,7 +75,7 @@ export async function runRestic(
     killTimer ??= setTimeout(() => kill.abort(verdict), (GRACE_SECONDS + 2) * 1000);
   };
   const giveUp = () => {
-    const text = `${name} does not respond: check the server and this node's connection to it`;
+    const text = `${name} does not respond; check the server and this node's connection to it`;
     stop(resticFailure(repository, lines, new ResticError(text, "unreachable")));
   };
   const stall = setTimeout(giveUp, stallMs);

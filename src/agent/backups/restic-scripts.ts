@@ -176,7 +176,7 @@ export function resticInput(repository: Repository, args: readonly string[]): st
 /** Returns a command that fails unless the directory that was mounted is the one whose real path this is. */
 function sameDirectoryLine(path: string): string {
   const identity = `cd -P ${quote(path)} && [ "$(pwd -P)" = ${quote(path)} ] && stat -c %d:%i .`;
-  return `[ "$(${identity})" = "$(stat -c %d:%i .${DATA_PATH})" ] || { echo ${quote(path)} is behind a link >&2; exit 1; }`;
+  return `[ "$(${identity})" = "$(stat -c %d:%i .${DATA_PATH})" ] || { echo ${quote(path)} has a symbolic link in its path >&2; exit 1; }`;
 }
 
 /** Returns commands that mount single files read-only. They fail if a link has led to another file. */
@@ -187,7 +187,7 @@ function fileLines(folder: string, names: readonly string[]): readonly string[] 
     const commands = [
       `: >${target}`,
       `mount --bind -o ro,nosuid,nodev,noexec ${source} ${target}`,
-      `[ "$(${real})" = "$(stat -c %d:%i ${target})" ] || { echo ${source} is behind a link >&2; exit 1; }`,
+      `[ "$(${real})" = "$(stat -c %d:%i ${target})" ] || { echo ${source} has a symbolic link in its path >&2; exit 1; }`,
     ].join("\n");
     return at === 0 ? commands : `if [ -f ${source} ]; then\n${commands}\nfi`;
   });

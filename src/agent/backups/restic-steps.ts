@@ -65,7 +65,7 @@ export class ResticSteps {
   async step(request: ResticStepRequest): Promise<ResticStepResponse> {
     const { runId, volume, step } = request;
     this.#checkRunning();
-    if (!step) throw invalidArgument("the node's tswarm does not support this step of a backup: upgrade it");
+    if (!step) throw invalidArgument("the node's tswarm does not support this step of a backup; upgrade the node");
     if (runId === "") throw invalidArgument("the backup has no ID");
     const key = createHash("sha256").update(runId).digest("hex").slice(0, 16);
     const result = step.$case === "end" ? this.#close(key) : this.#start(key, volume, step, request);

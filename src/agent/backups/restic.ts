@@ -416,7 +416,7 @@ function missingProgram({ location, options }: Repository): string | undefined {
     ...(helper && !(helper.option in options) ? [helper] : []),
   ];
   const missing = needed.find(({ program }) => !RESTIC_PATH.split(":").some((path) => existsSync(join(path, program))));
-  return missing && `${missing.program} is not installed: install the package ${missing.packageName} on this node`;
+  return missing && `${missing.program} is not installed; install the package ${missing.packageName} on this node`;
 }
 
 function causeOf({ error }: ResticMessage): string | undefined {

@@ -52,7 +52,7 @@ export class RestoreSteps {
   /** Starts a step unless it was started before, and waits a moment for its end. @throws StatusError */
   async step({ restoreId, volume, step }: RestoreStepRequest): Promise<RestoreStepResponse> {
     if (this.#stopping.signal.aborted) throw unavailable("the node's agent is stopping");
-    if (!step) throw invalidArgument("the node's tswarm does not support this step of a restore: upgrade it");
+    if (!step) throw invalidArgument("the node's tswarm does not support this step of a restore; upgrade the node");
     const problem =
       volumeNameProblem(volume) ?? (step.$case === "switch" ? volumeNameProblem(step.value.oldCopyName) : undefined);
     if (problem !== undefined || restoreId === "") throw invalidArgument(problem ?? "the restore has no ID");
@@ -79,7 +79,7 @@ export class RestoreSteps {
   async #undo({ volume, moveId }: TransferId): Promise<void> {
     const { nodeId, log } = this.#node;
     const { signal } = this.#stopping;
-    log(`the restore of volume ${volume} was interrupted: giving the previous data its name back`, "warning");
+    log(`the restore of volume ${volume} was interrupted; putting the previous data back`, "warning");
     const request = { nodeId, restoreId: moveId, volume, step: { $case: "discard", value: {} } } as const;
     let reported = "";
     while (!signal.aborted) {

@@ -83,9 +83,9 @@ export class RestoreSwap {
     const references = await volumes.references(this.#name, true);
     const foreign = references.filter(({ taskId }) => taskId === undefined).map(({ name }) => name);
     if (foreign.length > 0) {
-      const ending = directoryOf(this.#name) ? "stop them" : 'remove these containers with "docker rm"';
+      const ending = directoryOf(this.#name) ? "stop these containers" : 'remove these containers with "docker rm"';
       const advice = `${ending}, or restore into a new volume with --as NAME`;
-      throw new VolumeError(`volume ${this.#name} is used by ${foreign.join(", ")}: ${advice}`, "used");
+      throw new VolumeError(`volume ${this.#name} is used by ${foreign.join(", ")}; ${advice}`, "used");
     }
     if (rule === "nothing may run") checkUnused(this.#name, references, tasks());
   }

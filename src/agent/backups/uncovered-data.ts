@@ -23,9 +23,11 @@ export async function uncoveredData(node: NodeTasks, volume: string, stops: bool
     const fact = `task ${taskLabel(task)} has files in ${anonymousText(targets)}`;
     if (stops && !containerOf(task.spec)) {
       const otherwise = `set ${BACKUP_LABEL.dump} or ${BACKUP_LABEL.live}`;
-      throw new Error(`${fact}, which a stop of the process would delete: mount a named volume there, or ${otherwise}`);
+      throw new Error(
+        `${fact}, which would be deleted when the backup stops the task; mount a named volume there, or ${otherwise}`,
+      );
     }
-    warnings.push(`${fact}, which the backup does not cover: copy them out, then mount a named volume there`);
+    warnings.push(`${fact}, which the backup does not cover; copy the files out, then mount a named volume there`);
   }
   return warnings;
 }

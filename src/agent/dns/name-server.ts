@@ -167,7 +167,7 @@ export class NameServer {
     };
     const unanswered = await lookUpAll(names, ask);
     if (unanswered.length === 0) return;
-    const line = `${name}: no name server answers for ${unanswered.join(", ")}, whose addresses stay closed until one does`;
+    const line = `${name}: no name server answers for ${unanswered.join(", ")}; the task's allow list blocks these destinations until a name server answers`;
     this.#options.log(line, "warning");
     const isListed = (one: string) => listedNames(destinationList(this.#served.get(id)?.task ?? {})).includes(one);
     void retryLookUps(unanswered, ask, isListed);

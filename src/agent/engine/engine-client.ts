@@ -128,7 +128,7 @@ export class EngineClient {
     const newest = typeof offered === "string" ? offered : OLDEST_VERSION;
     if (isOlder(newest, OLDEST_VERSION)) {
       throw new EngineError(
-        `the engine is too old: its API version is ${newest}, but ${OLDEST_VERSION} (Docker 20.10) is required`,
+        `the Docker Engine is too old; its API version is ${newest}, but ${OLDEST_VERSION} (Docker 20.10) is required`,
         400,
       );
     }

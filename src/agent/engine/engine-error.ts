@@ -41,9 +41,9 @@ export function ignoreGone(error: unknown): undefined {
 export class EngineAbsentError extends EngineError {
   constructor(socketPath: string, { hasDockerd, other }: InstalledEngines = installedEngines()) {
     const remedy = hasDockerd
-      ? 'run "systemctl start docker", or give tswarmd its socket with --engine-socket'
+      ? 'run "systemctl start docker" on the node, or start tswarmd with the engine\'s socket in --engine-socket'
       : 'install docker.io, then run "tswarmd engine-setup"';
-    super(`there is no Docker Engine at ${socketPath}: ${other ? unsupportedText(other) : remedy}`, NO_ANSWER);
+    super(`there is no Docker Engine at ${socketPath}; ${other ? unsupportedText(other) : remedy}`, NO_ANSWER);
   }
 }
 

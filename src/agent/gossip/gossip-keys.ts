@@ -52,7 +52,7 @@ export class GossipKeys {
       this.#saved = text;
     } catch (error) {
       const effect = "after a restart this node gossips only once it reaches a manager";
-      this.#log(`cannot save the gossip keys, so ${effect}: ${(error as Error).message}`, "warning");
+      this.#log(`cannot save the gossip keys: ${(error as Error).message}; ${effect}`, "warning");
     }
   }
 }

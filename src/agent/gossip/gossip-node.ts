@@ -168,11 +168,12 @@ export class GossipNode implements TableGroup {
     const where = `${failure.syscall === "listen" ? "TCP" : "UDP"} port ${port}`;
     this.#bindProblem = isTaken ? `${where} is in use` : `${where} cannot be bound (${failure.code})`;
     if (attempt === 0) {
-      const loss = "while no manager is reachable, it and the other nodes do not learn of each other's failed tasks";
+      const loss =
+        "while no manager is reachable, this node and the other nodes do not learn of each other's failed tasks";
       const remedy = isTaken
         ? `stop the program that "ss -tulpn sport = :${port}" shows, such as Docker in Swarm mode`
         : "allow tswarmd to bind the port";
-      log(`${this.#bindProblem}, so this node does not gossip: ${loss}; ${remedy}`, "warning");
+      log(`${this.#bindProblem}, so this node does not gossip; ${loss}; ${remedy}`, "warning");
     }
     const retry = () => {
       this.#binding = this.#bind(attempt + 1);

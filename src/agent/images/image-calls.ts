@@ -37,7 +37,7 @@ export function namedImagesCall(
     } catch (error) {
       const { code, details, message } = error as ServiceError;
       throw new Error(
-        code === status.UNIMPLEMENTED ? "a manager runs an older tswarm: upgrade it" : details || message,
+        code === status.UNIMPLEMENTED ? "a manager runs an older tswarm; upgrade the managers" : details || message,
       );
     } finally {
       release();

@@ -155,8 +155,8 @@ export class ImageStore {
     // The policy is about registries. An image of the cluster has no other way onto the node.
     if (policy === "never" && !isClusterImage(image)) {
       if (spare) return spare;
-      const advice = 'run "docker load" there, or update the service with --pull missing';
-      throw imageError(`image ${image} is not on this node, and ${PHRASE.pullNever}: ${advice}`, "pull-never", 404);
+      const advice = 'run "docker load" on the node, or update the service with --pull missing';
+      throw imageError(`image ${image} is not on this node, and ${PHRASE.pullNever}; ${advice}`, "pull-never", 404);
     }
     try {
       await this.#joinPull({ ...request, isOptional: spare !== undefined && policy === "missing" }, signal, progress);
@@ -226,7 +226,7 @@ export class ImageStore {
     const digest = parseImage(image)?.digest;
     if (!digest)
       throw failure(
-        `the cluster did not have it when the service was updated: run "tsctl image push", and update it again`,
+        `the cluster did not have the image when the service was updated; push the image with "tsctl image push", and update the service again`,
       );
     if (!this.#cluster) throw failure("this node has no connection to a cluster");
     report(`pulling ${image}`);

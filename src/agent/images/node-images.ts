@@ -251,7 +251,7 @@ export class NodeImages {
     const problem = await this.#cleanUp(`the disk of ${folder} was ${Math.floor(used)} % full`, isEnough);
     if (problem || (await usedPercent(folder)) < highPercent) return;
     this.#warn(
-      `the disk of ${folder} is more than ${highPercent} % full, and no image can be removed: "tsctl image ls" shows why`,
+      `the disk of ${folder} is more than ${highPercent} % full, and no image can be removed; to see why the images are kept, run "tsctl image ls"`,
     );
   }
 

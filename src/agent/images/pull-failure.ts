@@ -3,7 +3,7 @@ import { LOGIN_REFUSAL, RATE_LIMIT } from "../../model/images/registry-logins.js
 import type { Reason } from "../../model/status/failure-reasons.js";
 import { PHRASE } from "../../model/status/sentences.js";
 
-const LOG_IN = `run "docker login", then "tsctl service update --with-registry-auth"`;
+const LOG_IN = `if the image is private, run "docker login", then update the service with --with-registry-auth`;
 
 /**
  * Patterns that find the cause in the messages of engines and registries, with the text to show for each. The first match counts. The classic image store
@@ -12,31 +12,38 @@ const LOG_IN = `run "docker login", then "tsctl service update --with-registry-a
 const CAUSES: readonly (readonly [pattern: RegExp, explain: (cause: string) => string])[] = [
   [
     /(?<=no matching manifest for )\S+/,
-    (platform) => `it is not available for this node's platform ${platform}: build it for that platform`,
+    (platform) => `it is not available for this node's platform ${platform}; build the image for that platform`,
   ],
-  [/no match for platform/, () => "it is not available for this node's platform: build it for that platform"],
-  [RATE_LIMIT, (cause) => `${cause}: registry rate limit reached: wait, or log in and use --with-registry-auth`],
+  [/no match for platform/, () => "it is not available for this node's platform; build the image for that platform"],
+  [
+    RATE_LIMIT,
+    (cause) =>
+      `registry rate limit reached (${cause}); wait, or run "docker login" and update the service with --with-registry-auth`,
+  ],
   // Docker Hub answers so for a repository that does not exist, too.
-  [/pull access denied for [^,]*/, (cause) => `${PHRASE.pullDenied}: ${cause}: ${LOG_IN}, or ${PHRASE.checkImageName}`],
-  [LOGIN_REFUSAL, (cause) => `${PHRASE.pullDenied}: ${cause}: ${LOG_IN}`],
+  [/pull access denied for [^,]*/, (cause) => `${PHRASE.pullDenied} (${cause}); ${PHRASE.checkImageName}; ${LOG_IN}`],
+  [LOGIN_REFUSAL, (cause) => `${PHRASE.pullDenied} (${cause}); ${LOG_IN}`],
   [
     /manifest unknown|repository name not known|not found/i,
-    () => "its registry has no such image: check its name and tag",
+    () => "its registry has no such image; check the image's name and tag",
   ],
   [
     /server gave HTTP response to HTTPS client/,
-    () => `its registry does not use TLS: add it to "insecure-registries" in the engine's daemon.json`,
+    () => `its registry does not use TLS; add the registry to "insecure-registries" in the node's daemon.json`,
   ],
   [
     /x509: .*/,
     (cause) =>
-      `the engine does not trust its registry: ${cause}: check the certificate, and put its CA certificate in /etc/docker/certs.d/REGISTRY/ca.crt on the node`,
+      `the Docker Engine does not trust the registry (${cause}); check the registry's certificate, and put its CA certificate in /etc/docker/certs.d/REGISTRY/ca.crt on the node`,
   ],
-  [/no space left on device/, (cause) => `${cause}: "docker image prune --all" on the node removes unused images`],
-  [/(?<=: )5\d\d [A-Z][\w ]+/, (status) => `its registry returned an error: ${status}`],
+  [
+    /no space left on device/,
+    (cause) => `${cause}; to remove unused images, on the node run "docker image prune --all"`,
+  ],
+  [/(?<=: )5\d\d [A-Z][\w ]+/, (status) => `its registry returned an error (${status})`],
   [
     /(?:dial |lookup |net\/http: |context deadline exceeded|EOF$|i\/o timeout|connection reset by peer).*/,
-    (cause) => `its registry cannot be reached from this node: ${cause}`,
+    (cause) => `its registry cannot be reached from this node (${cause})`,
   ],
 ];
 

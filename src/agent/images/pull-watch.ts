@@ -83,7 +83,7 @@ export class PullWatch {
 
 function stallText(phase: PullPhase, limitMs: number): string {
   const time = `${limitMs / 1000} seconds`;
-  if (phase === "queued") return `the download has not started after ${time}: the engine is busy with other pulls`;
-  if (phase === "unpacking") return `the engine has not unpacked it in ${time}: check the node's disk`;
+  if (phase === "queued") return `the download has not started after ${time}; the engine is busy with other pulls`;
+  if (phase === "unpacking") return `the engine has not unpacked the image in ${time}; check the node's disk`;
   return `no data received for ${time}`;
 }

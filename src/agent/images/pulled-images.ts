@@ -72,7 +72,7 @@ export class PulledImages {
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
       if (code !== "ENOENT") {
-        this.#log(`cannot read ${this.#path}: ${message}: images pulled so far will not be cleaned up`, "warning");
+        this.#log(`cannot read ${this.#path}: ${message}; the images pulled so far will not be cleaned up`, "warning");
       }
       return new Map();
     }

@@ -40,7 +40,10 @@ export class DeadHosts {
       const count = endConnections(addresses);
       if (count > 0) log(`HTTPS proxy: ended its connections to tasks on nodes that do not answer: ${count}`);
     } catch (error) {
-      log(`HTTPS proxy: requests to a node that does not answer will time out: ${(error as Error).message}`, "warning");
+      log(
+        `the HTTPS proxy cannot end its connections to a node that does not answer: ${(error as Error).message}; the requests on these connections will time out`,
+        "warning",
+      );
     }
   }
 }

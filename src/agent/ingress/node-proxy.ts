@@ -74,7 +74,7 @@ const STALL_MS = 15_000;
 /** How long an agent that stops waits for the round that is under way. */
 const STOP_LIMIT_MS = 3000;
 const NO_INGRESS =
-  'the node is on no ingress network: create one with "tsctl network create --driver overlay --ingress ingress"';
+  'the node is on no ingress network; to create the network, run "tsctl network create --driver overlay --ingress ingress"';
 
 export class NodeProxy {
   readonly #options: NodeProxyOptions;
@@ -198,7 +198,10 @@ export class NodeProxy {
     // Several acknowledgements may reach the limit, of which the first says so.
     if (this.#isStalled || !(await isLate(round, this.#options.stallMs ?? STALL_MS)) || this.#isStalled) return;
     this.#isStalled = true;
-    this.#options.log("the HTTPS proxy is slow to take changes: tasks stop without waiting for it", "warning");
+    this.#options.log(
+      "the HTTPS proxy is slow to apply changes; tasks now stop without waiting for the proxy to stop sending them requests",
+      "warning",
+    );
   }
 
   #watch(): void {
@@ -302,7 +305,10 @@ export class NodeProxy {
     if (this.#lacksIngress || !ingress()) return NO_INGRESS;
     const published = publishedPorts();
     const port = PROXY_PORTS.find((one) => published.includes(one));
-    return port && `port ${port} is published by a service or a container: remove that port, or publish another`;
+    return (
+      port &&
+      `port ${port} is published by a service or a container; the HTTPS proxy needs this port, so stop publishing it, or publish another port instead`
+    );
   }
 
   #failed({ message, busyPort }: Error & { busyPort?: number }): void {

@@ -26,7 +26,7 @@ export function haproxyPath(): string {
 /** @returns the program, without symbolic links @throws Error that says what to install */
 export async function findHaproxy(path: string): Promise<string> {
   const missing = (): never => {
-    throw new Error('HAProxy is not installed: run "apt install haproxy" or "dnf install haproxy" on the node');
+    throw new Error('HAProxy is not installed; run "apt install haproxy" or "dnf install haproxy" on the node');
   };
   return realpathSync(await findProgram("haproxy", path, "/", missing));
 }
@@ -48,7 +48,7 @@ async function askVersion(program: string, env: Readonly<Record<string, string>>
   const { stdout } = await promisify(execFile)(program, ["-v"], { env, timeout: VERSION_TIMEOUT_MS }).catch(
     (error: Error & { readonly stderr?: string }) => {
       const reason = (error.stderr || error.message).split("\n", 1)[0];
-      throw new Error(`${program} does not run (${reason}): reinstall the haproxy package`);
+      throw new Error(`${program} does not run (${reason}); reinstall the haproxy package`);
     },
   );
   return stdout;
@@ -64,7 +64,7 @@ export function proxyOwner(
   group = readIfExists("/etc/group") ?? "",
 ): ProxyLaunch["owner"] {
   const refuse = (): never => {
-    throw new Error(`the HTTPS proxy needs a user other than root: run "useradd --system ${PROXY_USER}" on the node`);
+    throw new Error(`the HTTPS proxy needs a user other than root; run "useradd --system ${PROXY_USER}" on the node`);
   };
   if (passwd.split("\n").some((line) => line.startsWith(`${PROXY_USER}:`))) {
     const { uid, gid } = findAccount(PROXY_USER, [], passwd, group, refuse);

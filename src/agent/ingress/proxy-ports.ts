@@ -50,6 +50,6 @@ export function closeProxyPorts(descriptors: readonly number[]): void {
 
 function portError(port: number, { code, message }: NodeJS.ErrnoException): Error {
   if (code !== "EADDRINUSE") return new Error(`cannot listen on port ${port}: ${message}`);
-  const advice = `find it with "ss -ltnp sport = ${port}" on the node, and stop it`;
-  return Object.assign(new Error(`port ${port} is in use by another program: ${advice}`), { busyPort: port });
+  const advice = `find the program with "ss -ltnp sport = ${port}" on the node, and stop it`;
+  return Object.assign(new Error(`port ${port} is in use by another program; ${advice}`), { busyPort: port });
 }

@@ -213,10 +213,15 @@ export class ProxyRunner {
     closeProxyPorts(openProxyPorts(hasIpv6));
     const files = await inspectHaproxy(program);
     if (!isInMemory(runDir)) {
-      throw new Error(`${runDir} is on a disk, where keys must not be: mount a tmpfs on /run, and reboot the node`);
+      throw new Error(
+        `${runDir} is on a disk, and the HTTPS proxy never writes private keys to a disk; mount a tmpfs on /run, and reboot the node`,
+      );
     }
     const inode = namespaceInode(namespacePath);
-    if (inode === undefined) throw new Error("the node has no ingress sandbox: see the log of its tswarmd");
+    if (inode === undefined)
+      throw new Error(
+        "the network namespace of the routing mesh is missing on the node; see the log of tswarmd on the node",
+      );
     return {
       program,
       ...files,

@@ -131,8 +131,12 @@ function warningsOf({ taken, overLimit }: ClosedPorts): readonly string[] {
     ports.slice(0, MAX_NAMED).join(", ") + (ports.length > MAX_NAMED ? ` and ${ports.length - MAX_NAMED} more` : "");
   const advice = "raise the limit on tswarmd's open files (ulimit -n)";
   return [
-    ...(taken.length > 0 ? [`IPv6 clients reach other programs on this host at ${named(taken)}`] : []),
-    ...(overLimit.length > 0 ? [`IPv6 clients cannot reach ${named(overLimit)}: ${advice}`] : []),
+    ...(taken.length > 0
+      ? [
+          `other programs on this host listen at ${named(taken)}, so IPv6 clients reach those programs instead of the services`,
+        ]
+      : []),
+    ...(overLimit.length > 0 ? [`IPv6 clients cannot reach ${named(overLimit)}; ${advice}`] : []),
   ];
 }
 

@@ -177,7 +177,10 @@ export class AgentNetwork implements TaskNetwork {
     // The worker's record of an adopted task may be older than its last change of a list.
     const local = known && hasLists(known.task) ? withLists(read, known.task) : read;
     if (local.allowTo && (local.lan || networkOfNode(task))) {
-      throw new TaskError(`${local.name}: ${ALLOW_TO_LABEL} cannot hold on a network of the node itself`, true);
+      throw new TaskError(
+        `${local.name}: ${ALLOW_TO_LABEL} cannot be enforced on a network that is local to the node, such as host, bridge or macvlan`,
+        true,
+      );
     }
     const { silentRoutes, checks } = known?.task ?? {};
     await this.#sandboxes.build(

@@ -130,7 +130,9 @@ export function unpacked(job: VolumeJob): FilesDelivery {
 function resolved(folder: SafeFolder, subpath: string): string {
   const real = attempt(() => realpathSync(join(folder.path, subpath)));
   if (real !== undefined && isWithin(real, folder.path)) return relative(folder.path, real);
-  throw new Error(`${subpath} leads out of its volume, or is missing: repair it in ${folder.path}`);
+  throw new Error(
+    `${subpath} is missing, or is a link that points outside its volume; repair the path in ${folder.path}`,
+  );
 }
 
 /** EINVAL means that nothing is mounted there. */

@@ -23,7 +23,8 @@ export function replaceFiles(folder: SafeFolder, { subpath, files, isInPlace }: 
   for (const file of due) {
     const found = folder.stats(file.path);
     const mode = found?.isFile() ? found.mode & 0o777 : file.mode;
-    if (!folder.write({ ...file, mode }, () => true)) throw new Error(`a file is in the way of ${file.path}`);
+    if (!folder.write({ ...file, mode }, () => true))
+      throw new Error(`cannot write ${file.path}, because another file is in the way`);
   }
   folder.sync();
   if (isInPlace) return copies;
@@ -41,7 +42,8 @@ export function keepCopies(folder: SafeFolder, paths: readonly string[]): string
   const present = paths.filter((path) => folder.stats(path));
   if (present.length === 0) return "";
   const inTheWay = present.find((path) => folder.stats(path)?.isDirectory());
-  if (inTheWay !== undefined) throw new Error(`${inTheWay} is a folder in ${folder.path}: move it away`);
+  if (inTheWay !== undefined)
+    throw new Error(`${inTheWay} is a folder in ${folder.path}, but a file in the project; move the folder away`);
   const copies = `${REPLACED_FOLDER}/${new Date().toISOString().replaceAll(":", "-")}`;
   folder.write({ path: REPLACED_FOLDER, kind: "folder", mode: 0o700, data: Buffer.alloc(0) });
   // A path in place is often in a work tree of git.

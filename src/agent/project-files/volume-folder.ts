@@ -37,8 +37,8 @@ export async function createDirectories(volumes: NodeVolumes, task: Task, mounts
     const found = await volumes.directories.find(name);
     if (typeof found === "object" && found.isFile) continue;
     const problem = found
-      ? "is a directory on this node: replace it with a file"
-      : "does not exist on this node: create it";
+      ? "is a directory on this node; replace the directory with a file"
+      : "does not exist on this node; create the file";
     throw new VolumeError(`the single file ${directoryOf(name)} ${problem}`, "refused");
   }
 }

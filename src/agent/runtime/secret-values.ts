@@ -39,7 +39,7 @@ export function secretValues(
 ): ReadonlyMap<string, string> {
   if (variables?.length && !isInMemory(folder)) {
     throw new TaskError(
-      `${taskLabel}: variables from secrets are never written to a disk, and ${folder} is on one: mount a tmpfs at /run`,
+      `${taskLabel}: ${folder} is on a disk, and variables from secrets are never written to a disk; mount a tmpfs at /run on the node`,
       true,
     );
   }

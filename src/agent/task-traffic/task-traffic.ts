@@ -82,7 +82,9 @@ export class TaskTraffic {
   /** @throws StatusError */
   async follow(stream: CallStream<FollowRequest, FollowResponse>): Promise<void> {
     if (this.#follows >= MAX_FOLLOWS)
-      throw resourceExhausted(`${MAX_FOLLOWS} commands already follow the connections on this node: end one of them`);
+      throw resourceExhausted(
+        `${MAX_FOLLOWS} commands already follow the connections on this node; end one of these commands first`,
+      );
     this.#follows++;
     try {
       await this.#follow(stream);

@@ -72,7 +72,7 @@ export class ComposeProjects {
     );
     return (
       twin &&
-      `container ${twin.name} on this node already runs this service, ${PHRASE.rivalContainer}: first run "docker compose -p ${project} stop" there`
+      `container ${twin.name} on this node already runs this service, ${PHRASE.rivalContainer}; on the node, run "docker compose -p ${project} stop"`
     );
   }
 

@@ -87,7 +87,7 @@ export class DirectoryVolumes {
   async use(name: string): Promise<void> {
     const found = await this.#look(name);
     if (!found) {
-      throw new VolumeError(`${directoryOf(name)} does not exist on this node: create it`, "missing");
+      throw new VolumeError(`${directoryOf(name)} does not exist on this node; create it on the node`, "missing");
     }
     const facts = this.#facts(name);
     this.#record(name, found, facts?.inode === found.inode ? facts.labels : {});
@@ -198,7 +198,7 @@ async function inspect(path: string): Promise<Found | undefined> {
     const target = found.isSymbolicLink() && (await realpath(part).catch(() => "a missing path"));
     const kind = target && (await lstat(target).catch(() => undefined))?.isFile() ? "file" : "directory";
     const other = part === path ? "is neither a directory nor a regular file" : "is not a directory";
-    const why = target ? `is a link to ${target}: mount the ${kind} by its real path` : other;
+    const why = target ? `is a link to ${target}; mount the ${kind} by its real path` : other;
     throw new VolumeError(`${part} ${why}`, "refused");
   }
   if (!stats) return undefined;
@@ -216,7 +216,7 @@ async function isEmpty(path: string): Promise<boolean> {
 /** Returns a script that runs a command in the parent of a path, unless a link has been put into that since it was checked. */
 function inParent(path: string, command: string): string {
   const parent = quote(dirname(path));
-  const check = `[ "$(pwd -P)" = ${parent} ] || { echo ${parent} is behind a link >&2; exit 1; }`;
+  const check = `[ "$(pwd -P)" = ${parent} ] || { echo ${parent} has a symbolic link in its path >&2; exit 1; }`;
   return [`cd -P ${parent}`, check, command, syncFoldersLine(".")].join("\n");
 }
 

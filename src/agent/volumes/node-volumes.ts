@@ -133,7 +133,7 @@ export class NodeVolumes {
     const path = directoryOf(draft.name);
     if (path !== undefined) {
       throw new VolumeError(
-        `the name ${draft.name} stands for the directory ${path}: make that on the host`,
+        `the name ${draft.name} stands for the directory ${path}; create that directory on the host instead`,
         "refused",
       );
     }
@@ -386,7 +386,10 @@ export class NodeVolumes {
     } catch (error) {
       if (!(error instanceof VolumeError) || error.problem !== "away") throw error;
       const advice = "if the engine was uninstalled, start tswarmd with --engine-socket off";
-      throw new VolumeError(`the volume may be in the node's engine: ${error.message}; ${advice}`, "away");
+      throw new VolumeError(
+        `cannot check whether the node's Docker Engine has the volume; ${error.message}; ${advice}`,
+        "away",
+      );
     }
   }
 }

@@ -52,7 +52,7 @@ export function notPlainReason({ name, driver, options, mountpoint, isFile }: Vo
   if (driver !== LOCAL_DRIVER) return `its data is managed by the driver ${driver}`;
   const device = boundDevice(driver, options);
   if (device !== undefined) {
-    return `its driver options bind ${device}, which becomes the volume ${directoryVolumeName(device)} when its service has the label ${PIN_LABEL}=TARGET`;
+    return `its driver options bind the host directory ${device}; to use that directory as the volume ${directoryVolumeName(device)}, give the service the label ${PIN_LABEL}=TARGET, where TARGET is the mount's path in the container`;
   }
   const names = Object.keys(options);
   if (names.length > 0) return `its driver options (${names.join(", ")}) determine the location of its data`;

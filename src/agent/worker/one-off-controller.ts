@@ -46,7 +46,7 @@ export class OneOffController implements TaskController {
   }
 
   async attach(spec: ExecSpec, gone: AbortSignal): Promise<ExecSession> {
-    if (this.#caller) this.#fail("the task has its command already");
+    if (this.#caller) this.#fail("another client has already started a command in the task");
     const mayRunImage = toolboxTargetId(this.#task) || projectRunOf(this.#task);
     if (spec.command.length === 0 && !mayRunImage) this.#fail("no command specified");
     this.#inner = this.#controllerOf(withCommand(this.#task, spec));

@@ -1,4 +1,5 @@
 /** Shows the plan of a move with its findings, and asks whether to begin. */
+
 import { once } from "node:events";
 import { isRefusal } from "../../migrate/check/findings.js";
 import type { MigrationFolder, MigrationRecord } from "../../migrate/move/move-folder.js";
@@ -9,6 +10,7 @@ import type { Side } from "../../migrate/survey.js";
 import type { ThisHost } from "../../migrate/this-host.js";
 import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
+import { printWarnings } from "../render/warnings.js";
 import { findingLines } from "./findings-text.js";
 import { confirm } from "./questions.js";
 
@@ -29,7 +31,7 @@ export async function agreedMigration(invocation: Invocation, proposal: Proposal
     return await Promise.race([ask(invocation, proposal), interrupted]);
   } catch (error) {
     // A move that is under way keeps its temporary manager.
-    for (const line of host.record ? [] : await strategy.end()) invocation.terminal.writeError(`warning: ${line}\n`);
+    if (!host.record) printWarnings(invocation.terminal, await strategy.end());
     throw error;
   }
 }

@@ -38,7 +38,7 @@ export const MIGRATE_CHECK_COMMAND: CommandDefinition = {
 
 async function check(invocation: Invocation, host: ThisHost, goal: Side): Promise<number> {
   if (host.record) throw new CommandError(unfinishedMigration(host.record));
-  if (!host.side) throw new CommandError("this host is in no swarm: run the check on a manager of Docker's swarm");
+  if (!host.side) throw new CommandError("this host is in no swarm; run the check on a manager of Docker's swarm");
   const survey = await surveyFrom(host);
   if (invocation.flags.thisHost === true) return checkThisHost(invocation, host, goal, survey);
   const { assessHost, assessMigration } = await loadChecks();
@@ -47,7 +47,7 @@ async function check(invocation: Invocation, host: ThisHost, goal: Side): Promis
     const findings = host.side === goal ? [] : await assessHost(host, goal);
     if (invocation.settings.format !== "json") print(invocation, findingLines(findings, columnsOf(invocation)));
     throw new CommandError(
-      "this host is a worker, which cannot see the cluster: run the check on a manager, or add --this-host",
+      "this host is a worker, which cannot see the cluster; run the check on a manager, or add --this-host to check only this host",
     );
   }
   const isRestore = goal === "docker" && host.side === "tswarm" && hostsOf(survey).length === 1;
@@ -81,7 +81,7 @@ async function checkThisHost(
   const found = findingLines(findings, columnsOf(invocation));
   const verdict = canMove ? "Nothing on this host prevents its move." : refusalCount(findings);
   if (invocation.settings.format === "json") printJson(invocation, { goal, canMove, findings });
-  else if (host.side === goal) print(invocation, [`This host is ${SIDE_NAMES[goal]}'s node already.`]);
+  else if (host.side === goal) print(invocation, [`This host already runs ${SIDE_NAMES[goal]}.`]);
   else print(invocation, [...found, ...(found.length > 0 ? [""] : []), verdict]);
   return canMove ? ExitCode.success : ExitCode.failure;
 }
@@ -99,7 +99,7 @@ function reportLines(
   columns: number,
 ): readonly string[] {
   const [first] = order;
-  if (!first) return [`All hosts are ${SIDE_NAMES[goal]}'s already.`];
+  if (!first) return [`All hosts already run ${SIDE_NAMES[goal]}.`];
   const width = proseWidth(columns);
   const number = (at: number) => `  ${`${at + 1}.`.padStart(`${order.length}.`.length)} `;
   const hosts = order.flatMap((node, at) =>

@@ -6,13 +6,13 @@ import type { Invocation } from "../invocation.js";
 import { requireThisNode } from "../settings.js";
 
 const DEFAULT_ENGINE_SOCKET = "/var/run/docker.sock";
-export const NO_DAEMON = 'tswarmd does not run on this host: start it with "systemctl start tswarmd"';
+export const NO_DAEMON = 'tswarmd is not running on this host; to start tswarmd, run "systemctl start tswarmd"';
 
 /** The engine is the one that tswarmd uses; without tswarmd that of DOCKER_HOST, or the usual one. @throws CommandError */
 export async function thisHost({ connectNode, terminal, settings }: Invocation): Promise<ThisHost> {
   requireThisNode(settings.socket);
   if (process.getuid?.() !== 0)
-    throw new CommandError("tsctl migrate must run as root: it reads the node's certificate");
+    throw new CommandError("tsctl migrate must run as root, because it reads the node's certificate");
   const daemon = await daemonInfo(await connectNode());
   if (daemon?.engineSocket === "off") {
     throw new CommandError(

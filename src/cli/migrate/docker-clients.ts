@@ -40,8 +40,12 @@ export function clientLines(clients: DockerClients | undefined, goal: Side, widt
   if (goal === "docker") {
     if (!socket) return [];
     return [
-      ...indented("", "On a host that is back, pipelines and scripts need Docker's own socket again:", width),
-      ...part("Remove the path from the address:", "DOCKER_HOST=ssh://USER@HOST"),
+      ...indented(
+        "",
+        "On a host that has returned to Docker, pipelines and scripts need Docker's own socket again:",
+        width,
+      ),
+      ...part("Remove the path of tswarm's socket from DOCKER_HOST:", "DOCKER_HOST=ssh://USER@HOST"),
       ...part("Each user who has switched to tswarm's context runs:", "docker context use default"),
     ];
   }
@@ -49,12 +53,12 @@ export function clientLines(clients: DockerClients | undefined, goal: Side, widt
   if (!socket) return [...indented("", heading, width), ...part("Start tswarmd without --no-docker-api.")];
   const allow = usersWithoutAccess.map((user) => `usermod --append --groups ${quote(group ?? "")} ${quote(user)}`);
   const access = group
-    ? part("These users may open Docker's socket, but not tswarm's. Allow those who deploy:", ...allow)
-    : part("Only root may open it. To allow a group, start tswarmd with --manager-user.");
+    ? part("These users may open Docker's socket, but not tswarm's. For each user who deploys, run:", ...allow)
+    : part("Only root may open tswarm's socket. To allow a group, start tswarmd with --manager-user.");
   return [
     ...indented("", heading, width),
     ...(usersWithoutAccess.length > 0 ? access : []),
-    ...part("In pipelines with docker 24 or later, add its path:", `DOCKER_HOST=ssh://USER@HOST${socket}`),
+    ...part("In pipelines with docker 24 or later, add the socket's path:", `DOCKER_HOST=ssh://USER@HOST${socket}`),
     ...part(
       "For scripts on the host and for older clients, run this on the host, as the user of the script or pipeline:",
       "tsctl docker-context swarm",

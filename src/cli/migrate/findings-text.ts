@@ -1,6 +1,8 @@
 /** Formats findings by level, in as few lines as keep them readable. The module is pure. */
+
 import { getOrAdd, groupBy } from "../../async/get-or-add.js";
 import type { Remark } from "../../migrate/check/findings.js";
+import { messageParts } from "../../model/text/message-parts.js";
 import { visible } from "../render/table.js";
 import { wrap } from "../render/wrap.js";
 
@@ -27,14 +29,24 @@ export function findingLines(findings: readonly Remark[], columns: number): read
     );
     const lines = [...groups].flatMap(([subjects, own]) => [
       ...indented("  ", subjects, width),
-      ...own.flatMap(({ text, commands = [] }) => [
-        ...indented("    - ", text, width),
-        ...commands.map((command) => `        ${visible(command)}`),
-      ]),
+      ...own.flatMap((finding) => itemLines(finding, width)),
     ]);
     return lines.length === 0 ? [] : ["", heading, ...lines];
   });
   return parts.slice(1);
+}
+
+/** Each clause begins a line. Commands are never wrapped, so that they can be copied. */
+function itemLines({ text, commands = [] }: Remark, width: number): readonly string[] {
+  const { headline, details, hints } = messageParts(text);
+  const sentenceLines = (sentence: string) => indented("      ", sentence, width);
+  const commandLine = (command: string) => `        ${visible(command)}`;
+  return [
+    ...indented("    - ", headline, width),
+    ...details.flatMap(sentenceLines),
+    ...hints.flatMap(([purpose, command]) => [...sentenceLines(`${purpose}:`), commandLine(command)]),
+    ...commands.map(commandLine),
+  ];
 }
 
 export function proseWidth(columns: number): number {

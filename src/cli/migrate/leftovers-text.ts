@@ -8,10 +8,10 @@ export function leftoverTexts(leftovers: readonly Leftover[], width: number): re
   const sentences = [
     "These services still have constraints or labels that tswarm has added. Docker ignores the labels.",
     leftovers.some(({ constraints }) => constraints.length > 0) &&
-      "A constraint keeps its service on the host of its volume: without it, Docker may start the service elsewhere with an empty volume.",
+      "A constraint keeps a service on the host that has its volume. Without the constraint, Docker may start the service elsewhere with an empty volume.",
     leftovers.some(({ containerLabels }) => containerLabels.length > 0) &&
       "Removing a container label restarts the tasks.",
-    "To remove them, run on a manager:",
+    "To remove the constraints and labels, run on a manager:",
   ];
   return [
     indented("", sentences.filter((one) => one).join(" "), width).join("\n"),

@@ -1,4 +1,5 @@
 /** Implements `tsctl migrate host` and `tsctl migrate back`. */
+
 import { dirname, join } from "node:path";
 import type { Command } from "commander";
 import { HostByHost } from "../../migrate/move/host-by-host.js";
@@ -15,6 +16,7 @@ import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
+import { printWarnings } from "../render/warnings.js";
 import { dockerSocket, requireThisNode } from "../settings.js";
 import { NO_DAEMON, thisHost } from "./context.js";
 import { clientLines, type DockerClients, dockerClients } from "./docker-clients.js";
@@ -61,7 +63,7 @@ async function move(invocation: Invocation, goal: Side): Promise<number | undefi
   const hostByHost = new HostByHost({ nodeId, daemon, folder, secretFolder, askForToken });
   if (!host.record && host.side === goal) {
     const warnings = await hostByHost.removeLeftovers(host);
-    return report(invocation, { goal, nodeId }, `This host is ${SIDE_NAMES[goal]}'s node already.`, {
+    return report(invocation, { goal, nodeId }, `This host already runs ${SIDE_NAMES[goal]}.`, {
       missing: [],
       leftovers: [],
       warnings,
@@ -98,7 +100,7 @@ async function move(invocation: Invocation, goal: Side): Promise<number | undefi
 
 function withAdvice(error: unknown, goal: Side): unknown {
   if (!(error instanceof ClientError)) return error;
-  const advice = `run "${commandFor(goal)}" to continue, or "${commandFor(otherSide(goal))}" to reverse the move`;
+  const advice = `to continue the move, run "${commandFor(goal)}"; to reverse the move, run "${commandFor(otherSide(goal))}"`;
   return new CommandError(`${error.message}; ${advice}`, error instanceof CommandError ? error.exitCode : undefined);
 }
 
@@ -118,9 +120,9 @@ async function lockedHost(
 
 function arrival({ goal, isOnlyHost }: MigrationRecord, folder: MigrationFolder): string {
   const done = `This host is ${SIDE_NAMES[goal]}'s node now.`;
-  if (!isOnlyHost) return `${done} "tsctl migrate status" on a manager shows all hosts.`;
+  if (!isOnlyHost) return `${done} To see all hosts, run "tsctl migrate status" on a manager.`;
   if (goal === "docker") return done;
-  return `${done} Docker's state, with its secrets, is kept in ${folder.path} for "tsctl migrate back"; remove that folder once you stay.`;
+  return `${done} Docker's state, with its secrets, is kept in ${folder.path} for "tsctl migrate back". Remove that folder when you have decided to keep tswarm.`;
 }
 
 function report(
@@ -132,7 +134,7 @@ function report(
   clients?: DockerClients,
 ): undefined {
   const { terminal, settings } = invocation;
-  for (const line of warnings) terminal.writeError(`warning: ${line}\n`);
+  printWarnings(terminal, warnings);
   const width = proseWidth(terminal.columns());
   const parts = [indented("", text, width), clientLines(clients, goal, width)].filter((lines) => lines.length > 0);
   if (settings.format === "json") {
@@ -142,6 +144,6 @@ function report(
   }
   if (missing.length === 0) return undefined;
   throw new CommandError(
-    `these services have fewer tasks than before: ${missing.join(", ")}; "${commandFor(otherSide(goal))}" returns the host`,
+    `these services have fewer tasks than before: ${missing.join(", ")}; to reverse the move of this host, run "${commandFor(otherSide(goal))}"`,
   );
 }

@@ -10,7 +10,10 @@ import { checkedJoinToken, readJoinToken } from "../swarm/join-token-source.js";
 /** @throws CommandError unless the user agrees, or has done so with --yes */
 export async function confirm({ flags, terminal }: Invocation): Promise<void> {
   if (flags.yes === true) return;
-  if (!terminal.input.isTerminal) throw new UsageError("nothing was changed: add --yes to go on without a terminal");
+  if (!terminal.input.isTerminal)
+    throw new UsageError(
+      "nothing was changed, because there is no terminal to confirm the move; add --yes to go on without a terminal",
+    );
   terminal.writeError("Go on? [y/N] ");
   const { value: answer } = await terminal.input.bytes()[Symbol.asyncIterator]().next();
   if (!/^y(es)?$/i.test(String(answer).trim())) throw new CommandError("nothing was changed");
@@ -25,7 +28,9 @@ export async function tokenSource({ flags, terminal }: Invocation): Promise<() =
   const where = 'run "docker swarm join-token -q manager" or "tsctl join-token -q manager" on a manager';
   return once(async () => {
     if (!terminal.input.isTerminal) {
-      throw new FatalError(`a worker needs the manager join token to move: ${where}, and give it with --token-file`);
+      throw new FatalError(
+        `a worker needs the manager join token to move; ${where}; then give the token with --token-file`,
+      );
     }
     terminal.writeError("A worker needs the manager join token to move. A manager shows it with\n");
     terminal.writeError('"docker swarm join-token -q manager" or "tsctl join-token -q manager".\n');

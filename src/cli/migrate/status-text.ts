@@ -1,4 +1,5 @@
 /** Describes how far a migration has come, as data and as text. The module is pure. */
+
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { RaftMemberStatus_Reachability as Reachability } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { areHoldsWanted, holdChanges } from "../../migrate/holds.js";
@@ -9,6 +10,7 @@ import { hostOrder, hostsOf, isManager } from "../../migrate/order.js";
 import { type Side, type Survey, sideOf } from "../../migrate/survey.js";
 import { movedBy } from "../../migrate/temporary-manager.js";
 import type { ThisHost } from "../../migrate/this-host.js";
+import { asSentence, clausesOf } from "../../model/text/message-parts.js";
 import { HOLD_LABEL, heldNode } from "../../model/volumes/migration-hold.js";
 import { byName, nodeName, serviceName } from "../../operations/objects.js";
 import { renderTable } from "../render/table.js";
@@ -66,8 +68,8 @@ export function roleOf(node: Node): string {
 
 export function unfinishedMigration({ goal, step }: Pick<MigrationRecord, "goal" | "step">): string {
   const where = step === undefined ? "" : ` (step "${step}")`;
-  const remedy = `"${commandFor(goal)}" continues it, and "${commandFor(otherSide(goal))}" reverses it`;
-  return `the move of this host to ${SIDE_NAMES[goal]} has not ended${where}: unless it is still running, ${remedy}`;
+  const remedy = `to continue the move, run "${commandFor(goal)}"; to reverse the move, run "${commandFor(otherSide(goal))}"`;
+  return `the move of this host to ${SIDE_NAMES[goal]} has not ended${where}; if "tsctl migrate" is still running on this host, wait for it; ${remedy}`;
 }
 
 function clusterStatus(survey: Survey, goal: Side): ClusterStatus {
@@ -113,7 +115,7 @@ export function statusText(status: MigrationStatus, columns: number): string {
   const { thisHost, hosts, holds = [], temporaryNodes = [] } = status;
   const width = proseWidth(columns);
   const paragraphs = (texts: readonly string[]) => texts.map((text) => `${indented("", text, width).join("\n")}\n`);
-  const own = thisHost.move ? [`${capital(unfinishedMigration(thisHost.move))}.`] : [];
+  const own = thisHost.move ? [clausesOf(unfinishedMigration(thisHost.move)).map(asSentence).join(" ")] : [];
   if (!hosts) return paragraphs([localText(status), ...own]).join("\n");
   const table = renderTable<HostStatus>(
     [
@@ -129,7 +131,8 @@ export function statusText(status: MigrationStatus, columns: number): string {
   const others = temporaryNodes
     .filter(({ hostname }) => !(thisHost.move && hostname === thisHost.hostname))
     .map(
-      ({ id, hostname }) => `The move of ${hostname} has not ended: finish it there. It uses the temporary node ${id}.`,
+      ({ id, hostname }) =>
+        `The move of ${hostname} has not ended. Finish the move on that host. The move uses the temporary node ${id}.`,
     );
   const isMoving = own.length + others.length > 0;
   return [
@@ -141,8 +144,11 @@ export function statusText(status: MigrationStatus, columns: number): string {
 }
 
 function localText({ thisHost: { side, move } }: MigrationStatus): string {
-  if (!side) return move ? "This host is between the two sides." : "This host is in no cluster.";
-  return `This host is ${SIDE_NAMES[side]}'s. Run "tsctl migrate status" on a manager to see all hosts.`;
+  if (!side)
+    return move
+      ? "This host is in the middle of a move, and is a node of neither Docker nor tswarm."
+      : "This host is in no cluster.";
+  return `This host runs ${SIDE_NAMES[side]}. Run "tsctl migrate status" on a manager to see all hosts.`;
 }
 
 function holdTexts(holds: ClusterStatus["holds"], hosts: readonly HostStatus[]): readonly string[] {
@@ -153,13 +159,18 @@ function holdTexts(holds: ClusterStatus["holds"], hosts: readonly HostStatus[]):
       .join(", ");
   const held = list(false);
   const missing = list(true);
-  const danger = "Docker's scheduler could start them without their volumes until the next move holds them";
+  const danger =
+    "Docker could start these services on a host without their volumes, until the move of the next host adds the constraint";
   // The last move keeps a hold whose volume has no pin yet, and no move is left to release it.
-  const removal = ` Once "tsctl volume ls" shows their pins, remove the node.id constraint and the label ${HOLD_LABEL}.`;
+  const removal = ` When "tsctl volume ls" shows the volumes as pinned, remove the node.id constraint and the label ${HOLD_LABEL}.`;
   const isOver = hosts.every(({ side }) => side === "tswarm");
   return [
-    ...(held ? [`Held with their volumes: ${held}.${isOver ? removal : ""}`] : []),
-    ...(missing ? [`Not held, because they were created or deployed since: ${missing}. ${danger}.`] : []),
+    ...(held ? [`Held by a constraint on the host of their volumes: ${held}.${isOver ? removal : ""}`] : []),
+    ...(missing
+      ? [
+          `Not held on the host of their volumes, because they were created or deployed after the last move: ${missing}. ${danger}.`,
+        ]
+      : []),
   ];
 }
 

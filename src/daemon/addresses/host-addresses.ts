@@ -108,7 +108,9 @@ export async function findHostAddresses(query: AddressQuery): Promise<HostAddres
   const vpn = vpnWith(interfaces, [address, advertised]);
   const onVpn = vpn && { vpn, isVpnMissing: !linkWith(existing, vpn.address) };
   if (natAddress && !isIPv4(address)) {
-    throw new HostFactsError(`${natAddress} cannot be the data path address: this host has no IPv4 address behind it`);
+    throw new HostFactsError(
+      `${natAddress} cannot be the data path address; an address of a NAT router needs an IPv4 address on this host, which has none`,
+    );
   }
   const translated = natAddress && natAddress !== address ? { address: natAddress, boundAddress: address } : {};
   const isOpen = !natAddress && !configured.dataPathAddress && !vpn && !own(advertised);
@@ -172,7 +174,7 @@ function underlayAt(interfaces: readonly HostInterface[], address: string, other
   const link = linkWith(interfaces, address);
   if (!link) {
     throw new HostFactsError(
-      `${address} cannot be the data path address: --data-path-addr must be an address of this host, which has ${list(interfaces)}`,
+      `${address} cannot be the data path address; the value of --data-path-addr must be an address of this host, which has ${list(interfaces)}`,
     );
   }
   const known = (others.length > 0 ? others : [address]).flatMap((peer) => pathMtu(peer) ?? []);

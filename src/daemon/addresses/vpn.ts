@@ -41,5 +41,5 @@ export function withVpn(interfaces: readonly HostInterface[], vpn: VpnInterface 
 }
 
 export function describeMissingVpn({ name, address }: VpnInterface): string {
-  return `${name} with the address ${address} is missing, so this node cannot reach the others: start the VPN, or start tswarmd with another --advertise-addr`;
+  return `the VPN interface ${name} with the address ${address} is missing, so this node cannot reach the other nodes; start the VPN, or start tswarmd with another --advertise-addr`;
 }

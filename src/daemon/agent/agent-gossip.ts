@@ -109,7 +109,9 @@ export class AgentGossip {
   get problems(): readonly string[] {
     const problem = this.#options.obstacle?.problem ?? this.#group.problem;
     if (!problem || !this.#rows.isMixed) return [];
-    return [`tasks on Docker's nodes are found only by gossip, and this node does not gossip: ${problem}`];
+    return [
+      `this node cannot find the tasks on Docker's nodes, because it does not gossip with other nodes; ${problem}`,
+    ];
   }
 
   view(): MembersView {

@@ -61,7 +61,9 @@ export async function listenForTasks(
   mkdirSync(folder, { recursive: true, mode: PRIVATE_FOLDER_MODE });
   const found = lstatSync(folder);
   if (!found.isDirectory() || found.uid !== process.getuid!()) {
-    throw new Error(`cannot create the socket ${path}: ${folder} is not a directory owned by this user: remove it`);
+    throw new Error(
+      `cannot create the socket ${path}; the path ${folder} is not a directory owned by this user; remove ${folder}`,
+    );
   }
   chmodSync(folder, PRIVATE_FOLDER_MODE);
   const listening = await listenAt(kind, path, isKept, (socket) => {

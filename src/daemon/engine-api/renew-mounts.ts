@@ -30,10 +30,16 @@ export async function renewMounts(sockets: readonly string[], log: Log, signal: 
     if (count > dead.length) log(`remounted the Docker Engine API socket in containers: ${count - dead.length}`);
     if (dead.length === 0) return;
     const pids = [...new Set(dead.map(({ pid }) => pid))].slice(0, MAX_NAMED).join(", ");
-    log(`a stale Docker Engine API socket is still mounted: restart the container of process ${pids}`, "warning");
+    log(
+      `a container still mounts the Docker Engine API socket of an earlier tswarmd; restart the container of process ${pids}`,
+      "warning",
+    );
   } catch (error) {
     if (signal.aborted) return;
-    log(`restart the containers that mount the Docker Engine API socket: ${(error as Error).message}`, "warning");
+    log(
+      `cannot remount the Docker Engine API socket in containers: ${(error as Error).message}; restart the containers that mount the socket`,
+      "warning",
+    );
   }
 }
 

@@ -127,7 +127,7 @@ export class AgentIdentity {
       return fault && `this node's certificate fails TLS handshakes (${fault})`;
     }
     const since = new Date(expiresAtMs).toISOString();
-    return `this node's certificate has expired (${since}): it is renewed as soon as the cluster has a leader. If the log says that the managers refuse that, run "tsctl leave" and join again with a token`;
+    return `this node's certificate has expired (${since}); the certificate is renewed as soon as the cluster has a leader; if tswarmd's log says that the managers refuse the renewal, run "tsctl leave" and join again with a token`;
   }
 
   /** Whether a worker holds a manager's certificate, which Docker's managers would honour until it expires. */

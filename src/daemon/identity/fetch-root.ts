@@ -24,7 +24,7 @@ export async function fetchRoot(address: string, digest: string, timeoutMs: numb
   const found = rootDigest(certificate);
   if (found !== digest) {
     throw new ForeignClusterError(
-      `remote CA does not match fingerprint. Expected: ${digest.replace("sha256:", "")}: the manager at ${address} belongs to a different cluster than the token, or its root CA was rotated; run "tsctl join-token" there to get the current token`,
+      `remote CA does not match fingerprint. Expected: ${digest.replace("sha256:", "")}; the manager at ${address} belongs to a different cluster than the token, or its root CA was rotated; to get the current token, run "tsctl join-token worker" or "tsctl join-token manager" on that manager`,
     );
   }
   const pem = certificate.toString("latin1");

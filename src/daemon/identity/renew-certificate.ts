@@ -102,7 +102,8 @@ async function askInTurn(
       const { code, details } = error as Partial<ServiceError>;
       if (error instanceof StatusError || code === undefined) throw error;
       if (PERMANENT_CODES.has(code)) throw new StatusError(code, details ?? "");
-      const reason = code === status.UNIMPLEMENTED ? "it or its leader runs Docker or an earlier release" : details;
+      const reason =
+        code === status.UNIMPLEMENTED ? "this manager or the leader runs Docker or an earlier release" : details;
       reasons.push(`${endpoint.address}: ${reason}`);
     }
   }

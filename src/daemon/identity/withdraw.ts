@@ -35,6 +35,6 @@ export async function withdrawAfter(
     }
   }
   for (const [address, reason] of reasons) log(`${address} has not removed node ${nodeId}: ${reason}`, "warning");
-  failure.message += `; the cluster still lists this node: run "tsctl node rm --force ${nodeId}" on a manager`;
+  failure.message += `; the cluster still lists this node; on a manager, run "tsctl node rm --force ${nodeId}"`;
   return failure;
 }

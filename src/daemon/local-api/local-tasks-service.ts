@@ -46,7 +46,8 @@ export function localTasksServices(tasks: Tasks, log: Log): readonly LocalServic
   };
   const view = unary((request: MembersRequest) => {
     const peers = tasks()?.networks.peers();
-    if (!peers) throw failedPrecondition('this node is not active in a swarm: see "tsctl info"');
+    if (!peers)
+      throw failedPrecondition('this node is not active in a swarm; to see the node\'s state, run "tsctl info"');
     return membersResponse(peers, request);
   }, log);
   return [

@@ -25,13 +25,13 @@ export function linkedSocket(path: string, user: ManagerUser | undefined): strin
   }
   if (!canEnter(folder, user)) {
     throw new ManagerUserError(
-      `--listen-control-api: the manager's user ${user?.name} has no permission to access ${folder}: chmod o+x ${folder}, or choose another path`,
+      `--listen-control-api: the manager's user ${user?.name} has no permission to access ${folder}; run "chmod o+x ${folder}", or choose another path`,
     );
   }
   const own = join(folder, FOLDER);
   ensureOwnedFolder(own, user, MODE);
   if (existing && !existing.isSymbolicLink() && !existing.isSocket()) {
-    throw new ManagerUserError(`--listen-control-api: ${path} exists and is not a socket: choose another path`);
+    throw new ManagerUserError(`--listen-control-api: ${path} exists and is not a socket; choose another path`);
   }
   rmSync(path, { force: true });
   symlinkSync(target, path);

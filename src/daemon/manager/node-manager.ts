@@ -127,7 +127,7 @@ export class NodeManager {
       const closed = inaccessibleAncestor(path, managerUser);
       if (closed === undefined) continue;
       throw new ManagerUserError(
-        `the manager's user ${managerUser?.name} has no permission to access ${closed}, where ${path} is: install it elsewhere, or chmod o+x ${closed}`,
+        `the manager's user ${managerUser?.name} has no permission to access ${closed}, which contains ${path}; install that program elsewhere, or run "chmod o+x ${closed}"`,
       );
     }
     const folder = dirname(sockets.control);
@@ -192,7 +192,7 @@ export class NodeManager {
     if (!managerUser && !this.#hasWarnedOfRoot) {
       this.#hasWarnedOfRoot = true;
       log(
-        `the manager runs as root: to run it unprivileged, create the user ${DEFAULT_MANAGER_USER} or set --manager-user`,
+        `the manager runs as root; to run it unprivileged, create the user ${DEFAULT_MANAGER_USER} or set --manager-user`,
       );
     }
     allowTraversal(state.path, managerUser);

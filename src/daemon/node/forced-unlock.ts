@@ -8,7 +8,7 @@ import type { ManagerClient } from "../manager/manager-client.js";
  */
 export async function keyForRestart(client: ManagerClient): Promise<string> {
   if ((await client.condition()) === "locked")
-    throw failedPrecondition('this manager is locked: run "tsctl unlock" first');
+    throw failedPrecondition('this manager is locked; to unlock the manager, run "tsctl unlock"');
   return client.unlockKey().catch(() => "");
 }
 
@@ -20,7 +20,7 @@ export async function unlockAfterRestart(client: ManagerClient, unlockKey: strin
   } catch (error) {
     const cause = unlockKey === "" ? "" : ` (${(error as { details?: string }).details})`;
     throw failedPrecondition(
-      `the manager has restarted, and is locked${cause}: run "tsctl unlock", then this command again`,
+      `the manager has restarted, and is locked${cause}; run "tsctl unlock", then repeat this command`,
     );
   }
 }

@@ -68,13 +68,15 @@ export async function planGateway(
   if (chosen !== undefined) {
     const [clash] = gatewayClashes(chosen, host, true);
     if (!clash) return chosen;
-    throw failedPrecondition(`${GATEWAY_BRIDGE} cannot have ${chosen}, which overlaps ${clash}: choose another subnet`);
+    throw failedPrecondition(
+      `the gateway bridge ${GATEWAY_BRIDGE} cannot use ${chosen}, which overlaps ${clash}; choose another subnet`,
+    );
   }
   const withPools = [...host.uses, ...pools.map((prefix) => ({ prefix, what: prefix, isDivisible: true }))];
   const subnet = chooseGatewaySubnet({ ...host, uses: withPools }) ?? chooseGatewaySubnet(host);
   if (subnet) return subnet;
   const where = host.pools.length > 0 ? "in the engine's default-address-pools" : "beside this host's routes";
-  throw failedPrecondition(`no subnet for ${GATEWAY_BRIDGE} is free ${where}: ${CHOOSE_GATEWAY}`);
+  throw failedPrecondition(`no subnet for ${GATEWAY_BRIDGE} is free ${where}; ${CHOOSE_GATEWAY}`);
 }
 
 export async function gatewayStatus(context: NodeContext, uses: readonly AddressUse[]): Promise<GatewayStatus> {
@@ -103,7 +105,7 @@ export async function moveGateway(
 ): Promise<void> {
   const { state, log, onFailure } = context;
   const agent = node.agent();
-  if (!agent || node.isStopping()) throw failedPrecondition("this node's agent is not running: try again");
+  if (!agent || node.isStopping()) throw failedPrecondition("this node is starting or stopping; try again in a moment");
   const former = agent.facts.gatewaySubnet;
   if (subnet === former) return writeGatewayChoice(state.path, choice);
   checkTasksFollow(agent, state.path, subnet);
@@ -116,7 +118,8 @@ export async function moveGateway(
   } finally {
     if (!node.isStopping()) await node.startAgent().catch(({ message }: Error) => onFailure(message));
   }
-  if (node.agent() === agent) throw failedPrecondition("tswarmd has stopped: start it to complete the change");
+  if (node.agent() === agent)
+    throw failedPrecondition("tswarmd stopped before the subnet was changed; start tswarmd to complete the change");
   forgetFlowsTo(former);
   log(`the gateway subnet is now ${subnet} (was ${former})`);
   const [problem] = await node.agent()!.dataPlane.change({ kind: "networks", networks: [] });
@@ -129,7 +132,7 @@ function checkTasksFollow(agent: Agent, stateDir: string, subnet: string): void 
   const tasks = agent.network.tasks.filter(({ id }) => addresses[id]);
   if (tasks.length > gatewayCapacity(subnet)) {
     const room = `${subnet} has room for ${gatewayCapacity(subnet)} tasks`;
-    throw failedPrecondition(`${room}, and this node has ${tasks.length}: choose a larger subnet`);
+    throw failedPrecondition(`${room}, and this node has ${tasks.length}; choose a larger subnet`);
   }
   const elsewhere = new Set(agent.tasks.list().flatMap((task) => (networkOfNode(task) ? task.id : [])));
   // The first kind owns its routes. The hostname of the second stands for its address on the bridge.
@@ -140,7 +143,7 @@ function checkTasksFollow(agent: Agent, stateDir: string, subnet: string): void 
   const names = bound.slice(0, MAX_NAMED).map(({ name }) => name);
   const more = bound.length > MAX_NAMED ? ` and ${bound.length - MAX_NAMED} more` : "";
   throw failedPrecondition(
-    `tasks with NET_ADMIN or without a network cannot change their address: stop ${names.join(", ")}${more}, or drain this node`,
+    `tasks with NET_ADMIN or without a network cannot move to another gateway subnet while they run; stop ${names.join(", ")}${more}, or drain this node`,
   );
 }
 

@@ -48,7 +48,10 @@ export async function initCluster(
   const notes = chosen?.avoidsRoutes
     ? [`using the address pool ${chosen.pools.join(", ")}, because this host's routes overlap ${DEFAULT_ADDRESS_POOL}`]
     : [];
-  if (addresses.natAddress) notes.push(`this host does not have ${addresses.natAddress}: assuming 1:1 NAT`);
+  if (addresses.natAddress)
+    notes.push(
+      `${addresses.natAddress} is not an address of this host, so tswarm assumes that a router forwards it here (1:1 NAT)`,
+    );
   for (const note of notes) context.log(note);
   await enterCluster(
     newMembership(randomId(), "manager", {

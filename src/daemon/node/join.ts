@@ -82,7 +82,7 @@ export async function joinAnswer(
     node.untilNetworked(NETWORKED_TIMEOUT_MS),
   ]);
   const gateway = await readGateway();
-  const clashes = gateway.clashes.length > 0 ? [`${describeGatewayClashes(gateway)}: ${CHOOSE_GATEWAY}`] : [];
+  const clashes = gateway.clashes.length > 0 ? [`${describeGatewayClashes(gateway)}; ${CHOOSE_GATEWAY}`] : [];
   const networkProblems = [...node.networkProblems, ...ofNat, ...clashes];
   return { nodeId, role, networkProblems, ...(!isDone && { isLearner: true }) };
 }

@@ -46,7 +46,7 @@ const READY_TIMEOUT_MS = 20_000;
 const READY_TEXT =
   'Timeout was reached before node joined. The attempt to join the swarm will continue in the background. Use the "tsctl info" command to see the current swarm state of your node.';
 const NOT_READY_TEXT =
-  'The swarm was created, but is not ready yet: see the log of tswarmd. Once "tsctl node ls" works, "tsctl join-token worker" shows how to add nodes.';
+  'The swarm was created, but is not ready yet. See the log of tswarmd for the cause. Once "tsctl node ls" works, "tsctl join-token worker" shows how to add nodes.';
 const UNLOCK_KEY_TEXT = 'Save the output of "tsctl unlock-key" before this manager restarts.';
 
 export class LocalNode implements LocalNodeHost, MigratingHost {
@@ -257,7 +257,9 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
       throw failedPrecondition("This node is not a swarm manager: a new cluster can be forced only on a manager");
     }
     if (request.gatewaySubnet !== undefined && request.gatewaySubnet !== node.agent?.facts.gatewaySubnet) {
-      throw invalidArgument('--force-new-cluster cannot change the gateway subnet: use "tsctl net gateway SUBNET"');
+      throw invalidArgument(
+        '--force-new-cluster cannot change the gateway subnet; to change the subnet afterwards, run "tsctl net gateway SUBNET"',
+      );
     }
     const unlockKey = await keyForRestart(node.manager.client);
     checkFixedSettings(request, await node.manager.client.cluster().catch(() => undefined));

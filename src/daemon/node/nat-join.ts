@@ -26,7 +26,7 @@ export async function natSettings(settings: NodeSettings, outcome: JoinOutcome, 
   const chosen = await chooseSide(settings, outcome, token);
   if ((chosen.natAddress ?? settings.natAddress) && outcome.ingressEncryption === "ipsec") {
     throw failedPrecondition(
-      "the ingress network uses IPsec, which does not pass this host's NAT: create it again with WireGuard, or use a VPN",
+      "this host is behind NAT, and the ingress network uses IPsec, which does not work through NAT; create the ingress network again with WireGuard, or connect the hosts by a VPN",
     );
   }
   return chosen;
@@ -63,6 +63,6 @@ export async function natProblems(node: ClusterNode, outcome: JoinOutcome): Prom
     if (node.agent?.paths.some(({ state }) => state === "reachable")) return [];
   }
   return [
-    `no tunnel between ${address} and another node works yet: see "tsctl net check"; behind 1:1 NAT, each node needs its public address as --data-path-addr`,
+    `no tunnel between ${address} and another node works yet; behind 1:1 NAT, each node needs its public address as --data-path-addr; to test the tunnels, on a manager run "tsctl net check"`,
   ];
 }

@@ -33,7 +33,7 @@ import { SavedMembership } from "./saved-membership.js";
 import { managerStart, type ResumePlan } from "./start-plan.js";
 
 const REMOVED =
-  'the cluster has removed this node: run "tsctl leave" to stop its tasks; it can then join again with a token';
+  'the cluster has removed this node; the node must leave before it can join again with a token; to leave and stop its tasks, on the node run "tsctl leave"';
 /** The poll interval of the wait for the first network. It is short, because a user waits for the join and the check only reads memory. */
 const NETWORKED_POLL_MS = 20;
 
@@ -140,7 +140,7 @@ export class ClusterNode {
     const certificate = await this.#store.load();
     if (!certificate) {
       throw new Error(
-        `${state.certificatesPath} contains no certificate: restore it from a backup, or run "tswarmd leave" and join again`,
+        `${state.certificatesPath} contains no certificate; restore the folder from a backup, or run "tswarmd leave" and join again`,
       );
     }
     await this.#addresses.init();

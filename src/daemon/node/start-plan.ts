@@ -81,7 +81,7 @@ function forcedStart(flags: StartFlags, { path, membership, hasManagerLog }: Sta
     throw new StartRefusedError("--force-new-cluster and --join-addr cannot be used together");
   if (!hasManagerLog || !membership)
     throw new StartRefusedError(
-      `--force-new-cluster: ${path} contains no Raft log: use the flag on a surviving manager`,
+      `--force-new-cluster needs a manager's state, but ${path} contains no Raft log; use the flag on a surviving manager`,
     );
   return forceNewCluster(membership, flags.settings);
 }
@@ -89,7 +89,7 @@ function forcedStart(flags: StartFlags, { path, membership, hasManagerLog }: Sta
 function firstStart({ init, joinAddresses, joinTokenFile }: StartFlags, { path, hasManagerLog }: StateFolder) {
   if (hasManagerLog)
     throw new StartRefusedError(
-      `${path} contains a Raft log but no membership.json: restore that file, or empty the directory`,
+      `${path} contains a Raft log but no membership.json; restore that file from a backup, or empty the directory, which deletes this manager's copy of the cluster's state`,
     );
   if (init) return { kind: "init" } as const;
   if (joinAddresses.length === 0) {
@@ -105,7 +105,7 @@ function firstStart({ init, joinAddresses, joinTokenFile }: StartFlags, { path, 
 function nextStart(flags: StartFlags, { path, hasManagerLog }: StateFolder, known: Membership): ResumePlan {
   if (known.role === "manager" && hasManagerLog && !fits(flags.joinAddresses, known))
     throw new StartRefusedError(
-      `--join-addr: this node is already a manager (${path}), and ${flags.joinAddresses.join(", ")} is not a manager of its cluster; run "tsctl leave" first`,
+      `--join-addr: this node is already a manager (${path}), and ${flags.joinAddresses.join(", ")} is not a manager of its cluster; to join another cluster, start tswarmd without --join-addr, and run "tsctl leave" first`,
     );
   const joinAddresses = flags.joinAddresses.length > 0 ? flags.joinAddresses : known.joinAddresses;
   const membership = { ...known, joinAddresses, settings: { ...known.settings, ...flags.settings } };

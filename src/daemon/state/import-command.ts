@@ -48,7 +48,9 @@ function checkApart(stateDir: string, dockerState: string): void {
   const isWithin = (path: string, folder: string) => `${path}/`.startsWith(`${folder}/`);
   const replaced = [MANAGER_FOLDER, CERTIFICATES_FOLDER, STAGING_FOLDER].map((name) => join(state, name));
   if (isWithin(state, source) || replaced.some((folder) => isWithin(source, folder))) {
-    throw new Error(`the state directory ${stateDir} overlaps ${dockerState}: choose another one with --state-dir`);
+    throw new Error(
+      `the state directory ${stateDir} overlaps ${dockerState}; choose another state directory with --state-dir`,
+    );
   }
 }
 
@@ -62,7 +64,7 @@ async function unlockKeyOf({ dockerState, unlockKeyFile }: ImportFlags): Promise
     return readFlagFile("--unlock-key-file", unlockKeyFile === "-" ? STANDARD_INPUT : unlockKeyFile).toString();
   }
   if (!readDockerKeyFile(dockerState).isLocked) return undefined;
-  if (!process.stdin.isTTY) throw new Error(`${dockerState} is locked: give the unlock key with --unlock-key-file`);
+  if (!process.stdin.isTTY) throw new Error(`${dockerState} is locked; give the unlock key with --unlock-key-file`);
   return askSecret("Please enter unlock key: ");
 }
 
@@ -88,9 +90,9 @@ async function checkEngine(socket: string, nodeId: string): Promise<boolean> {
       timeoutMs: ENGINE_TIMEOUT_MS,
     });
     if ((swarm?.LocalNodeState || "inactive") === "inactive") return true;
-    const what = swarm?.NodeID === nodeId ? "this node" : "in a swarm";
+    const what = swarm?.NodeID === nodeId ? "running as this swarm node" : "in a swarm";
     throw new Error(
-      `the folder can be imported, but the Docker Engine at ${socket} is still ${what}: run "tsctl migrate host", or import a copy after "docker swarm leave --force", which empties the original`,
+      `the folder can be imported, but the Docker Engine at ${socket} is still ${what}; to move a running host, use "tsctl migrate host" instead; otherwise copy the folder, run "docker swarm leave --force", which empties the original folder, and import the copy`,
     );
   } catch (error) {
     if (error instanceof EngineError) return false;

@@ -54,25 +54,25 @@ export function describeNextSteps({ store, node }: Imported, stateDir: string, d
   return paragraphs([
     dockerFolder === undefined
       ? "Never start Docker with this swarm folder again while the cluster runs."
-      : `Warning: dockerd must not start as a swarm node beside tswarmd. Before it starts, move ${dockerFolder} away and keep it: it is the way back.`,
-    `Next, start tswarmd with the state directory ${stateDir} ("systemctl start tswarmd" for that of the package), and run:`,
+      : `Warning: dockerd must not start as a swarm node beside tswarmd. Before dockerd starts, move ${dockerFolder} away. Keep that folder, because a return to Docker needs it.`,
+    `Next, start tswarmd with the state directory ${stateDir} (for the package's default directory, "systemctl start tswarmd"), and run:`,
     commands.map((command) => `    ${command}`).join("\n"),
   ]);
 }
 
 function* warningsOf({ store, node, demoted, addresses, formerAddress, hostname }: Imported): Iterable<string> {
   if (store.isTorn) {
-    yield "the log ends with an incomplete write, which was left out. A folder is like that after a power failure, or when it was copied while dockerd ran; check that the time above is the one you expect";
+    yield "the Raft log ends with an incomplete write, which was left out. This happens after a power failure, or when the folder was copied while dockerd ran; check that the time above is the one you expect";
   }
   if (demoted.length > 0) {
-    yield `the other managers are workers now: ${demoted.map(nameOf).join(", ")}. If they still run, they are a second swarm with the same identity: run "docker swarm leave --force" there, and "tsctl node rm" here`;
+    yield `the other managers are workers now: ${demoted.map(nameOf).join(", ")}. If those hosts still run, they form a second swarm with the same identity. Run "docker swarm leave --force" on each of them, and "tsctl node rm" on this host`;
   }
   if (addresses.dropped.length > 0) yield `this host does not have Docker's address ${addresses.dropped.join(" or ")}`;
   if (addresses.advertise !== formerAddress && store.objects.node.length > 1 + demoted.length) {
-    yield `the workers know this manager at ${formerAddress}, so they must leave and join again`;
+    yield `the workers still connect to this manager's former address ${formerAddress}, so they must leave and join again`;
   }
   if (nameOf(node) !== hostname) {
-    yield `the node will take this host's name, ${hostname}. For constraints on node.hostname, start tswarmd with --hostname ${nameOf(node)}`;
+    yield `the node will take this host's name, ${hostname}. To keep constraints on node.hostname working, start tswarmd with --hostname ${nameOf(node)}`;
   }
 }
 

@@ -42,7 +42,7 @@ export async function prepareImport(stateDir: string, options: ImportOptions): P
   checkUnused(stateDir);
   if (!isMarkedJoining(stateDir) && (await hasLog(join(stateDir, MANAGER_FOLDER)))) {
     throw new Error(
-      `${stateDir} contains a Raft log but no membership.json: restore that file, or empty the directory`,
+      `${stateDir} contains a Raft log but no membership.json; restore that file from a backup, or empty the directory, which deletes this manager's copy of the cluster's state`,
     );
   }
   const { settings, ...takeover } = await checkDockerState(options.dockerState, options.unlockKey);

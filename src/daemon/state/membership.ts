@@ -78,14 +78,14 @@ export function readMembership(stateDir: string): Membership | undefined {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     throw new MembershipError(`cannot read ${path}: ${(error as Error).message}`);
   }
-  const remedy = "restore it from a backup, or empty the state directory and join again";
+  const remedy = "restore the file from a backup, or empty the state directory and join again";
   let stored: unknown;
   try {
     stored = JSON.parse(text);
   } catch (error) {
-    throw new MembershipError(`${path} is damaged (${(error as Error).message}): ${remedy}`);
+    throw new MembershipError(`${path} is damaged (${(error as Error).message}); ${remedy}`);
   }
-  if (!isMembership(stored)) throw new MembershipError(`${path} has unexpected contents: ${remedy}`);
+  if (!isMembership(stored)) throw new MembershipError(`${path} has unexpected contents; ${remedy}`);
   return stored;
 }
 

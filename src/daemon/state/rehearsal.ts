@@ -76,7 +76,7 @@ export async function makeRehearsal(
     .join(", ");
   return [
     `This is a rehearsal: a cluster of its own at ${address}, without the nodes, client certificates and join tokens of production. It only reads the backup targets, runs no schedules, sends no notifications and orders no certificates.`,
-    "Its tasks cannot connect to the outside, and those that cannot be confined wait. To lift that for a service, which has production's secrets, give it this label:",
+    "Its tasks cannot connect to anything outside the cluster, and tasks for which that cannot be enforced do not start. The services have production's secrets. To lift the restriction for a service, give the service this label:",
     `    ${ALLOW_LABEL}=${cluster.id}`,
     ...(names ? [`To fit on this host, these services run without some of their placement rules: ${names}.`] : []),
   ];
@@ -84,7 +84,7 @@ export async function makeRehearsal(
 
 function readUnlockKey(path: string | undefined): Buffer {
   if (path !== undefined) return readKey("--unlock-key-file", "unlock key", path);
-  throw new Error("the backup is locked, and a rehearsal has to change it: add --unlock-key-file");
+  throw new Error("the backup is locked (autolock), and a rehearsal needs its unlock key; add --unlock-key-file");
 }
 
 function explain(error: unknown): never {

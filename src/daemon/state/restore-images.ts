@@ -20,7 +20,7 @@ import { StatusError } from "../../rpc/status-error.js";
 const READS_AT_ONCE = 3;
 const PROGRESS_EVERY_MS = 5000;
 const WITHOUT_IMAGES =
-  'This backup has no images. If services use images that were pushed to the cluster, "tsctl why" names those to push again.';
+  'This backup has no images. Images that were pushed to the cluster must be pushed again, and "tsctl why" lists them.';
 
 /** Reads one file of the backup's images. It succeeds only if both restic and the consumer do. */
 type ReadFile = <T>(name: string, consume: (content: AsyncIterable<Buffer>) => Promise<T>) => Promise<T>;
@@ -53,13 +53,16 @@ export async function restoreImages(
     return consuming;
   };
   const json = await read(IMAGE_LIST, text).catch(ignoreDamage);
-  if (json === undefined) return ['The images of this backup are damaged. "tsctl why" names those to push again.'];
+  if (json === undefined)
+    return ['The images of this backup are damaged. To see which images to push again, run "tsctl why".'];
   const { images, blobs } = JSON.parse(json) as ImageList;
   const stored = await storeBlobs(blobs, join(stateDir, IMAGE_BLOBS), read);
   const lacking = images.filter(({ digests }) => !digests.every((one) => stored.has(one))).map(({ name }) => name);
   const restored = `Restored ${counted(images.length - lacking.length, "image")} that services and their rollbacks need.`;
   if (lacking.length === 0) return [restored];
-  return [`${restored} Layers of ${imagesText(lacking)} are missing or damaged in this backup: push again.`];
+  return [
+    `${restored} Layers of ${imagesText(lacking)} are missing or damaged in this backup, and must be pushed again.`,
+  ];
 }
 
 /** @returns the digests of the blobs that are now in the folder */
@@ -71,7 +74,7 @@ async function storeBlobs(blobs: ImageList["blobs"], folder: string, read: ReadF
   const freeBytes = await store.freeBytes();
   if (freeBytes < totalBytes) {
     throw new Error(
-      `the images of the backup need ${formatBytes(totalBytes)} in ${folder}, which has room for ${formatBytes(freeBytes)}: free some space there`,
+      `the images of the backup need ${formatBytes(totalBytes)} in ${folder}, which has room for ${formatBytes(freeBytes)}; free some space there`,
     );
   }
   let doneBytes = 0;

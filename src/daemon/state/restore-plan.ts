@@ -31,7 +31,8 @@ export function backupAt(backups: readonly Snapshot[], atMs: number = Number.POS
   const shownMs = (one: Snapshot) => (isExact ? timestampMs(one.time) : secondOf(one));
   const earlier = backups.filter((one) => shownMs(one) <= atMs);
   const chosen = earlier.at(-1);
-  if (!chosen) throw new Error(`--at: no backup is that old; the oldest is of ${utcText(timestampMs(oldest.time))}`);
+  if (!chosen)
+    throw new Error(`--at: no backup is that old; the oldest backup is from ${utcText(timestampMs(oldest.time))}`);
   const named = earlier.filter((one) => shownMs(one) === atMs);
   checkOneLine(named.length > 0 ? lastOfEach(named) : lastOfUnreplaced(earlier), backups);
   return chosen;
@@ -47,8 +48,8 @@ function checkOneLine(ends: readonly Snapshot[], backups: readonly Snapshot[]): 
   const isSuccessor = others.every((one) => newest.maker?.predecessors.some(({ id }) => id === makerId(one)));
   throw new Error(
     isSuccessor
-      ? `the cluster was restored before, so choose a backup: if the restored cluster has replaced the original, repeat the command with ${flagOf(newest)}; if it was only a copy, with ${otherFlags}`
-      : `the newest backup may be of another cluster or of a copy: to choose the last backup of your cluster, repeat the command with ${flagOf(newest)} or ${otherFlags}`,
+      ? `the cluster was restored before, so choose a backup; if the restored cluster has replaced the original, repeat the command with ${flagOf(newest)}; if the restored cluster was only a copy, use ${otherFlags}`
+      : `the newest backup may be of another cluster or of a copy; to choose the last backup of your cluster, repeat the command with ${flagOf(newest)} or ${otherFlags}`,
   );
 }
 
@@ -77,7 +78,7 @@ export function checkOneCluster(backups: readonly Backup[]): void {
     .reverse()
     .map((one) => `--at ${exactTime(one, backups)} (${one.nodeName}, ${formatBytes(one.bytes)})`);
   throw new Error(
-    `the newest backup may be of another cluster than earlier ones: to choose the last backup of your cluster, repeat the command with ${texts.join(" or ")}`,
+    `the newest backup may be of another cluster than earlier ones; to choose the last backup of your cluster, repeat the command with ${texts.join(" or ")}`,
   );
 }
 

@@ -15,10 +15,10 @@ import { checkUnused, readKey, stageNode } from "./staging.js";
 import { MANAGER_FOLDER } from "./state-directory.js";
 
 export const WITHOUT_IMAGES =
-  'A backup file does not include the images that were pushed to the cluster. If their nodes are lost, "tsctl why" says so: push them again.';
+  'A backup file does not include the images that were pushed to the cluster. If the nodes that stored an image are lost, "tsctl why" names the image, and you must push it again.';
 
 export const AFTER_THE_BACKUP =
-  'What the remaining workers have that is newer than this backup keeps running, and "tsctl why" says how to settle it. A change that no worker remembers is undone: a node, token or certificate that you have revoked since is valid again, so revoke it once more.';
+  'Services that are newer on the remaining workers than in this backup keep running, and "tsctl why" says how to resolve each difference. Changes that no worker has are lost. A node, token or certificate that you revoked after the backup is valid again, so revoke it once more.';
 
 /**
  * Restores the backup into the state folder.

@@ -34,7 +34,7 @@ export function openRunFolder(nodeId: string, log: Log): string {
     if (!isSeenByHost(folder)) {
       umount2(folder, MNT_DETACH | UMOUNT_NOFOLLOW);
       log(
-        `${folder} remains on disk: a tmpfs in this daemon's private mount namespace would be lost when it restarts`,
+        `${folder} remains on disk, because tswarmd has a private mount namespace, in which a tmpfs would be lost when tswarmd restarts`,
         "warning",
       );
     }

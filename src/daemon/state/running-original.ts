@@ -28,7 +28,7 @@ export async function checkOriginal(folder: string, saved: Membership, signal?: 
   const addresses = [...new Set([formerAddress(saved), ...saved.managers.map(({ address }) => address)])];
   const address = addresses[(await Promise.all(addresses.map(clusterAt))).indexOf(clusterId)];
   if (address === undefined) return "";
-  const warning = `tswarmd: warning: a manager of the backed-up cluster still answers at ${address}, and the restored one would run the same services with the same secrets: stop the old managers before you start this one, or try a recovery with --repository and --rehearsal\n`;
+  const warning = `tswarmd: warning: a manager of the backed-up cluster still answers at ${address}; the restored cluster would run the same services with the same secrets; stop the old managers before you start this manager, or try a recovery with --repository and --rehearsal\n`;
   // Standard input may have carried the key.
   const terminal = process.stderr.isTTY ? attempt(() => openSync("/dev/tty", "r")) : undefined;
   if (terminal === undefined) return warning;

@@ -18,7 +18,7 @@ export function openStopped(stateDir: string): StateDirectory {
   } catch (error) {
     // The package starts the daemon when it is installed.
     if (!(error instanceof StateDirectoryBusyError)) throw error;
-    throw new Error(`${error.message}: stop it first, e.g. with "systemctl stop tswarmd"`);
+    throw new Error(`${error.message}; to stop that tswarmd if systemd runs it, run "systemctl stop tswarmd"`);
   }
 }
 
@@ -26,7 +26,7 @@ export function openStopped(stateDir: string): StateDirectory {
 export function checkUnused(stateDir: string): void {
   if (!readMembership(stateDir)) return;
   throw new Error(
-    `${stateDir} already belongs to a node of a cluster: remove that first with "tswarmd leave --force -d ${stateDir}"`,
+    `${stateDir} already belongs to a node of a cluster; choose another directory with --state-dir; to delete that node's state and stop its tasks instead, run "tswarmd leave --force -d ${stateDir}"`,
   );
 }
 

@@ -102,10 +102,13 @@ function readRepository({ repository: location, keyFile, envFile, files, options
 /** Rewords the errors whose usual remedy is a command of the cluster that is lost. */
 function explain(error: unknown): never {
   if (!(error instanceof ResticError)) throw error;
-  if (error.problem === "password") throw new Error("the recovery key is not that of this target: check --key-file");
-  if (error.problem === "damaged") throw new Error("the backup is damaged: choose an earlier one with --at");
+  if (error.problem === "password")
+    throw new Error("the recovery key does not open this backup target; check --key-file");
+  if (error.problem === "damaged") throw new Error("the backup is damaged; choose an earlier one with --at");
   if (error.problem !== "missing") throw error;
-  throw new Error('--repository: there is no backup target: give the location that has the folder "cluster" in it');
+  throw new Error(
+    'there is no backup target at the location in --repository; specify the location that contains the folder "cluster"',
+  );
 }
 
 function backupName({ id, time }: Snapshot): string {
@@ -141,7 +144,7 @@ async function takeOver(
     return wrapText([`Restored the backup ${which}.`, ...told, "Next, run:", commands, next].join("\n\n"));
   }
   const paragraphs = [
-    `Restored the backup ${which}. This host, ${hostname()}, takes the place of ${backup.nodeName || saved.nodeId} as the only manager, at ${address}.${address === former ? "" : ` Other nodes knew it at ${former}, so those that are left must leave and join again.`}`,
+    `Restored the backup ${which}. This host, ${hostname()}, takes the place of ${backup.nodeName || saved.nodeId} as the only manager, at ${address}.${address === former ? "" : ` The former address was ${former}, so the remaining nodes must leave and join again.`}`,
     "Never start one of the former managers with its old state directory. Next, run:",
     commands,
     'Then remove the lost nodes, join new ones, and restore each volume with "tsctl backup restore". Services wait for their volumes until then. "tsctl backup ls" also lists the volumes that are newer than this backup.',

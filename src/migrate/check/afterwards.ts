@@ -12,15 +12,17 @@ import { containerOf } from "../../model/workload.js";
 import { serviceName } from "../../operations/objects.js";
 import { type Remark, refusal, warning } from "./findings.js";
 
-const SOCKET = "it mounts Docker's socket, and gets tswarm's in its place, which has the swarm's API";
-const CRONJOB = `tswarm leaves the labels swarm.cronjob.* to it: to let the managers run the jobs after the migration, remove it, and run "tsctl job cronjob-labels on"`;
+const SOCKET =
+  "the service mounts Docker's socket; after the move its tasks get tswarm's socket instead, which serves the swarm's API";
+const CRONJOB = `this service goes on starting the jobs that have swarm.cronjob.* labels; to let tswarm's managers start the jobs instead, remove the service after the migration, and run "tsctl job cronjob-labels on"`;
 
 /** @param service of a cluster that has a Docker manager, so that it was written for Docker */
 export function afterwardsFindings(service: Service): readonly Remark[] {
   const { spec } = service;
   const subject = `service ${serviceName(service)}`;
   const { problem } = restrictionOf(spec);
-  if (problem !== undefined) return [refusal(subject, `tswarm would close all its ports because of the ${problem}`)];
+  if (problem !== undefined)
+    return [refusal(subject, `tswarm would close all ports of the service because of the ${problem}`)];
   const [ofList] = ALLOW_LABELS.flatMap((label) => allowListOf(label, spec?.annotations?.labels)?.problem ?? []);
   if (ofList !== undefined) return [refusal(subject, `tswarm would allow no address because of the ${ofList}`)];
   const container = containerOf(spec?.task);

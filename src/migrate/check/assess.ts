@@ -36,7 +36,7 @@ export { objectFindings };
 const KNOWN_ENGINE = "29.7";
 /** It exceeds the daemon's own limit of 30 seconds, so that the daemon gives up first. */
 const PROBE_TIMEOUT_MS = 40_000;
-const OTHER_FIREWALL = `this check sees only its own host's firewall: run "tsctl migrate check --this-host" there too`;
+const OTHER_FIREWALL = `the firewall was not checked, because the check sees only the host on which it runs; on each other host, run "tsctl migrate check --this-host"`;
 
 /**
  * Assesses the move of this host, now.
@@ -50,7 +50,7 @@ export async function assessHostMigration(
   mayOpenPorts = false,
 ): Promise<readonly Remark[]> {
   const node = survey.nodes.find(({ id }) => id === host.nodeId);
-  if (!node) throw new ClientError(`the cluster does not know this host's node ${host.nodeId}`);
+  if (!node) throw new ClientError(`this host's node ${host.nodeId} is not in the cluster's list of nodes`);
   const [ofHost, containers] = await Promise.all([
     assessHost(host, goal, { survey, node }, mayOpenPorts),
     containersOf(host, survey),
@@ -91,7 +91,7 @@ async function importFindings(host: ThisHost): Promise<readonly Remark[]> {
 
 function ofOtherHost(survey: Survey, node: Node): readonly Remark[] {
   const limits = nodeLimits(node.description).map(({ what, effect }) =>
-    refusal(`host ${nodeName(node)}`, `it uses ${what}, and ${effect}: remove this setting first`),
+    refusal(`host ${nodeName(node)}`, `it uses ${what}, and ${effect}; remove this setting first`),
   );
   return [...limits, ...hostInterruptions(survey, node)];
 }
@@ -128,7 +128,7 @@ async function assessFirewall(
   } catch (error) {
     const text = `its firewall cannot be checked, so closed ports may open (${(error as Error).message})`;
     if (mayOpenPorts || goal === "docker") return [warning(subject, text)];
-    return [refusal(subject, `${text}: correct that, or move with ${ALLOW_FLAG}`)];
+    return [refusal(subject, `${text}; correct that error, or move with ${ALLOW_FLAG}`)];
   }
 }
 
@@ -148,7 +148,7 @@ function newerEngines(survey: Survey): readonly Remark[] {
     const [major = 0, minor = 0] = version.split(".").map((part) => Number.parseInt(part, 10));
     return major * 1000 + minor;
   };
-  const text = `its engine is newer than Docker ${KNOWN_ENGINE}, so tswarm may drop settings that were added since`;
+  const text = `its engine is newer than Docker ${KNOWN_ENGINE}, so tswarm may drop settings that Docker has added since that version`;
   return hostsOf(survey)
     .filter((node) => sideOf(node) === "docker" && rank(engineVersionOf(node.description)) > rank(KNOWN_ENGINE))
     .map((node) => warning(`host ${nodeName(node)}`, text));

@@ -35,7 +35,7 @@ export function returnFindings(survey: Survey, moving: Node | undefined): readon
         mayLead || lackedBy === "caller"
           ? "remove this setting first"
           : "remove this setting first, or keep its tasks off this host";
-      return [isHarmless ? warning(subject, text) : refusal(subject, `${text}: ${remedy}`)];
+      return [isHarmless ? warning(subject, text) : refusal(subject, `${text}; ${remedy}`)];
     });
   const host: ReturningHost = {
     worker: mayLead ? undefined : moving,
@@ -66,6 +66,7 @@ function ofPortOrder(service: Service): readonly Remark[] {
   const ports = (service.spec?.endpoint?.ports ?? []).filter(({ publishMode }) => publishMode === PublishMode.INGRESS);
   const firstChosen = ports.findIndex(({ publishedPort }) => publishedPort === 0);
   if (firstChosen < 0 || firstChosen > ports.findLastIndex(({ publishedPort }) => publishedPort !== 0)) return [];
-  const text = "Docker's leader will reorder its ports, which may then refuse connections while tasks are replaced";
-  return [warning(`service ${serviceName(service)}`, `${text}: give each published port a number first`)];
+  const text =
+    "Docker's leader will reorder the ports of the service; the ports may then refuse connections while tasks are replaced";
+  return [warning(`service ${serviceName(service)}`, `${text}; give each published port a number first`)];
 }

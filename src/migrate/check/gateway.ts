@@ -31,19 +31,23 @@ export async function futureGateway({ engine, daemon }: ThisHost): Promise<{ sub
 
 export async function gatewayFindings(host: ThisHost): Promise<readonly Remark[]> {
   const subject = `host ${host.engineInfo.Name}`;
-  const refuse = (text: string): readonly Remark[] => [refusal(subject, `${text}: ${CHOOSE_GATEWAY}`)];
+  const refuse = (text: string): readonly Remark[] => [refusal(subject, `${text}; ${CHOOSE_GATEWAY}`)];
   try {
     const { subnet, clash } = await futureGateway(host);
-    if (!subnet) return refuse("no subnet for tswarm0 is free");
-    if (clash) return refuse(`tswarm0 would get ${subnet}, which overlaps ${clash}`);
+    if (!subnet) return refuse("no subnet is free for the gateway bridge tswarm0");
+    if (clash) return refuse(`the gateway bridge tswarm0 would get ${subnet}, which overlaps ${clash}`);
     const old = await host.engine.json<DockerBridge>({ path: `/networks/${DOCKER_BRIDGE}` }).catch(ignoreGone);
     const tasks = Object.keys(old?.Containers ?? {}).filter((id) => id !== "ingress-sbox").length;
     if (tasks > gatewayCapacity(subnet))
-      return refuse(`tswarm0 would get ${subnet}, which has no room for ${tasks} tasks`);
+      return refuse(`the gateway bridge tswarm0 would get ${subnet}, which has no room for ${tasks} tasks`);
     const options = Object.entries(old?.Options ?? {}).map((entry) => entry.join("="));
     const lost = options.filter((one) => !USUAL_OPTION.test(one)).join(", ");
-    return lost ? [warning(subject, `these options of ${DOCKER_BRIDGE} do not apply to tswarm0: ${lost}`)] : [];
+    return lost
+      ? [warning(subject, `these options of ${DOCKER_BRIDGE} do not apply to tswarm's bridge tswarm0: ${lost}`)]
+      : [];
   } catch (error) {
-    return [warning(subject, `the subnet of tswarm0 cannot be checked (${(error as Error).message})`)];
+    return [
+      warning(subject, `the subnet of the gateway bridge tswarm0 cannot be checked (${(error as Error).message})`),
+    ];
   }
 }

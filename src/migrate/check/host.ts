@@ -41,7 +41,13 @@ export function hostFindings(facts: HostFacts, goal: Side, around?: Surroundings
   // Nothing else that could be said of such a host would help.
   const kind = goal === "tswarm" && unsupportedEngine(facts.engineInfo);
   if (kind) return [refusal(subject, unsupportedText(kind))];
-  if (!daemon) return [refusal(subject, 'tswarmd does not run: install tswarm, or run "systemctl start tswarmd"')];
+  if (!daemon)
+    return [
+      refusal(
+        subject,
+        'tswarmd is not running; install tswarm if it is missing; to start tswarmd, run "systemctl start tswarmd"',
+      ),
+    ];
   const refusals = goal === "tswarm" ? againstTswarm(facts, daemon, around) : againstDocker(facts, daemon);
   const warnings = goal === "tswarm" && daemon.noHostAccess && around ? needingHostAccess(around) : [];
   return [
@@ -53,18 +59,19 @@ export function hostFindings(facts: HostFacts, goal: Side, around?: Surroundings
 
 function* againstTswarm(facts: HostFacts, daemon: NodeInfoResponse, around?: Surroundings): Iterable<string> {
   const { engineInfo, checks } = facts;
-  if (daemon.nodeId !== "") yield 'tswarmd is a node of a cluster already: run "tsctl leave" first';
-  if (daemon.noGossip) yield "Docker's nodes find tasks only by gossip: restart tswarmd without --no-gossip";
+  if (daemon.nodeId !== "") yield 'tswarmd is a node of a cluster already; to leave that cluster, run "tsctl leave"';
+  if (daemon.noGossip)
+    yield "tswarmd runs with --no-gossip, but Docker's nodes find tasks only by gossip (port 7946); restart tswarmd without --no-gossip";
   const runtimes = (engineInfo.Runtimes ?? {}) as Readonly<Record<string, { readonly path?: string }>>;
   const path = runtimes[OCI_RUNTIME]?.path;
   if (path !== runtimePath(daemon.stateDir)) {
     const found =
-      path === undefined ? "is not registered with the Docker Engine" : `is that of another tswarmd, ${path}`;
-    yield `the OCI runtime ${OCI_RUNTIME} ${found}: run "tswarmd engine-setup --state-dir ${daemon.stateDir}"`;
+      path === undefined ? "is not registered with the Docker Engine" : `belongs to another tswarmd (${path})`;
+    yield `the OCI runtime ${OCI_RUNTIME} ${found}; to register the runtime, run "tswarmd engine-setup --state-dir ${daemon.stateDir}"`;
   }
   const { DefaultRuntime: name = "runc" } = engineInfo as { readonly DefaultRuntime?: string };
   if (name !== "runc" && !runtimes[name]?.path) {
-    yield `the engine's default runtime ${name} is a containerd shim: configure it by "path" in daemon.json`;
+    yield `the engine's default runtime ${name} is a containerd shim, which tswarm cannot connect to networks; in daemon.json, define the runtime with "path" instead of "runtimeType"`;
   }
   for (const check of obstacles(checks)) if (!FOR_PROCESSES.includes(check.need)) yield lacking(check, check.need);
   const encrypted = (around?.survey.networks ?? []).filter(({ spec }) => encryptionOf(spec?.driverConfig?.options));
@@ -83,25 +90,25 @@ function* againstNat(tunnel: ForeignTunnel, encrypted: readonly string[], around
   // The tunnels of an only node stay at the host's own address.
   if (dataPathAddr === "" && around?.survey.nodes.length === 1) return;
   if (!mayBeTranslated(address, advertiseAddr)) {
-    yield `its tunnels use ${address}, which it does not have, and NAT needs a public or the advertised IPv4 address: join it again with another --data-path-addr`;
+    yield `the host's data path address ${address} is on none of its interfaces; behind NAT, tswarm accepts only a public IPv4 address or the advertised one; join the host to the swarm again with another --data-path-addr`;
   } else if (encrypted.length > 0) {
-    yield `its tunnels pass NAT at ${address}, which IPsec cannot: create ${encrypted.join(", ")} again without encryption, and use WireGuard after the move`;
+    yield `the host is behind NAT at ${address}, and networks that are encrypted with IPsec do not work through NAT; create ${encrypted.join(", ")} again without encryption, and use WireGuard after the move`;
   }
 }
 
 function lacking({ name, reason, remedy }: Check, purpose: string): string {
-  return `${name} is needed for ${purpose} (${reason})${remedy && `: ${remedy}`}`;
+  return `${name} is needed for ${purpose} (${reason})${remedy && `; ${remedy}`}`;
 }
 
 function* againstDocker({ engineInfo, hasSwarmNftables }: HostFacts, daemon: NodeInfoResponse): Iterable<string> {
   if (engineInfo.LiveRestoreEnabled) {
-    yield 'Swarm mode refuses live-restore: set "live-restore": false in daemon.json, and run "systemctl reload docker"';
+    yield 'Docker\'s Swarm mode does not work with live-restore; set "live-restore": false in daemon.json, and run "systemctl reload docker"';
   }
   if (engineInfo.FirewallBackend?.Driver.startsWith("nftables") && !hasSwarmNftables) {
-    yield 'Swarm mode refuses the nftables backend: set "firewall-backend": "iptables" in daemon.json, and restart the engine';
+    yield 'Docker\'s Swarm mode does not work with the nftables backend; set "firewall-backend": "iptables" in daemon.json, and restart the engine';
   }
   if (daemon.noHostAccess) {
-    yield "Docker cannot deny tasks access to the host: restart tswarmd without --no-host-access to accept that";
+    yield "tswarmd runs with --no-host-access, but Docker cannot deny tasks access to the host; to accept that, restart tswarmd without --no-host-access";
   }
 }
 
@@ -115,8 +122,13 @@ function ofName({ engineInfo }: HostFacts, daemon: NodeInfoResponse, goal: Side,
   const users = (around?.survey.services ?? []).filter(({ spec }) => spec?.task?.placement?.constraints.some(isNamed));
   const text = `the node's name changes from ${from} to ${to}`;
   if (users.length === 0) return [warning(subject, text)];
-  const remedy = goal === "tswarm" ? `start tswarmd with --hostname ${from}` : "constrain them by node.id";
-  return [refusal(subject, `${text}, which ${users.map(serviceName).join(", ")} would not run on: ${remedy}`)];
+  const remedy = goal === "tswarm" ? `start tswarmd with --hostname ${from}` : "constrain these services by node.id";
+  return [
+    refusal(
+      subject,
+      `${text}; the node.hostname constraint of ${users.map(serviceName).join(", ")} would no longer match; ${remedy}`,
+    ),
+  ];
 }
 
 function needingHostAccess({ survey, node }: Surroundings): readonly string[] {
@@ -124,5 +136,5 @@ function needingHostAccess({ survey, node }: Surroundings): readonly string[] {
   const names = [...new Set(tasks.map(({ serviceAnnotations }) => serviceAnnotations?.name))];
   return names.length === 0
     ? []
-    : [`tswarmd runs with --no-host-access, so these will not run here: ${names.join(", ")}`];
+    : [`tswarmd runs with --no-host-access, so these services will not run here: ${names.join(", ")}`];
 }

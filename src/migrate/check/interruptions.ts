@@ -25,16 +25,16 @@ import { interruption, type Remark } from "./findings.js";
 
 /** What can happen to a service, with the worst first. */
 const EFFECTS = {
-  notRestarted: 'down until "service update --force" (restart condition none)',
+  notRestarted: 'down until you run "service update --force" (restart condition none)',
   anonymous: "data in anonymous volumes is lost",
   bound: "down until the host is back (volumes are there)",
   noRoom: "down until the host is back (no other host fits)",
-  attempts: "a restart attempt is used up, and a task without any stays down",
+  attempts: "the drain counts as a restart attempt, and a task with no attempts left stays down",
   bindMounts: "restarted on another host, without the files of bind mounts",
   allHere: "down until restarted on another host (all replicas are there)",
   jobs: "running jobs begin again",
   fewer: "fewer replicas until the host is back",
-  global: "no task of global services there",
+  global: "global services that have no task on this host during its move",
   hostPorts: "host-mode ports are closed there",
 } as const;
 type Effect = keyof typeof EFFECTS;
@@ -74,7 +74,9 @@ export function hostInterruptions(survey: Survey, host: Node, containers?: HostC
     return names ? [`${EFFECTS[effect]}: ${names.sort(byName).join(", ")}`] : [];
   });
   return [
-    ...(isAlone && survey.services.length > 0 ? ["all services are down meanwhile, since it is the only host"] : []),
+    ...(isAlone && survey.services.length > 0
+      ? ["all services are down during the move, because this is the only host"]
+      : []),
     ...texts,
     ...ofStandIn(survey, host),
     ...attachedContainers(survey, host, containers),
@@ -88,14 +90,14 @@ function ofStandIn(survey: Survey, host: Node): readonly string[] {
   const names = standIn ? displacedServices(survey, standIn).map(serviceName).sort(byName) : [];
   if (!standIn || names.length === 0) return [];
   return [
-    `stopped on ${nodeName(standIn)} while it stands in as the manager (node.role constraint): ${names.join(", ")}`,
+    `stopped on ${nodeName(standIn)} while that node is the temporary manager (node.role constraint): ${names.join(", ")}`,
   ];
 }
 
 function socketUsers(names: readonly string[]): readonly string[] {
   if (names.length === 0) return [];
   const list = names.toSorted(byName).join(", ");
-  return [`standalone containers find no swarm at Docker's socket, and need tswarm's for that: ${list}`];
+  return [`standalone containers that mount Docker's socket will need tswarm's socket for swarm commands: ${list}`];
 }
 
 function isLive(task: Task): boolean {
@@ -158,7 +160,7 @@ function attachedContainers(survey: Survey, host: Node, containers: HostContaine
   });
   if (names.length === 0) return [];
   const list = [...new Set(names)].sort(byName).join(", ");
-  return [`standalone containers lose their overlays, and must be created anew: ${list}`];
+  return [`standalone containers lose their overlay networks, and must be created again: ${list}`];
 }
 
 /** The other hosts, which fill up as the tasks of the drained one are placed by the scheduler's filters. */

@@ -57,7 +57,7 @@ export function objectFindings(objects: SwarmObjects): readonly Remark[] {
     ...volumes.map(({ spec }) =>
       refusal(
         `volume ${spec?.annotations?.name}`,
-        "tswarm has no cluster volumes: replace it by a volume with a driver",
+        "tswarm does not support cluster volumes (CSI); replace the volume with one that uses a volume driver",
       ),
     ),
     ...objects.services.flatMap((service) => ofService(service, read, cluster?.VXLANUDPPort || DEFAULT_DATA_PATH_PORT)),
@@ -70,9 +70,10 @@ export function objectFindings(objects: SwarmObjects): readonly Remark[] {
 function ofStacks(services: readonly Service[]): readonly Remark[] {
   const stacks = new Set(services.flatMap(({ spec }) => spec?.annotations?.labels[STACK_LABEL] ?? []));
   const texts = [
-    'Docker ignores some Compose keys that tswarm applies, so an unchanged file may replace tasks: run "tsctl stack diff" first',
+    'Docker ignores some Compose keys that tswarm applies, so deploying an unchanged file may replace tasks; before you deploy, check the changes with "tsctl stack diff"',
     ...IGNORED_BY_DOCKER.map(
-      ({ keys, flag }) => `"tsctl stack deploy" applies ${flag ? `only with ${flag}` : "at once"}: ${keys.join(", ")}`,
+      ({ keys, flag }) =>
+        `"tsctl stack deploy" applies these keys ${flag ? `only with ${flag}` : "at once"}: ${keys.join(", ")}`,
     ),
   ];
   return [...stacks].sort().flatMap((stack) => texts.map((text) => warning(`stack ${stack}`, text)));
@@ -81,7 +82,7 @@ function ofStacks(services: readonly Service[]): readonly Remark[] {
 function ofNode(node: Node): readonly Remark[] {
   const os = node.description?.platform?.os || "linux";
   if (os === "linux") return [];
-  return [refusal(`host ${nodeName(node)}`, `it runs ${os}, and tswarm needs Linux: remove it from the swarm`)];
+  return [refusal(`host ${nodeName(node)}`, `it runs ${os}, and tswarm needs Linux; remove the host from the swarm`)];
 }
 
 function ofNetwork(network: Network): readonly Remark[] {
@@ -90,7 +91,9 @@ function ofNetwork(network: Network): readonly Remark[] {
   // What Docker has allocated counts, not how it was asked for.
   const configs = ipam?.configs.length ? ipam.configs : (spec.ipam?.configs ?? []);
   const error = failureOf(() => checkNetworkSpec({ ...spec, ipam: { driver: spec.ipam?.driver, configs } }));
-  const remedy = spec.ingress ? "create it anew" : "move its services to another network, and remove it";
+  const remedy = spec.ingress
+    ? "remove the network, and create it again"
+    : "move the services to another network, and remove this network";
   const limits = networkLimits(network).filter(({ isHarmless }) => !isHarmless);
   const problems = error ? [plain(error)] : limits.map(({ what, effect }) => `it uses ${what}, and ${effect}`);
   return problems.map((text) => refusal(`network ${networkName(network)}`, `${text}; ${remedy}`));
@@ -98,7 +101,7 @@ function ofNetwork(network: Network): readonly Remark[] {
 
 function ofSecret({ spec }: Secret): readonly Remark[] {
   if (!spec?.driver?.name) return [];
-  const text = `tswarm has no secret drivers (${spec.driver.name}): replace it by a secret with data`;
+  const text = `tswarm does not support secret drivers (${spec.driver.name}); replace the secret with one that contains its data`;
   return [refusal(`secret ${spec.annotations?.name}`, text)];
 }
 
@@ -108,7 +111,7 @@ function ofService(service: Service, read: StoreReader, dataPathPort: number): r
   const subject = `service ${serviceName(service)}`;
   const workload = readWorkload(spec.task);
   if (workload.kind === "other") {
-    return [refusal(subject, `tswarm does not have the runtime "${workload.runtime}": remove the service`)];
+    return [refusal(subject, `tswarm does not support the runtime "${workload.runtime}"; remove the service`)];
   }
   const failures = (...checks: readonly (() => void)[]) => checks.flatMap((check) => failureOf(check) ?? []);
   // A check ends at its first failure, which must not hide a mount that no node can make.
@@ -130,7 +133,7 @@ function ofService(service: Service, read: StoreReader, dataPathPort: number): r
   if (refused.size > 0) return [...refused].map((text) => refusal(subject, `${text}; change or remove the service`));
   return [
     ...[...new Set(invalid.map(plain))].map((text) =>
-      warning(subject, `tswarm accepts no new service like it: ${text}`),
+      warning(subject, `the service can move, but tswarm would refuse a new service with its settings; ${text}`),
     ),
     ...[...problemsOf(spec), ...settingsWithoutEffect(spec, read.all("network"))].map((message) =>
       warning(subject, plain({ message })),

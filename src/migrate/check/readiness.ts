@@ -20,7 +20,7 @@ export function readinessFindings(survey: Survey, moving: Node | undefined, goal
     ...hostsOf(survey).flatMap((node) => ofHost(node, moving, goal)),
     ...ofOtherMoves(survey, moving?.id),
     ...ofStandIn(survey, moving),
-    ...(isRotating ? [refusal("cluster", "its root CA is being rotated: wait until all nodes have the new root")] : []),
+    ...(isRotating ? [refusal("cluster", "the root CA is being rotated; wait until all nodes have the new root")] : []),
     ...survey.services.flatMap((service) => ofUpdate(service, changed.has(service), goal)),
   ];
 }
@@ -31,15 +31,17 @@ function ofHost(node: Node, moving: Node | undefined, goal: Side): readonly Rema
     // A node that does not work is a reason for going back.
     return isUp(node) || goal === "docker"
       ? []
-      : [refusal(subject, "it is down: wait until the managers see it again")];
+      : [refusal(subject, "the node is down; wait until the node is ready again")];
   }
   if (isManager(node) && node.managerStatus?.reachability !== Reachability.REACHABLE) {
     if (moving && !isManager(moving))
       return [warning(subject, "this manager is not reachable, so no manager can move")];
-    const text = "this manager is not reachable, which endangers the quorum while another one moves";
-    return [refusal(subject, `${text}: repair or demote it`)];
+    const text = "this manager is not reachable, which endangers the quorum while another manager moves";
+    return [refusal(subject, `${text}; repair or demote this manager`)];
   }
-  return isUp(node) ? [] : [warning(subject, "it is down: move it when it is back, or remove it from the cluster")];
+  return isUp(node)
+    ? []
+    : [warning(subject, "the node is down; move the host when it is up again, or remove the node from the cluster")];
 }
 
 /** Hosts move one at a time: two drains could leave a service no host, and two demotions the cluster no quorum. */
@@ -48,8 +50,8 @@ function ofOtherMoves({ nodes }: Survey, ownId: string | undefined): readonly Re
     const nodeId = movedBy(temporary);
     if (nodeId === undefined || nodeId === ownId) return [];
     const host = nodes.find(({ id }) => id === nodeId);
-    const remedy = `finish it on that host, or if the host is lost, run "docker node rm --force ${temporary.id}"`;
-    return [refusal(`host ${host ? nodeName(host) : nodeId}`, `its move has not ended: ${remedy}`)];
+    const remedy = `finish the move on that host; if the host is lost for good, run "docker node rm --force ${temporary.id}"`;
+    return [refusal(`host ${host ? nodeName(host) : nodeId}`, `the move of the host has not ended; ${remedy}`)];
   });
 }
 
@@ -59,7 +61,8 @@ function ofStandIn(survey: Survey, moving: Node | undefined): readonly Remark[] 
   const workers = hosts.filter((node) => !isManager(node));
   if (!manager || managers.length > 0 || workers.length === 0 || workers.some(isUp)) return [];
   if (moving && moving.id !== manager.id) return [];
-  const text = "it is the only manager, and no worker is ready to stand in: start a worker, or remove all of them";
+  const text =
+    "this is the only manager, and no worker is ready to be the manager during its move; start a worker, or remove all workers from the cluster";
   return [refusal(`host ${nodeName(manager)}`, text)];
 }
 
@@ -71,12 +74,17 @@ function ofUpdate(service: Service, getsHold: boolean, goal: Side): readonly Rem
     case UpdateState.ROLLBACK_STARTED: {
       // An update that does not finish may be the reason for going back.
       const finding = goal === "tswarm" || getsHold ? refusal : warning;
-      return [finding(subject, "an update or rollback is under way: wait until it has ended")];
+      return [finding(subject, "an update or rollback is under way; wait until it has ended")];
     }
     case UpdateState.PAUSED:
     case UpdateState.ROLLBACK_PAUSED:
       return getsHold
-        ? [refusal(subject, "its update is paused, and holding its volumes would resume it: finish it or roll it back")]
+        ? [
+            refusal(
+              subject,
+              "the service's update is paused; the move adds a constraint to the service, which would resume the update; finish the update or roll it back first",
+            ),
+          ]
         : [warning(subject, "its update is paused, and tasks that a drain replaces may get the new version")];
     default:
       return [];

@@ -14,9 +14,10 @@ import { type Side, type Survey, sideOf } from "../survey.js";
 import { type Remark, refusal, warning } from "./findings.js";
 
 const OPT_OUT = `if the data does not matter or is on shared storage, give the service the label ${VOLUME_SCOPE_LABEL}=${PER_NODE}`;
-const HELD = "held with its volumes by a node.id constraint while any manager is Docker's";
-const NO_ROLLBACK = `until one of tswarm's managers leads, "service rollback" undoes that, and not the last update`;
-const RESTARTED = "its registry credentials are newer than its tasks, so Docker restarts it once when it is held";
+const HELD = "a node.id constraint will keep the service on the host of its volumes while any manager runs Docker";
+const NO_ROLLBACK = `until the leader runs tswarm, "service rollback" removes that constraint instead of undoing your last update`;
+const RESTARTED =
+  "its registry credentials are newer than its tasks, so Docker restarts the tasks once when the constraint is added";
 
 /** @param moving the host that moves now; undefined when the whole migration is checked */
 export function volumeFindings(survey: Survey, moving: Node | undefined, goal: Side): readonly Remark[] {
@@ -26,7 +27,9 @@ export function volumeFindings(survey: Survey, moving: Node | undefined, goal: S
   );
   return [
     ...moves.flatMap(({ volumes }) =>
-      volumes.map(({ name }) => refusal(`volume ${name}`, "it is being moved: wait until that has ended")),
+      volumes.map(({ name }) =>
+        refusal(`volume ${name}`, "the volume is being moved to another node; wait until that has ended"),
+      ),
     ),
     ...(goal === "docker" ? ofOperations(survey, moving) : []),
     ...(dockerMayLead ? survey.services.flatMap((service) => ofService(service, survey, moving, goal) ?? []) : []),
@@ -41,7 +44,9 @@ function ofOperations({ pins, backups }: Survey, moving: Node | undefined): read
   const others = new Set(["", ...[...(pins?.moves ?? []), ...elsewhere].map(({ id }) => id)]);
   return (pins?.pins ?? [])
     .filter(({ moveId }) => !others.has(moveId))
-    .map(({ name }) => refusal(`volume ${name}`, "it is being backed up or restored: wait until that has ended"));
+    .map(({ name }) =>
+      refusal(`volume ${name}`, "the volume is being backed up or restored; wait until that has ended"),
+    );
 }
 
 /** Names the services that the move is going to change. */
@@ -76,18 +81,18 @@ function ofService(service: Service, survey: Survey, moving: Node | undefined, g
     return isRunning
       ? refusal(
           subject,
-          `this job runs on a local volume, and could restart without it: wait until it has ended; ${OPT_OUT}`,
+          `this job uses a local volume, and could restart on a host without the data; wait until the job has ended; ${OPT_OUT}`,
         )
       : warning(
           subject,
-          "Docker's managers may run this job away from its local volume: constrain it before it runs again",
+          "Docker's managers may run this job on a host without its local volume; add a constraint for the volume's host before the job runs again",
         );
   }
   const nodes = volumeNodes(service, survey);
   if (tasksAtOnce(spec) === 0 && nodes.length !== 1) {
     return warning(
       subject,
-      "no single host is known to have its volumes: scale it up only while no manager is Docker's",
+      "the service has no replicas, and it is not clear which host has its volumes; scale the service up only while no manager runs Docker",
     );
   }
   if (nodes.length <= 1) return undefined;
@@ -95,13 +100,15 @@ function ofService(service: Service, survey: Survey, moving: Node | undefined, g
     // A worker's return changes nothing for the slots on other hosts.
     const isEndangered =
       goal === "tswarm" || !moving || !areHoldsWanted(survey, undefined, goal) || nodes.includes(moving.id);
-    const text = "its slots have their volumes on several hosts, which a constraint cannot hold";
-    const remedy = "scale it to 0 while any manager is Docker's, or make a service of each slot";
-    return (isEndangered ? refusal : warning)(subject, `${text}: ${remedy}; ${OPT_OUT}`);
+    const text =
+      "the service has volumes on several hosts, and a constraint cannot keep each replica on the host of its own volume";
+    const remedy = "scale the service to 0 while any manager runs Docker, or make each replica a separate service";
+    return (isEndangered ? refusal : warning)(subject, `${text}; ${remedy}; ${OPT_OUT}`);
   }
   // With one replica on each host that it may use, a drained task can only wait for its own host.
   if (spec?.task?.placement?.maxReplicas === 1 && allowed.every(({ id }) => nodes.includes(id))) return undefined;
-  const text = "its replicas have separate copies of a volume on several hosts, and a drain moves them to another copy";
+  const text =
+    "its replicas have separate copies of a volume on several hosts, and a drain would move a replica to a host with other data";
   if (goal === "docker" || !volumes.some(({ isWritable }) => isWritable)) return warning(subject, text);
-  return refusal(subject, `${text}: constrain it to these hosts with --replicas-max-per-node 1; ${OPT_OUT}`);
+  return refusal(subject, `${text}; add a constraint for these hosts, and set --replicas-max-per-node 1; ${OPT_OUT}`);
 }

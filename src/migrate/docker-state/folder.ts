@@ -17,22 +17,24 @@ export function checkSwarmFolder(path: string): void {
 
 function faultOf(path: string): string | undefined {
   const stats = statOf(path);
-  if (!stats) return "does not exist: give a copy of /var/lib/docker/swarm from a manager";
-  if (!stats.isDirectory()) return "is not a directory: unpack the archive, and give the folder swarm in it";
+  if (!stats) return "does not exist; specify a copy of /var/lib/docker/swarm from a manager";
+  if (!stats.isDirectory())
+    return 'is not a directory; if it is an archive, unpack it, and specify the folder "swarm" inside';
   const names = namesIn(path);
   if (names.includes("membership.json")) return "is a state directory of tswarm, not Docker's swarm folder";
   if (names.includes("certificates") || names.includes("raft")) return undefined;
   const inner = PLACES.map((place) => join(path, place)).find((place) => statOf(place)?.isDirectory());
-  if (inner !== undefined) return `is not Docker's swarm folder, but contains it: give ${inner}`;
-  if (names.length === 0) return 'is empty, as after "docker swarm leave": give a copy that was made before';
-  return "is not Docker's swarm folder: give a copy of /var/lib/docker/swarm from a manager";
+  if (inner !== undefined) return `is not Docker's swarm folder, but contains it; specify ${inner}`;
+  if (names.length === 0)
+    return 'is empty, as after "docker swarm leave"; specify a copy from before the node left its swarm';
+  return "is not Docker's swarm folder; specify a copy of /var/lib/docker/swarm from a manager";
 }
 
 /** Checks that the folder has a manager's log. @param unit the role in the node's certificate @throws ClientError */
 export function checkHasLog(path: string, unit: string | undefined): void {
   if (unit === ORGANIZATIONAL_UNIT[NodeRole.WORKER]) {
     throw new ClientError(
-      `${path} is the folder of a worker, which does not have the swarm's state: give that of a manager, or move this host with "tsctl migrate host"`,
+      `${path} is the folder of a worker, which does not have the swarm's state; specify the folder of a manager; to move this worker instead, run "tsctl migrate host"`,
     );
   }
   if (!statOf(join(path, LOG_FOLDER))) throw damaged(path, `it lacks the Raft log, ${LOG_FOLDER}`);

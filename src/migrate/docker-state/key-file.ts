@@ -34,7 +34,8 @@ export function certificatePath(swarmFolder: string, name: string): string {
 export function readCertificateFile(swarmFolder: string, name: string): string {
   const path = certificatePath(swarmFolder, name);
   const text = readText(path);
-  if (text === undefined) throw new ClientError(`${path} is missing: the folder is not that of a node in a swarm`);
+  if (text === undefined)
+    throw new ClientError(`${path} is missing, so the folder does not belong to a node of a swarm`);
   return text;
 }
 
@@ -76,7 +77,7 @@ export function openPrivateKey(file: DockerKeyFile, kek: Buffer | undefined): st
   } catch {
     if (!kek) throw damaged(file.path, "its private key cannot be read");
     throw new DockerLockedError(
-      `this unlock key does not open ${file.path}: use the key that the swarm had when the folder was copied`,
+      `this unlock key does not open ${file.path}; use the key that the swarm had when the folder was copied`,
     );
   }
 }

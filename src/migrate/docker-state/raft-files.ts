@@ -92,7 +92,7 @@ function neededSegments(folder: string, names: readonly string[], snapshotIndex:
   if (late !== undefined) throw damaged(folder, `the segment before ${late} is missing`);
   if (needed.length > MAX_SEGMENTS) {
     throw new ClientError(
-      `${folder} has more than ${MAX_SEGMENTS} segments after its snapshot: let Docker take one with "docker swarm update --snapshot-interval 1000"`,
+      `${folder} has more than ${MAX_SEGMENTS} log segments after its last snapshot; to let Docker take a new snapshot, run "docker swarm update --snapshot-interval 1000"`,
     );
   }
   return needed;
@@ -106,6 +106,7 @@ function isFull(records: Segment["records"]): boolean {
 
 function readListed(path: string): Buffer {
   const bytes = readBytes(path, MAX_FILE_BYTES);
-  if (!bytes) throw new ClientError(`${path} has disappeared: stop dockerd, or use a copy of its swarm folder`);
+  if (!bytes)
+    throw new ClientError(`${path} disappeared while it was read; stop dockerd, or use a copy of its swarm folder`);
   return bytes;
 }

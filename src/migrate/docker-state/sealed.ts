@@ -11,7 +11,7 @@ import { type DockerKeyFile, kekFor, openPrivateKey, readDockerKeyFile } from ".
 /** Opens a record with the first key that fits. @returns undefined when none does @throws ClientError for a record of FIPS mode */
 export type Unseal = (record: Uint8Array, keys: readonly Uint8Array[]) => Uint8Array | undefined;
 
-export const FIPS_REFUSAL = "this swarm runs in FIPS mode, which tswarm does not have: it cannot be imported";
+export const FIPS_REFUSAL = "this swarm cannot be imported; the swarm runs in FIPS mode, which tswarm does not support";
 /** The second one exists while the key is replaced, and either may then have sealed a record. */
 const KEY_HEADERS = ["raft-dek", "raft-dek-pending"] as const;
 

@@ -46,7 +46,7 @@ export function planTakeover(docker: DockerStore, nowMs: number): Takeover {
   const own = objects.node.find(({ id }) => id === nodeId);
   if (!cluster || !own) {
     throw new ClientError(
-      `manager ${nodeId} had not yet received the swarm's state, or had been removed: use the folder of another manager`,
+      `manager ${nodeId} had not yet received the swarm's state, or had been removed; use the folder of another manager`,
     );
   }
   checkCluster(cluster);
@@ -74,12 +74,12 @@ function checkCluster({ fips, rootCa }: Cluster): void {
   if (fips) throw new ClientError(FIPS_REFUSAL);
   if (rootCa?.rootRotation) {
     throw new ClientError(
-      "the swarm is in a root CA rotation: let it finish under Docker, where nodes that are down hold it up, and copy the folder again",
+      "the swarm is in a root CA rotation; let the rotation finish under Docker, and copy the folder again; nodes that are down keep the rotation from finishing",
     );
   }
   if (!rootCa?.caKey.length) {
     throw new ClientError(
-      'an external CA has the key of the swarm\'s root, so no certificates can be signed: run "docker swarm ca --rotate" and copy the folder again',
+      'the swarm uses an external CA, so tswarm has no key to sign certificates; run "docker swarm ca --rotate", and copy the folder again',
     );
   }
 }

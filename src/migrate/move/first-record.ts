@@ -14,7 +14,7 @@ import { runningCounts } from "./returning-services.js";
 export function firstRecord(survey: Survey, nodeId: string, goal: Side, rootPem: string): MigrationRecord {
   const nodes = survey.nodes.filter((node) => movedBy(node) === undefined);
   const node = nodes.find(({ id }) => id === nodeId);
-  if (!node) throw new ClientError(`the cluster has no node ${nodeId}: this host was removed from it`);
+  if (!node) throw new ClientError(`this host's node ${nodeId} was removed from the cluster`);
   const others = nodes.filter((other) => other !== node);
   const wasManager = node.spec?.desiredRole === NodeRole.MANAGER;
   const needsStandIn = wasManager && others.length > 0 && isOnlyManager(survey, node);
@@ -49,6 +49,6 @@ function requireStandIn(survey: Survey, manager: Node, goal: Side): Node {
   const chosen = standInFor(survey, manager, goal);
   if (chosen) return chosen;
   throw new ClientError(
-    `${nodeName(manager)} is the only manager, and no other node is ready to manage the cluster while it moves: start one, or remove them all with "docker node rm"`,
+    `${nodeName(manager)} is the only manager, and no other node is ready to be the manager during its move; start another node, or remove all other nodes with "docker node rm"`,
   );
 }

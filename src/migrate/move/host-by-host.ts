@@ -92,7 +92,7 @@ export class HostByHost implements MoveStrategy {
     const { managers } = folder.record()!;
     if (!identity) {
       throw new FatalError(
-        `this host has left its cluster by another command, and the identity of node ${nodeId} is lost: remove ${folder.path}, and join again`,
+        `the move cannot continue, because another command has taken this host out of its cluster; the identity of node ${nodeId} is lost; remove ${folder.path}, and join the cluster again`,
       );
     }
     if (goal === "docker") {
@@ -125,7 +125,7 @@ export class HostByHost implements MoveStrategy {
     };
     const limits = { now: () => performance.now(), signal: new AbortController().signal, waitTimeoutMs: END_LIMIT_MS };
     if (!(await poll(limits, remove).finally(() => pool.close())))
-      return [`the temporary node ${ownId} was not removed (${failure}): run this command again`];
+      return [`the temporary node ${ownId} was not removed (${failure}); run this command again`];
     rmSync(this.options.secretFolder, { recursive: true, force: true });
     return [];
   }

@@ -74,7 +74,9 @@ export class MigrationFolder {
     const { tryLock } = await import("../../../native-bindings/libc.js");
     await makeFolder(this.path);
     if (tryLock(openSync(join(this.path, "lock"), "a", 0o600))) return;
-    throw new ClientError('another "tsctl migrate" is moving this host: "tsctl migrate status" shows its step');
+    throw new ClientError(
+      'another "tsctl migrate" is moving this host; to see its current step, run "tsctl migrate status"',
+    );
   }
 
   record(): MigrationRecord | undefined {
@@ -130,7 +132,7 @@ export class MigrationFolder {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
       // The message of a syntax error quotes the file, which may hold a key.
       throw new ClientError(
-        error instanceof SyntaxError ? `${path} is damaged: restore or remove it` : (error as Error).message,
+        error instanceof SyntaxError ? `${path} is damaged; restore or remove the file` : (error as Error).message,
       );
     }
   }

@@ -200,10 +200,12 @@ export class HostMigrator {
       if (hostOrder(survey, "docker").length === 0) await removePreviousSpecs(connection);
       if (areHoldsWanted(survey, this.#nodeIn(survey.nodes), record.goal)) return undefined;
       const { released, kept } = await releaseHolds(connection, survey);
-      for (const name of released) reporter.note(`${name} needs its constraint no longer`);
+      for (const name of released) reporter.note(`${name} no longer needs its constraint`);
       if (kept.length === 0) return undefined;
       if (now() < endMs) return `the volumes of ${kept.join(", ")} to be pinned`;
-      this.#warnings.push(`the constraint stays on ${kept.join(", ")}, since no pin holds the volumes yet`);
+      this.#warnings.push(
+        `the node.id constraint stays on ${kept.join(", ")}, because tswarm has not pinned the volumes to their node yet`,
+      );
       return undefined;
     });
   }
@@ -220,7 +222,7 @@ export class HostMigrator {
     const host = await observeHost(engine, info);
     if (host.nodeId === "" || host.nodeId === record.nodeId) return host;
     throw new FatalError(
-      `this host is node ${host.nodeId} now, but the move was that of node ${record.nodeId}: remove ${folder.path}`,
+      `this host is node ${host.nodeId} now, but the unfinished move belongs to node ${record.nodeId}; to discard that move, remove ${folder.path}`,
     );
   }
 
@@ -228,7 +230,7 @@ export class HostMigrator {
     const { nodeId } = this.options.record;
     const node = nodes.find(({ id }) => id === nodeId);
     if (!node)
-      throw new FatalError(`node ${nodeId} was removed from the cluster: this host can only join as a new one`);
+      throw new FatalError(`node ${nodeId} was removed from the cluster; this host can only join as a new node`);
     return node;
   }
 }

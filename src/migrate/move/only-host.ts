@@ -75,7 +75,10 @@ export class OnlyHost implements MoveStrategy {
   async enter(host: ThisHost, { goal }: MigrationRecord): Promise<void> {
     const { daemon, folder } = this.options;
     const saved = folder.swarm();
-    if (!saved) throw new FatalError(`this host has left its swarm by another command: remove ${folder.path}`);
+    if (!saved)
+      throw new FatalError(
+        `the move cannot continue, because another command has taken this host out of its swarm; to discard the move, remove ${folder.path}`,
+      );
     const unlockKey = this.#rememberedKey() ?? (await this.#prove(folder.dockerState, undefined));
     if (goal === "docker") {
       await leaveTswarm(daemon);

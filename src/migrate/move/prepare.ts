@@ -77,7 +77,7 @@ export async function checkStillReady(
 async function surveyFrom(host: ThisHost, hostByHost: MoveStrategy): Promise<Survey> {
   const own: Connection | undefined = await connectAsManager(host);
   if (!own && host.record?.isOnlyHost)
-    throw new ClientError('the manager on this host does not answer: see "tsctl info"');
+    throw new ClientError('the manager on this host does not answer; to see the node\'s state, run "tsctl info"');
   try {
     return await takeSurvey(own ?? (await hostByHost.connect(host)));
   } finally {
@@ -103,11 +103,15 @@ export function restoreFindings(
 ): readonly Remark[] {
   const subject = `host ${survey.nodes.map(nodeName).find((name) => name !== "")}`;
   const saved = folder.swarm();
-  const instead = "join a second host for the time of the move";
+  const instead = "join a second host to the cluster until the move has ended";
   if (!saved)
-    return [refusal(subject, `it is the only host, and has no saved state of Docker's to return to: ${instead}`)];
+    return [refusal(subject, `this is the only host, and there is no saved Docker state to return to; ${instead}`)];
   const changed = lostChanges(saved, survey).join(", ");
   if (changed === "") return [];
-  const loss = `Docker's saved state lacks the changes to ${changed}`;
-  return [discardsChanges ? warning(subject, loss) : refusal(subject, `${loss}: add --discard-changes, or ${instead}`)];
+  const loss = `returning to Docker's saved state loses the changes to ${changed}`;
+  return [
+    discardsChanges
+      ? warning(subject, loss)
+      : refusal(subject, `${loss}; to accept that, add --discard-changes; to keep the changes, ${instead}`),
+  ];
 }

@@ -60,7 +60,7 @@ export function describeStep(step: MigrationStep, { goal, isOnlyHost, standIn }:
   const to = SIDE_NAMES[goal];
   switch (step) {
     case "hold":
-      return "Hold services at their volumes";
+      return "Constrain services to the hosts of their volumes";
     case "promote-stand-in":
       return `Promote ${standIn?.name}, which manages the cluster meanwhile`;
     case "demote":
@@ -84,6 +84,6 @@ export function describeStep(step: MigrationStep, { goal, isOnlyHost, standIn }:
     case "spread":
       return "Spread the tasks";
     case "release":
-      return "Release the holds that are no longer needed";
+      return "Remove the constraints that are no longer needed";
   }
 }

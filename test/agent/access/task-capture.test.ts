@@ -179,7 +179,9 @@ kernelTest("either number of a published port selects both", ANY, async (t) => {
     const packets = wanted.reduce((sum, port) => sum + 2 * 2 ** sent.indexOf(port), 0);
     t.is((await stop()).packets, packets, JSON.stringify(begin).slice(0, 80));
   }
-  await t.throwsAsync(capture({ ports: [90, 7] }), { message: /these are 121 ports, and a capture takes 120/ });
+  await t.throwsAsync(capture({ ports: [90, 7] }), {
+    message: /at most 120 ports, but these ports and their published ports are 121/,
+  });
 });
 
 kernelTest("a capture ends at its limits, with its task and with its caller", ANY, async (t) => {
@@ -219,9 +221,9 @@ kernelTest("the node refuses requests beyond its limits, and most of the host's 
     [{}, { peers: ["db"] }, /each an IP address/],
     [{}, { taskId: "other" }, /task other is not running/],
     [{ onHost: true, noHostAccess: true }, { ports: [7] }, /--no-host-access/],
-    [{ onHost: true }, {}, /specify --port/],
-    [{ onHost: true }, { ports: [7, 2377] }, /port 2377 may carry the capture itself/],
-    [{ onHost: true }, { ports: [22] }, /port 22 may carry the capture itself/],
+    [{ onHost: true }, {}, /choose the task's ports with --port/],
+    [{ onHost: true }, { ports: [7, 2377] }, /port 2377 may record its own traffic/],
+    [{ onHost: true }, { ports: [22] }, /port 22 may record its own traffic/],
   ] as const)
     await t.throwsAsync(nodeWithTask(t, node).capture(begin), { message });
 });

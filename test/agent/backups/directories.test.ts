@@ -54,9 +54,9 @@ test("system directories, links and special files are refused", async (t) => {
   for (const [path, message] of [
     ["/etc", /is a system directory/],
     [join(node.stateDir, "volumes"), /belongs to tswarm/],
-    [join(parent, "link"), /link is a link to .*db: mount the directory by its real path/],
+    [join(parent, "link"), /link is a link to .*db; mount the directory by its real path/],
     [join(parent, "link/new"), /link is a link to/],
-    [join(parent, "alias"), /alias is a link to .*file: mount the file by its real path/],
+    [join(parent, "alias"), /alias is a link to .*file; mount the file by its real path/],
     [join(parent, "file/inner"), /file is not a directory/],
     [join(parent, "pipe"), /pipe is neither a directory nor a regular file/],
   ] as const) {
@@ -144,7 +144,7 @@ test("restic does not read through a link that has appeared since the directory 
   await save();
   shell(parent, "ln -s rows db/link");
   const link = restic.save({ data: join(parent, "db"), entries: ["rows", "link"], facts, parent: undefined }, signal);
-  await t.throwsAsync(link, { message: /link is behind a link/ });
+  await t.throwsAsync(link, { message: /link has a symbolic link in its path/ });
   shell(parent, "mv db gone; ln -s other db");
-  await t.throwsAsync(save(), { message: /is behind a link/ });
+  await t.throwsAsync(save(), { message: /has a symbolic link in its path/ });
 });

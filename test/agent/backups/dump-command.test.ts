@@ -25,9 +25,9 @@ const CASES: readonly (readonly [keyof typeof IMAGES, readonly string[], status:
   ["debian", line("echo rows | cat # compressed"), 0],
   ["dash alone", line(FAILS), 0, /neither bash nor a shell with pipefail/],
   ["dash alone", line("false || echo 'a|b'"), 0],
-  ["debian", line(`sh -c '${FAILS}'`), 0, /another shell runs the pipe/],
+  ["debian", line(`sh -c '${FAILS}'`), 0, /the pipe runs in an inner shell/],
   ["debian", line(`bash -c 'set -o pipefail; ${FAILS}'`), 3],
-  ["debian", ["env", "A=1", ...line(FAILS)], 0, /another shell runs the pipe/],
+  ["debian", ["env", "A=1", ...line(FAILS)], 0, /the pipe runs in an inner shell/],
   ["debian", ["echo", "-c", "a | b"], 0],
 ];
 

@@ -98,11 +98,11 @@ test("the exit statuses of newer restics count, and a restic that is too old or 
   );
   t.regex(
     failure("Fatal: config cannot be loaded: unsupported repository version", 1).message,
-    /restic is too old for .*: install .* 0\.14 or later, as \/usr\/local\/bin\/restic$/,
+    /restic is too old for .*; install .* 0\.14 or later, as \/usr\/local\/bin\/restic$/,
   );
   t.regex(
     failure("Fatal: parsing repository location failed: invalid backend", 1).message,
-    /built without the azure back end.*: install /,
+    /built without the azure back end.*; install /,
   );
 });
 

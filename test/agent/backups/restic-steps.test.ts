@@ -30,7 +30,7 @@ test("no repository is created on a share that is not mounted, nor unless it is 
   await t.throwsAsync(bed.run(OPEN), { message: /volume-data does not exist/ });
   rmSync(join(bed.target, "cluster"), { recursive: true });
   for (const step of [CREATE, LIST]) {
-    await t.throwsAsync(bed.run(step), { message: /the target's folder is missing or empty: mount/ });
+    await t.throwsAsync(bed.run(step), { message: /the target's folder is missing or empty; mount/ });
   }
   t.false(existsSync(bed.repository.location));
 });

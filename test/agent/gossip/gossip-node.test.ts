@@ -182,7 +182,7 @@ for (const protocol of ["TCP", "UDP"]) {
     other.close();
     await a.sees(b);
     t.is(a.lines.length, 2);
-    t.regex(a.lines[0]!, /is in use, so this node does not gossip: .*; stop the program that "ss /);
+    t.regex(a.lines[0]!, /is in use, so this node does not gossip; .*; stop the program that "ss /);
     t.is(a.lines[1], `port ${PORT} is free now: this node gossips`);
   });
 }

@@ -109,7 +109,7 @@ test("a damaged blob is removed before its first byte is read, but not a good on
 test("a write stops at the reserve of the disk, and frees what it has taken", async (t) => {
   const { store, files } = storeOn(t, 4);
   const large = { ...BLOB, sizeBytes: 1000 * MEBIBYTE };
-  const message = /^the disk of \S+ is too full \(256 ?MiB must stay free\): free some space there$/;
+  const message = /^the disk of \S+ is too full \(256 ?MiB must stay free\); free some space there$/;
   await t.throwsAsync(store.write(large, endless(PACKED, PACKED)), { code: status.RESOURCE_EXHAUSTED, message });
   t.deepEqual([files(), await store.freeBytes()], [[], 4 * MEBIBYTE]);
 });

@@ -138,7 +138,7 @@ test.serial("each problem is reported with its remedy, and goes away with its ca
   };
   await node.makeSandbox();
   await node.startAgent(["a"], bin);
-  await expect(/^HAProxy is not installed: run "apt install haproxy"/);
+  await expect(/^HAProxy is not installed; run "apt install haproxy"/);
   install('echo "HA-Proxy version 2.2.9-2 2021/03/19"');
   await expect(/2\.2\.9.*2\.4/);
   install('[ "$1" != -v ] || exec echo "HAProxy version 2.6.12"; echo "[ALERT]    (1) : out of luck" >&2; exit 1');

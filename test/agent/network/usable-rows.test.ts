@@ -185,7 +185,7 @@ const CONFLICTS: readonly (readonly [Partial<NetworkFacts>, LocalTask, RegExp])[
   [
     { subnet: "172.18.0.0/16", gatewayPrefix: "172.18.0.1/16" },
     task("new", ["n2", "172.18.9.4/16"]),
-    /has 172.18.0.0\/16, as does .*tsctl net gateway/,
+    /has the same subnet 172.18.0.0\/16 as the gateway bridge .*tsctl net gateway/,
   ],
   [{}, task("new", ["n1", "10.0.1.4/24"]), /address 10.0.1.4 is already used by sandbox old/],
   [{}, task("new", ["n1", "10.0.1.7/24"], ["n2", "10.0.1.8/24"]), /subnet 10.0.1.0\/24 is already used/],

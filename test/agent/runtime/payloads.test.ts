@@ -103,7 +103,7 @@ test("where the host has no such file the task is refused, with what to do; noth
   t.true(error?.fatal);
   t.is(
     error?.message,
-    `web.1: config site: ${missing} does not exist on this host: create an empty file there, or use a path under /run/configs`,
+    `web.1: config site: ${missing} does not exist on this host; create an empty file there, or use a path under /run/configs`,
   );
   t.false(existsSync(missing));
   const folder = bed.controller(["true"], { secrets: [secret("password", "/etc")] });

@@ -125,7 +125,7 @@ test.serial("retire fails while another volume has the old copy's name, and star
   await move.begin();
   await move.copy("final");
   await move.source.volumes.create(draft(move.oldCopyName));
-  await t.throwsAsync(move.retire(), { message: /already exists: remove it/ });
+  await t.throwsAsync(move.retire(), { message: /already exists; .*remove that volume/ });
   await move.source.volumes.remove(move.oldCopyName);
   await move.retire();
   t.deepEqual(await move.source.namesLike(move.name), [move.oldCopyName]);

@@ -120,7 +120,7 @@ test.serial("no volume is created in the folder while the engine that may have i
     t,
     volumes.hold(user, [draft(name)]),
     "away",
-    /may be in the node's engine: .*Docker Engine at .*--engine-socket off/,
+    /whether the node's Docker Engine has the volume; .*Docker Engine at .*--engine-socket off/,
   );
   await refused(t, volumes.create(draft(name)), "away", /Docker Engine at .* does not run/);
   await refused(t, volumes.checkExisting([name]), "away", /Docker Engine at .* does not run/);

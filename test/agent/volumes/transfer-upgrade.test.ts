@@ -21,6 +21,6 @@ for (const direction of ["from", "to"]) {
       shell(move.data, WRITE);
     }
     t.deepEqual(describeTree(await move.complete()), describeTree(move.data));
-    if (direction === "to") t.regex(current.logged.at(-1)!, /are sent whole, .* upgrade it$/);
+    if (direction === "to") t.regex(current.logged.at(-1)!, /are sent whole, .* upgrade the node$/);
   });
 }

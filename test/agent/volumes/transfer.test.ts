@@ -320,7 +320,7 @@ test("attributes that the target cannot store fail a live pass", async (t) => {
 test("a missing volume, a mount in the volume and a name that the target has are refused", async (t) => {
   const taken = await newMove(t);
   await taken.target.volumes.create(draft(taken.name));
-  await t.throwsAsync(taken.begin(), { message: /^volume data-\w+ already exists on this node: choose another node/ });
+  await t.throwsAsync(taken.begin(), { message: /^volume data-\w+ already exists on this node; choose another node/ });
   const missing = await newMove(t);
   await missing.source.volumes.remove(missing.name);
   await t.throwsAsync(missing.begin(), { message: /^volume data-\w+ is missing on this node$/ });

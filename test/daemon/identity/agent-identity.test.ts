@@ -198,7 +198,7 @@ test("an expired certificate is reported with a remedy, and is rejected by manag
   identity.start();
   t.regex(
     identity.problem ?? "",
-    /^this node's certificate has expired \(\S+\): .*"tsctl leave" and join again with a token$/,
+    /^this node's certificate has expired \(\S+\); .*"tsctl leave" and join again with a token$/,
   );
   await until(/retrying in \d+ s$/);
   t.is(lines[0], identity.problem);

@@ -114,7 +114,7 @@ test("the token is not sent to a manager with a different root", async (t) => {
   await t.throwsAsync(joinCluster(options(t, token, address)), {
     name: "ForeignClusterError",
     message:
-      /^remote CA does not match fingerprint\. Expected: [0-9a-f]{64}: the manager at 127\.0\.0\.1:\d+ belongs to a different cluster/,
+      /^remote CA does not match fingerprint\. Expected: [0-9a-f]{64}; the manager at 127\.0\.0\.1:\d+ belongs to a different cluster/,
   });
   t.deepEqual(tokens, []);
 });

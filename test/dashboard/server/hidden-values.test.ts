@@ -25,7 +25,7 @@ const failure = (location: string, line: string) =>
   resticFailure(Repository.fromPartial({ location }), [line], new ResticError("")).message;
 
 const BACKUP_ERRORS: readonly (readonly [error: string, shown: RegExp])[] = [
-  [failure("s3:https://s3.test/private/volume-data", "no space left"), /^repository \(hidden\) is full: free space/],
+  [failure("s3:https://s3.test/private/volume-data", "no space left"), /^repository \(hidden\) is full; .*free space/],
   [
     failure("rest:https://private:password@nas.test/volume-data/", "unexpected response (401)"),
     /^cannot access repository \(hidden\): unexpected response \(401\): check/,

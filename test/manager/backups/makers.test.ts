@@ -126,7 +126,7 @@ test("a restore asks after a copy has written to the target, though production h
   t.deepEqual(restoredState(target), [target.ids("").at(-1)!, state]);
   t.throws(() => backupAt(target.backups(""), Date.UTC(2030, 0)), {
     message:
-      /^the cluster was restored before.* replaced the original, .*restored at [^;]*; if it was only a copy, with --at /,
+      /^the cluster was restored before.* replaced the original, .*restored at [^;]*; if the restored cluster was only a copy, use --at /,
   });
   t.is(await restored(target, production), ids[1]!);
   target.clusters.clear();

@@ -51,7 +51,7 @@ const PORT = /^refusal service db: .*tswarm.publish-on[^\n]*$/;
 const INGRESS = /^refusal cluster: .*"tsctl ingress disable"[^\n]*$/;
 const TARGET = /^refusal backup target s3: [^\n]*$/;
 const PHONE = NotificationTarget.fromPartial({ name: "phone" });
-const BUSY = /^refusal volume data: it is being backed up or restored/;
+const BUSY = /^refusal volume data: the volume is being backed up or restored/;
 
 /** The title, the cluster, and what is found when the manager b and when the worker c returns. */
 const RETURNS: readonly (readonly [string, Survey, RegExp, RegExp])[] = [

@@ -34,15 +34,20 @@ const STATES: readonly (readonly [string, Survey, string, RegExp, Side?])[] = [
   ["a cluster at rest", survey([{ mounts, on: ["a"] }], [...DOCKER_HOSTS, "x manager unregistered"]), "a", /^$/],
   ["a manager while another is lost", survey([], ONE_LOST), "a", /^refusal host b: .*quorum/],
   ["a worker while a manager is lost", survey([], ONE_LOST), "c", /^warning host b: [^\n]*$/],
-  ["a worker is down", survey([], ["a leader", "b", "c down"]), "a", /^warning host c: it is down[^\n]*$/],
-  ["the host itself is down", survey([], ["a leader", "b", "c down"]), "c", /^refusal host c: it is down/],
-  ["no stand-in", survey([], ["a leader", "b down"]), "a", /^refusal host a: it is the only manager/m],
-  ["a root rotation", survey([], DOCKER_HOSTS, ROTATING), "c", /^refusal cluster: its root CA/],
+  ["a worker is down", survey([], ["a leader", "b", "c down"]), "a", /^warning host c: the node is down[^\n]*$/],
+  ["the host itself is down", survey([], ["a leader", "b", "c down"]), "c", /^refusal host c: the node is down/],
+  ["no stand-in", survey([], ["a leader", "b down"]), "a", /^refusal host a: this is the only manager/m],
+  ["a root rotation", survey([], DOCKER_HOSTS, ROTATING), "c", /^refusal cluster: the root CA/],
   ["an update", survey([inState(UpdateState.UPDATING)]), "c", /^refusal service db: an update/],
   ["an update, going back", survey([inState(UpdateState.UPDATING)], TSWARM_HOSTS), "c", /^warning/, "docker"],
   ["a paused update", survey([inState(UpdateState.PAUSED)]), "c", /^warning service db: its update is paused/],
   ["a paused update of a database", survey([{ ...inState(UpdateState.PAUSED), mounts, on: ["a"] }]), "c", /^refusal/],
-  ["volumes per slot", survey([PER_SLOT]), "c", /^refusal service db: its slots .* scale it to 0/],
+  [
+    "volumes per slot",
+    survey([PER_SLOT]),
+    "c",
+    /^refusal service db: the service has volumes on several hosts.* scale the service to 0/,
+  ],
   ["volumes per slot, and a worker returns", survey([PER_SLOT], TSWARM_HOSTS), "c", /^$/, "docker"],
   ["volumes per slot, and a manager returns", survey([PER_SLOT], TSWARM_HOSTS), "b", /^refusal/, "docker"],
   ["a copy for each replica", survey([{ mounts, on: ["a", "b"] }]), "c", /^refusal .*tswarm.volume.scope=per-node$/],
@@ -59,7 +64,7 @@ const STATES: readonly (readonly [string, Survey, string, RegExp, Side?])[] = [
     /^$/,
   ],
   ["a global service with a volume", survey([{ mounts, on: ["a", "b"], spec: GLOBAL }]), "c", /^$/],
-  ["a database without replicas or history", survey([{ mounts }]), "c", /^warning service db: no single host/],
+  ["a database without replicas or history", survey([{ mounts }]), "c", /^warning service db: .*not clear which host/],
   ["a job that runs on a volume", survey([{ mounts, on: ["a"], spec: JOB }]), "c", /^refusal service db: this job/],
   ["a job that has ended", survey([{ mounts, before: ["a"], spec: JOB }]), "c", /^warning service db: /],
   ["a volume moves, and a manager returns", survey([], TSWARM_HOSTS, MOVING), "b", /^refusal volume data: /, "docker"],
@@ -78,7 +83,10 @@ test("a hold is announced, and so is the restart that Docker makes of it after a
     survey([{ mounts, on: ["a"], container: { pullOptions: { registryAuth } } }]);
   const found = (cluster: Survey) => lines(holdFindings(cluster, undefined, "tswarm"));
   t.regex(found(withAuth("old")), /^warning service db: held [^\n]*$/);
-  t.regex(found({ ...withAuth("new"), tasks: withAuth("old").tasks }), /\nwarning service db: .*restarts it once/);
+  t.regex(
+    found({ ...withAuth("new"), tasks: withAuth("old").tasks }),
+    /\nwarning service db: .*restarts the tasks once/,
+  );
 });
 
 const bind = (source: string) => ({ mounts: [volume(source, { type: MountType.BIND })], on: ["a", "b"] });
@@ -142,7 +150,7 @@ test("the host itself knows the names of standalone containers, and the volumes 
     withSocket: ["portainer"],
   };
   const found = hostInterruptions({ ...cluster, tasks: [...cluster.tasks, attachment] }, cluster.nodes[0]!, containers);
-  t.regex(lines(found), /anonymous volumes is lost: db\n.*created anew: desk\n.*Docker's socket.*: portainer$/);
+  t.regex(lines(found), /anonymous volumes is lost: db\n.*created again: desk\n.*Docker's socket.*: portainer$/);
 });
 
 test("the report gives a text once for all its subjects, wraps, and ends with the refusals", (t) => {

@@ -49,7 +49,7 @@ const BY_ORIGINAL_PORT = "DOCKER-USER -p tcp -m conntrack --ctorigdstport 8080 -
 const BY_SET = "DOCKER-USER -o docker_gwbridge -m set ! --match-set friends src -j DROP";
 const CLOSE_IPV6 = "ip6tables -I INPUT ! -i lo -p tcp --dport 8080 -j DROP";
 const TO_PORT = "-p tcp -m conntrack --ctorigdstport 8080 --ctdir ORIGINAL";
-const REFUSED = /^refusal host m: the move would open port 8080\/tcp\. .*--allow-open-ports/;
+const REFUSED = /^refusal host m: the move would open port 8080\/tcp; .*--allow-open-ports/;
 
 /** Each case has a pattern for each finding, and the commands of all. */
 const CASES: readonly (readonly [
@@ -129,7 +129,7 @@ const CASES: readonly (readonly [
       ports: [{ ...HOST_MODE, today: { link: "docker0", address: "172.17.0.2", port: 80 } }],
       defaultBridge: { name: "docker0", subnet: "172.17.0.0/16" },
     },
-    [/would open/, /tasks without a network leave docker0/, REFUSED],
+    [/would open/, /tasks without a network move from docker0/, REFUSED],
     [`iptables -I DOCKER-USER -i eth0 -o tswarm0 ${TO_PORT} -j DROP`],
   ],
   [

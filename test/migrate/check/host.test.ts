@@ -32,7 +32,7 @@ const NFTABLES = engine({ FirewallBackend: { Driver: "nftables" } });
 
 const HOSTS: readonly (readonly [string, Side, Partial<HostFacts>, RegExp, Survey?])[] = [
   ["nothing wrong", "tswarm", {}, /^$/],
-  ["no tswarmd", "tswarm", { daemon: undefined }, /^refusal host a: tswarmd does not run/],
+  ["no tswarmd", "tswarm", { daemon: undefined }, /^refusal host a: tswarmd is not running/],
   ["tswarmd in another cluster", "tswarm", daemon({ nodeId: "x" }), /^refusal .*"tsctl leave"/],
   ["no runtime", "tswarm", engine({ Runtimes: {} }), /^refusal .*is not registered.*engine-setup/],
   ["the runtime of another tswarmd", "tswarm", daemon({ stateDir: "/srv" }), /^refusal .*--state-dir \/srv/],
@@ -49,14 +49,20 @@ const HOSTS: readonly (readonly [string, Side, Partial<HostFacts>, RegExp, Surve
   ["no ESP, and no use for it", "tswarm", lacking("esp", "encrypted networks"), /^$/],
   ["no ESP, and an encrypted network", "tswarm", lacking("esp", "encrypted networks"), /^refusal .*safe/, ENCRYPTED],
   ["NAT", "tswarm", behindNat(), /^$/],
-  ["NAT, and an encrypted network", "tswarm", behindNat(), /^refusal .*which IPsec cannot: create safe/, ENCRYPTED],
+  [
+    "NAT, and an encrypted network",
+    "tswarm",
+    behindNat(),
+    /^refusal .*IPsec do not work through NAT; create safe/,
+    ENCRYPTED,
+  ],
   ["a data path that tswarmd would refuse", "tswarm", behindNat("10.9.9.9"), /^refusal .*--data-path-addr$/],
   ["another name", "tswarm", daemon({ hostname: "z" }), /^warning .*from a to z$/],
   [
     "another name, and a constraint on the old one",
     "tswarm",
     daemon({ hostname: "z" }),
-    /^refusal .*db would not run.*--hostname a$/,
+    /^refusal .*db would no longer match.*--hostname a$/,
     survey([{ constraints: ["node.hostname == a"] }]),
   ],
   ["live-restore", "docker", engine({ LiveRestoreEnabled: true }), /^refusal .*live-restore/],
@@ -98,7 +104,7 @@ for (const [title, workload, ofManager, ofWorker, more] of RETURNS) {
 }
 
 for (const [published, expected] of [
-  [[0, 8080], /^warning service .*reorder its ports/],
+  [[0, 8080], /^warning service .*reorder the ports/],
   [[8080, 0], /^$/],
   [[0, 0], /^$/],
   [[8080, 8081], /^$/],

@@ -79,7 +79,7 @@ const CASES: readonly (readonly [string, Survey, RegExp])[] = [
     withService({ task: { networks: [{ target: "shop", driverAttachmentOpts: { speed: "1" } }] } }),
     /^warning service db: the driver option speed/,
   ],
-  ["Traefik", withService({ mounts: [SOCKET] }), /^warning service db: .*gets tswarm's in its place[^\n]*$/],
+  ["Traefik", withService({ mounts: [SOCKET] }), /^warning service db: .*get tswarm's socket instead[^\n]*$/],
   [
     "swarm-cronjob",
     withService({ on: ["a"], mounts: [SOCKET], container: { image: "crazymax/swarm-cronjob:1.14" } }),
@@ -100,7 +100,7 @@ const CASES: readonly (readonly [string, Survey, RegExp])[] = [
   [
     "a label that would close all ports",
     withService({ ...publishing({ publishedPort: 80 }), labels: { "tswarm.publish-on": "127.0.0.1:81" } }),
-    /^refusal service db: .*close all its ports.*tswarm.publish-on/,
+    /^refusal service db: .*close all ports.*tswarm.publish-on/,
   ],
   [
     "a list that would allow nothing",

@@ -133,8 +133,8 @@ test.serial("an identity is read in the key format of old engines, and in the mi
 /** A change returns the path to read, if that is not the folder. */
 const REFUSED: readonly (readonly [string, Recording, (folder: string) => unknown, RegExp])[] = [
   ["a worker's folder", "worker", () => {}, /is the folder of a worker.*tsctl migrate host/],
-  ["the data root", "worker", dirname, /contains it: give \/.*\/swarm$/],
-  ["an archive", "worker", () => recordedPath("plain", "swarm.tar.gz"), /unpack the archive/],
+  ["the data root", "worker", dirname, /contains it; specify \/.*\/swarm$/],
+  ["an archive", "worker", () => recordedPath("plain", "swarm.tar.gz"), /if it is an archive, unpack it/],
   ["a missing folder", "worker", (folder) => join(folder, "none"), /does not exist/],
   [
     "an emptied folder",
@@ -215,7 +215,7 @@ test.serial("a takeover leaves one manager with new certificates, or names what 
   const rootCa = cluster.rootCa!;
   const refusals: readonly (readonly [Partial<Cluster>, RegExp])[] = [
     [{ fips: true }, /FIPS mode/],
-    [{ rootCa: { ...rootCa, caKey: Buffer.alloc(0) } }, /^an external CA has the key/],
+    [{ rootCa: { ...rootCa, caKey: Buffer.alloc(0) } }, /^the swarm uses an external CA/],
     [{ rootCa: { ...rootCa, rootRotation: RootRotation.fromPartial({}) } }, /in a root CA rotation/],
   ];
   for (const [change, message] of refusals) {

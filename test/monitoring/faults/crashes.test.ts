@@ -90,7 +90,7 @@ const FAULTS: readonly Fault[] = [
       t.is(pruned.status, 0, pruned.output);
       const { stdout, stderr } = cluster.outcome(["service", "logs", "app"]);
       t.is(stdout, "");
-      t.is(stderr.match(/task app\.1 \(\w+\): its log is gone: its container was removed/g)?.length, 3, stderr);
+      t.is(stderr.match(/task app\.1 \(\w+\): its log is gone, because its container was removed/g)?.length, 3, stderr);
       const page = why(cluster);
       t.log(page);
       t.true(page.includes(`with status 2:\n  | ${FIRST}\n\nLast output of app.1 on host1:\n  | ${LATER}\n`));

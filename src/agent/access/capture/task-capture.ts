@@ -54,7 +54,7 @@ export function taskCapture(options: TaskCaptureOptions): CallHandler {
   let running = 0;
   const handler = streamHandler(TaskCaptureService.capture, async (stream) => {
     if (running >= MAX_CAPTURES)
-      throw resourceExhausted(`the task's node already runs ${MAX_CAPTURES} captures: end one of them`);
+      throw resourceExhausted(`the task's node already runs ${MAX_CAPTURES} captures; end one of these captures first`);
     running++;
     await serveCapture(stream, options).finally(() => running--);
   });
@@ -143,7 +143,7 @@ function withBothNumbers(ports: readonly number[], task: Task): readonly number[
   const all = [...new Set([...ports, ...pairs.filter((pair) => pair.some((port) => ports.includes(port))).flat()])];
   if (all.length <= MAX_FILTER_PORTS) return all;
   throw invalidArgument(
-    `with their published numbers these are ${all.length} ports, and a capture takes ${MAX_FILTER_PORTS}: specify fewer`,
+    `a capture takes at most ${MAX_FILTER_PORTS} ports, but these ports and their published ports are ${all.length}; specify fewer ports`,
   );
 }
 
@@ -154,9 +154,15 @@ function withBothNumbers(ports: readonly number[], task: Task): readonly number[
 function checkOnHost(task: Task, ports: readonly number[], { noHostAccess, managers }: TaskCaptureOptions): void {
   const where = `${taskLabel(task)} is in the host's network`;
   if (noHostAccess) throw failedPrecondition(`${where}, and its node refuses access to the host (--no-host-access)`);
-  if (ports.length === 0) throw failedPrecondition(`${where}, which carries the capture itself: specify --port`);
+  if (ports.length === 0)
+    throw failedPrecondition(
+      `${where}, so the capture would record its own traffic; choose the task's ports with --port`,
+    );
   const own = ports.find((port) => port === SSH_PORT || managers().some((address) => address.endsWith(`:${port}`)));
-  if (own) throw failedPrecondition(`${where}, where port ${own} may carry the capture itself: use tcpdump there`);
+  if (own)
+    throw failedPrecondition(
+      `${where}, so a capture of port ${own} may record its own traffic; use tcpdump on the node instead`,
+    );
 }
 
 async function untilEnded(taskId: string, { controller }: TaskCaptureOptions, signal: AbortSignal): Promise<void> {

@@ -125,7 +125,7 @@ export class SocketKeeper {
       try {
         if (!this.#connection) await this.#start();
         await abortable(this.#connection!.closed, signal);
-        this.#warn("it has ended, and is started again");
+        this.#warn("the process has ended, and is started again");
       } catch (error) {
         if (signal.aborted) return;
         this.#warn((error as Error).message);
@@ -169,7 +169,7 @@ export class SocketKeeper {
   }
 
   #warn(text: string): void {
-    this.#options.log(`the process that keeps DNS queries during a restart: ${text}`, "warning");
+    this.#options.log(`helper process that holds DNS queries while tswarmd restarts: ${text}`, "warning");
   }
 }
 

@@ -165,7 +165,10 @@ export class TableGossip implements RowGossip {
     machine.tick(nowMs);
     this.#send();
     if (machine.isNearlyFull && !this.#hasWarned)
-      log("the tables from gossip are nearly at their limit: further tasks of other nodes will be missed", "warning");
+      log(
+        "the list of tasks that this node has received by gossip is nearly full; this node will miss further tasks of other nodes",
+        "warning",
+      );
     this.#hasWarned = machine.isNearlyFull;
     if (machine.version !== this.#notified.version || nowMs - this.#notified.atMs >= NOTIFY_MS) this.#notify(nowMs);
     this.#endWaits(machine, nowMs);

@@ -160,7 +160,7 @@ export class BlobStore {
   }
 
   #full(reason: string): StatusError {
-    return resourceExhausted(`the disk of ${this.#folder} is too full (${reason}): free some space there`);
+    return resourceExhausted(`the disk of ${this.#folder} is too full (${reason}); free some space there`);
   }
 
   #path(digest: string): string {

@@ -62,7 +62,7 @@ export class ImageContent {
     } catch (error) {
       if ((error as ServiceError).code === status.RESOURCE_EXHAUSTED) throw error;
     }
-    if (isLost) throw new Error("a layer is on no node that is up");
+    if (isLost) throw new Error("no running node has one of the image's layers");
     await withRetries(() => to.write(blob, this.#fetch(blob, signal)), signal);
   }
 
@@ -97,7 +97,8 @@ export class ImageContent {
     const { client, release } = this.#connect();
     const call = callUnary(client, ImageContentService.describe, { digest }, { timeoutMs: TIMEOUT_MS });
     const parts = await call.finally(release);
-    if (!parts.config || manifestDigest(parts) !== digest) throw new Error("the leader has described another image");
+    if (!parts.config || manifestDigest(parts) !== digest)
+      throw new Error("the leader has sent a manifest that does not match the image's digest");
     return parts;
   }
 
@@ -135,9 +136,9 @@ async function pauseOrGiveUp(error: unknown, failures: number, signal: AbortSign
   const { code, details, message, metadata } = error as ServiceError;
   const pauseMs = TEMPORARY.includes(code) ? RETRY_PAUSES_MS[failures] : undefined;
   if (pauseMs !== undefined) return pause(pauseMs, undefined, { signal });
-  if (code === status.UNIMPLEMENTED) throw new Error("a manager runs an older tswarm: upgrade it");
+  if (code === status.UNIMPLEMENTED) throw new Error("a manager runs an older tswarm; upgrade the managers");
   if (code === status.DEADLINE_EXCEEDED || /^(no connection established|connection dropped)/i.test(details)) {
-    throw new Error(`the cluster's leader does not answer: check the managers with "tsctl node ls"`);
+    throw new Error(`the cluster's leader does not answer; to check the managers, run "tsctl node ls"`);
   }
   throw Object.assign(new Error(details || message), { refusal: refusalIn(metadata?.getMap()) });
 }

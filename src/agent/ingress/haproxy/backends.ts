@@ -126,7 +126,7 @@ function backendsOf(share: RouteShare, path: string, tasks: TaskChoice, context:
   const login = rules.forwardAuth && loginBackend(rules.forwardAuth.serviceId, rules.forwardAuth.upstream!, context);
   const machine = rules.upstream && machineOf(rules.upstream);
   if ((machine?.isVerified || login?.machine?.isVerified) && context.rootsDigest === undefined) {
-    return "the node has no root certificates: install the package ca-certificates";
+    return "the node has no root certificates; install the package ca-certificates";
   }
   const scope = digest(`${serviceId}/${route ?? ""}`);
   const access = { ...context, scope, loginBackend: login?.own?.name };

@@ -35,7 +35,8 @@ export function checkCertificate(bytes: Uint8Array): CheckedCertificate {
     const [key] = encode(/^(?:RSA |EC )?PRIVATE KEY$/);
     if (cert === "" || key === undefined) return { refusal: "it needs a certificate and an unencrypted key in PEM" };
     const privateKey = createPrivateKey(key);
-    if (!new X509Certificate(cert).checkPrivateKey(privateKey)) return { refusal: "its key belongs to another" };
+    if (!new X509Certificate(cert).checkPrivateKey(privateKey))
+      return { refusal: "its key belongs to another certificate" };
     createSecureContext({ cert, key, ciphers: "DEFAULT:@SECLEVEL=2" });
     return { pem: cert + key, isRsa: privateKey.asymmetricKeyType === "rsa" };
   } catch (error) {

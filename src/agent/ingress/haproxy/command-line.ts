@@ -19,7 +19,7 @@ export function haproxyVersion(output: string): string {
   const [, version, major, minor] = /^HA-?Proxy version ((\d+)\.(\d+)(?:\.\d+)?)/m.exec(output) ?? [];
   if (version === undefined) throw new HaproxyError(`haproxy -v names no version: ${oneLine(output) || "no output"}`);
   if ((Number(major) - OLDEST.major || Number(minor) - OLDEST.minor) < 0) {
-    throw new HaproxyError(`HAProxy ${version} is too old: install ${OLDEST.major}.${OLDEST.minor} or later`);
+    throw new HaproxyError(`HAProxy ${version} is too old; install ${OLDEST.major}.${OLDEST.minor} or later`);
   }
   return version;
 }

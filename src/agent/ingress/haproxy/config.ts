@@ -79,7 +79,9 @@ export function configOf(paths: Paths, settings: StartSettings, isBehindProxy = 
 /** Each client needs a descriptor, and one for its server. */
 function maxConnections({ maxDescriptors }: StartSettings): number {
   if (!(maxDescriptors >= MIN_DESCRIPTORS)) {
-    throw new HaproxyError(`HAProxy may open ${maxDescriptors} files: raise the limit to ${MIN_DESCRIPTORS} or more`);
+    throw new HaproxyError(
+      `HAProxy may open only ${maxDescriptors} files; raise the limit on open files to ${MIN_DESCRIPTORS} or more`,
+    );
   }
   return Math.min(MAX_CONNECTIONS, Math.floor((maxDescriptors - RESERVED_DESCRIPTORS) / 2));
 }

@@ -81,7 +81,7 @@ export class OutsideWatch {
       name.problem = undefined;
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
-      name.problem = `cannot resolve ${host} (${code ?? message}): correct the name, or give an IPv4 address`;
+      name.problem = `cannot resolve ${host} (${code ?? message}); correct the name, or give an IPv4 address`;
     }
     name.isAsked = false;
   }

@@ -106,7 +106,7 @@ export class ListedAddresses {
     const fresh = names.add(ownerId, pattern, addresses);
     const removed = names.makeRoom(ownerId, pattern, () => connectedAddresses(listed.map(({ address }) => address)));
     if (addresses.some((address) => removed.includes(address))) {
-      const text = `${pattern} has ${MAX_ADDRESSES} addresses that are recent or have connections, so its new ones stay closed`;
+      const text = `the allow list blocks new addresses of ${pattern}, which already has ${MAX_ADDRESSES} addresses that are recent or have connections`;
       problems.push({ place: ownerId, text });
     }
     if (removed.length > 0) problems.push(...problemsOf(JOURNAL, () => this.#journal.rewrite()));

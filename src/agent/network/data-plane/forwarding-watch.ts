@@ -25,7 +25,7 @@ export function ownPorts(managerPort: number | undefined): readonly ClientPort[]
 
 function keptClosedLine(program: string): string {
   return (
-    `${program}: ${LOST_RULES}, so only the outbound traffic of tasks is restored: open the published ports with ` +
+    `${program}: ${LOST_RULES}; tswarm has restored only the outbound traffic of tasks; open the published ports with ` +
     `"${reopeningCommands(program)}" or a restart of the Docker Engine, and add your rules again`
   );
 }

@@ -10,7 +10,7 @@ const NEEDS = {
   wireguard: [wireguardFeature],
 } as const;
 
-const NEEDS_IPV4 = "the node's tunnels use IPv6, over which only WireGuard encrypts (encryption=wireguard)";
+const NEEDS_IPV4 = "the node's tunnels use IPv6, for which tswarm supports only WireGuard (encryption=wireguard)";
 
 /**
  * Probes the kernel, in namespaces that are deleted when the probes end.

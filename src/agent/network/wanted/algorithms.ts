@@ -32,7 +32,7 @@ export function missingAlgorithms(
   for (const { serviceId, name, algorithm } of rows) {
     if (algorithm === undefined || algorithms.some((one) => one === algorithm)) continue;
     const remedy = algorithmRemedy(algorithm, loadBalancer);
-    const text = `service ${name} is balanced by round robin, because this node's load balancer ${loadBalancer} lacks ${algorithm}: ${remedy}`;
+    const text = `service ${name} is balanced by round robin, because this node's load balancer ${loadBalancer} does not support ${algorithm}; ${remedy}`;
     missing.set(serviceId, { serviceId, name, algorithm, text });
   }
   return [...missing.values()];

@@ -43,7 +43,10 @@ function gatewayClash({ tasks, networks, bridge, gatewayAddresses }: NodeNetwork
   const subnet = formatRange(rangeAround(bridge.addressPrefix)!);
   const own = gatewayAddresses.has(id) ? tasks.get(id)!.attachments : [];
   const clash = own.map(({ networkId }) => networks.get(networkId)).find((network) => network?.subnet === subnet);
-  return clash && `network ${clash.name} has ${subnet}, as does ${bridge.name} on this node: ${CHOOSE_GATEWAY}`;
+  return (
+    clash &&
+    `network ${clash.name} has the same subnet ${subnet} as the gateway bridge ${bridge.name} on this node; ${CHOOSE_GATEWAY}`
+  );
 }
 
 /** Returns the changed tasks, and those that have one of their addresses, or one of their VNIs on another network. */

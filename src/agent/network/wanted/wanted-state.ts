@@ -213,7 +213,10 @@ export class WantedState {
     const { bySandbox, subnet } = this.#addresses;
     for (const id of changed.keys()) {
       if (bySandbox.has(id) || !hasExternalAccess(this.tasks.get(id)!, this.networks)) continue;
-      refused.set(id, `the gateway subnet ${subnet} is full: choose a larger one with "tsctl net gateway SUBNET"`);
+      refused.set(
+        id,
+        `the gateway subnet ${subnet} is full; to choose a larger subnet, on the node run "tsctl net gateway SUBNET"`,
+      );
     }
     return [...refused].map(([taskId, text]) => ({ taskId, text, before: changed.get(taskId) }));
   }

@@ -38,7 +38,7 @@ export function containerArchives(client: EngineClient, id: string, { label, spe
   /** The engine would read and write what lies beneath such a mount, which the container does not see. */
   const visible = (file: string): string => {
     const mount = ["/dev", "/proc", "/sys", ...tmpfs].find((one) => `${file}/`.startsWith(`${one}/`));
-    if (mount) fail(new Error(`Docker cannot copy from or to ${mount}, which is in memory: use "tsctl exec" with cat`));
+    if (mount) fail(new Error(`Docker cannot copy from or to ${mount}, which is in memory; use "tsctl exec" with cat`));
     return file;
   };
   const stat = async (file: string): Promise<PathStat | undefined> => {

@@ -344,7 +344,7 @@ export class ContainerController implements TaskController {
     );
     if (refused === undefined) return;
     const what = refused === "privileged" ? "privileged containers" : `containers with host ${refused}`;
-    this.#fail(`this node does not allow ${what}: start tswarmd with --allow ${refused}`);
+    this.#fail(`this node does not allow ${what}; start the node's tswarmd with --allow ${refused}`);
   }
 
   #started(found: ContainerDetails): StartedTask {
@@ -392,7 +392,7 @@ export class ContainerController implements TaskController {
     this.#id = undefined;
     this.#anonymous = undefined;
     throw new PreparationLostError(
-      `${this.#task.label}: its container was removed before it started, and is made again`,
+      `${this.#task.label}: its container was removed before it started, and is being created again`,
     );
   }
 

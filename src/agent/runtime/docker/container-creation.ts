@@ -184,7 +184,7 @@ export class ContainerCreation {
     const taskId = toolboxTargetId(this.#task.task);
     if (!taskId) return undefined;
     const target = await findTarget(this.#deps.containers, this.#files.runDir, taskId);
-    return target ?? this.#fail("the task to join is not running");
+    return target ?? this.#fail("the task to be debugged is not running");
   }
 
   /** Lists the anonymous volumes of the task whose data this one continues with. */

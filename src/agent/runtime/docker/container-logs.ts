@@ -40,8 +40,8 @@ const RETRY_DELAY_MS = 1000;
 /** By how much the two streams of a container may be out of order: a log that is read again is read from so long before its newest line. */
 const OVERLAP_NANOS = 500_000_000n;
 
-const NO_READABLE_LOG = "its log driver does not support reading: use --log-driver json-file, local or journald";
-const LOG_IS_GONE = 'its log is gone: its container was removed, as by "docker system prune"';
+const NO_READABLE_LOG = "its log driver does not support reading; use --log-driver json-file, local or journald";
+const LOG_IS_GONE = 'its log is gone, because its container was removed, for example by "docker system prune"';
 
 /** Both output streams of one container, in the order in which it wrote them. */
 class ContainerLogSource implements LogSource {

@@ -98,7 +98,7 @@ function networkProblem({ networks }: Task): string | undefined {
   if (!predefinedNetwork(local))
     return `network ${name} has the driver ${nodeLocalDriver(local)}, which tswarm does not support`;
   return networks.length > 1
-    ? `tswarm does not support network ${name} beside other networks or ingress ports`
+    ? `tswarm does not support network ${name} together with other networks or ingress ports`
     : undefined;
 }
 

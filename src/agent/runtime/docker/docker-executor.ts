@@ -275,7 +275,9 @@ export class DockerExecutor implements Executor {
       const { state } = this.#watch;
       const reason = state.kind === "away" ? state.reason : "the Docker Engine is not responding";
       const label = `${NODE_LABEL}=${this.#options.nodeId}`;
-      throw new Error(`containers may remain: ${reason}: list them later with "docker ps -aqf label=${label}"`);
+      throw new Error(
+        `containers may remain on this host; ${reason}; to list the containers when the engine is back, run "docker ps -aqf label=${label}"`,
+      );
     }
     await Promise.all((await this.list()).map((id) => this.purge(id)));
     await this.#proof.clear();

@@ -10,7 +10,7 @@ export function evidentProblem(info: EngineInfo): string | undefined {
   const kind = unsupportedEngine(info);
   if (kind) return unsupportedText(kind);
   if (!Object.hasOwn(info.Runtimes ?? {}, OCI_RUNTIME)) {
-    return `the runtime ${OCI_RUNTIME} is not registered with the Docker Engine: run "tswarmd engine-setup"`;
+    return `the runtime ${OCI_RUNTIME} is not registered with the Docker Engine; on the node, run "tswarmd engine-setup"`;
   }
   const runtime = defaultRuntime(info);
   return "problem" in runtime ? runtime.problem : undefined;
@@ -18,7 +18,7 @@ export function evidentProblem(info: EngineInfo): string | undefined {
 
 /** Names, virtual IPs and published ports are made by the kernel in the task's namespace. */
 export const OWN_NETWORK_STACK =
-  'the default runtime has a network stack of its own, in which names and virtual IPs do not work: give gVisor "runtimeArgs": ["--network=host"]';
+  'the default runtime has a network stack of its own, in which service names and virtual IPs do not work; for gVisor, set "runtimeArgs": ["--network=host"] in daemon.json';
 
 /** The limit on an engine's message in a label of the node. */
 const MAX_FAILURE_LENGTH = 400;
@@ -28,15 +28,15 @@ export function explainFailure(failure: string, info: EngineInfo, stateDir: stri
   if (failure === OWN_NETWORK_STACK) return failure;
   const path = info.Runtimes?.[OCI_RUNTIME]?.path;
   if (path !== ownPath) {
-    return `the Docker Engine's runtime ${OCI_RUNTIME} is ${path}, which belongs to another state directory: run "tswarmd engine-setup --state-dir ${stateDir}"`;
+    return `the Docker Engine's runtime ${OCI_RUNTIME} is ${path}, which belongs to another state directory; on the node, run "tswarmd engine-setup --state-dir ${stateDir}"`;
   }
   const line = failure.replaceAll(/\s+/g, " ").trim().slice(0, MAX_FAILURE_LENGTH);
-  if (line.includes(ownPath)) return `${line}: run "tswarmd engine-setup"`;
+  if (line.includes(ownPath)) return `${line}; on the node, run "tswarmd engine-setup"`;
   const runtime = defaultRuntime(info);
   const program = "command" in runtime ? runtime.command[0] : "runc";
   // The engine asks the runtime tswarm for its features only when it loads its configuration, which was before the agent could follow it.
   const reload = program === "runc" ? "" : ', or run "systemctl reload docker" if the default runtime has changed';
-  return `${line}: check that ${program} works and is new enough for Docker Engine ${info.ServerVersion}${reload}`;
+  return `${line}; check that ${program} works and is new enough for Docker Engine ${info.ServerVersion}${reload}`;
 }
 
 /** Whether two failures differ only in the ids of containers and processes. */

@@ -66,7 +66,7 @@ export class RuntimeRepair {
       this.#repairsMs = [];
       const entry = JSON.stringify({ [OCI_RUNTIME]: { path } });
       this.#report(
-        `the Docker Engine has lost the runtime ${OCI_RUNTIME} ${recent.length + 1} times in a day: add "runtimes": ${entry} to the template of the tool that writes daemon.json, and run "tswarmd engine-setup"`,
+        `the Docker Engine has lost the runtime ${OCI_RUNTIME} ${recent.length + 1} times in a day; another tool probably overwrites daemon.json; add "runtimes": ${entry} to that tool's template; then run "tswarmd engine-setup"`,
       );
       return;
     }

@@ -22,7 +22,7 @@ export function withSocket(task: Task, mounts: readonly Mount[], { engine, api }
   if (choice === undefined) return mounts;
   const source = { engine, tswarm: api?.full, "read-only": api?.readOnly }[choice];
   if (source === undefined) {
-    const reason = "this node does not serve the Docker Engine API: start tswarmd without --no-docker-api";
+    const reason = "this node does not serve the Docker Engine API; start tswarmd without --no-docker-api";
     throw new TaskError(`${taskLabel(task)}: ${reason}`, true);
   }
   if (source !== engine) copyRights(engine, source);

@@ -56,7 +56,7 @@ async function checkTarget(
   const found = await stat(onHost(target)).catch(() => undefined);
   if (found?.isFile()) return;
   fail(
-    `${kind} ${name}: ${target} ${found ? "is not a file" : "does not exist"} on this host: create an empty file there, or use a path under ${folder}`,
+    `${kind} ${name}: ${target} ${found ? "is not a file" : "does not exist"} on this host; create an empty file there, or use a path under ${folder}`,
   );
 }
 

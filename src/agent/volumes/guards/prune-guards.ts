@@ -146,7 +146,7 @@ export class PruneGuards {
       if (this.#options.hasEngine()) await this.#turns.run(work);
       return [];
     } catch (error) {
-      const warning = `volume ${volume} is not safe from a prune while its tasks are stopped: ${(error as Error).message}`;
+      const warning = `volume ${volume} cannot be protected from "docker volume prune" while its tasks are stopped: ${(error as Error).message}`;
       this.#options.log(warning, "warning");
       return [warning];
     }

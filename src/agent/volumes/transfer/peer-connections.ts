@@ -131,7 +131,7 @@ export async function connectToPeer(
   } catch (error) {
     socket?.destroy();
     signal.throwIfAborted();
-    const advice = sandbox ? ': "tsctl net check" tests the ingress network' : "";
+    const advice = sandbox ? '; to test the ingress network, run "tsctl net check"' : "";
     const why = timeout.signal.aborted ? `no answer${advice}` : (error as Error).message;
     throw new VolumeError(`cannot connect to the target at ${to.address} port ${to.port}: ${why}`, "away");
   } finally {

@@ -101,7 +101,7 @@ export class TransferContext {
   /** Checks that rsync is installed, and can be confined to a volume. @throws VolumeError */
   async checkRsync(volume: Volume, signal: AbortSignal): Promise<void> {
     if (!SETUP_PATH.split(":").some((folder) => existsSync(join(folder, "rsync")))) {
-      throw new VolumeError("rsync is not installed: install the package rsync on this node", "refused");
+      throw new VolumeError("rsync is not installed; install the package rsync on this node", "refused");
     }
     await this.scripts.check("run rsync", { text: trialScript(this.placeOf(volume)), isPrivileged: true }, signal);
   }

@@ -117,7 +117,10 @@ export class TransferSource {
     if (!volume) return;
     const old = await context.find(oldCopyName);
     if (old && old.labels[MOVED_OUT_LABEL] !== moveId) {
-      throw new VolumeError(`volume ${oldCopyName} already exists: remove it to make room for the old copy`, "refused");
+      throw new VolumeError(
+        `volume ${oldCopyName} already exists; the move keeps the old data under that name, so remove that volume first`,
+        "refused",
+      );
     }
     // The volume was renamed before, and somebody has created another of its name since.
     if (old && !context.node.volumes.isRenameUnfinished(volume, old)) return;
@@ -228,7 +231,10 @@ export class TransferSource {
     const foreign = references.filter(({ taskId }) => taskId === undefined).map(({ name }) => name);
     if (foreign.length > 0) {
       const what = `containers that are not tasks of the cluster (${foreign.join(", ")})`;
-      throw new VolumeError(`volume ${this.#name} is used by ${what}: remove them with "docker rm"`, "used");
+      throw new VolumeError(
+        `volume ${this.#name} is used by ${what}; remove these containers with "docker rm"`,
+        "used",
+      );
     }
     if (rule === "nothing may run") checkUnused(this.#name, references, tasks());
   }

@@ -92,8 +92,8 @@ export class TransferTarget {
 
   async #checkNameIsFree(): Promise<void> {
     if (!(await this.#context.find(this.#name))) return;
-    const advice = "choose another node, because a move never replaces a copy";
-    throw new VolumeError(`volume ${this.#name} already exists on this node: ${advice}`, "refused");
+    const advice = "choose another node, because a move never overwrites a volume";
+    throw new VolumeError(`volume ${this.#name} already exists on this node; ${advice}`, "refused");
   }
 
   #isOwn({ labels }: Volume): boolean {

@@ -56,7 +56,7 @@ export class VolumeTransfers {
   /** Starts a step unless it was started before, and waits a moment for its end. @throws StatusError */
   async step({ moveId, volume, step }: TransferStepRequest): Promise<TransferStepResponse> {
     if (this.#isStopped) throw unavailable("the node's agent is stopping");
-    if (!step) throw invalidArgument("the node's tswarm does not support this step of a move: upgrade it");
+    if (!step) throw invalidArgument("the node's tswarm does not support this step of a move; upgrade the node");
     const problem =
       volumeNameProblem(volume) ?? (step.$case === "retire" ? volumeNameProblem(step.value.oldCopyName) : undefined);
     if (problem !== undefined || moveId === "") throw invalidArgument(problem ?? "the move has no ID");

@@ -22,7 +22,7 @@ function doctorAccess(controlSocket: string | undefined): CallHandler {
   let isRunning = false;
   return unaryHandler(NodeReportsService.doctor, async (request) => {
     if (request.nodeAddresses.some((address) => isIP(address) === 0)) throw invalidArgument("invalid node address");
-    if (isRunning) throw resourceExhausted("the node is being checked for another caller: try again in a moment");
+    if (isRunning) throw resourceExhausted('another "tsctl doctor" is checking the node; try again in a moment');
     isRunning = true;
     try {
       return await runDoctor(controlSocket, request);

@@ -11,7 +11,7 @@ export const ALLOW_FLAG = "--allow-open-ports";
 
 /** The most rules or ranges of clients that one finding names. */
 const MAX_NAMED = 5;
-const PERSIST = "add them to the firewall's own configuration too, or a reload or reboot removes them";
+const PERSIST = "add the rules to the firewall's own configuration too, so that they survive a reload or reboot";
 
 /** @param mayOpenPorts whether the operator accepts that closed ports open */
 export function firewallFindings(facts: FirewallFacts, subject: string, mayOpenPorts: boolean): readonly Remark[] {
@@ -45,14 +45,14 @@ export function firewallFindings(facts: FirewallFacts, subject: string, mayOpenP
   ];
   const findings = texts.map((text) => warning(subject, text));
   if (listening.length > 0) {
-    const text = `tswarm also serves IPv6 clients at ${namePorts(listening)}, which Docker does not. To keep them out:`;
+    const text = `tswarm also serves IPv6 clients at ${namePorts(listening)}, which Docker does not; to keep IPv6 clients out, run these commands:`;
     findings.push({ ...warning(subject, text), commands: closeIpv6Commands(listening) });
   }
   const opened = portsOf("opens", "opens over IPv6");
   const keep = `run these commands in this order, and ${PERSIST}:`;
   if (opened.length > 0 && !mayOpenPorts) {
-    const remedy = commands.size > 0 ? keep : `write the rules that the warnings name for ${newBridge.name} too`;
-    const text = `the move would open ${namePorts(opened)}. Accept that with "tsctl migrate host ${ALLOW_FLAG}", or ${remedy}`;
+    const remedy = commands.size > 0 ? keep : `copy the rules that the warnings name to the bridge ${newBridge.name}`;
+    const text = `the move would open ${namePorts(opened)}; to accept that, use "tsctl migrate host ${ALLOW_FLAG}"; otherwise ${remedy}`;
     findings.push({ ...refusal(subject, text), commands: [...commands] });
   } else if (commands.size > 0) {
     findings.push({ ...warning(subject, `to keep what the firewall does today, ${keep}`), commands: [...commands] });
@@ -67,7 +67,7 @@ export function firewallReturnFindings(
 ): readonly Remark[] {
   const to = oldBridge ?? { ...newBridge, name: DOCKER_BRIDGE };
   const uses = ruleUses(rules.ip, { from: newBridge, to });
-  const text = `tasks leave ${newBridge.name} for ${to.name}, so ports may open or close: review ${nameRules(uses)}`;
+  const text = `tasks move from the bridge ${newBridge.name} to ${to.name}, so ports may open or close; review ${nameRules(uses)}`;
   return uses.length > 0 ? [warning(subject, text)] : [];
 }
 
@@ -81,7 +81,7 @@ function describeChanges(changes: readonly PortChange[]): readonly string[] {
   return [
     ...[...sentences].map(([sentence, alike]) => `${portsOf(alike)} ${sentence}`),
     ...(rules.length > 0
-      ? [`the check cannot evaluate ${someOf(rules)}: test ${portsOf(unclear)} from another machine after the move`]
+      ? [`the check cannot evaluate ${someOf(rules)}; test ${portsOf(unclear)} from another machine after the move`]
       : []),
   ];
 }
@@ -90,20 +90,20 @@ function sentenceOf(change: PortChange): string {
   if (!("isCertain" in change)) return "";
   const verb = change.isCertain ? "would" : "may";
   if (change.kind === "opens over IPv6") {
-    return `${verb} open over IPv6, which Docker does not serve; only IPv4 clients meet "${change.rule}"`;
+    return `${verb} open over IPv6, which Docker does not serve; the rule "${change.rule}" applies only to IPv4 clients`;
   }
   const whom = `over IPv4 on ${change.where} for ${nameClients(change.clients)}`;
   return change.kind === "opens"
-    ? `${verb} open ${whom}, who are stopped today by "${change.rule}"`
+    ? `${verb} open ${whom}; these clients are blocked today by "${change.rule}"`
     : `${verb} be closed ${whom} by "${change.rule}"`;
 }
 
 function describeUses(uses: readonly RuleUse[], from: Bridge | undefined, to: Bridge, who: string): readonly string[] {
   const copied = uses.filter(({ commands }) => commands.length > 0);
   const others = uses.filter(({ commands }) => commands.length === 0);
-  const move = `${who} leave ${from?.name} (${from?.subnet}) for ${to.name} (${to.subnet})`;
+  const move = `${who} move from ${from?.name} (${from?.subnet}) to ${to.name} (${to.subnet})`;
   return [
-    ...(copied.length > 0 ? [`${move}, so these rules need a copy: ${nameRules(copied)}`] : []),
+    ...(copied.length > 0 ? [`${move}, so these rules need a copy for the new bridge: ${nameRules(copied)}`] : []),
     ...(others.length > 0
       ? [`${move}, so review these rules, which cannot simply be copied: ${nameRules(others)}`]
       : []),
@@ -115,7 +115,7 @@ function describeFiles({ files, oldBridge, defaultBridge, newBridge: to }: Firew
     [oldBridge, defaultBridge].flatMap((from) => {
       const line = from && lineWithUse(text, { from, to });
       return line
-        ? `${path}:${line} names ${from.name} or its subnet ${from.subnet}, but tasks will come from ${to.subnet}: add that subnet`
+        ? `${path}:${line} names ${from.name} or its subnet ${from.subnet}, but tasks will come from ${to.subnet}; add that subnet to the file`
         : [];
     }),
   );

@@ -218,14 +218,16 @@ test("the number of connections fits the limit of descriptors", (t) => {
     configOf(PATHS, { listeners: { http: [3], https: [4] }, maxDescriptors }).text;
   t.regex(textFor(4096), /maxconn 1848\n/);
   t.regex(textFor(Number.POSITIVE_INFINITY), /maxconn 50000\n/);
-  t.throws(() => textFor(256), { message: "HAProxy may open 256 files: raise the limit to 1024 or more" });
+  t.throws(() => textFor(256), {
+    message: "HAProxy may open only 256 files; raise the limit on open files to 1024 or more",
+  });
 });
 
 test("versions before 2.4 are refused by name, and the first alert is one line", (t) => {
   t.is(haproxyVersion("HAProxy version 2.4.24-0ubuntu0.22.04.1 2023/10/31 - https://haproxy.org/\n"), "2.4.24");
   t.is(haproxyVersion("HAProxy version 3.0.11-1+deb13u4 2026/10/15\n"), "3.0.11");
   t.throws(() => haproxyVersion("HA-Proxy version 2.2.9-2+deb11u6 2023/12/23\n"), {
-    message: "HAProxy 2.2.9 is too old: install 2.4 or later",
+    message: "HAProxy 2.2.9 is too old; install 2.4 or later",
   });
   t.throws(() => haproxyVersion(""), { message: "haproxy -v names no version: no output" });
   const output = [

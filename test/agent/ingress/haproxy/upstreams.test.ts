@@ -28,7 +28,7 @@ test("a name is followed when it changes, and keeps its address while it cannot 
   ];
   const proxy = await RunningHaproxy.start(t, { routes }, { resolve, sweepSeconds: 0 });
   const workerId = await proxy.workerId();
-  const problem = "cannot resolve nas.test (ENOTFOUND): correct the name, or give an IPv4 address";
+  const problem = "cannot resolve nas.test (ENOTFOUND); correct the name, or give an IPv4 address";
   t.deepEqual(proxy.control.refusals, [problem]);
   t.like(await send(proxy, "http://a.test"), {
     status: 503,

@@ -243,7 +243,7 @@ slowTest("a pull that fails says why in one line, and a later one works", async 
   await fails(`tswarm.internal/none@sha256:${"0".repeat(64)}`, "no such image");
   await fails(
     "tswarm.internal/none:1",
-    `the cluster did not have it when the service was updated: run "tsctl image push", and update it again`,
+    `the cluster did not have the image when the service was updated; push the image with "tsctl image push", and update the service again`,
   );
   const unheld = pushed("unheld");
   faults.set(images.get(unheld.digest)!.config!.digest, [

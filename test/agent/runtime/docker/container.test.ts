@@ -211,7 +211,7 @@ check("sidecars share their owner's resolv.conf, and no later agent or sidecar r
   const sidecar = agent.controller(bed.task());
   await sidecar.prepare(never, () => {});
   bed.docker("container", "prune", "--force");
-  await t.throwsAsync(sidecar.start(borrowed), { message: /is made again/ });
+  await t.throwsAsync(sidecar.start(borrowed), { message: /is being created again/ });
   await sidecar.prepare(never, () => {});
   const sidecarId = (await sidecar.start(borrowed)).containerId!;
   t.is(read(sidecarId), "nameserver 127.0.0.1");

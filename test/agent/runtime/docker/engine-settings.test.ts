@@ -137,7 +137,7 @@ check("the node names the cause while containers cannot run, and its tasks run o
   await reload({ runtimes: { tswarm: { path: runtimePath(other) } } });
   await untilProblem(
     executor,
-    /other\/runtime\/tswarm, which belongs to another state directory: run "tswarmd engine-setup/,
+    /other\/runtime\/tswarm, which belongs to another state directory; on the node, run "tswarmd engine-setup/,
   );
   const refused = await t.throwsAsync(begin(executor), { instanceOf: TaskError, message: /another state directory/ });
   t.false(refused.fatal);
@@ -146,7 +146,7 @@ check("the node names the cause while containers cannot run, and its tasks run o
   await reload({ "default-runtime": "old", runtimes: { old: { path: runtime("old", refuse) } } });
   await untilProblem(
     executor,
-    /^a test container failed to start: no time namespace: check that .*old works and is new/,
+    /^a test container failed to start: no time namespace; check that .*old works and is new/,
   );
 
   const forget = `case "$*" in *" create "*) sed -i 's|\\("type":"network"\\),"path":"[^"]*"|\\1|' "\${4%/*}/config.json"; esac`;

@@ -99,14 +99,17 @@ slowTest("an image that is not there is named, with what to do, in one line", as
   const missing = `${way.address}/missing:1`;
   t.is(
     await failure(t, missing),
-    `web.1: image ${missing} cannot be pulled: its registry has no such image: check its name and tag`,
+    `web.1: image ${missing} cannot be pulled: its registry has no such image; check the image's name and tag`,
   );
   t.regex(
     await failure(t, "missing:1"),
     /^web\.1: image missing:1 cannot be pulled: its registry cannot be reached .*$/,
   );
   const labels = { "com.tswarm.pull": "never" };
-  t.regex(await failure(t, missing, { labels }), /^web\.1: image .* pull policy is never: run "docker load" there.*$/);
+  t.regex(
+    await failure(t, missing, { labels }),
+    /^web\.1: image .* pull policy is never; run "docker load" on the node.*$/,
+  );
 });
 
 slowTest("an image for another platform is reported as such", async (t) => {
@@ -129,13 +132,13 @@ slowTest("a registry that asks for a password gets the service's", async (t) => 
   const auths = { [wayIn.address]: { auth: btoa(`${USER}:${PASSWORD}`) } };
   writeFileSync(join(config, "config.json"), JSON.stringify({ auths }));
   const image = await published(wayIn, config);
-  t.regex(await failure(t, image), /registry access denied: no basic auth credentials: run "docker login", then/);
+  t.regex(await failure(t, image), /registry access denied \(no basic auth credentials\); .*run "docker login", then/);
   const credentials = { username: USER, password: PASSWORD, serverAddress: wayIn.address };
   const auth = registryAuth({ ...credentials, identityToken: "", registryToken: "" });
   const expired = registryAuth({ ...credentials, password: "expired", identityToken: "", registryToken: "" });
   t.regex(
     await failure(t, image, { pullOptions: { registryAuth: expired } }),
-    /registry access denied: .*unauthorized.*: run "docker login", then/i,
+    /registry access denied \(.*unauthorized.*\); .*run "docker login", then/i,
   );
   const controller = bed.agent().controller(bed.task({ image, pullOptions: { registryAuth: auth } }));
   await controller.prepare(never, () => {});
@@ -343,7 +346,7 @@ slowTest("a full disk is reported as such", async (t) => {
   try {
     t.regex(
       await failure(t, image),
-      /cannot be pulled: no space left on device: "docker image prune --all" on the node/,
+      /cannot be pulled: no space left on device; .*on the node run "docker image prune --all"/,
     );
   } finally {
     onHost("umount", downloads);

@@ -187,7 +187,7 @@ slowTest("an unreadable log is reported once, also to a follower", async (t) => 
     t.true(isNotice(reader.messages[0]!));
     t.regex(
       reader.text,
-      /^task web\.1 \(\w+\): its log cannot be read: its log driver does not support reading: .*journald$/,
+      /^task web\.1 \(\w+\): its log cannot be read: its log driver does not support reading; .*journald$/,
     );
     t.deepEqual(reader.messages[0]!.context, { serviceId: task.serviceId, nodeId: bed.nodeId, taskId: task.id });
   }

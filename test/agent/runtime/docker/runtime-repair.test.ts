@@ -48,7 +48,10 @@ test("the fourth loss in a day ends the repairs, until somebody has registered t
   seen.nowMs += 100 * HOUR_MS;
   repair.observe(LACKS);
   t.is(seen.attempts, 3);
-  t.regex(repair.problem!, /4 times in a day: add "runtimes": \{"tswarm":\{"path":"\/state\/runtime\/tswarm"\}\} to/);
+  t.regex(
+    repair.problem!,
+    /4 times in a day; .*; add "runtimes": \{"tswarm":\{"path":"\/state\/runtime\/tswarm"\}\} to/,
+  );
   loseAfter(0);
   t.deepEqual([seen.attempts, repair.problem], [4, undefined]);
 });

@@ -63,5 +63,6 @@ export class BlockChannel {
 }
 
 export class ChannelClosed extends Error {
-  override readonly message = "the other node has closed the connection; if it has an older tswarm, upgrade it";
+  override readonly message =
+    "the other node has closed the connection; if that node runs an older tswarm, upgrade the node";
 }
