@@ -43,7 +43,7 @@ test("ports are published as docker publishes them", (t) => {
     ],
   );
   t.throws(() => read({ PortBindings: { "80/tcp": [{ HostIp: "::1", HostPort: "80" }] } }), {
-    message: /at ::1: specify/,
+    message: /at ::1; specify/,
   });
 });
 

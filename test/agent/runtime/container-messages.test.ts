@@ -32,7 +32,7 @@ const PULLS: readonly (readonly [said: string, told: RegExp])[] = [
   ],
   [
     "no matching manifest for linux/amd64 in the manifest list entries",
-    /not available for this node's platform linux\/amd64: build it/,
+    /not available for this node's platform linux\/amd64; build the image/,
   ],
   [
     'Get "https://10.0.0.5:5000/v2/": http: server gave HTTP response to HTTPS client',
@@ -78,7 +78,7 @@ const PULLS: readonly (readonly [said: string, told: RegExp])[] = [
   ["no match for platform in manifest: not found", /not available for this node's platform; build the image/],
   [
     "no matching manifest for linux/amd64 in the manifest list entries: no match for platform in manifest: not found",
-    /not available for this node's platform linux\/amd64: build it/,
+    /not available for this node's platform linux\/amd64; build the image/,
   ],
 ];
 for (const [said, told] of PULLS) {

@@ -178,3 +178,16 @@ test("the report gives a text once for all its subjects, wraps, and ends with th
     "    - wait",
   ]);
 });
+
+test("the report gives each clause of a finding its own line, and never wraps a command", (t) => {
+  const text =
+    'the runtime is missing; the engine has lost it; to register it, run "tswarmd engine-setup --state-dir /srv"';
+  t.deepEqual(findingLines([refusal("host a", text)], 30), [
+    "Cannot move:",
+    "  host a",
+    "    - the runtime is missing",
+    "      The engine has lost it.",
+    "      To register it:",
+    "        tswarmd engine-setup --state-dir /srv",
+  ]);
+});
