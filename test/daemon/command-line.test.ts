@@ -49,7 +49,10 @@ asRoot("flags that a new node cannot have", (t) => {
   const socket = ["--listen-control-api", join(state, "manager", "swarmd.sock")];
   const refusedHere = (...args: readonly string[]) => refused(t, "-d", state, ...socket, ...args);
   t.regex(refusedHere("--join-addr", "10.0.0.1"), /^tswarmd: --join-addr needs --join-token-file/);
-  t.regex(refusedHere("--force-new-cluster"), /^tswarmd: --force-new-cluster: \S+ contains no Raft log/m);
+  t.regex(
+    refusedHere("--force-new-cluster"),
+    /^tswarmd: --force-new-cluster needs a manager.s state, but \S+ contains no Raft log/m,
+  );
   t.regex(
     refusedHere("--init", "--advertise-addr", "eth99"),
     /^tswarmd: eth99: advertise address must be a non-zero IP/m,

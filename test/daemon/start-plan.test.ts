@@ -104,7 +104,7 @@ const refused: readonly (readonly [StartFlags, StateFolder, RegExp])[] = [
   [{ ...join("a:1"), joinTokenFile: undefined }, EMPTY, /--join-addr needs --join-token-file/],
   [{ ...NONE, joinTokenFile: "/t" }, EMPTY, /--join-token-file needs --join-addr/],
   [{ ...FORCE, joinAddresses: ["a:1"] }, at(MANAGER, true), /--force-new-cluster and --join-addr/],
-  [FORCE, EMPTY, /--force-new-cluster: \/d contains no Raft log/],
+  [FORCE, EMPTY, /--force-new-cluster needs a manager's state, but \/d contains no Raft log/],
   [INIT, at(undefined, true), /\/d contains a Raft log but no membership\.json/],
   [NONE, at(undefined, true), /\/d contains a Raft log but no membership\.json/],
   [join("a:1"), at(ALONE, true), /--join-addr: this node is already a manager \(\/d\), and a:1/],

@@ -20,7 +20,7 @@ const HEAD = `${RESOLVE}: unexpected status from HEAD request to https://r.examp
 const PULLS: readonly (readonly [said: string, told: RegExp])[] = [
   [
     'Get "https://r.example/v2/a/manifests/1": no basic auth credentials',
-    /registry access denied: no basic auth credentials: .*--with-registry-auth/,
+    /registry access denied \(no basic auth credentials\); .*--with-registry-auth/,
   ],
   [
     "pull access denied for a, repository does not exist or may require 'docker login': denied: requested access to the resource is denied",
@@ -46,14 +46,17 @@ const PULLS: readonly (readonly [said: string, told: RegExp])[] = [
     'Get "https://registry-1.docker.io/v2/": dial tcp: lookup registry-1.docker.io: no such host',
     /cannot be reached from this node \(dial tcp: lookup registry-1.docker.io: no such host\)$/,
   ],
-  ["toomanyrequests: You have reached your pull rate limit.", /pulled: toomanyrequests: You have reached/],
+  [
+    "toomanyrequests: You have reached your pull rate limit.",
+    /pulled: registry rate limit reached \(toomanyrequests: You have reached/,
+  ],
   [
     "unauthorized: authentication required",
     /access denied \(unauthorized: authentication required\); .*run "docker login"/,
   ],
   [
     "received unexpected HTTP status: 503 Service Unavailable",
-    /its registry returned an error \(503\) Service Unavailable$/,
+    /its registry returned an error \(503 Service Unavailable\)$/,
   ],
   [
     'Get "https://r.example/v2/": x509: certificate signed by unknown authority',
@@ -63,7 +66,7 @@ const PULLS: readonly (readonly [said: string, told: RegExp])[] = [
   [`${HEAD}: 401 Unauthorized`, /registry access denied \(401 Unauthorized\); .*run "docker login"/],
   [`unknown: ${HEAD}: 403 Forbidden`, /registry access denied \(403 Forbidden\); .*run "docker login"/],
   [`unknown: ${HEAD}: 429 Too Many Requests`, /rate limit reached \(.*\); wait/],
-  [`unknown: ${HEAD}: 503 Service Unavailable`, /its registry returned an error \(503\) Service Unavailable$/],
+  [`unknown: ${HEAD}: 503 Service Unavailable`, /its registry returned an error \(503 Service Unavailable\)$/],
   [
     `${RESOLVE}: pull access denied, repository does not exist or may require authorization: authorization failed: no basic auth credentials`,
     /registry access denied \(no basic auth credentials\); .*run "docker login"/,

@@ -28,11 +28,11 @@ const BACKUP_ERRORS: readonly (readonly [error: string, shown: RegExp])[] = [
   [failure("s3:https://s3.test/private/volume-data", "no space left"), /^repository \(hidden\) is full; .*free space/],
   [
     failure("rest:https://private:password@nas.test/volume-data/", "unexpected response (401)"),
-    /^cannot access repository \(hidden\): unexpected response \(401\): check/,
+    /^cannot access repository \(hidden\): unexpected response \(401\); check/,
   ],
   [
     failure("/mnt/private/volume-data", "Fatal: open /mnt/private/volume-data/config: permission denied"),
-    /^cannot access repository \(hidden\): open \(hidden\): permission denied: check/,
+    /^cannot access repository \(hidden\): open \(hidden\): permission denied; check/,
   ],
   [
     'the dump command exited with status 1: invalid option "-pprivate"',
