@@ -97,7 +97,7 @@ function* againstNat(tunnel: ForeignTunnel, encrypted: readonly string[], around
 }
 
 function lacking({ name, reason, remedy }: Check, purpose: string): string {
-  return `${name} is needed for ${purpose} (${reason})${remedy && `; ${remedy}`}`;
+  return `${name} is needed for ${purpose} (${reason})${remedy && `: ${remedy}`}`;
 }
 
 function* againstDocker({ engineInfo, hasSwarmNftables }: HostFacts, daemon: NodeInfoResponse): Iterable<string> {

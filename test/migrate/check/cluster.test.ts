@@ -82,7 +82,7 @@ test("a hold is announced, and so is the restart that Docker makes of it after a
   const withAuth = (registryAuth: string) =>
     survey([{ mounts, on: ["a"], container: { pullOptions: { registryAuth } } }]);
   const found = (cluster: Survey) => lines(holdFindings(cluster, undefined, "tswarm"));
-  t.regex(found(withAuth("old")), /^warning service db: held [^\n]*$/);
+  t.regex(found(withAuth("old")), /^warning service db: a node\.id constraint will keep [^\n]*$/);
   t.regex(
     found({ ...withAuth("new"), tasks: withAuth("old").tasks }),
     /\nwarning service db: .*restarts the tasks once/,

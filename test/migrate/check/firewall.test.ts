@@ -67,20 +67,20 @@ const CASES: readonly (readonly [
   [
     "a drop by the old bridge",
     { ip: "DOCKER-USER -o docker_gwbridge -j DROP" },
-    [/would open over IPv4 on eth0 for all clients, .*-o docker_gwbridge -j DROP"/, /need a copy/, REFUSED],
+    [/would open over IPv4 on eth0 for all clients; .*-o docker_gwbridge -j DROP"/, /need a copy/, REFUSED],
     ["iptables -I DOCKER-USER 2 -o tswarm0 -j DROP"],
   ],
   ["a drop that has its copy", { ip: "DOCKER-USER -o docker_gwbridge -j DROP\nDOCKER-USER -o tswarm0 -j DROP" }, []],
   [
     "a port for one prefix",
     { ip: 'DOCKER-USER ! -s 192.0.2.0/24 -d 172.18.0.0/16 -m comment --comment "a; b" -j DROP' },
-    [/would open .* for all clients except 192\.0\.2\.0\/24,/, /need a copy/, REFUSED],
+    [/would open .* for all clients except 192\.0\.2\.0\/24;/, /need a copy/, REFUSED],
     ["iptables -I DOCKER-USER 2 ! -s 192.0.2.0/24 -d 172.19.0.0/16 -j DROP"],
   ],
   [
     "one banned client",
     { ip: "DOCKER-USER -s 192.0.2.7/32 -o docker+ -j DROP" },
-    [/would open .* for 192\.0\.2\.7,/, /need a copy/, REFUSED],
+    [/would open .* for 192\.0\.2\.7;/, /need a copy/, REFUSED],
     ["iptables -I DOCKER-USER 2 -s 192.0.2.7/32 -o tswarm0 -j DROP"],
   ],
   [
