@@ -20,59 +20,68 @@ const HEAD = `${RESOLVE}: unexpected status from HEAD request to https://r.examp
 const PULLS: readonly (readonly [said: string, told: RegExp])[] = [
   [
     'Get "https://r.example/v2/a/manifests/1": no basic auth credentials',
-    /registry access denied: no basic auth credentials: .*--with-registry-auth/,
+    /registry access denied \(no basic auth credentials\); .*--with-registry-auth/,
   ],
   [
     "pull access denied for a, repository does not exist or may require 'docker login': denied: requested access to the resource is denied",
-    /registry access denied: pull access denied for a: run "docker login", then/,
+    /registry access denied \(pull access denied for a\); check the image name; .*run "docker login", then/,
   ],
-  ["manifest for a:9 not found: manifest unknown: manifest unknown", /has no such image: check its name and tag$/],
+  [
+    "manifest for a:9 not found: manifest unknown: manifest unknown",
+    /has no such image; check the image's name and tag$/,
+  ],
   [
     "no matching manifest for linux/amd64 in the manifest list entries",
-    /not available for this node's platform linux\/amd64: build it/,
+    /not available for this node's platform linux\/amd64; build the image/,
   ],
   [
     'Get "https://10.0.0.5:5000/v2/": http: server gave HTTP response to HTTPS client',
-    /does not use TLS: .*"insecure-registries"/,
+    /does not use TLS; .*"insecure-registries"/,
   ],
   [
     "write /var/lib/docker/tmp/GetImageBlob1: no space left on device",
-    /: no space left on device: "docker image prune/,
+    /: no space left on device; .*run "docker image prune/,
   ],
   [
     'Get "https://registry-1.docker.io/v2/": dial tcp: lookup registry-1.docker.io: no such host',
-    /cannot be reached from this node: dial tcp: lookup registry-1.docker.io: no such host$/,
+    /cannot be reached from this node \(dial tcp: lookup registry-1.docker.io: no such host\)$/,
   ],
-  ["toomanyrequests: You have reached your pull rate limit.", /pulled: toomanyrequests: You have reached/],
-  ["unauthorized: authentication required", /access denied: unauthorized: authentication required: run "docker login"/],
+  [
+    "toomanyrequests: You have reached your pull rate limit.",
+    /pulled: registry rate limit reached \(toomanyrequests: You have reached/,
+  ],
+  [
+    "unauthorized: authentication required",
+    /access denied \(unauthorized: authentication required\); .*run "docker login"/,
+  ],
   [
     "received unexpected HTTP status: 503 Service Unavailable",
-    /its registry returned an error: 503 Service Unavailable$/,
+    /its registry returned an error \(503 Service Unavailable\)$/,
   ],
   [
     'Get "https://r.example/v2/": x509: certificate signed by unknown authority',
-    /does not trust its registry: x509: certificate signed by unknown authority: .*certs\.d/,
+    /does not trust the registry \(x509: certificate signed by unknown authority\); .*certs\.d/,
   ],
   // The remaining messages are those of the containerd image store.
-  [`${HEAD}: 401 Unauthorized`, /registry access denied: 401 Unauthorized: run "docker login"/],
-  [`unknown: ${HEAD}: 403 Forbidden`, /registry access denied: 403 Forbidden: run "docker login"/],
-  [`unknown: ${HEAD}: 429 Too Many Requests`, /rate limit reached: wait/],
-  [`unknown: ${HEAD}: 503 Service Unavailable`, /its registry returned an error: 503 Service Unavailable$/],
+  [`${HEAD}: 401 Unauthorized`, /registry access denied \(401 Unauthorized\); .*run "docker login"/],
+  [`unknown: ${HEAD}: 403 Forbidden`, /registry access denied \(403 Forbidden\); .*run "docker login"/],
+  [`unknown: ${HEAD}: 429 Too Many Requests`, /rate limit reached \(.*\); wait/],
+  [`unknown: ${HEAD}: 503 Service Unavailable`, /its registry returned an error \(503 Service Unavailable\)$/],
   [
     `${RESOLVE}: pull access denied, repository does not exist or may require authorization: authorization failed: no basic auth credentials`,
-    /registry access denied: no basic auth credentials: run "docker login"/,
+    /registry access denied \(no basic auth credentials\); .*run "docker login"/,
   ],
   [
     `error from registry: ${RESOLVE}: failed to authorize: failed to fetch anonymous token: unexpected status from GET request to https://r.example/token: 401 Unauthorized`,
-    /registry access denied: 401 Unauthorized: run "docker login"/,
+    /registry access denied \(401 Unauthorized\); .*run "docker login"/,
   ],
-  ["error from registry: denied\ndenied", /registry access denied: denied denied: run "docker login"/],
+  ["error from registry: denied\ndenied", /registry access denied \(denied denied\); .*run "docker login"/],
   [`${RESOLVE}: r.example/a:9: not found`, /has no such image/],
   ['failed to resolve reference "r.example/unauthorized:9": r.example/unauthorized:9: not found', /has no such image/],
-  ["no match for platform in manifest: not found", /not available for this node's platform: build it/],
+  ["no match for platform in manifest: not found", /not available for this node's platform; build the image/],
   [
     "no matching manifest for linux/amd64 in the manifest list entries: no match for platform in manifest: not found",
-    /not available for this node's platform linux\/amd64: build it/,
+    /not available for this node's platform linux\/amd64; build the image/,
   ],
 ];
 for (const [said, told] of PULLS) {
