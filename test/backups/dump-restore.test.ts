@@ -83,11 +83,11 @@ test.after.always(() => cluster?.remove());
 
 test.serial("a dump without a load command gets one warning, and is restored as a file", async (t) => {
   const labelled = await outcome("service update db --label-add", `tswarm.backup.dump=cat ${data}/rows`);
-  t.regex(labelled.stderr, /a restore cannot load the dumps of volume data: set tswarm.backup.load/);
+  t.regex(labelled.stderr, /a restore cannot load the dumps of volume data; set the label tswarm.backup.load/);
   t.notRegex((await outcome("service update db --label-add other=1")).stderr, /cannot load/);
   await tsctl("backup create data");
   writeFileSync(pathOf("host3", "data", "rows"), "live\n");
-  t.regex((await outcome("backup restore data --force")).stderr, /is a dump, .* the label tswarm.backup.load/);
+  t.regex((await outcome("backup restore data --force")).stderr, /is a dump, .* the label tswarm\.backup\.load/);
   await tsctl("backup restore data --as file");
   t.is(read("host3", "file", "dump"), "dumped\n");
 });

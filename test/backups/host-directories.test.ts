@@ -71,7 +71,7 @@ test("a database on a bind mount stays with its data, and is backed up and resto
     await record.untilCommits();
     await tsctl("node update --availability drain host2");
     await waits("db", "which is drained");
-    t.regex(await refusal(`volume move ${name} --to host1`), /is not moved.*backup restore \S+ --to host1/);
+    t.regex(await refusal(`volume move ${name} --to host1`), /cannot be moved.*backup restore \S+ --to host1/);
     await tsctl("node update --availability active host2");
     await record.untilCommits();
     await tsctl("service update db --update-order start-first --env-add RELEASE=2");

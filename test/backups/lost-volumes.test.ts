@@ -116,7 +116,10 @@ test("after a loss, the backups of the data are found and offered, and those of 
     const scheduled =
       "service create --name s --mount source=s,target=/s --label tswarm.backup.schedule=@daily -- true";
     t.like(outcome(scheduled), { status: 1, stdout: "" });
-    t.regex(outcome("backup restore --as copy uploads").stderr, /backup \w+ is not this cluster's: it was made by/);
+    t.regex(
+      outcome("backup restore --as copy uploads").stderr,
+      /backup \w+ was not made by this cluster; it was made by/,
+    );
     tsctl("backup-target update --take-over main");
     t.notRegex(tsctl("backup ls uploads"), /MAKER/);
     tsctl("volume create uploads");

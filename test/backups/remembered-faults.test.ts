@@ -23,7 +23,7 @@ test("kills and damage are remembered, and a deleted repository is created again
     tsctl("backup-target create main --password-secret key --repository", share);
     tsctl("service create --name db --stop-grace-period 1s --mount source=db,target=/srv -- sh -c", STUBBORN);
 
-    t.regex(said("backup create db", 0), /warning: task \S+ was killed instead of stopping/);
+    t.regex(said("backup create db", 0), /warning: task \S+ did not stop by itself and was killed/);
     t.regex(said("backup ls db", 0), /as after a crash, because a task was killed: \w{8}/);
 
     const packs = readdirSync(join(share, "volume-db/data"), { recursive: true }) as string[];

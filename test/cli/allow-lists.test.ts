@@ -8,6 +8,7 @@ import { NodeStatus_State } from "../../src/api/generated/docker/swarmkit/v1/typ
 import { draftService } from "../../src/cli/service/spec/create.js";
 import { readServiceUpdate } from "../../src/cli/service/spec/update.js";
 import { CHANGES } from "../../src/manager/features/monitoring/history/lanes.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { checkChange } from "../../src/operations/volumes/check-service.js";
 import { OLDER_AGENT } from "../load-balancer-labels.js";
 import { database, FROM, LONG, report, TO, WITHOUT_NAMES, WITHOUT_NFTABLES } from "../manager/allow-lists/bed.js";
@@ -112,7 +113,7 @@ test("a changed list warns of a node that is down", async (t) => {
   const lost = { id: "lost", description: { hostname: "far" }, spec: {}, status: { state: NodeStatus_State.DOWN } };
   await cluster.manager.store.update((tx) => void tx.create("node", Node.fromPartial(lost)));
   const { stderr } = await run("service update --detach db --allow-from-rm 10.0.1.1");
-  t.regex(stderr, /the new tswarm.allow-from does not hold on node far until tswarmd is back there/);
+  t.regex(stderr, /the new tswarm.allow-from is not enforced on node far until tswarmd runs there again/);
 });
 
 test("a port that gets a list warns of the nodes that close it", async (t) => {
@@ -125,7 +126,7 @@ test("a port that gets a list warns of the nodes that close it", async (t) => {
     }
   });
   const closed = async (line: string) =>
-    [...(await run(line)).stderr.matchAll(/allow-from closes (.*) for all clients.* needs (\w+)/g)]
+    [...oneLine((await run(line)).stderr).matchAll(/allow-from closes (.*) even for allowed clients.* needs (\w+)/g)]
       .map(([, where, needed]) => `${where}: ${needed}`)
       .sort();
   const onBoth = (port: string) => [`port ${port} on legacy: nf_tables`, `port ${port} on old: tswarm`];
@@ -165,7 +166,10 @@ test("a list of clients warns of what it does not cover", async (t) => {
   const { run } = await startShop(t);
   const { stderr } = await run(`${CREATE} --allow-from 10.0.0.1 -l tswarm.http.host=db.test -l tswarm.http.port=80`);
   t.regex(stderr, /allow-from has no effect, as the service publishes no port/);
-  t.regex(stderr, /allow-from does not apply to route db.test\/: list its clients in tswarm.http.allow/);
+  t.regex(
+    stderr,
+    /allow-from does not apply to route db.test\/; list the route's clients in the label tswarm\.http\.allow/,
+  );
   t.notRegex((await run("service update --detach db --label-add tswarm.http.allow=10.0.0.1")).stderr, /allow-from/);
 });
 

@@ -36,9 +36,9 @@ test("the cell of a certificate has its source and the time that is left", (t) =
 test("remarks say why a certificate is missing or old, once for all hosts with the same cause", (t) => {
   const missing = { problem: CLOSED, nextAttempt: inHours(0.25) };
   const status = statusWith({}, missing, missing, { problem: { ...CLOSED, remedy: "" }, notAfter: inHours(100) });
-  const unmet = [{ serviceId: "s1", serviceName: "old", text: "route h0.test/ stays with service web" }];
+  const unmet = [{ serviceId: "s1", serviceName: "old", text: "route h0.test/ is served by service web" }];
   t.deepEqual(remarkLines({ ...status, unmet }, NOW_MS), [
-    "service old: route h0.test/ stays with service web",
+    "service old: route h0.test/ is served by service web",
     "h1.test, h2.test: no certificate: port 80 is closed: open it (next attempt in 15 minutes)",
     "h3.test: not renewed: port 80 is closed",
   ]);

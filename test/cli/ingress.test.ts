@@ -119,7 +119,7 @@ test("the senders of the PROXY protocol reach the nodes, and outlast a client th
   const previous = { ...(await host.call(IngressService.getIngress, {})).settings!, proxyProtocol: undefined };
   await host.call(IngressService.configure, { settings: { ...previous, skipsUrlTest: true }, previous });
   t.regex((await from("lb.test")).stderr, /PROXY protocol sender "lb.test" is not an address/);
-  t.regex((await from("::/0")).stderr, /would let every client choose its address/);
+  t.regex((await from("::/0")).stderr, /would let every client forge its address/);
   t.deepEqual(await stored(), senders);
   const { stderr } = await from("127.0.0.0/8,172.16.0.0/12");
   t.regex(stderr.replace(/\s+/g, " "), /covers .*host2.* the gateway subnet 172.18.0.0\/16, so tasks there can forge/);
@@ -232,7 +232,7 @@ test("the DNS provider's secret is checked, stays on the managers, and is kept f
     "--dns-secret",
   ];
   const refusals = {
-    none: /names no secret/,
+    none: /must be the name of an existing secret/,
     key: /not the Global API Key/,
     env: /nothing else/,
     given: /service traefik/,

@@ -126,7 +126,7 @@ test("each capability is refused while the leader lacks it, unless the service h
     const [first] = await refused(sample ? [sample] : all);
     const isDeclared = usesOf(MANAGER_FEATURES).some((use) => use.capability === feature && use.byService);
     if (!first && (sample || isDeclared)) unguarded.push(feature);
-    if (first) t.regex(first.reason, /needs this release of tswarm on all managers: upgrade host1 first$/);
+    if (first) t.regex(first.reason, /needs this release of tswarm on all managers; upgrade host1 first$/);
     t.false(first !== undefined && !sample, feature);
     t.deepEqual([await refused(all, true), await refused([specOf({})])], [[], []], feature);
   }
@@ -179,7 +179,7 @@ test("no command writes anything that a leader of 0.4.0 would ignore", async (t)
     `service create --detach --name db --no-resolve-image --image db ${labels("--container-label")}`,
     `service update --detach shop_db ${labels("--container-label-add")}`,
   ]) {
-    t.regex((await run(line, 1)).stderr, /needs this release of tswarm on all managers: upgrade host1 first\n$/, line);
+    t.regex((await run(line, 1)).stderr, /needs this release of tswarm on all managers; upgrade host1 first\n$/, line);
     t.deepEqual(stored(), before, line);
   }
   for (const line of ["service scale --detach shop_kept=2", "service rollback --detach shop_db"]) await run(line);

@@ -116,7 +116,7 @@ const vain: readonly (readonly [string, readonly Task[], RegExp | undefined])[] 
     "no node can ever take it",
     [
       taskOf(web, 1, TaskState.PENDING, {
-        err: "no suitable node (missing plugin on 1 node): no node runs containers: install docker.io on one",
+        err: "no suitable node (missing plugin on 1 node): no node runs containers: install docker.io on a node",
       }),
     ],
     /no node runs containers/,

@@ -59,7 +59,8 @@ test("a loop is refused, within a service and across two, and named when a remov
   const refusals = {
     "path=/app redirect=/app/": /would redirect to itself: .* with path-match=exact\n$/,
     "path=/app path-match=exact redirect=/app": /redirect: it would loop \(a\.test\/app → a\.test\/app\): change/,
-    "redirect=/app/": /it would loop \(a\.test\/ → a\.test\/app\/\): .* or set tswarm\.http\.path-match=exact\n$/,
+    "redirect=/app/":
+      /the redirect would loop \(a\.test\/ → a\.test\/app\/\); .* or set tswarm\.http\.path-match=exact\n$/,
     "path=/x$ port=80": /path-match says how it matches\n$/,
     "path-match=prefix port=80": /"prefix" is not segments, exact or starts-with/,
     "deny=false": /tswarm\.http\.port is missing/,
@@ -87,7 +88,7 @@ test("a stack may have a redirect before its target, but no loop", async (t) => 
     writeFileSync(join(folder, "compose.yaml"), JSON.stringify({ services }));
     return tsctl(`stack deploy --detach --resolve-image never -c ${folder}/compose.yaml shop`);
   };
-  t.regex((await deploy("port=80 path=/other")).stderr, /it would loop/);
+  t.regex((await deploy("port=80 path=/other")).stderr, /the redirect would loop/);
   t.is((await tsctl("service ls -q")).stdout, "");
   t.like(await deploy("port=80 path=/app"), { status: 0 });
 });

@@ -188,7 +188,7 @@ async function check(t: ExecutionContext, cluster: Cluster): Promise<void> {
 
   await cluster.stopDaemon("host2", "SIGKILL");
   const unconfirmed = cluster.outcome(["service", "update", "--allow-from-add", "192.0.2.1", "web"]);
-  t.regex(unconfirmed.stderr, /the new tswarm\.allow-from .* hold on (node )?host2 /);
+  t.regex(unconfirmed.stderr, /the new tswarm\.allow-from .* enforced on (node )?host2 /);
   await cluster.startDaemon("host2");
   await cluster.stopDaemon("host1", "SIGKILL");
   t.deepEqual(answers(cluster, STRANGER), [false, false, false]);

@@ -20,7 +20,7 @@ kernelTest(
       await t.throwsAsync(settle({ trialMs: 0 }), { message });
       t.is(setting(), "pending");
       t.regex(ingress(), /Encrypt\w+: +.*(IPsec|WireGuard)/i);
-      t.regex(cluster.outcome(["network", "create", "back"]).stderr, /run "tsctl setup" again/);
+      t.regex(cluster.outcome(["network", "create", "back"]).stderr, /repeat your "tsctl setup" command/);
 
       // A run that was killed while it replaced the ingress network has left none.
       cluster.control(["network", "rm", "ingress"]);

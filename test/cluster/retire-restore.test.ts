@@ -148,7 +148,7 @@ test.serial("one command brings back a project with a database, a folder and a s
   t.regex(await tsctl(t, 1, "node retire host2"), /run "tsctl node retire --restore host2"/);
   t.regex(
     await tsctl(t, 2, "backup restore shop_data"),
-    /to shop_data on host1 .*waits until you run "tsctl node retire/,
+    /to shop_data on host1 .*a constraint ties it to .*, run "tsctl node retire/,
   );
   const plan = await tsctl(t, 0, "node retire --restore --dry-run host2");
   for (const name of ["shop_data", ...paths]) t.true(plan.includes(`${name}: restored on host1 from a backup that is`));

@@ -60,7 +60,7 @@ test("a cloned machine is rejected and can leave, while the original stays the n
   const there = copy.host.address;
   const isCopy = (what: string, port = "") =>
     new RegExp(
-      `${what} \\w+ is at ${here}${port}, and this machine at ${there}${port} has its identity: .*tsctl leave`,
+      `${what} \\w+ is at ${here}${port}, and this machine at ${there}${port} has its identity; .*tsctl leave`,
     );
   await until("the copy hears why", async () => isCopy("node").test((await copy.node.info()).error));
   await until("the others hear of it", () => row().message !== "");

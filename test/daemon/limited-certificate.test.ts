@@ -103,7 +103,7 @@ test("a limited certificate changes the images of its stack, and sees and change
   );
   t.regex(
     await deploy(pipeline, shop("4").replace("image: web:4", "image: db:2")),
-    /nothing was changed: service shop_web would run db:2, an image of service bank_db, which is not covered/,
+    /nothing was changed: service shop_web would run db:2, an image of service bank_db, which this certificate does not cover/,
   );
   t.regex(await update("--image proxy:2 shop_proxy"), /has access to its host by bind mounts.*\nexit 1$/);
   t.regex(await update("--image web:4 shop_web", "dba.pem"), /exit 1$/);

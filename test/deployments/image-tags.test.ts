@@ -109,7 +109,7 @@ test.serial("a tag that the registry denies is refused before anything changes, 
   await registry.push("web:1", release("v1"));
   await user.create(apiSpec("web", image));
   const tasks = await user.expect("web", "v1");
-  const refusal = `image ${typo} is not in its registry, and no node has it: check its name and tag, or push it first`;
+  const refusal = `image ${typo} is not in its registry, and no node has it; check the image's name and tag, or push the image first`;
   t.like(await user.force("web", typo), {
     status: 400,
     message: `rpc error: code = InvalidArgument desc = ${refusal}`,

@@ -173,7 +173,7 @@ kernelTest.serial(
         t,
         cluster,
         ["update", "--load-balancer", "auto"],
-        /lacks the algorithm least-connections of service web/,
+        /does not support the algorithm least-connections of service web/,
       );
 
       // A node whose own flag wins serves the service all the same.

@@ -135,7 +135,7 @@ withDocker("a route has the password of the latest deployment, whichever client 
   // This keeps the first version from the clean-up.
   await tsctl("service create --name keeper --replicas 0 --secret shop_users --no-resolve-image --image app");
   await tsctl(await deploy(site, "bob"));
-  await docker.fails(await deploy(site, "anna"), /routes use shop_users.2, which has replaced secret shop_users/);
+  await docker.fails(await deploy(site, "anna"), /secret shop_users was replaced by shop_users.2, which routes use/);
   admits("bob");
   await docker.docker("service rm keeper");
   await docker.docker("secret rm shop_users");
@@ -186,7 +186,7 @@ withDocker("docker deploys a renamed database only with --prune", async (t) => {
   const db = { image: image.replace("app", "postgres:17"), volumes: ["/srv/db:/var/lib/postgresql/data"] };
   await docker.docker(await deploy({ db }));
   await cluster.untilRunning(service("db").id, 1);
-  await docker.fails(await deploy({ pg: db }), /shop_pg would be a second database server on .* shop_db: add --prune/);
+  await docker.fails(await deploy({ pg: db }), /shop_pg would be a second database server on .* shop_db; add --prune/);
   await docker.docker(`${await deploy({ pg: db })} --prune`);
 });
 

@@ -217,7 +217,7 @@ test.serial(
       Cause.CERTIFICATE_DNS_CHALLENGE,
       /^the CA cannot validate/,
     );
-    t.regex(problem!.remedy, /name servers are the DNS provider's/);
+    t.regex(problem!.remedy, /domain uses the DNS provider's/);
     await untilClean();
     zones.servers = [first];
     bed.clock.skip(MINUTE_MS);

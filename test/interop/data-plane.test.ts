@@ -96,7 +96,10 @@ test.serial("routes, ports on one address, schedules and backups work beside Doc
     await tsctl("secret create key", [key]);
     await tsctl("backup-target create main --password-secret key --repository", [share]);
     const nightly = "--mount source=data,target=/data --label tswarm.backup.schedule=@daily";
-    t.regex(await tsctl(`${onDocker} --name db ${nightly}`), /volume data may get a node that cannot .* d runs Docker/);
+    t.regex(
+      await tsctl(`${onDocker} --name db ${nightly}`),
+      /volume data may be created on a node that cannot .* d runs Docker/,
+    );
     await pair.until("the list says so", async () => /not backed up.*d runs Docker/s.test(await tsctl("volume ls")));
     t.regex(await tsctl("volume backup data", [], 1), /node d runs Docker/);
     t.regex(await tsctl("service plan --publish-add 127.0.0.1:5432:80 db"), /a new task would wait: .*Docker/s);

@@ -28,7 +28,7 @@ test("specifications", (t) => {
   for (const [fields, refusal] of [
     [{ ...driver("macvlan"), ...FROM, internal: true }],
     [{ ...driver("ipvlan", { parent: "eth0", ipvlan_mode: "l2" }), ...SUBNET }],
-    [{ ...driver("macvlan"), ...FROM, ...SUBNET }, /come from the configuration wired: leave them out/],
+    [{ ...driver("macvlan"), ...FROM, ...SUBNET }, /come from the configuration wired; leave them out/],
     [{ ...driver("ipvlan", { parent: "eth0" }), ...FROM }, /come from the configuration wired/],
     [{ ...driver("macvlan"), ingress: true }, /needs the driver overlay, not macvlan$/],
     [driver("macvlan", { encrypted: "" }), /^a macvlan network cannot be encrypted$/],

@@ -92,7 +92,7 @@ test("a label that cannot take effect is refused, or named", async (t) => {
   await refusedAs(t, cluster.createService(mail("true")), INVALID_ARGUMENT, /"true" is not relay or native/);
   const task = { runtime: { $case: "container", value: { image: "postfix" } }, networks: [{ target: "host" }] };
   const onHost = mail("native", HOST, { task } as PartialServiceSpec);
-  await refusedAs(t, cluster.createService(onHost), INVALID_ARGUMENT, /cannot be native on network host/);
+  await refusedAs(t, cluster.createService(onHost), INVALID_ARGUMENT, /cannot be used on the node-local network host/);
   t.regex(
     specWarnings(undefined, mail("native", HOST, { endpoint: {} })).join(),
     /has no effect without a published port/,

@@ -233,7 +233,7 @@ test("without a quorum: reads go on, changes say in one line what to do, and all
   t.is(error?.code, status.UNAVAILABLE);
   t.regex(
     error!.details,
-    /^The swarm does not have a leader\. It's possible that too few managers are online\. Make sure more than half of the managers are online\. Unreachable from this manager: .*; 2 of 3 managers are needed\. Running tasks and networks keep working; nothing can be changed until 2 managers are online: .* --force-new-cluster on one remaining manager\.$/,
+    /^The swarm does not have a leader\. It's possible that too few managers are online\. Make sure more than half of the managers are online\. Running tasks and networks keep working; nothing can be changed until 2 of 3 managers are online; this manager cannot reach .*; bring .* --force-new-cluster on one remaining manager\.$/,
   );
   t.deepEqual(await names(one!), ["before"]);
   await group.until("its quorum counts as lost", () => one!.manager.raft?.status().hasLostQuorum === true);

@@ -35,5 +35,5 @@ test.serial("the events name the migration that an undo by 0.3.0 leaves", async 
     { seed: 1, first: { migration: "service" }, actions: [broken(1), UNDO] },
     { released },
   );
-  t.regex(trace.join("\n"), /event: service shop_migrate stays as it is, since migrations are not undone/);
+  t.regex(trace.join("\n"), /event: service shop_migrate is not rolled back, since migrations are not undone/);
 });

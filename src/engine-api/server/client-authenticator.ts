@@ -86,7 +86,7 @@ export class ClientAuthenticator {
     if (!(await facts.isManager())) {
       throw new ApiError(
         503,
-        "this node is not a manager and cannot check whether the certificate was revoked: connect to a manager",
+        "this node is not a manager and cannot check whether the certificate was revoked; connect to a manager",
       );
     }
     const isValidIn = (cluster: Cluster): boolean =>
@@ -96,7 +96,11 @@ export class ClientAuthenticator {
       );
     // The certificate may be newer than the cached list.
     if (!isValidIn(await this.#cachedCluster()) && !isValidIn(await this.#readCluster()))
-      throw new ApiError(403, "this client certificate was revoked or has expired: create a new one on a manager");
+      throw new ApiError(
+        403,
+        "this client certificate was revoked or has expired; " +
+          'create a new certificate on a manager with "tsctl cluster client-certificate NAME"',
+      );
     return isReadOnly ? "read" : "all";
   }
 

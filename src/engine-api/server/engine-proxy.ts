@@ -178,12 +178,12 @@ export function refuseLoop({ via }: IncomingHttpHeaders): void {
   if (via !== VIA) return;
   throw new ApiError(
     508,
-    "the Docker Engine socket points back to tswarm: set --engine-socket to the engine's own socket",
+    "the Docker Engine socket points back to tswarm; start tswarmd with --engine-socket set to the engine's own socket",
   );
 }
 
 export const NO_ENGINE =
-  "this node has no Docker Engine, which this request needs: install one, or set --engine-socket";
+  "this node has no Docker Engine, which this request needs; install Docker, or start tswarmd with --engine-socket";
 
 /** A repeated header stays repeated: BuildKit lists the services of a session in that way, and does not split a joined value. */
 function endToEndHeaders({ headersDistinct }: IncomingMessage): Headers {

@@ -45,7 +45,10 @@ async function neededTags(engine: EngineProxy, node: Connection): Promise<readon
     return tags.filter((tag) => needed.has(imageKey(tag)));
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    throw new ApiError(503, `no image was pruned: cannot determine which images services need: ${error.message}`);
+    throw new ApiError(
+      503,
+      `no image was pruned; the images that services need cannot be determined: ${error.message}`,
+    );
   }
 }
 
@@ -61,7 +64,8 @@ async function hold(engine: EngineProxy, image: string): Promise<string> {
     const reason = (error as Error).message;
     throw new ApiError(
       answer.status,
-      `no image was pruned, because ${image} could not be spared: ${reason}; run "tsctl image prune"`,
+      `no image was pruned, because ${image} could not be protected from the prune: ${reason}; ` +
+        'to prune the images that no service needs, run "tsctl image prune"',
     );
   }
 }

@@ -181,7 +181,7 @@ export class NodeCalls implements NodeCaller, StreamingCaller {
       const outcome = await links.call(node.nodeId, { id, method: method.path }, waitMs);
       if (outcome === "away") throw unavailable(`node ${node.nodeName} is not connected to the managers`);
       if (outcome === "older") {
-        throw unimplemented(`node ${node.nodeName} runs an older tswarm without this feature: upgrade it`);
+        throw unimplemented(`node ${node.nodeName} runs an older tswarm without this feature; upgrade that node`);
       }
       const timeoutError = unavailable(`node ${node.nodeName} did not respond within ${ANSWER_TIMEOUT_MS / 1000} s`);
       const cancel = clock.after(ANSWER_TIMEOUT_MS, () => {
@@ -210,7 +210,9 @@ export class NodeCalls implements NodeCaller, StreamingCaller {
     const node = this.#options.store.view((read) => existing(read, "node", nodeId));
     const nodeName = node.description?.hostname || nodeId;
     if (isDockerNode(node.description)) {
-      throw failedPrecondition(`node ${nodeName} runs Docker, which takes no such requests: use docker on that host`);
+      throw failedPrecondition(
+        `node ${nodeName} runs Docker instead of tswarm, and does not support this request; use the docker command on that host`,
+      );
     }
     if (node.status?.state === NodeState.DOWN) throw unavailable(`node ${nodeName} is down`);
     let count = 0;

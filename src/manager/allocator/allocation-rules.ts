@@ -215,7 +215,9 @@ function takeForRoutes(take: TakeAddresses, ingressId: string): readonly HeldAdd
   } catch (error) {
     if (!(error instanceof AllocationError) || error.refusal.kind !== "no-address") throw error;
     const { refusal, blocker } = error;
-    const remedy = `${refusal.remedy ? `${refusal.remedy}; ` : ""}each task with HTTP routes needs one: run fewer tasks with routes or published ports; ${largerNetworkAdvice(true)}`;
+    const remedy =
+      `${refusal.remedy ? `${refusal.remedy}; ` : ""}each task with HTTP routes needs an address in this network; ` +
+      `run fewer tasks with routes or published ports; ${largerNetworkAdvice(true)}`;
     throw new AllocationError({ ...refusal, remedy }, blocker);
   }
 }

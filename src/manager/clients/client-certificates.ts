@@ -72,10 +72,14 @@ async function issued(
     const expired = known.filter(({ expiresMs }) => expiresMs <= clock.now());
     const current = expired.reduce((all, client) => withoutClient(all, client.name), { ...labels });
     if (known.some((client) => client.name === name && !expired.includes(client))) {
-      throw alreadyExists(`${name} already has a client certificate: revoke it first with --revoke`);
+      throw alreadyExists(
+        `${name} already has a client certificate; to replace the certificate, first revoke it with --revoke`,
+      );
     }
     if (known.length - expired.length >= MAX_CLIENTS) {
-      throw failedPrecondition(`limit of ${MAX_CLIENTS} client certificates reached: remove some with --revoke`);
+      throw failedPrecondition(
+        `limit of ${MAX_CLIENTS} client certificates reached; remove some certificates with --revoke`,
+      );
     }
     const chain = signed(
       signer,
@@ -108,6 +112,6 @@ function signed(
   const chain = orInvalid(CsrError, () => signer.signClient(...request));
   if (chain !== undefined) return chain;
   throw failedPrecondition(
-    "client certificates are not available: the root key is held by an external CA, which signs only node certificates",
+    "client certificates are not available; the root key is held by an external CA, which signs only node certificates",
   );
 }

@@ -56,6 +56,9 @@ export class KnownClients {
     if (!this.#store()) throw unavailable("this manager is starting: try again later");
     const client = certificate && this.#find(certificate);
     if (client) return client.name;
-    throw permissionDenied("this client certificate was revoked or has expired: create a new one on a manager");
+    throw permissionDenied(
+      "this client certificate was revoked or has expired; " +
+        'create a new certificate on a manager with "tsctl cluster client-certificate NAME"',
+    );
   }
 }

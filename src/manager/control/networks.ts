@@ -71,7 +71,10 @@ export function admitNetwork(asked: NetworkSpec, read: StoreReader, selfId = "")
   const cluster = read.all("cluster")[0]?.spec;
   const setting = encryptionDefaultOf(cluster);
   if (setting === "pending" && leavesEncryptionOpen(asked.driverConfig?.options)) {
-    throw failedPrecondition('setup has not chosen the encryption of networks yet: run "tsctl setup" again');
+    throw failedPrecondition(
+      'cannot create the network, because "tsctl setup" has not finished; ' +
+        'whether networks are encrypted is not decided yet; repeat your "tsctl setup" command',
+    );
   }
   const spec = withEgressMark(withDefaultEncryption(asked, setting), cluster);
   checkNewNetwork(spec, read);
@@ -125,7 +128,10 @@ async function removeNetwork(
 function remedyFor(task: Task, read: StoreReader): string {
   const name = read.get("service", task.serviceId)?.spec?.annotations?.name;
   if (name === undefined || !isWanted(task)) return "";
-  return ` of service ${name}: wait until it is replaced, or run "tsctl service update --force ${name}"`;
+  return (
+    ` of service ${name}; wait until the task is replaced; ` +
+    `to replace the task now, run "tsctl service update --force ${name}"`
+  );
 }
 
 /**

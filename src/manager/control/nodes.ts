@@ -117,7 +117,8 @@ async function removeNode(context: ControlContext, { nodeId, force }: RemoveNode
     if (raft.isMember(nodeId)) {
       if (node.spec?.desiredRole === NodeRole.WORKER)
         throw failedPrecondition(
-          `node ${nodeId} was demoted, but is still a member of the raft cluster: more than half of the managers must be reachable to remove it`,
+          `node ${nodeId} was demoted, but is still a member of the raft cluster; ` +
+            "more than half of the managers must be reachable to remove the node",
         );
       throw failedPrecondition(
         `node ${nodeId} is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal`,

@@ -77,6 +77,8 @@ function checkObjectsExist(read: StoreReader, { number, spec }: KeptRevision): v
   const gone = missingObjects(read, spec);
   if (gone.length === 0) return;
   throw failedPrecondition(
-    `cannot roll back service ${spec.annotations?.name} to revision ${number}: its ${[...new Set(gone)].join(", ")} ${gone.length > 1 ? "were" : "was"} removed since; choose another revision, or update the service`,
+    `cannot roll back service ${spec.annotations?.name} to revision ${number}; ` +
+      `its ${[...new Set(gone)].join(", ")} ${gone.length > 1 ? "were" : "was"} removed since; ` +
+      "choose another revision, or update the service",
   );
 }

@@ -115,7 +115,9 @@ export async function updateService(
   return written.catch((error: unknown) => {
     const [missing] = isRollback ? context.store.view((read) => missingObjects(read, asked)) : [];
     if (!missing || !(error instanceof StatusError)) throw error;
-    const text = `cannot roll back service ${name}: its previous version's ${missing} was removed; update the service instead`;
+    const text =
+      `cannot roll back service ${name}; its previous version needs the ${missing}, which was removed; ` +
+      "update the service instead";
     throw new StatusError(error.code, text);
   });
 }

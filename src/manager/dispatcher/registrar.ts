@@ -250,7 +250,8 @@ export class Registrar {
     );
     this.#write([this.#ready(nodeId)]);
     return failedPrecondition(
-      `node ${nodeId} is at ${first.address}, and this machine at ${address} has its identity: if it is a copy, run "tsctl leave --force" here, then join`,
+      `node ${nodeId} is at ${first.address}, and this machine at ${address} has its identity; ` +
+        'if this machine is a clone, run "tsctl leave --force" here, then join again',
     );
   }
 

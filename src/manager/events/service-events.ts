@@ -67,7 +67,7 @@ export function serviceOpenings(
 }
 
 export function skippedUndo(service: Service): NewEvent {
-  return { ...event(service, "update", " stays as it is, since migrations are not undone"), warning: true };
+  return { ...event(service, "update", " is not rolled back, since migrations are not undone"), warning: true };
 }
 
 export function serviceRebalance(service: Service, moves: number): NewEvent {

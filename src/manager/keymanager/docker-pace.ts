@@ -17,7 +17,7 @@ export function rotationRefusal(cluster: Cluster, nodes: readonly Node[], nowMs:
   if (dockers.length === 0) return undefined;
   const reason = "Docker's nodes must get each new key before the next";
   const away = dockers.filter(({ status }) => status?.state !== NodeState.READY);
-  if (away.length > 0) return `${reason}, and some are not ready (${hostnamesText(away)}): start or remove them`;
+  if (away.length > 0) return `${reason}, and some are not ready (${hostnamesText(away)}); start or remove these nodes`;
   const leftMs = (lastRotationMs(cluster, nowMs) ?? 0) + PAUSE_MS - nowMs;
   return leftMs > 0 ? `${reason}: try again in ${Math.ceil(leftMs / 1000)} s` : undefined;
 }

@@ -14,16 +14,14 @@ export function noLeaderText(
   const voters = status?.members.filter(({ isVoter }) => isVoter) ?? [];
   const lost = voters.filter(({ isSelf, isReachable }) => !isSelf && !isReachable);
   const quorum = Math.floor(voters.length / 2) + 1;
-  const parts = [LOST_QUORUM_TEXT];
+  const back = voters.length > 0 ? `${quorum} of ${voters.length} managers are` : "enough managers are";
+  const clauses = ["Running tasks and networks keep working", `nothing can be changed until ${back} online`];
   if (lost.length > 0) {
     const names = lost.map(({ nodeId, address }) => `${hostnameOf(nodeId) || nodeId} (${address})`).join(", ");
-    parts.push(`Unreachable from this manager: ${names}; ${quorum} of ${voters.length} managers are needed.`);
+    clauses.push(`this manager cannot reach ${names}`);
   }
-  const back = voters.length > 0 ? `${quorum} managers are` : "enough managers are";
-  parts.push(
-    `Running tasks and networks keep working; nothing can be changed until ${back} online: bring managers back, or run tswarmd --force-new-cluster on one remaining manager.`,
-  );
-  return parts.join(" ");
+  clauses.push("bring managers back, or run tswarmd --force-new-cluster on one remaining manager.");
+  return `${LOST_QUORUM_TEXT} ${clauses.join("; ")}`;
 }
 
 export function noLeader(

@@ -34,7 +34,7 @@ export async function leaveManagers(options: LeavingOptions): Promise<void> {
   const { raft, isForced } = options;
   if (raft.members().every(({ raftId }) => raftId === raft.id)) {
     throw failedPrecondition(
-      "the last manager cannot leave: to delete the cluster, stop the daemon and empty its state directory",
+      "the last manager cannot leave; to delete the cluster, stop the daemon and empty its state directory",
     );
   }
   if (raft.leadership.role === "leader") {

@@ -23,7 +23,7 @@ export function checkNoDockerManager(read: StoreReader, what: string, effect: st
   const managers = dockerManagers(read);
   if (managers.length === 0) return;
   throw failedPrecondition(
-    `${what} needs tswarm on all managers, because ${effect}: run "tsctl migrate host" on ${hostnamesText(managers)} first`,
+    `${what} needs tswarm on all managers, because ${effect}; run "tsctl migrate host" on ${hostnamesText(managers)} first`,
   );
 }
 

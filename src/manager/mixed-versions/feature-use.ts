@@ -113,7 +113,7 @@ export function checkPromotion(read: StoreReader, node: Node, features: UsedFeat
     const [what] = usesLackedBy(node, read, features);
     if (what)
       throw failedPrecondition(
-        `node ${hostnameOf(node)} runs an older tswarm, which would ignore ${what}: upgrade it first`,
+        `node ${hostnameOf(node)} runs an older tswarm, which would ignore ${what}; upgrade the node first`,
       );
   }
 }

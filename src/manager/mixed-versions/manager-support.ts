@@ -37,6 +37,6 @@ export function checkManagerReleases(read: StoreReader, selfId: string, feature:
   const outdated = outdatedManagers(read, selfId, feature);
   if (outdated.length === 0) return;
   throw failedPrecondition(
-    `${what} needs this release of tswarm on all managers: upgrade ${outdated.join(", ")} first`,
+    `${what} needs this release of tswarm on all managers; upgrade ${outdated.join(", ")} first`,
   );
 }

@@ -27,11 +27,11 @@ const CONFIG_REMEDY = 'run "tsctl network create --config-only" there';
 /** The advice when only some nodes lack a plugin, by the plugin's type. The first that applies is given. */
 const LACKED_BY_SOME: Readonly<Record<string, (plugin: NeededPlugin) => string>> = {
   // In the middle of an upgrade the nodes that have a feature may be of no use, as for the task of a global service.
-  Feature: ({ name, advice }) => advice ?? `some nodes have no tswarm version that supports ${name}: upgrade them`,
+  Feature: ({ name, advice }) => advice ?? `the tswarm on some nodes is too old for ${name}; upgrade these nodes`,
   // The nodes that have a configuration may be of no use, because of a constraint or for the task of a global service.
-  [CONFIG_PLUGIN]: ({ name }) => `some nodes lack the network configuration ${name}: ${CONFIG_REMEDY}`,
+  [CONFIG_PLUGIN]: ({ name }) => `some nodes lack the network configuration ${name}; ${CONFIG_REMEDY}`,
   // Nodes that allow no devices report none, so it is not known whether any node has the device.
-  Device: ({ name }) => `its nodes lack the device ${name}: connect it to one, or correct the path`,
+  Device: ({ name }) => `its nodes lack the device ${name}; connect the device to a node, or correct the path`,
 };
 
 const cache = new WeakMap<ClusterState, CachedAdvice>();
@@ -47,7 +47,7 @@ export function findAdvice(
   state: ClusterState,
 ): FoundAdvice {
   if (refusals[REHEARSAL])
-    return rehearsal?.refusal ?? "some nodes have no tswarm version that supports rehearsals: upgrade them";
+    return rehearsal?.refusal ?? "the tswarm on some nodes is too old for rehearsals; upgrade these nodes";
   const lookups = new Map<string, (nodes: readonly Node[]) => FoundAdvice>();
   if (refusals[HOST_ACCESS] && hostAccess) lookups.set(hostAccess, (nodes) => hostAccessAdvice(hostAccess, nodes));
   if (refusals[PLUGINS])
@@ -92,11 +92,14 @@ export function adviceForPlugin(plugin: NeededPlugin, nodes: readonly Node[]): F
   if (nodes.some(({ description }) => hasPlugin(plugin, description))) return undefined;
   if (plugin.advice) return plugin.advice;
   if (isLanDriver)
-    return `no node has the network driver ${plugin.name}: it needs this release of tswarm, and an engine without userns-remap`;
-  if (plugin.type === CONFIG_PLUGIN) return `no node has the network configuration ${plugin.name}: ${CONFIG_REMEDY}`;
-  if (plugin.type === "Feature") return `no node's tswarm version supports ${plugin.name}: upgrade a node`;
+    return (
+      `no node has the network driver ${plugin.name}; ` +
+      "the driver needs this release of tswarm, and an engine without userns-remap"
+    );
+  if (plugin.type === CONFIG_PLUGIN) return `no node has the network configuration ${plugin.name}; ${CONFIG_REMEDY}`;
+  if (plugin.type === "Feature") return `no node's tswarm version supports ${plugin.name}; upgrade a node`;
   if (plugin.type === "Socket") {
-    return "no node provides tswarm's Docker socket to containers: upgrade a node, or start its tswarmd without --no-docker-api";
+    return "no node provides tswarm's Docker socket to containers; upgrade a node, or start its tswarmd without --no-docker-api";
   }
   const descriptions = nodes.flatMap(({ description }) => description ?? []);
   return isRuntime ? runtimeAdvice(descriptions) : privilegeAdvice(plugin.name);
@@ -111,7 +114,7 @@ function runtimeAdvice(descriptions: readonly NodeDescription[]): Advice {
   const [first] = problems.sort(
     (a, b) => Number(b.hasEngine) - Number(a.hasEngine) || (a.hostname < b.hostname ? -1 : 1),
   );
-  if (!first) return noEngine('install docker.io on one, then run "tswarmd engine-setup" there');
+  if (!first) return noEngine('install docker.io on a node, then run "tswarmd engine-setup" there');
   const isCommon = problems.every(({ problem }) => problem === first.problem);
   return noEngine(`${isCommon ? "" : `on ${first.hostname} `}${first.problem}`);
 }
@@ -128,7 +131,10 @@ function hostAccessAdvice(what: string, nodes: readonly Node[]): FoundAdvice {
 
 function privilegeAdvice(name: string): FoundAdvice {
   if (name === CDI_DEVICES) {
-    return 'no node that allows devices supports CDI names: that needs this release of tswarm and Docker Engine 25 or later with the feature "cdi"';
+    return (
+      "no node that allows devices supports CDI names; " +
+      'they need this release of tswarm and Docker Engine 25 or later with the feature "cdi"'
+    );
   }
   const what = name === "privileged" ? "privileged containers" : `containers with ${name} of the host`;
   return { kind: "not-allowed", text: `${what}: start tswarmd with --allow ${name} on a suitable node` };

@@ -178,7 +178,7 @@ export class Rebalancer implements Reconciler {
     if (pinned !== undefined) {
       return {
         moves: [],
-        reason: `its tasks stay with their volumes: "tsctl volume move ${pinned} --to NODE" moves one`,
+        reason: `its tasks stay with their volumes; to move a volume with its task, run "tsctl volume move ${pinned} --to NODE"`,
       };
     }
     if (this.#store.view((read) => this.#features.companions?.includes(read, service))) {

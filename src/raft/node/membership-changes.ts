@@ -198,7 +198,8 @@ export class MembershipChanges {
     if (learner) {
       throw new RaftError(
         "membership-refused",
-        `manager ${learner.nodeId} is still catching up: a Docker manager can join when it has, or was demoted`,
+        `manager ${learner.nodeId} is still catching up; ` +
+          "a Docker manager can join once that manager has caught up or was demoted",
       );
     }
     await this.#deps.dropEntries?.();
@@ -218,7 +219,9 @@ export class MembershipChanges {
     if (await this.#withinElectionTimeout(fits)) return;
     throw new RaftError(
       "membership-refused",
-      `only ${reachable()} of ${voters().length} managers are reachable: if the new one failed, the cluster would lose its quorum; bring the others back or remove them first`,
+      `only ${reachable()} of ${voters().length} managers are reachable; ` +
+        "if the new manager failed, the cluster would lose its quorum; " +
+        "bring the other managers back or remove them first",
     );
   }
 

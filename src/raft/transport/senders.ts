@@ -47,7 +47,8 @@ export class Senders {
     const first = this.#present.get(id);
     if (first && first.instance !== instance && first.address !== address) {
       throw failedPrecondition(
-        `member ${id} is at ${first.address}, and this machine at ${address} has its identity: if it is a copy, run "tsctl leave --force" here, then join`,
+        `member ${id} is at ${first.address}, and this machine at ${address} has its identity; ` +
+          'if this machine is a clone, run "tsctl leave --force" here, then join again',
       );
     }
     const { resolveAddress, isAway = () => false } = this.#members;

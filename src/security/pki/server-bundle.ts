@@ -42,7 +42,7 @@ export function readServerBundle(data: Buffer): ServerBundle {
   if (leaf.keyUsage && !leaf.keyUsage.some((use) => use === OID.serverAuth || use === OID.anyExtendedKeyUsage)) {
     throw new CertificateError(
       "wrong-purpose",
-      "the certificate is not for servers: get one with the usage serverAuth",
+      "the certificate is not for servers: get a certificate with the usage serverAuth",
     );
   }
   const chainPem = chainOf(leaf, certificates)
@@ -104,7 +104,7 @@ function keyOf(blocks: readonly PemBlock[]): KeyObject {
   const [block, ...others] = blocks.filter(({ label }) => label.endsWith("PRIVATE KEY"));
   if (!block) throw new CertificateError("missing", "it has no private key: join the chain and the key in one file");
   if (others.some(({ der }) => !der.equals(block.der))) {
-    throw new CertificateError("too-many", "it has several private keys: keep only the certificate's");
+    throw new CertificateError("too-many", "it has several private keys: keep only the certificate's key");
   }
   let key: KeyObject;
   try {
@@ -121,7 +121,7 @@ function checkAlgorithm(check: () => unknown): void {
     check();
   } catch (error) {
     if (!(error instanceof AlgorithmError)) throw error;
-    throw new CertificateError("unsupported-algorithm", `${error.message}: get a certificate for such a key`);
+    throw new CertificateError("unsupported-algorithm", `${error.message}: get a certificate for a supported key`);
   }
 }
 

@@ -6,7 +6,9 @@ import { handshakeFault } from "./trial-handshake.js";
 export async function requireHandshake(certificate: NodeCertificate): Promise<void> {
   const fault = await handshakeFault(certificate);
   if (fault === undefined) return;
-  throw new Error(`the new certificate fails a TLS handshake (${fault}): replace the root CA with "tsctl ca --rotate"`);
+  throw new Error(
+    `the new certificate fails a TLS handshake (${fault}); to replace the root CA, run "tsctl ca --rotate"`,
+  );
 }
 
 /** Tries each certificate that a node holds once, and remembers the result for the last one. */

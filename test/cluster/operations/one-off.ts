@@ -9,7 +9,7 @@ import { cluster, eventually, HOSTS, part, tsctl } from "./shared-cluster.js";
 const TSCTL = resolve(import.meta.dirname, "../../../src/cli/tsctl.cjs");
 const ENTRYPOINT = '#!/bin/sh\nexport ENTERED=yes\nexec "$@"\n';
 const SERVE = "echo kept >/data/note; mkdir /www; echo web >/www/index.html; exec httpd -f -h /www";
-const READ_ONLY = 'tsctl: /data (volume shop_data) is read-only: use "tsctl exec" to write to it\n';
+const READ_ONLY = 'tsctl: /data (volume shop_data) is read-only; to write there, use "tsctl exec"\n';
 /** The services that most tests run on. */
 const RUNTIMES = ["shop_broken", "script"];
 

@@ -56,7 +56,7 @@ test("no rollback is advised to an image without copies, and no docker pull of o
     const snapshot = viewerSnapshot(snapshotOf({ ...CLUSTER, services: [web], tasks, images }));
     return problemsOf(findProblems(snapshot, NOW_MS), web.id).map(({ command }) => command);
   };
-  const lost = "a layer is on no node: push the image again";
+  const lost = "no node has one of the image's layers: push the image again";
   t.deepEqual(advice(false, lost), ["tsctl service rollback web"]);
   t.deepEqual(advice(true, lost), ["tsctl image push IMAGE"]);
   t.deepEqual(advice(true, "the cluster's leader does not answer"), ["tsctl service inspect web"]);

@@ -108,11 +108,11 @@ const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> =
   "a claim that another service holds": [
     {
       ...serving([WEB], {
-        unmet: [{ serviceId: routed("old").id, text: "route shop.example.com/ stays with service web" }],
+        unmet: [{ serviceId: routed("old").id, text: "route shop.example.com/ is served by service web" }],
       }),
       services: [WEB, routed("old", {}, 0)],
     },
-    /^error old \| none of its routes is served \| route shop.example.com\/ stays with service web; /,
+    /^error old \| none of its routes is served \| route shop.example.com\/ is served by service web; /,
   ],
   "labels that an earlier release has stored": [
     serving([routed("web", { port: "http" })]),

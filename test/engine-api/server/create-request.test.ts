@@ -53,7 +53,9 @@ test("the engine creates a container without a network, for the OCI runtime that
   t.deepEqual(createForRuntime(body), { Image: "a", HostConfig });
   t.is(createWarnings(body).length, 2);
   t.deepEqual(createWarnings({ Image: "a" }), []);
-  t.throws(() => createForRuntime({ HostConfig: { Runtime: "kata" } }), { message: /remove --runtime kata$/ });
+  t.throws(() => createForRuntime({ HostConfig: { Runtime: "kata" } }), {
+    message: /^--runtime kata cannot be used on a swarm network; /,
+  });
 });
 
 test("the engine gets its own networks of a container that is on both kinds", (t) => {

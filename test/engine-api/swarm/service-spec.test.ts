@@ -114,7 +114,7 @@ const REFUSED: readonly (readonly [string, unknown, number, string])[] = [
     "a port on one address",
     { ...task(), EndpointSpec: { Ports: [{ TargetPort: 80, HostIp: "127.0.0.1" }] } },
     400,
-    "EndpointSpec.Ports.0.HostIp: a service's port has no address: name it in the label tswarm.publish-on",
+    "EndpointSpec.Ports.0.HostIp: a service's port cannot have a host address; to publish the port on one address, use the label tswarm.publish-on",
   ],
   ["a list", [], 400, "invalid JSON: the body is not an object"],
 ];

@@ -205,7 +205,7 @@ test("calls that cannot be taken are refused with the reason", async (t) => {
   t.deepEqual(await outcome(id, "other"), [status.NOT_FOUND, "task other is not on this node"]);
   t.deepEqual(await outcome(older.id), [
     status.UNIMPLEMENTED,
-    "node host8 runs an older tswarm without this feature: upgrade it",
+    "node host8 runs an older tswarm without this feature; upgrade that node",
   ]);
   // One after the other, since a node has ten seconds to take each call.
   for (let count = 1; count <= 64; count++) {

@@ -85,6 +85,6 @@ for (const [exitCode, wasKilled] of [
     await world.pass(100);
     t.is(run().phase, Phase.DONE);
     t.like(lastStep(world, "final pass"), { wasKilled });
-    t.is(/task \S+ was killed instead of stopping/.test(run().warnings.join()), wasKilled ?? false);
+    t.is(/task \S+ did not stop by itself and was killed/.test(run().warnings.join()), wasKilled ?? false);
   });
 }

@@ -35,12 +35,12 @@ test("labels that would not take effect are refused", async (t) => {
     [{ labels: NIGHTLY, volumes: [NFS] }, /^volume far is remote/],
     [{ labels: NIGHTLY, replicas: 2 }, /^volume data has a copy on each node/],
     [{ labels: NIGHTLY, mode: { $case: "global", value: {} } }, /^volume data has a copy on each node/],
-    [{ volumes: [mount("", { live: "true" })] }, /^a volume with labels of backups has no name/],
-    [{ volumes: [mount("x{{.Node.ID}}", { live: "true" })] }, /another for each node or task/],
+    [{ volumes: [mount("", { live: "true" })] }, /^a volume with backup labels is anonymous, or has a different name/],
+    [{ volumes: [mount("x{{.Node.ID}}", { live: "true" })] }, /on each node or task/],
     [{ volumes: [mount("data", { keep: "all" }), mount("data", { keep: "last=1" })] }, /has different values/],
     [
       { labels: labelled({ dump: "x" }), volumes: ["data", "files"] },
-      /one dump cannot stand for the volumes data and files/,
+      /one dump cannot back up the volumes data and files/,
     ],
   ];
   for (const [draft, message] of cases) await t.throwsAsync(check(world, draft), { message });
@@ -54,7 +54,7 @@ test("labels that would not take effect are refused", async (t) => {
   ]);
   await world.deploy("db", { labels: labelled({ dump: "x" }) });
   const more = { labels: labelled({ dump: "x" }), volumes: ["data", "files"] };
-  await t.throwsAsync(check(world, more, "db"), { message: /one dump cannot stand for/ });
+  await t.throwsAsync(check(world, more, "db"), { message: /one dump cannot back up/ });
 });
 
 test("stored labels are not checked again, and what keeps a volume from its backups is warned of", async (t) => {
@@ -62,12 +62,12 @@ test("stored labels are not checked again, and what keeps a volume from its back
   const world = await BackupWorld.of(t, { labels: wrong });
   t.regex(
     (await check(world, { labels: wrong, image: "two" }, "db")).join(),
-    /will not be backed up: label .* is unknown/,
+    /will not be backed up; label .* is unknown/,
   );
   await world.deploy("db", { labels: NIGHTLY });
   world.volumes.put("b", "made", { rows: [], labels: NIGHTLY });
   const cases: readonly (readonly [SpecDraft, string, RegExp])[] = [
-    [{ labels: NIGHTLY, replicas: 2 }, "db", /volume data will not be backed up: .* has a copy on each node/],
+    [{ labels: NIGHTLY, replicas: 2 }, "db", /volume data will not be backed up; .* has a copy on each node/],
     [{}, "db", /^volume data will no longer be backed up$/],
     [{ labels: labelled({ target: "far" }) }, "db", /backup target far does not exist/],
     [{ labels: labelled({ schedule: "@hourly" }) }, "new", /has different values in db and new/],
@@ -147,17 +147,20 @@ test("a node of an earlier release makes no backup, and backups and such a manag
   const { store } = world.volumes;
   const engine = { engineVersion: "", plugins: [], labels: { [FEATURES_LABEL]: "volume-pins" } };
   await world.volumes.changeNode("b", (node) => ({ ...node, description: { ...node.description!, engine } }));
-  const problem = "node b runs an older tswarm: upgrade it first";
+  const problem = "node b runs an older tswarm; upgrade it first";
   await t.throwsAsync(world.start(), { message: problem });
-  t.deepEqual(await check(world, { labels: NIGHTLY }, "db"), [`volume data will not be backed up: ${problem}`]);
+  t.deepEqual(await check(world, { labels: NIGHTLY }, "db"), [`volume data will not be backed up; ${problem}`]);
   const fresh = { labels: NIGHTLY, volumes: ["fresh"] };
-  t.regex((await check(world, fresh)).join(), /^volume fresh may get a node that cannot back it up.*: node b runs/);
+  t.regex(
+    (await check(world, fresh)).join(),
+    /^volume fresh may be created on a node that cannot back it up.*; node b runs/,
+  );
   t.deepEqual(await check(world, { ...fresh, task: { placement: { constraints: ["node.id!=b"] } } }), []);
   t.throws(() => store.view((read) => checkPromotion(read, read.get("node", "b")!, FEATURES)), {
     message: /the backups to target nas/,
   });
   await world.volumes.changeNode("b", (node) => ({ ...node, role: NodeRole.MANAGER }));
-  const message = /needs this release of tswarm on all managers: upgrade b first$/;
+  const message = /needs this release of tswarm on all managers; upgrade b first$/;
   await t.throwsAsync(world.putTarget({}, true), { message });
   await t.throwsAsync(check(world, { labels: NIGHTLY }, "db"), { message });
 });
@@ -167,7 +170,7 @@ test("a schedule says at once that its node makes no backups, and catches up whe
   const { description } = world.volumes.store.view((read) => read.get("node", "b")!);
   const engine = { engineVersion: "29.7.2", plugins: [], labels: {} };
   await world.volumes.changeNode("b", (node) => ({ ...node, description: { ...description!, engine } }));
-  t.like(world.status(), { problem: 'node b runs Docker: run "tsctl migrate host" there first', next: undefined });
+  t.like(world.status(), { problem: 'node b runs Docker; run "tsctl migrate host" there first', next: undefined });
   await world.pass(HOUR_MS);
   t.is(world.count("live copy"), 0);
   await world.volumes.changeNode("b", (node) => ({ ...node, description }));

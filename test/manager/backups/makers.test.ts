@@ -54,11 +54,11 @@ test("a new target with another cluster's backups is read-only, and a restore fr
   const staging = await target.create();
   await t.throwsAsync(staging.putTarget({ clusterSchedule: "@daily" }), { message: /read-only .* add --take-over/ });
   const warnings = await staging.putTarget();
-  t.regex(warnings[0]!, /^the location has backups of cluster cluster-1, so the target is read-only: .*over nas"$/);
-  t.regex(warnings[1]!, /^volume data will not be backed up: backup target nas is read-only/);
+  t.regex(warnings[0]!, /^the location has backups of cluster cluster-1, so the target is read-only; .*over nas"$/);
+  t.regex(warnings[1]!, /^volume data will not be backed up; backup target nas is read-only/);
   const { restore, warnings: notes } = await target.askRestore(staging);
   t.is(restore?.snapshot?.id, ids[1]);
-  t.is(notes[0], `backup ${ids[1]} is not this cluster's: it was made by cluster cluster-1, on b`);
+  t.is(notes[0], `backup ${ids[1]} was not made by this cluster; it was made by cluster cluster-1, on b`);
 });
 
 test("backups of volumes alone make a new target read-only, and the cluster's own do not", async (t) => {
@@ -78,7 +78,7 @@ test("clusters that both write keep and restore their own backups", async (t) =>
   t.is(await restored(target, production), ids[1]!);
   t.deepEqual(await restored(target, staging), [others[2]!, ids[1]!], "it may be a new cluster after a disaster");
   const named = await target.askRestore(production, { snapshotId: others[2]! });
-  t.regex(named.warnings[0]!, /is not this cluster's/);
+  t.regex(named.warnings[0]!, /was not made by this cluster;/);
   t.deepEqual(await restored(target, await target.join()), [others[2]!, ids[1]!]);
 });
 
@@ -174,7 +174,7 @@ test("an older node applies the retention only where it did before the upgrade",
   await makeOlder(production, "b");
   t.like((await production.start())(), {
     retention: undefined,
-    warnings: ["no backup expires, because node b runs an older tswarm: upgrade it"],
+    warnings: ["old backups are not removed, because node b runs an older tswarm; upgrade the node"],
   });
   await unname(target, production);
   t.like((await production.start())(), { retention: { last: 2 }, warnings: [] });
@@ -185,6 +185,6 @@ test("a target with another cluster's backups needs this release on all managers
   const staging = await target.create();
   await makeOlder(staging, "c", NodeRole.MANAGER);
   for (const settings of [{}, { isReadOnly: true }, { isReadOnly: false }, { takesOver: true }]) {
-    await t.throwsAsync(staging.putTarget(settings), { message: /on all managers: upgrade c first$/ });
+    await t.throwsAsync(staging.putTarget(settings), { message: /on all managers; upgrade c first$/ });
   }
 });

@@ -18,7 +18,7 @@ test("a read-only target takes no backup, removes none, and makes a schedule inv
   await t.throwsAsync(world.putTarget({ clusterSchedule: "@daily" }, true), { message: /read-only and have a sched/ });
   await world.pass(48 * HOUR_MS);
   t.is(backupState(world.status()), "invalid");
-  t.regex(world.status().problem, /^backup target nas is read-only: remove the schedule/);
+  t.regex(world.status().problem, /^backup target nas is read-only; remove the schedule/);
   t.deepEqual(new Set(world.done.map(stepName)), new Set(["open", "end"]));
   t.true(world.done.every(({ repository }) => !repository || repository.isReadOnly));
 });

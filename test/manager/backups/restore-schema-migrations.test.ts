@@ -29,7 +29,7 @@ async function startMigrating(t: ExecutionContext, job = JOB) {
 test("a restore waits for a migration, also under a new leader, and names it until it has run again", async (t) => {
   const { restores, world, complete, lost } = await startMigrating(t);
   const [db] = world.running("db");
-  t.regex((await restores.ask({})).warnings.join(), /run "tsctl service update --force migrate" afterwards/);
+  t.regex((await restores.ask({})).warnings.join(), /after the restore, run "tsctl service update --force migrate"/);
   const restore = await restores.start();
   await restores.beginTerm();
   await world.pass(5000);

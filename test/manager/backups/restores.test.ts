@@ -51,7 +51,7 @@ const PLANS: Readonly<Record<string, PlanCase>> = {
     draft: TWO,
     before: (world) => world.removeNode("a"),
     node: "b",
-    warning: /also need volume logs, which is on node a: .*"tsctl backup restore logs --to b"$/,
+    warning: /cannot start without volume logs, which is on node a; .*"tsctl backup restore logs --to b"$/,
   },
   "into a new volume needs no consent": { request: { newName: "copy" }, node: "a" },
   "into a volume that exists is refused": { draft: TWO, request: { newName: "logs" }, refusal: /logs already exists/ },
@@ -67,11 +67,11 @@ const PLANS: Readonly<Record<string, PlanCase>> = {
   },
   "is refused for a volume with options": {
     draft: { volumes: [{ source: "data", volumeOptions: { driverConfig: { options: { o: "bind" } } } }] },
-    refusal: /has driver options: restore into a new volume with --as/,
+    refusal: /has driver options, so it cannot be restored in place; restore into a new volume with --as/,
   },
   "is refused under a task that would not stop": {
     before: (world) => world.deploy("agent", { mode: { $case: "global", value: {} } }),
-    refusal: /service agent uses volume data and would not follow it/,
+    refusal: /service agent uses volume data and would not move with it/,
   },
 };
 
@@ -149,7 +149,10 @@ test("a project's constraint to a lost node does not prevent a restore, and that
   const tied = await Restores.of(t, { task, labels: { [MEANING_LABEL]: "compose" } });
   await t.throwsAsync(tied.ask({ nodeId: "b" }), { message: /node b cannot run service db/ });
   await tied.world.setNode("a", "down");
-  t.regex((await tied.ask({})).warnings.join(), /waits until you run "tsctl node retire --restore a"/);
+  t.regex(
+    (await tied.ask({})).warnings.join(),
+    /a constraint ties it to node a; .* run "tsctl node retire --restore a"/,
+  );
   await tied.world.removeNode("a");
   t.regex((await tied.ask({})).warnings.join(), /"tsctl service update --constraint-rm node.id==a db"/);
   const own = await Restores.of(t, { task });
@@ -345,7 +348,7 @@ test("an offline load is not given to a node that would start the server", async
     const engine = { ...node.description!.engine!, labels: { [FEATURES_LABEL]: "volume-pins,backups,dump-loads" } };
     return { ...node, description: { ...node.description!, engine } };
   });
-  t.regex((await restores.start({ loadsDump: true }))().error, /^node a: its tswarm does not know .*load-offline/);
+  t.regex((await restores.start({ loadsDump: true }))().error, /^node a: its tswarm is too old .*load-offline/);
   await restores.start({ loadsDump: true, nodeId: "b" });
   t.like(restores.load, { isOffline: true, isMember: false, task: { nodeId: "b" } });
 });
@@ -365,13 +368,18 @@ test("a dump is loaded only on a node that knows how, and can run the service", 
     return { ...node, description: { ...node.description!, engine } };
   });
   await t.throwsAsync(restores.ask({ ...request, nodeId: "a" }), {
-    message: /node a runs an older tswarm, which loads no/,
+    message: /node a runs an older tswarm, which cannot load/,
   });
   t.is((await restores.start(request))().nodeId, "c");
 });
 
 for (const [title, before, labels, warning] of [
-  ["a new dump without a load command", {}, DUMP, /cannot load the dumps of volume data: set tswarm.backup.load/],
+  [
+    "a new dump without a load command",
+    {},
+    DUMP,
+    /cannot load the dumps of volume data; set the label tswarm.backup.load/,
+  ],
   ["the removal of the load command", LOADED, DUMP, /cannot load the dumps/],
   ["a psql that ignores errors", DUMP, { ...DUMP, "tswarm.backup.load": "psql shop" }, /add "-v ON_ERROR_STOP=1"/],
   ["a dump that had no load command before", DUMP, { ...DUMP, other: "1" }, undefined],

@@ -232,7 +232,8 @@ test("during a backup the pin stays as it is, and asking again gives the same ru
   const run = await world.start();
   t.is((await world.start())().id, run().id);
   const { pins } = world.volumes.volumes;
-  const message = 'volume data is being backed up: wait for that, or run "tsctl volume backup --cancel data"';
+  const message =
+    'volume data is being backed up; wait for the backup to finish; to cancel the backup, run "tsctl volume backup --cancel data"';
   await t.throwsAsync(pins.startMove({ name: "data", toNodeId: "c" }), { message });
   await t.throwsAsync(pins.pin("data", "b"), { message });
   await t.throwsAsync(pins.unpin("data"), { message });
@@ -281,7 +282,7 @@ test("a run that its node does not end is logged, and changes no outcome", async
   world.fail("end");
   await world.backups.listSnapshots({ volume: "data", target: "" });
   t.like((await world.start())(), { phase: Phase.DONE, error: "", isClosed: true });
-  t.is(world.volumes.logged.filter((line) => /was not ended.*: node b: /.test(line)).length, 2);
+  t.is(world.volumes.logged.filter((line) => /could not be stopped.*: node b: /.test(line)).length, 2);
 });
 
 test("a repository is created only for a first backup, and nothing is pruned without labels", async (t) => {

@@ -202,7 +202,7 @@ test("only missing layers travel, they get three copies, and lost ones are made 
     for (const { folder } of bed.nodes.values()) rmSync(folder, { recursive: true, force: true });
     return (await bed.user.find(one))?.isLost === true;
   });
-  t.is((await bed.user.find(one))?.problem, "a layer is on no node: push the image again");
+  t.is((await bed.user.find(one))?.problem, "no node has one of the image's layers: push the image again");
   await bed.user.push(one);
   await bed.untilOn(one, 1, 2, 4);
 });
@@ -257,7 +257,7 @@ test("an image stays while a name or a revision needs it", async (t) => {
   await bed.user.call(ClusterImagesService.remove, { name: "tswarm.internal/app" });
   await bed.until("the image of the name is removed", async () => (await counts()) === "11100");
   t.deepEqual(await bed.update(id, spec("web", "tswarm.internal/app"), ResolveImages.ALWAYS), [
-    `the name tswarm.internal/app:latest was removed, so the service keeps digest ${images[2]!.digest.slice(0, 19)}`,
+    `image tswarm.internal/app:latest was removed from the cluster, so the service keeps digest ${images[2]!.digest.slice(0, 19)}`,
   ]);
   await bed.user.call(ControlService.removeService, { serviceId: id });
   await bed.until("all is removed", async () => (await counts()) === "00000");
@@ -315,7 +315,7 @@ test("a wrong push is refused, and can be repeated", async (t) => {
     /cannot store a layer on node host/,
   );
   await bed.refused(user.upload(image.top, content, false), status.INVALID_ARGUMENT, /ended before its last part/);
-  await bed.refused(user.call(commit, image), status.FAILED_PRECONDITION, /lacks 3 layers/);
+  await bed.refused(user.call(commit, image), status.FAILED_PRECONDITION, /is missing 3 layers/);
   await bed.refused(user.call(remove, image), status.NOT_FOUND, /has no image tswarm.internal\/app:1/);
   t.is(await user.push(image), 3);
   const withLayers = (...layers: readonly Blob[]) => ({ parts: { ...image.parts!, layers } });
@@ -334,7 +334,7 @@ test("a wrong push is refused, and can be repeated", async (t) => {
   const follower = bed.group.hosts.findIndex(({ manager }) => !manager.isLeading) + 1;
   await bed.join(follower, ["history"]);
   for (const call of [() => user.call(prepare, image), () => bed.create(spec("web", image.name))]) {
-    await bed.refused(call(), status.FAILED_PRECONDITION, /needs this release of tswarm on all managers: upgrade host/);
+    await bed.refused(call(), status.FAILED_PRECONDITION, /needs this release of tswarm on all managers; upgrade host/);
   }
 });
 

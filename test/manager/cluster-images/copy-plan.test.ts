@@ -81,7 +81,7 @@ const BLOBS: Readonly<Record<string, BlobCase>> = {
   "nothing is removed without holders": ["a:xy", "", "", "", ""],
   "the blob of a prepared push is neither copied nor removed": ["a:xyp b:xy", "ab", "", "", ""],
   "the only copy is away": ["a:x b:,silent", "ab", "", "", `no copy is available (node b does not answer)${LOST}`],
-  "no node has a blob": ["a:x b:x", "ab", "", "", `a layer is on no node${LOST}`],
+  "no node has a blob": ["a:x b:x", "ab", "", "", `no node has one of the image's layers${LOST}`],
 };
 
 const RECORDED = new Set("xyp");

@@ -273,7 +273,7 @@ test("a rollback to a removed network says so, with the code that Docker has", a
     t,
     cluster.call(ControlService.updateService, request),
     NOT_FOUND,
-    `cannot roll back service web: its previous version's network ${network.id} was removed; update the service instead`,
+    `cannot roll back service web; its previous version needs the network ${network.id}, which was removed; update the service instead`,
   );
 });
 

@@ -65,7 +65,7 @@ test("with Docker's manager, new features are refused, tasks keep the form of th
   t.deepEqual((await cluster.updateService(id, () => onShop({}))).spec, spelled);
 
   const atMostOne = cluster.updateService(id, () => containers(1, {}, { "tswarm.at-most-one": "true" }));
-  await refusedAs(t, atMostOne, FAILED_PRECONDITION, /Docker's managers .*: run "tsctl migrate host" on d first$/);
+  await refusedAs(t, atMostOne, FAILED_PRECONDITION, /Docker's managers .*; run "tsctl migrate host" on d first$/);
   await refusedAs(t, cluster.createNetwork("six", { ipv6Enabled: true }), FAILED_PRECONDITION, /^IPv6 needs tswarm/);
 
   cluster.agents[0]!.stop();

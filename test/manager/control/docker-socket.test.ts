@@ -109,7 +109,7 @@ test("a label for tswarm's socket keeps tasks from nodes that would give them th
   }
   t.regex(
     String(adviceForPlugin(SOCKET_PLUGIN, [node()])),
-    /^no node provides tswarm's Docker socket to containers: upgrade a node/,
+    /^no node provides tswarm's Docker socket to containers; upgrade a node/,
   );
 });
 

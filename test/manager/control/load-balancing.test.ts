@@ -74,7 +74,7 @@ test("a driver is refused when it is unknown, lacks a service's algorithm, or a 
   await choose(cluster, "ipvs");
   const { id } = await cluster.createService(balanced("web", "least-connections"));
   for (const driver of ["nftables", "auto"]) {
-    const text = /lacks the algorithm least-connections of service web: /;
+    const text = /does not support the algorithm least-connections of service web; /;
     await refusedAs(t, choose(cluster, driver), FAILED_PRECONDITION, text, driver);
   }
   await cluster.updateService(id, () => balanced("web", "round-robin"));
@@ -83,7 +83,7 @@ test("a driver is refused when it is unknown, lacks a service's algorithm, or a 
     message: /would ignore the cluster's choice of a load balancer/,
   });
   await add(cluster, Node.fromPartial({ ...older, role: NodeRole.MANAGER, spec: { desiredRole: NodeRole.MANAGER } }));
-  await refusedAs(t, choose(cluster, "nftables"), FAILED_PRECONDITION, /on all managers: upgrade m2 first$/);
+  await refusedAs(t, choose(cluster, "nftables"), FAILED_PRECONDITION, /on all managers; upgrade m2 first$/);
   await refusedAs(t, cluster.createService(balanced("b", "source-hash")), FAILED_PRECONDITION, /upgrade m2 first$/);
   await t.notThrowsAsync(choose(cluster, "auto"));
 });

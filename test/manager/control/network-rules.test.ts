@@ -58,7 +58,7 @@ const BAD: readonly (readonly [NetworkSpec, string])[] = [
   ],
   [
     NetworkSpec.fromPartial({ annotations: { name: "n" }, ipv6Enabled: true, ingress: true }),
-    "an ingress network cannot have IPv6: leave that out, since published ports serve IPv6 clients without it",
+    "an ingress network cannot have IPv6; create the network without IPv6, since published ports serve IPv6 clients anyway",
   ],
   [withMtu(true, "1329"), "com.docker.network.driver.mtu: 1329 is too small for IPv6, which needs 1330 on an overlay"],
 ];

@@ -33,7 +33,7 @@ const REFUSED: readonly (readonly [service: PartialServiceSpec, code: status, te
   [
     { task: { runtime: CONTAINER, networks: on("shop", "host") } },
     INVALID_ARGUMENT,
-    /^TaskSpec: a service on network host cannot join other networks: its containers use only the node's network stack$/,
+    /^TaskSpec: a service on network host cannot join other networks; its containers use only the node's network stack$/,
   ],
   [
     { task: { runtime: CONTAINER }, networks: on("shop", "bridge") },
@@ -43,7 +43,7 @@ const REFUSED: readonly (readonly [service: PartialServiceSpec, code: status, te
   [
     { task: { runtime: CONTAINER, networks: on("host") }, endpoint: port(INGRESS) },
     INVALID_ARGUMENT,
-    /^EndpointSpec: a service on network host cannot publish ports in ingress mode: publish them in host mode/,
+    /^EndpointSpec: a service on network host cannot publish ports in ingress mode; publish the ports in host mode/,
   ],
   [{ task: { runtime: CONTAINER, networks: on("bridge") }, endpoint: port(INGRESS) }, UNIMPLEMENTED, /ingress mode/],
   [{ task: { runtime: IGNORED_PROFILE } }, INVALID_ARGUMENT, /a seccomp profile needs the seccomp mode custom$/],

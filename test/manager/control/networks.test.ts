@@ -95,7 +95,7 @@ test("the port of WireGuard is published by no service while a network needs it"
     processService(name, 0, { endpoint: { ports: [{ protocol: 1, targetPort: 80, publishedPort: 4788 }] } });
   const options = { driverConfig: { options: { encryption: "wireguard" } } };
   const dns = await cluster.createService(publishing("dns"));
-  const needed = "WireGuard needs port 4788/udp, which service dns publishes: change the service's port first";
+  const needed = "WireGuard needs port 4788/udp, which service dns publishes; change the service's port first";
   await refusedAs(t, cluster.createNetwork("back", options), FAILED_PRECONDITION, needed);
   await cluster.call(ControlService.removeService, { serviceId: dns.id });
   await cluster.createNetwork("back", options);

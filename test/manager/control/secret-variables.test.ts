@@ -55,7 +55,7 @@ test("a task with a variable from a secret avoids older agents and Docker's node
   t.deepEqual(outcomeOf(placeAll(stateOf(nodes, []), tasks(3, task), {})).counts, { new: 3 });
   t.regex(
     outcomeOf(placeAll(stateOf([nodes[1]!], []), tasks(1, task), {})).reasons[0]!,
-    /supports secret-env: upgrade a node$/,
+    /supports secret-env; upgrade a node$/,
   );
 });
 

@@ -29,7 +29,7 @@ test("the nodes' SSH port can be published only with the label, or when it is pu
   await ssh("22,2022,2222");
   await t.notThrowsAsync(cluster.updateService(early.id, (spec) => spec));
   const refusal =
-    /port 22 is used by sshd on a node: publish another port, or add the service label tswarm\.takes-ssh-port=yes$/;
+    /port 22 is used by sshd on a node; publish another port, or add the service label tswarm\.takes-ssh-port=yes to take the port from sshd$/;
   await t.throwsAsync(create("bad"), { message: refusal });
   const host = await create("host", {}, [port(22, HOST)]);
   const ports = host.spec!.endpoint!.ports.map((one) => ({ ...one, publishMode: 0 }));

@@ -225,7 +225,7 @@ test("a cloned machine is refused while the original is connected; a restarted o
   for (let tries = 0; tries < 5; tries++) {
     const refusal = await t.throwsAsync<StatusError>(two.arrive(arrival("n1", "10.0.0.2", "copy")));
     t.is(refusal.code, status.FAILED_PRECONDITION);
-    t.regex(refusal.message, /^node n1 is at 10\.0\.0\.1, and this machine at 10\.0\.0\.2 has its identity: /);
+    t.regex(refusal.message, /^node n1 is at 10\.0\.0\.1, and this machine at 10\.0\.0\.2 has its identity; /);
   }
   await settled();
   t.deepEqual(over, []);

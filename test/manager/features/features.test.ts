@@ -41,7 +41,7 @@ test("a feature needs its own files and one line in the list", async (t) => {
   const older = Node.fromPartial({ description: { hostname: "old", engine: { engineVersion: "0.1.0" } } });
   t.throws(() => cluster.manager.store.view((read) => checkPromotion(read, older, features)), {
     message:
-      "node old runs an older tswarm, which would ignore the label tswarm.greeting of service web: upgrade it first",
+      "node old runs an older tswarm, which would ignore the label tswarm.greeting of service web; upgrade the node first",
   });
   t.like(dockerLimitsOf(service, features).at(-1), { effect: "Docker greets nobody" });
 });

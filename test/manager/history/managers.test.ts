@@ -122,7 +122,7 @@ test("events and revisions outlive the leader and a restart, and every manager l
   await connection.call(ControlService.updateService, { serviceId, serviceVersion: versionNow(), spec, rollback: 0 });
   const rollBack = (revision: number) =>
     connection.call(HistoryService.rollBack, { serviceId, serviceVersion: versionNow(), revision });
-  await t.throwsAsync(rollBack(7), { message: "service web has no revision 7: it keeps 1 to 2" });
+  await t.throwsAsync(rollBack(7), { message: "service web has no revision 7; its history has 1 to 2" });
   await rollBack(1);
   const unreachable = `raft: lost the connection to manager host${first.number} at ${first.address}`;
   await group.until("a host is named", () => second.logged.some((one) => one.startsWith(unreachable)));

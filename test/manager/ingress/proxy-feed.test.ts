@@ -105,7 +105,7 @@ test("a node that is down stays among those that have to stop, until it is remov
   confirm("n1");
   t.deepEqual(
     feed.statuses().stopping.map(({ hostname, problem }) => `${hostname}: ${problem}`),
-    ["h2: the node is down: if its HTTPS proxy still runs, it stops when the node is back"],
+    ["h2: the node is down; if its HTTPS proxy still runs, the proxy stops when the node is back"],
   );
   await store.update((tx) => tx.remove("node", "n2"));
   t.deepEqual(feed.statuses(), { proxies: [], stopping: [] });
@@ -163,7 +163,7 @@ test("each node that does not serve has a problem that says why", async (t) => {
   t.deepEqual(
     feed
       .statuses()
-      .proxies.map(({ hostname, isCurrent, problem }) => `${hostname} ${isCurrent} ${problem.split(":")[0]}`),
+      .proxies.map(({ hostname, isCurrent, problem }) => `${hostname} ${isCurrent} ${problem.split(";")[0]}`),
     [
       "h1 true ",
       "h2 false HAProxy is not installed",

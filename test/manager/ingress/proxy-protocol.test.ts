@@ -31,5 +31,5 @@ test("while there are senders, an older node is not promoted, and its proxy has 
   const progress = { isCurrent: true, owesSinceMs: undefined, problem: "", version: "2.6.12" };
   const failing = store.view((read) => proxyStatuses(read, () => progress, 0, [])).filter(({ problem }) => problem);
   t.like(failing, [{ nodeId: "m2", isCurrent: false }]);
-  t.regex(failing[0]!.problem, /refuses connections with the PROXY protocol: upgrade it/);
+  t.regex(failing[0]!.problem, /refuses connections with the PROXY protocol; upgrade the node/);
 });

@@ -93,6 +93,6 @@ test("an older proxy gets a closed prefix for each route that it cannot serve, a
   });
   const progress = { isCurrent: true, owesSinceMs: undefined, problem: "", version: "2.6.12" };
   const [older, current] = store.view((read) => proxyStatuses(read, () => progress, 0, routes));
-  t.regex(older!.problem, /earlier release of tswarm, which answers 503 for a\.test\/app\/\$: upgrade it/);
+  t.regex(older!.problem, /earlier release of tswarm, which answers 503 for a\.test\/app\/\$; upgrade the node/);
   t.is(current!.problem, "");
 });

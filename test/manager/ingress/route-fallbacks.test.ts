@@ -38,7 +38,8 @@ async function storeWith(...services: readonly Service[]) {
 }
 
 const page = (name: string, users: string) => service(name, { port: "80", "fallback-for": users });
-const REFUSED = /^service shop_web: its fallback is not used, since service \w+ does not allow it: give .*for=shop_web/;
+const REFUSED =
+  /^service shop_web: its fallback is not used, since service \w+ does not accept being a fallback: give .*for=shop_web/;
 
 /** The name in the label of shop_web, the other service, and the warning if that does not become the fallback. */
 const CASES: Readonly<Record<string, readonly [string, Service, RegExp?]>> = {
@@ -48,7 +49,7 @@ const CASES: Readonly<Record<string, readonly [string, Service, RegExp?]>> = {
   "not one that means the service of its own stack": ["ops_page", page("ops_page", "web"), REFUSED],
   "not an internal one of the same stack": ["db", service("shop_db", {}), /and tswarm\.http\.port$/],
   "not one that only has a route": ["bank_web", service("bank_web", { ...WEB, host: "bank.test" }), REFUSED],
-  "not the service itself": ["web", page("ops_page", "*"), /since web is the service itself: name another one/],
+  "not the service itself": ["web", page("ops_page", "*"), /since web is the service itself; name another service/],
   "not one that is missing": ["page", page("ops_page", "*"), /since there is no service page: give/],
 };
 

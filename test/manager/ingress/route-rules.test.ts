@@ -129,7 +129,7 @@ const CLOSED: readonly (readonly [values: Values, cause: RegExp, isRefused: bool
   [{ policy: "default" }, /there is no policy default/, true],
   [{ "basic-auth": "secret:lost" }, /there is no secret lost/, true],
   [{ "basic-auth": "secret:clear" }, /secret clear: line 1 has a password in clear text/, true],
-  [{ "forward-auth": "https://login:8000/" }, /begin forward-auth with http:\/\//, true],
+  [{ "forward-auth": "https://login:8000/" }, /begin the URL of forward-auth with http:\/\//, true],
   [{ "forward-auth": "http://lost:8000/" }, /no service lost has a route to port 8000/, false],
   [{ "forward-auth": "http://login:9091/" }, /no service login has a route to port 9091/, false],
 ];
@@ -155,7 +155,7 @@ test("a canary without the access rules gets those of the service whose route it
   ]);
   t.like(rules("shop.test/", 0), { allowed: ["10.0.0.0/8"], compresses: true });
   t.deepEqual(unmet(), [
-    "canary: route shop.test/ has the access rules of service shop, which shares it: give both the same",
+    "canary: route shop.test/ has the access rules of service shop, which shares it: give both services the same rules",
   ]);
 });
 
@@ -229,20 +229,20 @@ test("a policy is refused when it is malformed or would close a route, and stays
   );
   await policy("api", { cors: "https://App.test:443/", "basic-auth": "secret:users" });
   const refusals: readonly (readonly [string, Values, RegExp])[] = [
-    ["a b", { compress: "true" }, /cannot name a policy/],
-    ["none", { compress: "true" }, /cannot name a policy/],
-    ["api", { alow: "::1" }, /"alow" is no key of a policy: did you mean allow\?$/],
-    ["api", { port: "80" }, /"port" is no key of a policy/],
+    ["a b", { compress: "true" }, /is not a valid policy/],
+    ["none", { compress: "true" }, /is not a valid policy/],
+    ["api", { alow: "::1" }, /unknown key "alow"; did you mean allow\?$/],
+    ["api", { port: "80" }, /unknown key "port"/],
     ["api", { "rate-limit": "5" }, /^policy api: rate-limit: "5" is not a number for each/],
     ["new", { "basic-auth": "secret:lost" }, /^policy new: there is no secret lost/],
-    ["api", { cors: "*" }, /would close service shop: cors=\* with cors-credentials/],
-    ["api", { "forward-auth": LOGIN }, /would close service shop: no service login/],
+    ["api", { cors: "*" }, /would close a route of service shop; cors=\* with cors-credentials/],
+    ["api", { "forward-auth": LOGIN }, /would close a route of service shop; no service login/],
   ];
   for (const [name, settings, message] of refusals) await t.throwsAsync(policy(name, settings), { message });
-  await t.throwsAsync(policy("api", {}, ["hsts"]), { message: /has no key "hsts" to remove/ });
+  await t.throwsAsync(policy("api", {}, ["hsts"]), { message: /is no key "hsts" to remove/ });
   await t.throwsAsync(
     store.update((tx) => removePolicy(tx, "api")),
-    { message: /in use: remove it from the labels of shop first/ },
+    { message: /in use; remove the policy from the labels of shop first/ },
   );
   t.deepEqual(
     store.view((read) => ROUTE_RULES.secretUsers!(read, "users")),
@@ -306,13 +306,16 @@ test("a proxy of an earlier release gets the weight 0 for what it would serve wr
   });
   const progress = { isCurrent: true, owesSinceMs: undefined, problem: "", version: "2.6.12" };
   const [older, current] = store.view((read) => proxyStatuses(read, () => progress, 0, routes));
-  t.regex(older!.problem, /earlier release of tswarm, which answers 503 for a-guarded.test\/: upgrade it/);
+  t.regex(older!.problem, /earlier release of tswarm, which answers 503 for a-guarded.test\/; upgrade the node/);
   t.is(current!.problem, "");
 });
 
 test("trusted-proxies-only closes its route while no proxy is trusted, and the last one cannot be removed", async (t) => {
   const { store, policy, rules } = await world([routed("shop", { "trusted-proxies-only": "true" }), routed("blog")]);
-  t.regex(rules("shop.test/")!.closedBecause, /no proxy is trusted: run "tsctl ingress enable --trusted-proxy/);
+  t.regex(
+    rules("shop.test/")!.closedBecause,
+    /no proxy is trusted; to trust a proxy, run "tsctl ingress enable --trusted-proxy/,
+  );
   await t.throwsAsync(policy("cdn", { "trusted-proxies-only": "true" }), { message: /no proxy is trusted/ });
   await store.update((tx) => putSettings(tx, enabled({ trustedProxies: ["192.0.2.0/24"] })));
   await policy("default", { retry: "true" });

@@ -130,7 +130,7 @@ test("of claims that an earlier release has stored, that of the older service co
   t.deepEqual(routes, [{ host: A, path: "/", shares: [share], isPlain: true }]);
   t.deepEqual(unmet, [
     { serviceId: "a", text: "host a.test keeps the certificate none as long as service z asks for it" },
-    { serviceId: "a", text: "route a.test/ stays with service z, which had it first" },
+    { serviceId: "a", text: "route a.test/ is served by service z, which had the route first" },
   ]);
 });
 
@@ -168,7 +168,7 @@ test("the longest routes within the cluster's limits fit one message, and more a
   t.deepEqual([sources.size, routes.length], [2000, 5000]);
   t.regex(
     unmet.map(({ text }) => text).join(),
-    /^its routes are not served: a cluster has at most 2000 hosts and 5000 routes$/,
+    /^its routes are not served, because a cluster has at most 2000 hosts and 5000 routes$/,
   );
   const hosts = [...sources.keys()].map((host) => ({ host, certificateId: "f".repeat(64) }));
   t.true(ProxyConfig.encode({ ...ProxyConfig.create(), routes, hosts }).finish().length < 3.5 * 2 ** 20);

@@ -64,7 +64,7 @@ test("of two services that claim a route at once one is refused, until both have
   t.deepEqual(others, []);
   const name = first!.spec!.annotations!.name;
   const taken = (by: string) =>
-    `route a.test/ is already in use by service ${by}: remove it there, or set tswarm.http.weight on both services to share it`;
+    `route a.test/ is already in use by service ${by}; remove the route from that service, or set tswarm.http.weight on both services to share the route`;
   const canary = routed("canary", { host: "b.test,A.test", weight: "10" });
   await refusedAs(t, cluster.createService(canary), INVALID_ARGUMENT, taken(name));
   await relabel(cluster, first!.id, { weight: "90" });
@@ -144,7 +144,7 @@ test("what cannot work is refused by name, unless it is stored already", async (
   });
   await store.update((tx) => tx.create("node", { ...older, spec: { ...older.spec!, desiredRole: NodeRole.MANAGER } }));
   const second = routed("second", { host: "b.test" });
-  await refusedAs(t, cluster.createService(second), FAILED_PRECONDITION, /on all managers: upgrade m2 first$/);
+  await refusedAs(t, cluster.createService(second), FAILED_PRECONDITION, /on all managers; upgrade m2 first$/);
 
   await store.update((tx) =>
     tx.update("service", { ...tx.get("service", id)!, spec: routed("web", { port: "none" }) }),
@@ -156,7 +156,7 @@ test("what cannot work is refused by name, unless it is stored already", async (
     t,
     cluster.createService(second),
     FAILED_PRECONDITION,
-    /needs the ingress network, but there is none/,
+    /needs the ingress network, which does not exist;/,
   );
 });
 
@@ -200,7 +200,7 @@ test("the ingress network can be removed after the last route once its tasks are
   await cluster.untilRunning(id, 1);
   await relabel(cluster, id, undefined);
   const removal = () => cluster.call(ControlService.removeNetwork, { networkId: ingressId(cluster), name: "" });
-  await refusedAs(t, removal(), FAILED_PRECONDITION, /of service web: .* run "tsctl service update --force web"$/);
+  await refusedAs(t, removal(), FAILED_PRECONDITION, /of service web; .* run "tsctl service update --force web"$/);
   await cluster.updateService(id, (spec) => ({ ...spec, task: { ...spec.task!, forceUpdate: 1 } }));
   await cluster.until("the task is replaced", () => cluster.running(id).some(({ networks }) => networks.length === 0));
   await t.notThrowsAsync(removal());
@@ -244,7 +244,7 @@ test("a task with rules waits for a node that knows them", async (t) => {
   await cluster.manager.store.update((tx) => tx.create("node", node));
   const { id } = await cluster.createService(routed("web", { allow: "10.0.0.0/8" }, {}, 1));
   await cluster.until("the task says why it waits", () =>
-    /route-rules: upgrade/.test(cluster.tasks(id)[0]?.status?.err ?? ""),
+    /route-rules; upgrade/.test(cluster.tasks(id)[0]?.status?.err ?? ""),
   );
   t.deepEqual(
     cluster.tasks(id).map(({ nodeId }) => nodeId),

@@ -48,10 +48,13 @@ const INVALID: readonly (readonly [Partial<IngressSettings>, RegExp])[] = [
   [{ trustedProxies: ["10.0.0.0/33"] }, /is not an address/],
   [{ trustedProxies: ["fe80::1%eth0"] }, /is not an address/],
   [{ trustedProxies: ["10.0.0.1\nacl x"] }, /is not an address/],
-  [{ trustedProxies: ["10.0.0.1/8"] }, /has host bits: write the address alone, or 10.0.0.0\/8$/],
+  [
+    { trustedProxies: ["10.0.0.1/8"] },
+    /has host bits; write the address without a prefix length, or write 10.0.0.0\/8$/,
+  ],
   [{ trustedProxies: many(1001, "10.0.0.1") }, /the limit is 1000/],
   [dns({ provider: "" }), /^DNS-01 needs a provider/],
-  [dns({ provider: "route53" }), /^DNS provider "route53" is not built in: .* httpreq for any other$/],
+  [dns({ provider: "route53" }), /^DNS provider "route53" is not built in; .* httpreq for any other provider$/],
   [dns({ provider: "cloudflare", domains: [] }), /cloudflare needs --dns-domain and --dns-secret$/],
   [dns({ endpoint: "" }), /httpreq needs --dns-endpoint$/],
   ...["dns.test", "ftp://dns.test", "https://me:pw@dns.test", "https://dns.test/?key=1"].map(
@@ -137,7 +140,7 @@ const CHANGES: readonly (readonly [string, readonly Setup[], IngressSettings, Re
   ["a host port of a task that has ended", [traefik(HOST, "n1", TaskState.SHUTDOWN)], ON_EDGE],
   ["a host port on a newly chosen node", [on, traefik(HOST, "n3")], enabled(), /in host mode on h3/],
   ["a clash that exists already", [on, traefik(HOST)], { ...ON_EDGE, skipsUrlTest: true }],
-  ["an older manager", [withEngine("0.1.0", NodeRole.MANAGER)], ON_EDGE, /all managers: upgrade h3 first/],
+  ["an older manager", [withEngine("0.1.0", NodeRole.MANAGER)], ON_EDGE, /all managers; upgrade h3 first/],
   ["a manager of Docker", [withEngine("28.5.2", NodeRole.MANAGER)], ON_EDGE, /"tsctl migrate host" on h3/],
   ["an older worker", [withEngine("0.1.0", NodeRole.WORKER)], enabled()],
   [

@@ -19,7 +19,7 @@ for (const [title, nodes, afterMs, expected] of [
   ["tswarm's nodes only, even if one is down", [node("0.2.0", NodeState.DOWN)], 0, undefined],
   ["a Docker node, soon after the last", [node("28.5.2", NodeState.READY)], 15_000, /try again in 45 s$/],
   ["a Docker node, a minute after the last", [node("28.5.2", NodeState.READY)], 60_000, undefined],
-  ["a Docker node that is down", [node("28.5.2", NodeState.DOWN)], 600_000, /not ready \(h1\): start or remove/],
+  ["a Docker node that is down", [node("28.5.2", NodeState.DOWN)], 600_000, /not ready \(h1\); start or remove/],
 ] as const) {
   test(`a rotation with ${title} is ${expected ? "refused" : "allowed"}`, (t) => {
     const refusal = rotationRefusal(CLUSTER, nodes, ROTATED_MS + afterMs);

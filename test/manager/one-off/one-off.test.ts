@@ -107,7 +107,8 @@ test("run says in one line why there can be no task, and leaves none", async (t)
   await agent.start();
   t.like(await run("far -- true"), {
     status: 1,
-    stderr: `tsctl: cannot run a task of far: node host1 runs Docker or an older tswarm without one-off tasks: see "tsctl upgrade --help"\n`,
+    stderr:
+      'tsctl: cannot run a task of far: node host1 runs Docker or an older tswarm without one-off tasks; to learn how to upgrade, run "tsctl upgrade --help"\n',
   });
 });
 
@@ -155,7 +156,7 @@ test("exec --image says in one line why there can be no toolbox, and leaves none
     stderr: `tsctl: cannot start a toolbox in web.1: node host1 runs Docker or an older tswarm without toolboxes: see "tsctl upgrade --help"\n`,
   });
   await cluster.untilRunning((await cluster.createService(processService("script", 1))).id, 1);
-  t.regex((await exec("--image box script")).stderr, /^tsctl: .* script\.1 is not a container: omit --image .*\n$/);
+  t.regex((await exec("--image box script")).stderr, /^tsctl: .* script\.1 is not a container; omit --image .*\n$/);
   for (const line of ["web", "--image Box! web", "--image box web -it", "--with-registry-auth web sh"]) {
     t.like(await exec(line), { status: 2 }, line);
   }

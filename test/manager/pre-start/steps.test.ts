@@ -261,7 +261,10 @@ test("a step that runs is not stopped by the next version, nor by the progress d
   t.regex(one.status, /^PAUSED: update paused after no progress for 10m: pre-start step 1 of 1 is still running/);
   await one.update(app("v3", ["migrate"]));
   await one.cluster.manager.idle();
-  t.regex(one.status, /a step of an earlier version is still running; "service rm app-pre-start" stops it/);
+  t.regex(
+    one.status,
+    /a step of an earlier version is still running; to stop that step, run "tsctl service rm app-pre-start"/,
+  );
   t.is((await one.step("v2 migrate")).desiredState, TaskState.COMPLETE);
   await one.end("v2 migrate", TaskState.COMPLETE);
   await one.end("v3 migrate", TaskState.COMPLETE);
@@ -343,7 +346,7 @@ test("steps that cannot run are refused, and so are all steps while a manager wo
   const job = app("v1", [], { mode: { $case: "globalJob", value: {} } });
   const cases: readonly (readonly [ServiceSpec, RegExp])[] = [
     [labelled("[{"), /label tswarm.pre-start: it is not valid JSON/],
-    [labelled("migrate", job), /jobs cannot have steps/],
+    [labelled("migrate", job), /jobs cannot have pre-start steps/],
     [labelled('[{"image":"tool"}]', processService("app", 1)), /step 1: image and privileged are for containers/],
     [labelled('[{"command":"a","working_dir":"here"}]', processService("app", 1)), /step 1: .*not an absolute path/],
   ];

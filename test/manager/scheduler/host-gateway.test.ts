@@ -17,6 +17,6 @@ test("host-gateway needs an agent of this release", (t) => {
   t.false(hasPlugins(needed, node("volume-pins")));
   t.is(
     adviceForPlugin(needed.at(-1)!, [node("volume-pins")]),
-    "no node's tswarm version supports host-gateway: upgrade a node",
+    "no node's tswarm version supports host-gateway; upgrade a node",
   );
 });

@@ -252,7 +252,7 @@ test("an unschedulable container gets advice from the node that is closest to ru
   const unknown = engine({ "tswarm.engine": "docker 20.10", "tswarm.engine.problem": "no runtime: set it up" });
   t.is(
     reasonOf(container(), ready("a", engine({}))),
-    `${missing("1 node")}no node runs containers: install docker.io on one, then run "tswarmd engine-setup" there`,
+    `${missing("1 node")}no node runs containers: install docker.io on a node, then run "tswarmd engine-setup" there`,
   );
   t.is(
     reasonOf(container(), ready("a", none), ready("b", none)),
@@ -324,7 +324,7 @@ test("a task with a restricted port is placed neither on an older agent nor on D
     endpoint: { spec: { ports: [{ publishedPort: 80, targetPort: 80 }] } },
   };
   t.deepEqual(place(t, tasks(3, restricted), nodes).counts, { new: 3 });
-  t.regex(place(t, tasks(1, restricted), [nodes[1]!]).reasons[0]!, /supports publish-address: upgrade a node$/);
+  t.regex(place(t, tasks(1, restricted), [nodes[1]!]).reasons[0]!, /supports publish-address; upgrade a node$/);
 });
 
 test("a task on an encrypted network goes where it can be encrypted, and the reason says why nowhere", (t) => {

@@ -126,7 +126,7 @@ test("runs may overlap up to their limit, but one writer's follow each other", a
   await job.pass(20);
   t.deepEqual(
     [job.tasks.length, job.runs.at(-1)?.reason],
-    [3, "waits for run 3 to end: the job has one writer at a time"],
+    [3, "waits for run 3 to end, because only one task of the job may run at a time"],
   );
   await job.end(COMPLETE);
   await job.untilRunning();

@@ -88,7 +88,9 @@ for (const [what, image, owner] of RUNS) {
       spec("shop_web", WEB, { mounted: "assets:1", labels: recorded }),
     ]) {
       const change = () => scope().checkChange("shop_web", wanted);
-      const message = new RegExp(`service shop_web would run .*, an image of service ${owner}, which is not covered`);
+      const message = new RegExp(
+        `service shop_web would run .*, an image of service ${owner}, which this certificate does not cover`,
+      );
       if (owner) t.throws(change, { message });
       else t.notThrows(change);
     }
@@ -120,7 +122,10 @@ const PUSHES: readonly (readonly [name: string, owner?: string])[] = [
 for (const [name, owner] of PUSHES) {
   test(`a limited certificate ${owner ? "cannot" : "can"} push ${name}`, (t) => {
     const push = () => scope().checkImageName(`${IN}/${name}`);
-    if (owner) t.throws(push, { message: new RegExp(` is an image of service ${owner}, which is not covered`) });
+    if (owner)
+      t.throws(push, {
+        message: new RegExp(` is an image of service ${owner}, which this certificate does not cover`),
+      });
     else t.notThrows(push);
   });
 }
@@ -128,7 +133,7 @@ for (const [name, owner] of PUSHES) {
 test("a certificate for one service of a stack pushes no build of the others", (t) => {
   const push = (name: string) => () => scope({ kind: "service", names: ["shop_web"] }).checkImageName(`${IN}/${name}`);
   t.notThrows(push("shop_web:2"));
-  t.throws(push("shop_worker:2"), { message: /service shop_worker, which is not covered/ });
+  t.throws(push("shop_worker:2"), { message: /service shop_worker, which this certificate does not cover/ });
 });
 
 test("a limited certificate may restore the previous version, but no older revision", (t) => {

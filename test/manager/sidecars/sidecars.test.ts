@@ -66,7 +66,7 @@ const REFUSED: readonly (readonly [vpn: Flags, app: Flags, reason: RegExp])[] = 
   [{}, behind("nobody"), /network of nobody: there is no such service/],
   [{}, behind("app"), /that is the service itself/],
   [{ label: ["com.docker.stack.namespace=other"] }, {}, /no such service in the same stack/],
-  [{}, { publish: ["80:80"] }, /ports of its own: move them to vpn/],
+  [{}, { publish: ["80:80"] }, /ports of its own; move them to vpn/],
   [{}, { dns: ["192.0.2.1"] }, /DNS settings of its own/],
   [{}, { host: ["a:192.0.2.1"] }, /extra hosts of its own/],
   [{}, { sysctl: ["net.ipv4.ip_forward=1"] }, /network sysctls of its own/],
@@ -91,10 +91,12 @@ test("chains, cycles, networks of a sidecar and an owner on the host's network a
     ...spec,
     task: { ...spec.task!, networks: [{ target, aliases: [], addresses: [], driverAttachmentOpts: {} }] },
   });
-  await t.throwsAsync(cluster.createService(draft("third", behind("app"))), { message: /app would use that of vpn/ });
+  await t.throwsAsync(cluster.createService(draft("third", behind("app"))), {
+    message: /app itself uses the network of vpn/,
+  });
   await t.throwsAsync(
     cluster.updateService(vpn, () => draft("vpn", behind("app"))),
-    { message: /would use that of/ },
+    { message: /itself uses the network of/ },
   );
   const { id } = await cluster.createNetwork("back");
   await t.throwsAsync(cluster.updateService(app, joining(id)), { message: /networks of its own/ });

@@ -34,7 +34,10 @@ test("the label pins a running task's directory without a restart, and its remov
   );
   await world.setNode(nodeId, "drained");
   const next = () => tasksOf(world).find((task) => task.id !== id)!;
-  t.regex(next().status!.err, /is drained: "tsctl backup create \S+" and then "tsctl backup restore/);
+  t.regex(
+    next().status!.err,
+    /is drained: move the volume with "tsctl backup create \S+" and then "tsctl backup restore/,
+  );
   t.regex((await check(world, "db", PLAIN)).join("\n"), /without the label \S+, \/srv\/db is not pinned/);
   await world.deploy("db", PLAIN);
   t.not(next().nodeId, "");
@@ -76,7 +79,7 @@ test("backup labels name the writable mounts that they leave out", async (t) => 
   const own = (source: string, more: Record<string, string>) => ({ source, volumeOptions: { labels: more } });
   const meant = [own("log", { "tswarm.backup.schedule": "off" }), own("cache", { "tswarm.volume.scope": "per-node" })];
   for (const [fields, expected] of [
-    [{ labels, volumes: ["data", bind("/srv/db"), ""] }, /mounts at \/1 \(\/srv\/db\), \/2 \(no name\): .*pin=\/1 /],
+    [{ labels, volumes: ["data", bind("/srv/db"), ""] }, /mounts at \/1 \(\/srv\/db\), \/2 \(no name\); .*pin=\/1$/],
     [{ volumes: [own("data", labels), "files"] }, /mount at \/1 \(files\)$/],
     [{ labels: { ...labels, [PIN_LABEL]: "/1" }, volumes: ["data", bind("/srv/db")] }, /^$/],
     [{ labels, volumes: ["data", bind("/srv/db", true), bind("/var/run/docker.sock"), ...meant] }, /^$/],

@@ -64,7 +64,7 @@ test("a new volume does not wait for Docker's node, but its user is told, and ca
   const world = await mixed(t);
   await world.beginTerm();
   const warnings = await world.check("", specOf("db"));
-  t.regex(warnings.join(), /Docker on d cannot be asked for volume data: .*"tsctl volume pin data --node NODE"/);
+  t.regex(warnings.join(), /whether volume data exists on d, where Docker runs; .*"tsctl volume pin data --node NODE"/);
   await world.deploy("cache", { volumes: ["fresh"] });
   t.is(world.running("cache").length, 1);
   world.put("d");

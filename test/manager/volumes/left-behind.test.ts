@@ -59,7 +59,7 @@ const CHANGES: readonly (readonly [
     "scaling from 1 to 3 and back",
     [{}, { replicas: 3 }],
     {},
-    /^volume data has files on nodes b, c, where no task will use them: only the copy on node a stays in use.*$/,
+    /^volume data has files on nodes b, c, where no task will use them; only the copy on node a stays in use.*$/,
     /^data on b, c for app$/,
   ],
   [
@@ -82,7 +82,7 @@ const CHANGES: readonly (readonly [
     "scaling away a replica with its own volume",
     [{ replicas: 2, volumes: PER_SLOT }],
     { volumes: PER_SLOT },
-    /^volume data2 loses its replica: its data stays on node b, until the service has 2 replicas again$/,
+    /^volume data2 is no longer used by a replica; its data stays on node b, and is used again when the service has 2 replicas$/,
     /^data2 on b for app$/,
   ],
   ["a renamed volume", [{}], { volumes: ["rows"] }, /^volume data is no longer .* node a$/, /^data on a for app$/],
@@ -134,7 +134,7 @@ test("a volume on a silent node is named if a task has run on it", async (t) => 
   const world = await VolumeWorld.of(t);
   await world.deploy("app");
   await world.setNode("a", "down");
-  t.regex(await change(world, "app", { volumes: [] }), /^volume data is no longer mounted: its data stays on node a$/);
+  t.regex(await change(world, "app", { volumes: [] }), /^volume data is no longer mounted; its data stays on node a$/);
 });
 
 test("a crash, a move and a task that waits leave nothing behind", async (t) => {
@@ -156,7 +156,7 @@ test("a service that is removed and created again is told only of a volume that 
   t.deepEqual(found(world), []);
   t.is(await change(world, "app", {}), "");
   await world.remove("app");
-  t.regex(await change(world, "app", { volumes: ["rows"] }), /^volume data of the former service .* on node a$/);
+  t.regex(await change(world, "app", { volumes: ["rows"] }), /^volume data of an earlier service .* on node a$/);
   t.deepEqual(found(world, 365 * DAY_MS), ["data on a for app"]);
   await world.remove("app");
   t.is(await change(world, "app", { volumes: ["rows"] }), "");

@@ -222,7 +222,7 @@ const REFUSALS: readonly (readonly [string, (world: VolumeWorld) => Promise<unkn
   [
     "a copy on the target",
     async (world) => world.put("b"),
-    /node b has another copy of data, which may be the newer one, [^"]*"tsctl volume ls --filter name=data" shows the copies$/,
+    /node b has another copy of data, which may be newer; [^"]*"tsctl volume ls --filter name=data"$/,
   ],
   [
     "a constraint",
@@ -232,7 +232,7 @@ const REFUSALS: readonly (readonly [string, (world: VolumeWorld) => Promise<unkn
   [
     "a global user",
     (world) => world.deploy("agent", { mode: { $case: "global", value: {} }, task: on("a") }),
-    /^service agent uses volume data and would not follow it/,
+    /^service agent uses volume data and would not move with it/,
   ],
   ["an older target", (world) => outdated(world, "b"), /node b runs an older tswarm$/],
   ["an older manager", (world) => outdated(world, "c", NodeRole.MANAGER), /^moving a volume needs .* upgrade c first$/],
@@ -262,7 +262,7 @@ test("during a move, nothing else may change the pin, and no older node may beco
   await t.throwsAsync(world.volumes.pins.unpin("data"), { message: /^volume data is moving/ });
   await outdated(world, "c");
   t.throws(() => world.store.view((read) => checkPromotion(read, read.get("node", "c")!, FEATURES)), {
-    message: "node c runs an older tswarm, which would ignore the move of volume data: upgrade it first",
+    message: "node c runs an older tswarm, which would ignore the move of volume data; upgrade the node first",
   });
 });
 
@@ -275,7 +275,7 @@ test("a release after a move does not start on the copy that the source has yet 
   await world.setNode("b", "drained");
   await world.volumes.pins.unpin("data");
   await world.setNode("a", "up");
-  t.regex(world.reason("db")!, /^volume data must start empty, but no node without an old copy can run the task/);
+  t.regex(world.reason("db")!, /^volume data must start empty, but every node that can run the task/);
 });
 
 test("the target of a failed move loses its staged copy, also when it has become the holder meanwhile", async (t) => {

@@ -82,20 +82,20 @@ test("a task on a node that returns is not restarted", async (t) => {
   t.is(world.reason("db"), undefined);
 });
 
-const MOVES = '"tsctl volume move data --to NODE" moves it';
-const IF_LOST = 'if the host is lost for good, "tsctl volume release data" starts empty';
-const ACTIVATE = `${MOVES}, or "tsctl node update --availability active HOME" lets the task start there`;
+const MOVES = 'move the volume with "tsctl volume move data --to NODE"';
+const IF_LOST = 'if the host is lost for good, start empty with "tsctl volume release data"';
+const ACTIVATE = `${MOVES}, or let the task start there with "tsctl node update --availability active HOME"`;
 const STRANDED: readonly (readonly [string, (world: VolumeWorld, home: string) => Promise<unknown>, string])[] = [
   [
     "down",
     (world, home) => world.setNode(home, "down"),
-    `is down: once the node is back, the task starts there, or ${MOVES}; ${IF_LOST}`,
+    `is down: the task starts when the node is back; you can then ${MOVES}; ${IF_LOST}`,
   ],
   ["drained", (world, home) => world.setNode(home, "drained"), `is drained: ${ACTIVATE}`],
   [
     "unsuitable",
     (world) => world.deploy("db", { task: { placement: { constraints: ["node.labels.disk==ssd"] } } }),
-    `cannot run the task (scheduling constraints not satisfied): the task starts once that is fixed, or ${MOVES}`,
+    `cannot run the task (scheduling constraints not satisfied): fix that, or ${MOVES}`,
   ],
   [
     "removed",
@@ -183,7 +183,7 @@ test("a task whose volumes are on two nodes says so", async (t) => {
   await world.endTerm();
   await world.beginTerm();
   await world.settle();
-  t.regex(world.reason("db")!, /node a is down: once it is back, .*move data .*"tsctl node retire --restore a"$/);
+  t.regex(world.reason("db")!, /node a is down; once the node is back, .*move data .*"tsctl node retire --restore a"$/);
 });
 
 const UNPINNED: Readonly<Record<string, SpecDraft>> = {
@@ -275,7 +275,7 @@ test("choosing another copy restarts the task there, whatever its restart policy
   const { world, home, other } = await withDatabase(t, { task: { restart: { condition: Condition.NONE } } });
   world.put(other);
   t.deepEqual(await world.volumes.pins.pin("data", other), [
-    `task db.1 restarts there; what it wrote stays in the copy on ${home}`,
+    `task db.1 restarts on the chosen node; the data that the task has written stays in the copy on ${home}`,
   ]);
   await world.settle();
   t.deepEqual(world.nodesOf("db"), [other]);

@@ -32,7 +32,7 @@ const WARNINGS: readonly (readonly [string, Prepare, service: string, SpecDraft,
       }),
     "web",
     { volumes: ["cache"] },
-    [/^volume cache already exists and keeps its labels: it stays per-node until it is removed$/],
+    [/^volume cache already exists and keeps its labels; the volume stays per-node until it is removed$/],
   ],
   ["a second user", NOTHING, "reader", {}, []],
   ["replicas on a new volume", NOTHING, "web", { replicas: 3, volumes: ["cache"] }, []],
@@ -62,7 +62,7 @@ const WARNINGS: readonly (readonly [string, Prepare, service: string, SpecDraft,
     NOTHING,
     "db",
     { replicas: 2 },
-    [/^volume data is on node a, and this service is not pinned to it/],
+    [/^volume data is on node a, and this service is not pinned to that node/],
   ],
   [
     "replicas that follow",
@@ -90,7 +90,7 @@ const WARNINGS: readonly (readonly [string, Prepare, service: string, SpecDraft,
     NOTHING,
     "db",
     { volumes: ["date"] },
-    [/^volume data is no longer mounted: its data stays on node a$/],
+    [/^volume data is no longer mounted; its data stays on node a$/],
   ],
   ["an anonymous volume", NOTHING, "db", { volumes: ["data", ""] }, [/^the volume at \/1 has no name/]],
   [
@@ -112,14 +112,14 @@ const WARNINGS: readonly (readonly [string, Prepare, service: string, SpecDraft,
     (world) => world.remove("db").then(() => world.disks.get("a")!.clear()),
     "db",
     {},
-    [/^volume data was removed from node a: it starts empty$/],
+    [/^volume data was removed from node a; the volume starts empty$/],
   ],
   [
     "a new volume while a node is down",
     (world) => world.setNode("c", "down"),
     "new",
     { volumes: ["other"] },
-    [/^node c did not report whether it has volume other: it starts empty$/],
+    [/^node c did not report whether it has volume other; the volume starts empty$/],
   ],
 ];
 
@@ -141,7 +141,7 @@ test("changed driver options are refused with the node and the command, but not 
   const world = await VolumeWorld.of(t, ["a"]);
   await world.deploy("db", device("/dev/sdb"));
   const message =
-    'volume data exists on node a with a different driver option "device", and a volume cannot be changed: ' +
+    'volume data exists on node a with a different driver option "device", and a volume cannot be changed; ' +
     'use another name, or stop the tasks that use it and run "tsctl volume rm --force --node a data"';
   await t.throwsAsync(check(world, "db", device("/dev/sdc")), { message });
   await t.throwsAsync(check(world, "new", device("/dev/sdc")), { message });
@@ -164,7 +164,7 @@ test("no removal is advised for a volume that holds its data itself", async (t) 
 test("a volume that a prune has deleted is missed by the next deployment, unlike one that was removed by name", async (t) => {
   const world = await VolumeWorld.of(t, ["a"]);
   for (const [isPruned, warnings] of [
-    [true, ["volume data was deleted by a prune on node a: it starts empty"]],
+    [true, ["volume data was deleted by a prune on node a; the volume starts empty"]],
     [false, []],
   ] as const) {
     await world.deploy("db");
@@ -205,7 +205,7 @@ test("at-most-one is refused while a manager would ignore it, unless the service
   }));
   await t.notThrowsAsync(check(world, "db", draft));
   await t.throwsAsync(check(world, "new", draft), {
-    message: "the label tswarm.at-most-one=true needs this release of tswarm on all managers: upgrade b first",
+    message: "the label tswarm.at-most-one=true needs this release of tswarm on all managers; upgrade b first",
   });
 });
 

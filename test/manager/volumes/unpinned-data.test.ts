@@ -34,7 +34,7 @@ for (const [history, donor, reaped] of [
 }
 
 for (const [what, wish, phase] of [
-  ["is not stopped for a backup", { volumes: ["data", ""] }, Phase.FAILED],
+  ["jobs are not stopped for a backup", { volumes: ["data", ""] }, Phase.FAILED],
   ["is copied live", { volumes: ["data", ""], labels: labelled({ live: "true" }) }, Phase.DONE],
 ] as const) {
   test(`on an older node, a task with an anonymous volume ${what}`, async (t) => {
@@ -46,7 +46,10 @@ for (const [what, wish, phase] of [
     const before = world.volumes.running("db");
     const run = await world.start();
     t.is(run().phase, phase);
-    t.is(/node b runs an older tswarm, .* anonymous volumes of task db\.1/.test(run().error), phase === Phase.FAILED);
+    t.is(
+      /task db\.1 .* anonymous volumes, because node b runs an older tswarm/.test(run().error),
+      phase === Phase.FAILED,
+    );
     t.deepEqual(world.volumes.running("db"), before);
   });
 }

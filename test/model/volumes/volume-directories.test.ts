@@ -65,12 +65,15 @@ test("a label that cannot be followed is refused, unless the service has it alre
   for (const [spec, message] of [
     [specOf([bind("/srv/db")], "true"), /"true" is not the target of a bind mount.*choose from \/data$/],
     [specOf([{ type: MountType.VOLUME, source: "data", target: "/data" }]), /named volumes are pinned without it/],
-    [specOf([bind("/srv/{{.Node.ID}}")]), /another directory for each node or task/],
+    [specOf([bind("/srv/{{.Node.ID}}")]), /a different directory for each node or task/],
     [specOf([bound("db")]), /db is not an absolute path/],
     [specOf([bind(`/${"x".repeat(230)}`)]), /too long/],
     [specOf([bind("/srv/db")], "/data", { mode: { $case: "global", value: {} } }), /a global service/],
     [specOf([bind("/srv/db"), bind("/srv/db/log", "/log")], "/data, /log"), /\/srv\/db\/log lies inside \/srv\/db/],
-    [specOf([{ type: MountType.VOLUME, source: "hostdir--srv", target: "/data" }]), /stands for the directory \/srv/],
+    [
+      specOf([{ type: MountType.VOLUME, source: "hostdir--srv", target: "/data" }]),
+      /is reserved for the directory \/srv/,
+    ],
     ...system.map((path) => [specOf([bind(path)]), /is a system directory/] as const),
   ] as const) {
     t.throws(() => checkPinLabel({ spec, stored: undefined }), { message });

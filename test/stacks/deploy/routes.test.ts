@@ -22,7 +22,7 @@ test("tsctl warns of routes that are not served, and shows hosts beside ports", 
     "0",
   ];
   const { stderr } = await tsctl("service", "create", "-d", ...flags, "--", "true");
-  t.regex(stderr, /while the HTTPS proxy is off: .*\n.* service web: route a.test\/ sends no requests to any task: /);
+  t.regex(stderr, /while the HTTPS proxy is off: .*\n.* service web: route a.test\/ sends no requests to any task, /);
   t.regex((await tsctl("service", "ls")).stdout, /PORTS +HOSTS\n.* a.test \(\+1\)\n$/);
   t.regex((await tsctl("service", "inspect", "--pretty", "web")).stdout, /HTTP routes:\n +Hosts:\s+a.test\s+b.test\n/);
 });

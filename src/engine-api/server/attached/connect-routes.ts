@@ -158,6 +158,7 @@ function refuseTask({ Name: name, Config: config }: Inspected): void {
   if (config.Labels?.[NODE_LABEL] === undefined) return;
   throw new ApiError(
     403,
-    `container ${name.slice(1)} belongs to a service: use "docker service update" with --network-add or --network-rm`,
+    `container ${name.slice(1)} belongs to a service; ` +
+      'to change its networks, use "docker service update" with --network-add or --network-rm',
   );
 }

@@ -75,7 +75,8 @@ export function createForRuntime(body: unknown, ofEngine: readonly string[] = []
   if (wanted !== "" && wanted !== "runc" && wanted !== OCI_RUNTIME) {
     throw new ApiError(
       400,
-      `swarm networks need the OCI runtime ${OCI_RUNTIME}, which runs the engine's default runtime: remove --runtime ${wanted}`,
+      `--runtime ${wanted} cannot be used on a swarm network; ` +
+        `such networks need the OCI runtime ${OCI_RUNTIME}, which runs the engine's default runtime; remove --runtime`,
     );
   }
   if (ofEngine.length === 0) {

@@ -28,7 +28,7 @@ export function replyOf(response: EngineResponse): Pick<EngineResponse, "status"
   if (lacksRuntime(response)) {
     throw new ApiError(
       status,
-      'the runtime tswarm is not registered with the Docker Engine: run "tswarmd engine-setup"',
+      'the runtime tswarm is not registered with the Docker Engine; to register it, run "tswarmd engine-setup"',
     );
   }
   throw new ApiError(status, REASON.exec(messageOf(response))?.[1] ?? messageOf(response));

@@ -156,7 +156,7 @@ class GuardedVolumes {
       );
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      throw new ApiError(503, `${refusal}: cannot determine which volumes services need: ${error.message}`);
+      throw new ApiError(503, `${refusal}; the volumes that services need cannot be determined: ${error.message}`);
     }
   }
 

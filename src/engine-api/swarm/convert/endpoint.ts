@@ -30,7 +30,11 @@ export const port: Codec<PortConfig> = {
     const address = valueAt(given, "HostIp") ?? valueAt(given, "host_ip") ?? "";
     const path = pathOf(where, "HostIp");
     if (!isEveryAddress(text.decode(address, version, path))) {
-      throw new ApiError(400, `${path}: a service's port has no address: name it in the label ${PUBLISH_LABEL}`);
+      throw new ApiError(
+        400,
+        `${path}: a service's port cannot have a host address; ` +
+          `to publish the port on one address, use the label ${PUBLISH_LABEL}`,
+      );
     }
     return portFields.decode(json, version, where);
   },

@@ -48,6 +48,6 @@ export const distributionHandlers: Handlers = {
 /** The cluster's own images are in its records, and no registry is asked for them. */
 async function findInCluster(manager: Connection, name: string): Promise<ImageFacts> {
   const [image] = (await manager.call(ClusterImagesService.list, { names: [name] })).images;
-  if (!image) throw new ApiError(404, `the cluster has no image ${name}: send it with "tsctl image push"`);
+  if (!image) throw new ApiError(404, `the cluster has no image ${name}; push the image with "tsctl image push"`);
   return { digest: image.digest, platforms: [image.platform!] };
 }

@@ -48,7 +48,7 @@ export function checkPortCount(endpoint: EndpointSpec): void {
   const { length } = endpoint.ports;
   const most = Math.floor((length * MAX_ENDPOINT_BYTES) / bytes);
   throw invalidArgument(
-    `${length} ports are too many for one service: publish at most about ${most}, or use the network host`,
+    `${length} ports are too many for one service; publish at most about ${most}, or put the service on the network "host"`,
   );
 }
 
@@ -79,7 +79,8 @@ export function checkEndpoint(endpoint: EndpointSpec | undefined, reserved: read
     const own = reserved.find((one) => one.port === port.publishedPort && one.protocol === port.protocol);
     if (own) {
       throw invalidArgument(
-        `port ${key} is used by the cluster itself (${own.use}): publishing it would disconnect nodes`,
+        `port ${key} is used by the cluster itself (${own.use}); to publish this port would disconnect nodes; ` +
+          "publish another port",
       );
     }
   }
@@ -129,7 +130,8 @@ export function checkRemoteLogin(
   if (taken === undefined) return;
   const nodes = ssh.filter((port) => Number(port) === taken).length;
   throw invalidArgument(
-    `port ${taken} is used by sshd on ${nodes === 1 ? "a node" : `${nodes} nodes`}: publish another port, or add the service label ${SSH_PORT_TAKEN_LABEL}=yes`,
+    `port ${taken} is used by sshd on ${nodes === 1 ? "a node" : `${nodes} nodes`}; ` +
+      `publish another port, or add the service label ${SSH_PORT_TAKEN_LABEL}=yes to take the port from sshd`,
   );
 }
 

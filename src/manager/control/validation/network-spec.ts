@@ -63,7 +63,7 @@ export function checkNetworkSpec(spec: NetworkSpec): void {
     throw unimplemented(`IPAM driver "${ipamDriver}" is not available: only default is supported`);
   if (spec.ingress && spec.ipv6Enabled) {
     throw unimplemented(
-      "an ingress network cannot have IPv6: leave that out, since published ports serve IPv6 clients without it",
+      "an ingress network cannot have IPv6; create the network without IPv6, since published ports serve IPv6 clients anyway",
     );
   }
   checkOptions(spec.driverConfig?.options ?? {}, spec.ipv6Enabled);
@@ -103,7 +103,8 @@ function checkLanNetwork(spec: NetworkSpec): void {
   if (encryptionOf(options)) throw invalidArgument(`a ${name} network cannot be encrypted`);
   if (spec.configFrom && hasOwnSettings(spec)) {
     throw invalidArgument(
-      `subnets, options and IPv6 come from the configuration ${spec.configFrom.value}: leave them out here`,
+      `subnets, options and IPv6 come from the configuration ${spec.configFrom.value}; ` +
+        "leave them out of a network with --config-from",
     );
   }
 }

@@ -25,7 +25,7 @@ export function checkNodeLocalUse({ task, endpoint, networks: older }: ServiceSp
   if (name === undefined) return;
   if (!container) {
     throw unimplemented(
-      `TaskSpec: only containers can be on network ${name}: a process has its own network namespace, with outbound access`,
+      `TaskSpec: only containers can be on network ${name}; a process has its own network namespace, with outbound access`,
     );
   }
   const isShared = name === "host";
@@ -34,13 +34,14 @@ export function checkNodeLocalUse({ task, endpoint, networks: older }: ServiceSp
     const why = isShared
       ? "its containers use only the node's network stack"
       : "containers on other networks already have outbound access";
-    throw refuse(`TaskSpec: a service on network ${name} cannot join other networks: ${why}`);
+    throw refuse(`TaskSpec: a service on network ${name} cannot join other networks; ${why}`);
   }
   const sysctl = isShared && Object.keys(container.sysctls).find((one) => /^net[./]/.test(one));
   if (sysctl) throw invalidArgument(`ContainerSpec: sysctl "${sysctl}" not allowed in host network namespace`);
   if (endpoint?.ports.some(isAllocated)) {
     throw refuse(
-      `EndpointSpec: a service on network ${name} cannot publish ports in ingress mode: publish them in host mode, or leave out the network`,
+      `EndpointSpec: a service on network ${name} cannot publish ports in ingress mode; ` +
+        "publish the ports in host mode, or leave out the network",
     );
   }
 }

@@ -48,7 +48,7 @@ function checkVolume({ source, volumeOptions }: Mount, refuse: Refuse): void {
   const why = source === "" || source.includes("{{") ? undefined : volumeNameProblem(source);
   if (why !== undefined) throw refuse(why);
   if (subpath === "") return;
-  if (source === "") throw refuse("an anonymous volume starts empty: remove the subpath");
+  if (source === "") throw refuse("an anonymous volume cannot have a subpath, because it starts empty");
   const whyNot = subpathProblem(subpath);
   if (whyNot !== undefined) throw refuse(`the subpath ${JSON.stringify(subpath)} ${whyNot}`);
 }

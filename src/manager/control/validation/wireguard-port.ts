@@ -17,7 +17,8 @@ export function checkWireguardPort(endpoint: EndpointSpec | undefined, read: Sto
   const network = read.all("network").find(({ spec }) => isByWireguard(spec));
   if (!network) return;
   throw invalidArgument(
-    `port ${port}/udp is used by the cluster itself (WireGuard, for network ${network.spec?.annotations?.name}): publish another port`,
+    `port ${port}/udp is used by the cluster itself (WireGuard, for network ${network.spec?.annotations?.name}); ` +
+      "publish another port",
   );
 }
 
@@ -31,7 +32,8 @@ export function checkWireguardPortIsFree(spec: NetworkSpec, read: StoreReader): 
   const [service] = read.find("service", "publishedPort", portKey({ publishedPort: port, protocol: Protocol.UDP }));
   if (!service) return;
   throw failedPrecondition(
-    `WireGuard needs port ${port}/udp, which service ${service.spec?.annotations?.name} publishes: change the service's port first`,
+    `WireGuard needs port ${port}/udp, which service ${service.spec?.annotations?.name} publishes; ` +
+      "change the service's port first",
   );
 }
 

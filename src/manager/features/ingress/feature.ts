@@ -24,8 +24,8 @@ import { forgetClaims, queueClaims, replacesForRoutes } from "./route-claims.js"
 import { refuseReplacedSecret } from "./route-secrets.js";
 import { ingressSettings, SETTINGS, withoutGuard } from "./settings.js";
 
-const ENABLED = `its HTTPS proxy is enabled, and Docker's managers renew no certificates: run "tsctl ingress disable" first`;
-const IS_PROXY = `it runs the HTTPS proxy, and Docker's nodes serve no routes: exclude it with "tsctl ingress enable --constraint"`;
+const ENABLED = `its HTTPS proxy is enabled, and Docker's managers renew no certificates; first run "tsctl ingress disable"`;
+const IS_PROXY = `it runs the HTTPS proxy, and Docker's nodes serve no routes; exclude the node with "tsctl ingress enable --constraint"`;
 
 export const INGRESS: Feature<LeaderIngress> = {
   labels: HTTP_LABELS,

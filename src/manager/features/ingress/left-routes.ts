@@ -29,7 +29,9 @@ export function addLeftRoutes(tx: RecordWriter, added: readonly LeftRoute[]): vo
   if (all.size > MAX_LEFT_ROUTES) {
     const { host, path, leftBy } = added[0]!;
     throw resourceExhausted(
-      `route ${host}${path} would open, and at most ${MAX_LEFT_ROUTES} routes of removed services can stay denied: run "tsctl service rm ${leftBy}"`,
+      `route ${host}${path} would lose its access rules; ` +
+        `at most ${MAX_LEFT_ROUTES} routes of removed services can stay denied; ` +
+        `to remove the service and open the route, run "tsctl service rm ${leftBy}"`,
     );
   }
   addExtension(tx, LEFT.kind);

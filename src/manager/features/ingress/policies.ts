@@ -37,23 +37,21 @@ export function setPolicy(
 ): void {
   if (!HTTP_NAME.test(name) || name === NONE) {
     throw invalidArgument(
-      `${quoted(name)} cannot name a policy: use up to 64 letters, digits, - and _, but not "${NONE}"`,
+      `${quoted(name)} is not a valid policy name; use up to 64 letters, digits, - and _, but not "${NONE}"`,
     );
   }
   checkManagers(tx, selfId, "route-rules", "a policy");
   const refuse = (problem: string) => invalidArgument(`policy ${name}: ${problem}`);
   const before = POLICIES.get(tx, name);
   if (!before && POLICIES.all(tx).length >= MAX_POLICIES)
-    throw refuse(`a cluster has at most ${MAX_POLICIES} policies: remove one`);
+    throw refuse(`a cluster has at most ${MAX_POLICIES} policies; remove another policy first`);
   const settings = new Map(Object.entries(before?.settings ?? {}));
   for (const key of removed)
-    if (!settings.delete(canonicalKey(key))) throw refuse(`it has no key ${quoted(key)} to remove`);
+    if (!settings.delete(canonicalKey(key))) throw refuse(`there is no key ${quoted(key)} to remove`);
   for (const [key, text] of Object.entries(given)) {
     const meant = KEYS.find((one) => isNear(key, one));
     if (!isSettingKey(key))
-      throw refuse(
-        `${quoted(key)} is no key of a policy: ${meant ? `did you mean ${meant}?` : `use ${KEYS.join(", ")}`}`,
-      );
+      throw refuse(`unknown key ${quoted(key)}; ${meant ? `did you mean ${meant}?` : `use ${KEYS.join(", ")}`}`);
     const isNewList = (key === "allow" || key === "listen") && text !== before?.settings[key];
     const problem = (isNewList && netmaskMistake(text)) || settingProblem(key, text);
     if (problem) throw refuse(`${key.slice(0, 80)}: ${problem}`);
@@ -66,18 +64,20 @@ export function setPolicy(
   keepingRoutesOpen(tx, name, () => {
     addExtension(tx, POLICIES.kind);
     if (!POLICIES.put(tx, policy, MAX_POLICY_BYTES))
-      throw refuse(`its settings take more than ${MAX_POLICY_BYTES / 1024} KiB: shorten them`);
+      throw refuse(`its settings take more than ${MAX_POLICY_BYTES / 1024} KiB; shorten the settings`);
   });
 }
 
 /** @throws StatusError */
 export function removePolicy(tx: RecordWriter, name: string): void {
-  if (!POLICIES.get(tx, name)) throw notFound(`policy ${quoted(name)} not found: "tsctl ingress policy ls" lists them`);
+  if (!POLICIES.get(tx, name))
+    throw notFound(`policy ${quoted(name)} not found; to list the policies, run "tsctl ingress policy ls"`);
   const users = routedServices(tx).filter(({ routing }) => routing.routes.flatMap(policiesOf).includes(name));
   if (users.length > 0) {
     const names = users.slice(0, 5).map(({ service }) => serviceName(service));
     throw failedPrecondition(
-      `policy ${name} is in use: remove it from the labels of ${names.join(", ")}${users.length > 5 ? " and others" : ""} first`,
+      `policy ${name} is in use; ` +
+        `remove the policy from the labels of ${names.join(", ")}${users.length > 5 ? " and others" : ""} first`,
     );
   }
   keepingRoutesOpen(tx, name, () => POLICIES.remove(tx, name));
@@ -109,7 +109,7 @@ function keepingRoutesOpen(tx: RecordWriter, name: string, change: () => void): 
   const newly = closed().find(({ cause }, at) => cause && !before[at]!.cause);
   if (newly)
     throw failedPrecondition(
-      `this change of policy ${name} would close service ${serviceName(newly.service)}: ${newly.cause}`,
+      `this change of policy ${name} would close a route of service ${serviceName(newly.service)}; ${newly.cause}`,
     );
   if (name === DEFAULT_POLICY || hadConditions !== hasBindingPolicy(tx)) storeSettings(tx, ingressSettings(tx));
 }

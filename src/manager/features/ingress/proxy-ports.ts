@@ -57,7 +57,9 @@ export function checkProxyPorts({ spec: { endpoint }, stored }: ServiceWrite, re
   );
   if (taken === undefined || !ingressSettings(read).isEnabled) return;
   throw failedPrecondition(
-    `port ${taken} is used by the HTTPS proxy: route the service with the labels tswarm.http.host and tswarm.http.port, publish another port, or run "tsctl ingress disable"`,
+    `port ${taken} is used by the HTTPS proxy; ` +
+      "either route the service with the labels tswarm.http.host and tswarm.http.port, or publish another port; " +
+      'to turn the proxy off for all services, run "tsctl ingress disable"',
   );
 }
 

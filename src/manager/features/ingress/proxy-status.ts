@@ -16,7 +16,7 @@ import { ingressSettings } from "./settings.js";
 /** How long a node may take to confirm a config. Starting HAProxy with thousands of certificates takes some seconds. */
 export const CONFIRM_TIMEOUT_MS = 15_000;
 
-const EXCLUDE = "or exclude it by a constraint of the HTTPS proxy";
+const EXCLUDE = "or exclude the node with a constraint of the HTTPS proxy";
 
 /** Lists the chosen nodes by their names. */
 export function proxyStatuses(
@@ -36,7 +36,7 @@ export function proxyStatuses(
       const clash = clashes.find(({ nodeId }) => nodeId === undefined || nodeId === node.id);
       const problem =
         unfitness(node) ??
-        (clash && `${clashText(clash)}, and gets its connections: remove that port from the service`) ??
+        (clash && `${clashText(clash)}, and takes the HTTPS proxy's connections; remove that port from the service`) ??
         linkProblem(node, progress, nowMs);
       const unknown = problem ? "" : unknownProtocol(node, settings) || unknownRules(node, routes);
       const needsUpgrade = unknown !== "";
@@ -47,7 +47,7 @@ export function proxyStatuses(
 
 /** Returns the status of a node that has not confirmed that its proxy has stopped. */
 export function stoppingStatus(node: Node, progress: Progress | undefined, nowMs: number): ProxyStatus {
-  const away = "the node is down: if its HTTPS proxy still runs, it stops when the node is back";
+  const away = "the node is down; if its HTTPS proxy still runs, the proxy stops when the node is back";
   return statusOf(node, progress, isDown(node) ? away : linkProblem(node, progress, nowMs));
 }
 
@@ -57,16 +57,19 @@ function statusOf(node: Node, progress: Progress | undefined, problem: string): 
 }
 
 function unfitness(node: Node): string | undefined {
-  if (isDown(node)) return "the node is down, and gets no changes: start it, or remove it";
-  if (isDockerNode(node.description)) return `the node runs Docker: run "tsctl migrate host" there, ${EXCLUDE}`;
+  if (isDown(node)) return "the node is down, and gets no changes; start the node, or remove it";
+  if (isDockerNode(node.description)) return `the node runs Docker; run "tsctl migrate host" there, ${EXCLUDE}`;
   if (hasFeature(node.description, "http-routes")) return undefined;
-  return `the node ${PHRASE.earlierRelease} of tswarm: upgrade it, ${EXCLUDE}`;
+  return `the node ${PHRASE.earlierRelease} of tswarm; upgrade it, ${EXCLUDE}`;
 }
 
 /** Such a proxy takes the header for a malformed request, so it believes no address. */
 function unknownProtocol(node: Node, { proxyProtocol }: IngressSettings): string {
   if (!proxyProtocol || hasFeature(node.description, "proxy-protocol")) return "";
-  return `the node ${PHRASE.earlierRelease} of tswarm, which refuses connections with the PROXY protocol: upgrade it, ${EXCLUDE}`;
+  return (
+    `the node ${PHRASE.earlierRelease} of tswarm, which refuses connections with the PROXY protocol; ` +
+    `upgrade the node, ${EXCLUDE}`
+  );
 }
 
 function unknownRules(node: Node, routes: readonly ProxyRoute[]): string {
@@ -78,14 +81,14 @@ function unknownRules(node: Node, routes: readonly ProxyRoute[]): string {
   const first = closed ?? hasShare(({ rules }) => rules);
   const effect = closed ? "answers 503 for" : "ignores the settings of";
   return first
-    ? `the node ${PHRASE.earlierRelease} of tswarm, which ${effect} ${first.host}${first.path}: upgrade it, ${EXCLUDE}`
+    ? `the node ${PHRASE.earlierRelease} of tswarm, which ${effect} ${first.host}${first.path}; upgrade the node, ${EXCLUDE}`
     : "";
 }
 
 function linkProblem(node: Node, progress: Progress | undefined, nowMs: number): string {
   const logs = `see the log of tswarmd on ${hostnameOf(node)}`;
-  if (!progress) return `the node's agent is not connected, and gets no changes: ${logs}`;
+  if (!progress) return `the node's agent is not connected, and gets no changes; ${logs}`;
   if (progress.problem !== "") return progress.problem;
   const isLate = nowMs - (progress.owesSinceMs ?? nowMs) >= CONFIRM_TIMEOUT_MS;
-  return isLate ? `the node has confirmed no change for ${CONFIRM_TIMEOUT_MS / 1000} s or more: ${logs}` : "";
+  return isLate ? `the node has confirmed no change for ${CONFIRM_TIMEOUT_MS / 1000} s or more; ${logs}` : "";
 }

@@ -22,7 +22,8 @@ export function checkRedirects(
     if (known.has(loop)) continue;
     const exact = matchOf(path) === "exact" ? "" : `, or set ${routeLabel(route.name, "path-match")}=exact`;
     throw invalidArgument(
-      `label ${routeLabel(route.name, "redirect")}: it would loop (${loop}): give its target a route that does not lead back${exact}`,
+      `label ${routeLabel(route.name, "redirect")}: the redirect would loop (${loop}); ` +
+        `give its target a route that does not lead back${exact}`,
     );
   }
 }

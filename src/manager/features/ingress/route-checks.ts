@@ -106,12 +106,14 @@ function checkNetworks(read: StoreReader, spec: ServiceSpec, before: ServiceSpec
     const network = read.get("network", target);
     if (!network || nodeLocalDriver(network) === undefined || known.includes(target)) continue;
     throw invalidArgument(
-      `label ${label}: ${caller} cannot reach tasks on the node-local network ${network.spec?.annotations?.name}: leave out the network`,
+      `label ${label}: ${caller} cannot reach tasks on the node-local network ${network.spec?.annotations?.name}; ` +
+        "leave out the network",
     );
   }
   if (before || read.all("network").some((network) => network.spec?.ingress)) return;
   throw failedPrecondition(
-    `label ${label} needs the ingress network, but there is none: run "tsctl network create --ingress ingress"`,
+    `label ${label} needs the ingress network, which does not exist; ` +
+      'to create the network, run "tsctl network create --ingress ingress"',
   );
 }
 
@@ -127,7 +129,8 @@ function checkClaims(routing: HttpRouting, before: HttpRouting | undefined, riva
       ) ?? [];
     if (route === undefined) continue;
     throw invalidArgument(
-      `route ${route} is already in use by service ${serviceName(service)}: remove it there, or set ${HTTP_WEIGHT_LABEL} on both services to share it`,
+      `route ${route} is already in use by service ${serviceName(service)}; ` +
+        `remove the route from that service, or set ${HTTP_WEIGHT_LABEL} on both services to share the route`,
     );
   }
 }
@@ -154,7 +157,8 @@ function checkSources(
     const present = rivals.filter(({ routing }) => routing.hosts.includes(host)).map(({ service }) => service);
     if (present.length === 0 || present.some((service) => sourceOf(service.spec) === wanted)) continue;
     throw invalidArgument(
-      `host ${host} has the certificate ${sourceOf(present[0]!.spec)} in service ${serviceName(present[0]!)}, not ${wanted}: give both services the same ${HTTP_CERTIFICATE_LABEL}`,
+      `host ${host} has the certificate ${sourceOf(present[0]!.spec)} in service ${serviceName(present[0]!)}, not ${wanted}; ` +
+        `give both services the same ${HTTP_CERTIFICATE_LABEL}`,
     );
   }
 }
@@ -169,7 +173,8 @@ function checkLimits(routing: HttpRouting, before: HttpRouting | undefined, othe
     const count = countOf(withOthers(routing));
     if (count <= limit || count <= countOf(withOthers(before))) continue;
     throw failedPrecondition(
-      `label ${HTTP_HOST_LABEL}: the cluster would have ${count} ${what}, but the limit is ${limit}: remove some, or use wildcards`,
+      `label ${HTTP_HOST_LABEL}: the cluster would have ${count} ${what}, but the limit is ${limit}; ` +
+        "remove some, or use wildcards",
     );
   }
 }
@@ -180,7 +185,7 @@ export function checkHttpLabels(spec: ServiceSpec, stored: ServiceSpec | undefin
   if (hasSameHttpLabels(labels, stored?.annotations?.labels)) return;
   if (!orInvalid(HttpLabelError, () => parseHttpRouting(labels)) || !isJob(spec)) return;
   const label = hasHostlessCheck(labels) ? HTTP_CHECK_LABEL : HTTP_HOST_LABEL;
-  throw invalidArgument(`label ${label}: a job cannot have ${httpUse(labels)}: use the mode replicated or global`);
+  throw invalidArgument(`label ${label}: a job cannot have ${httpUse(labels)}; use the mode replicated or global`);
 }
 
 /** Checks the certificates that a deployment renews, and lists what would keep its routes from working. */
@@ -206,5 +211,7 @@ export function checkNetworkRemoval(read: StoreReader, network: Network): void {
       `${refusal}: service ${serviceName(routed)} has ${httpUse(routed.spec?.annotations?.labels)} over it`,
     );
   if (ingressSettings(read).isEnabled)
-    throw failedPrecondition(`${refusal}: the HTTPS proxy needs it; run "tsctl ingress disable" first`);
+    throw failedPrecondition(
+      `${refusal}: the HTTPS proxy needs it; to turn the proxy off first, run "tsctl ingress disable"`,
+    );
 }

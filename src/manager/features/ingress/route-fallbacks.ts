@@ -13,13 +13,13 @@ import { serviceName } from "../../calls/names.js";
  */
 export function fallbackOf(read: StoreReader, service: Service, name: string): Fallback | string {
   const page = serviceNamed(read, name, service);
-  if (!page) return `there is no service ${name}: give the name of one that is deployed`;
-  if (page.id === service.id) return `${name} is the service itself: name another one`;
+  if (!page) return `there is no service ${name}: give the name of a deployed service`;
+  if (page.id === service.id) return `${name} is the service itself; name another service`;
   const { target, fallbackFor = [] } = serviceRouting(page.spec)?.routes[0] ?? {};
   if (target && fallbackFor.some((user) => user === "*" || serviceNamed(read, user, page)?.id === service.id))
     return { serviceId: page.id, port: target.port, isH2c: target.isH2c, isTls: target.isTls ?? false };
   const labels = `${HTTP_FALLBACK_FOR_LABEL}=${serviceName(service)}${target ? "" : ` and ${HTTP_PORT_LABEL}`}`;
-  return `service ${serviceName(page)} does not allow it: give that service ${labels}`;
+  return `service ${serviceName(page)} does not accept being a fallback: give that service ${labels}`;
 }
 
 /** Returns the service that the labels of `author` mean by a name: that of its stack, or else the one of that name. */

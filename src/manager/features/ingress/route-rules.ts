@@ -37,7 +37,8 @@ const IDENTITY_HEADERS = [
 /** A login service may set these, but on a route without one they are the client's own credentials. */
 const CREDENTIAL_HEADERS = ["authorization", "cookie"];
 const NONE_TRUSTED =
-  'trusted-proxies-only would admit nobody, since no proxy is trusted: run "tsctl ingress enable --trusted-proxy PREFIX" first';
+  "trusted-proxies-only would admit nobody, since no proxy is trusted; " +
+  'to trust a proxy, run "tsctl ingress enable --trusted-proxy PREFIX"';
 const NO_RULES = JSON.stringify(RouteRules.create());
 
 export interface ResolvedRoute {
@@ -79,7 +80,7 @@ export function resolveRoutes(
       const { rules, passwordFile } = rulesOf(read, layersOf(read, route, spec?.annotations?.labels[STACK_LABEL]));
       const { redirect, upstream, stripsPrefix = false } = route;
       if (!(route.target ?? redirect ?? upstream ?? rules.denies))
-        throw new Closed("a policy switches deny off, and the route has no port: give it one");
+        throw new Closed("a policy switches deny off, and the route has no port; give the route a port");
       if (upstream || rules.forwardAuth?.serviceId === "") checkWayOut(read, spec);
       const isBalanced = algorithm !== "round-robin" && !redirect && !upstream;
       return {
@@ -181,7 +182,9 @@ function passwordFileOf(read: StoreReader, name: string, stack: string | undefin
   const { annotations, data = new Uint8Array(), driver, templating } = secret.spec ?? {};
   const text = Buffer.from(data).toString();
   const problem =
-    driver?.name || templating?.name ? "the HTTPS proxy cannot use a driver or a template" : passwordFileProblem(text);
+    driver?.name || templating?.name
+      ? "the HTTPS proxy cannot use a secret that has a driver or is a template"
+      : passwordFileProblem(text);
   if (problem) throw new Closed(`secret ${annotations?.name}: ${problem}`);
   return { secretId: secret.id, text };
 }
@@ -197,12 +200,15 @@ function forwardAuthOf(read: StoreReader, url: URL, stack: string | undefined): 
   const target = routes?.find((route) => route.target?.port === port)?.target;
   if (!service || !target) {
     throw new Closed(
-      `no service ${url.hostname} has a route to port ${port}: deploy the login service with one, or correct forward-auth`,
+      `no service ${url.hostname} has a route to port ${port}; ` +
+        "deploy the login service with such a route, or correct forward-auth",
       true,
     );
   }
   const scheme = target.isTls ? "https:" : "http:";
   if (url.protocol !== scheme)
-    throw new Closed(`the route of service ${url.hostname} has another protocol: begin forward-auth with ${scheme}//`);
+    throw new Closed(
+      `the route of service ${url.hostname} has another protocol; begin the URL of forward-auth with ${scheme}//`,
+    );
   return { upstream, serviceId: service.id };
 }

@@ -57,6 +57,7 @@ export function refuseReplacedSecret(read: StoreReader, name: string): void {
   const newest = newestOf(read, name)?.spec?.annotations?.name ?? name;
   if (newest === name || !read.all("service").some(({ spec }) => routeSecrets(read, spec).includes(newest))) return;
   throw failedPrecondition(
-    `routes use ${newest}, which has replaced secret ${name}: deploy with tsctl, or remove secret ${name} and deploy again`,
+    `secret ${name} was replaced by ${newest}, which routes use now; ` +
+      `deploy with tsctl, or remove secret ${name} and deploy again`,
   );
 }

@@ -39,8 +39,8 @@ export const MAX_CLUSTER_HOSTS = 2000;
 export const MAX_CLUSTER_ROUTES = 5000;
 /** The rules of all routes, each counted for every host and path, and the password files. */
 const MAX_RULES_BYTES = 768 * 1024;
-const TOO_LARGE = `the settings of all routes exceed ${MAX_RULES_BYTES / 1024} KiB: shorten some, or use wildcards`;
-const HELD = "its service is held since the cluster was recovered, so only the nodes that have survived serve it";
+const TOO_LARGE = `the settings of all routes exceed ${MAX_RULES_BYTES / 1024} KiB; shorten some settings, or use wildcards`;
+const HELD = "its service is held since the cluster was recovered, so only the surviving nodes serve the route";
 
 export interface RouteTable {
   /** Sorted by host, then by path. */
@@ -130,7 +130,7 @@ function claimantsOf(
     const count = routeNames(routing).length;
     const hostCount = hosts.size + routing.hosts.filter((host) => !hosts.has(host)).length;
     if (hostCount > MAX_CLUSTER_HOSTS || routeCount + count > MAX_CLUSTER_ROUTES) {
-      const text = `its routes are not served: a cluster has at most ${MAX_CLUSTER_HOSTS} hosts and ${MAX_CLUSTER_ROUTES} routes`;
+      const text = `its routes are not served, because a cluster has at most ${MAX_CLUSTER_HOSTS} hosts and ${MAX_CLUSTER_ROUTES} routes`;
       unmet.push({ serviceId: service.id, text });
       continue;
     }
@@ -184,8 +184,10 @@ function denyLeftRoute(routes: ProxyRoute[], { host, path, leftBy }: LeftRoute, 
   const shares = covering.shares.map((share) => ({ ...share, rules: RouteRules.fromPartial({ denies: true }) }));
   const at = routes.findLastIndex((route) => route.host < host || (route.host === host && route.path < path)) + 1;
   routes.splice(at, shared ? 1 : 0, { ...covering, host, path, shares });
-  const remedy = shared ? "change a label of the route" : "name it in the routes of a service";
-  const text = `route ${host}${path} answers 403, because service ${leftBy} was removed with its access rules: to serve it, ${remedy}`;
+  const remedy = shared ? "change a label of the route" : "add the route to a service";
+  const text =
+    `route ${host}${path} answers 403, because service ${leftBy} was removed with its access rules; ` +
+    `to serve the route again, ${remedy}`;
   unmet.push(...shares.map(({ serviceId }) => ({ serviceId, text })));
 }
 
@@ -197,15 +199,15 @@ function sharesOf(name: string, queue: readonly Claimant[], unmet: UnmetClaim[])
   const served = queue.filter((one) => one === holder || (hasWeight(holder) && hasWeight(one)));
   tell(
     queue.filter((one) => !served.includes(one)),
-    `route ${name} stays with service ${nameOf(holder)}, which had it first`,
+    `route ${name} is served by service ${nameOf(holder)}, which had the route first`,
   );
   if (served.every(({ route }) => route.weight === 0))
-    tell(served, `route ${name} sends no requests to any task: all of its services have the weight 0`);
+    tell(served, `route ${name} sends no requests to any task, because all of its services have the weight 0`);
   // A canary that lacks the access rules must not open its part of the route.
   const guard = served.find(({ rules }) => isProtected(rules));
   const open = guard ? served.filter(({ rules }) => !isProtected(rules)) : [];
   if (guard) {
-    const text = `route ${name} has the access rules of service ${nameOf(guard)}, which shares it: give both the same`;
+    const text = `route ${name} has the access rules of service ${nameOf(guard)}, which shares it: give both services the same rules`;
     tell(open, text, { hasRemedy: true });
   }
   return served.map((one): RouteShare => {

@@ -54,7 +54,9 @@ function lostMiddlewares(read: StoreReader, serviceIds: readonly string[]): read
   );
   return serviceIds.flatMap((serviceId) => {
     const text = lackingMiddlewares(read.get("service", serviceId)?.spec, around);
-    return text ? { serviceId, text: `${text}: "tsctl ingress convert" prints the labels for that` } : [];
+    return text
+      ? { serviceId, text: `${text}; to print the equivalent tswarm labels, run "tsctl ingress convert"` }
+      : [];
   });
 }
 
@@ -63,7 +65,7 @@ function bypasses(read: StoreReader, routes: readonly ProxyRoute[]): readonly Un
   const found = new Map<string, UnmetClaim>();
   for (const { serviceId, target, rules } of routes.flatMap(({ shares }) => shares)) {
     if (!bypassOf(read.get("service", serviceId)?.spec, target?.port, rules)) continue;
-    const text = `port ${target!.port} is also published, where the access rules of its route do not apply: remove the published port`;
+    const text = `port ${target!.port} is also published, where the access rules of its route do not apply; remove the published port`;
     found.set(serviceId, { serviceId, text });
   }
   return [...found.values()];

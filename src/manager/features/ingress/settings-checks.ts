@@ -94,7 +94,7 @@ export function checkAgainstCluster(read: StoreReader, settings: IngressSettings
     checkManagers(read, selfId, "http-routes", "the HTTPS proxy");
     if (!read.all("network").some(({ spec }) => spec?.ingress)) {
       throw failedPrecondition(
-        'the HTTPS proxy needs the ingress network: run "tsctl network create --ingress ingress"',
+        'the HTTPS proxy needs the ingress network; to create the network, run "tsctl network create --ingress ingress"',
       );
     }
   }
@@ -102,19 +102,21 @@ export function checkAgainstCluster(read: StoreReader, settings: IngressSettings
   const hasProxies = (one: IngressSettings) => read.all("node").some((node) => isProxyNode(one, node));
   if (hasProxies(before) && !hasProxies(settings)) {
     throw failedPrecondition(
-      `no node matches ${settings.constraints.join(" and ")}, so the HTTPS proxy would stop on all nodes: correct the constraints, or label a node first`,
+      `no node matches ${settings.constraints.join(" and ")}, so the HTTPS proxy would stop on all nodes; ` +
+        "correct the constraints, or label a node first",
     );
   }
   for (const clash of portClashes(read)) {
     const node = read.get("node", clash.nodeId ?? "");
     if (clash.nodeId === undefined && !before.isEnabled) {
       throw failedPrecondition(
-        `${clashText(clash)}, but the HTTPS proxy needs it: remove that port from the service first`,
+        `${clashText(clash)}, but the HTTPS proxy needs that port; remove the port from the service first`,
       );
     }
     if (isProxyNode(settings, node) && !isProxyNode(before, node)) {
       throw failedPrecondition(
-        `${clashText(clash)} on ${hostnameOf(node)}, but the HTTPS proxy needs it: move the service, or exclude the node by a constraint`,
+        `${clashText(clash)} on ${hostnameOf(node)}, but the HTTPS proxy needs that port; ` +
+          "move the service, or exclude the node with a constraint",
       );
     }
   }
@@ -124,7 +126,8 @@ function checkNoneNeedsTrust(read: StoreReader): void {
   const route = routeTable(read).routes.find(({ shares }) => shares.some(({ rules }) => rules?.needsTrustedProxy));
   if (!route) return;
   throw failedPrecondition(
-    `a route of ${route.host} admits only trusted proxies, and none would be left: keep one, or remove trusted-proxies-only first`,
+    `a route of ${route.host} admits only trusted proxies, and none would be left; ` +
+      "keep a trusted proxy, or remove trusted-proxies-only from the route first",
   );
 }
 
@@ -177,7 +180,7 @@ function checkedSender(text: string): string {
   const prefix = checkedPrefix("PROXY protocol sender", text);
   if (!prefix.endsWith("/0")) return prefix;
   throw invalidArgument(
-    `PROXY protocol sender ${prefix} would let every client choose its address: name the load balancer's addresses`,
+    `PROXY protocol sender ${prefix} would let every client forge its address; list only the load balancer's addresses`,
   );
 }
 
@@ -185,7 +188,9 @@ function checkedPrefix(what: string, text: string): string {
   const range = /^[0-9a-f.:/]{1,50}$/i.test(text) ? rangeOf(text) : undefined;
   if (!range) throw invalidArgument(`${what} ${quoted(text)} is not an address, or a prefix such as 10.1.0.0/16`);
   if (range.first !== parseAddress(text)?.value) {
-    throw invalidArgument(`${what} ${text} has host bits: write the address alone, or ${formatRange(range)}`);
+    throw invalidArgument(
+      `${what} ${text} has host bits; write the address without a prefix length, or write ${formatRange(range)}`,
+    );
   }
   return range.first === range.last ? formatIp(range.family, range.first) : formatRange(range);
 }

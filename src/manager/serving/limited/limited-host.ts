@@ -70,6 +70,6 @@ export function limitedHost(server: Host, store: () => Store | undefined, featur
 function scopeOf(clientName: string | undefined, read: StoreReader, features: Features): Scope {
   const labels = read.all("cluster")[0]?.spec?.annotations?.labels;
   const limit = clientCertificates(labels).find(({ name }) => name === clientName)?.limit;
-  if (!limit) throw permissionDenied("this client certificate was revoked: create a new one on a manager");
+  if (!limit) throw permissionDenied("this client certificate was revoked; create a new certificate on a manager");
   return new Scope(limit, read, features.all);
 }

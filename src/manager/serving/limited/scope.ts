@@ -28,7 +28,7 @@ export class Scope {
   /** @param cause what was asked for beyond the limit */
   refusal(cause?: string): StatusError {
     const rule = `this certificate may only push images, and change the images of ${limitText(this.limit)}`;
-    return permissionDenied(cause ? `${cause}: ${rule}` : rule);
+    return permissionDenied(cause ? `${cause}; ${rule}` : rule);
   }
 
   /** Whether a service is within the limit, or is the job of such a service's pre-start step. */
@@ -86,7 +86,10 @@ export class Scope {
     const facts = this.#imageFacts();
     const repository = repositoryOf(name);
     const other = affectedByPush(name, facts);
-    if (other) throw this.refusal(`${repository} is an image of service ${serviceName(other)}, which is not covered`);
+    if (other)
+      throw this.refusal(
+        `${repository} is an image of service ${serviceName(other)}, which this certificate does not cover`,
+      );
     for (const service of facts.own.filter((one) => usesRepository(one, repository))) {
       const access = serviceHostAccess(service.spec!, (id) => this.read.get("network", id));
       if (access === undefined) continue;
@@ -109,7 +112,10 @@ export class Scope {
       if (IMAGE_ID.test(image))
         throw this.refusal(`${change}, which may be the ID of any image (give a name with a tag)`);
       const owner = imageOwner(image, facts);
-      if (owner) throw this.refusal(`${change}, an image of service ${serviceName(owner)}, which is not covered`);
+      if (owner)
+        throw this.refusal(
+          `${change}, an image of service ${serviceName(owner)}, which this certificate does not cover`,
+        );
     }
   }
 

@@ -75,22 +75,22 @@ const WEAK_CHAIN =
   certificateOf({ key: EC, hosts: [HOST], signer: { name: "Weak", key: RSA } }) +
   certificateOf({ key: WEAK, ca: "Weak", signer: ROOT_SIGNER });
 const REFUSED: readonly (readonly [fault: string, data: string | Buffer, line: RegExp])[] = [
-  ["a password", "correct horse", /no certificate in PEM: join the chain and the key/],
-  ["DER", new X509Certificate(LEAF).raw, /binary \(DER or PKCS #12\): convert it to PEM/],
-  ["no key", LEAF + ISSUER_PEM, /no private key: join/],
+  ["a password", "correct horse", /no certificate in PEM; join the chain and the key/],
+  ["DER", new X509Certificate(LEAF).raw, /binary \(DER or PKCS #12\); convert it to PEM/],
+  ["no key", LEAF + ISSUER_PEM, /no private key; join/],
   ["only a key", KEY, /no certificate/],
-  ["an encrypted key", LEAF + encrypted("pkcs8"), /the private key is encrypted: decrypt it/],
+  ["an encrypted key", LEAF + encrypted("pkcs8"), /the private key is encrypted; decrypt it/],
   ["a key that is encrypted in the old way", LEAF + encrypted("sec1"), /the private key is encrypted/],
-  ["another key", LEAF + pemOf(RSA), /belongs to none of the certificates: add the right key/],
+  ["another key", LEAF + pemOf(RSA), /belongs to none of the certificates; add the right key/],
   ["two keys", WHOLE + pemOf(RSA), /several private keys/],
-  ["a text that is cut off", WHOLE.slice(0, -40), /has no END line: copy/],
+  ["a text that is cut off", WHOLE.slice(0, -40), /has no END line; copy/],
   ["a damaged certificate", encodePem("CERTIFICATE", Buffer.from("damaged")) + KEY, /certificate 1 is damaged/],
   ["a key of SSH", LEAF + encodePem("OPENSSH PRIVATE KEY", Buffer.from("key")), /the private key cannot be read/],
-  ["a short key", withKey(WEAK), /2048 to 8192 bits, not 1024: get a certificate/],
+  ["a short key", withKey(WEAK), /2048 to 8192 bits, not 1024; get a certificate/],
   ["a curve that browsers lack", withKey(ecKey("secp256k1")), /unsupported key \(ec secp256k1\)/],
   ["an issuer with a short key", WEAK_CHAIN + KEY, /OpenSSL refuses the chain \(ca key too small\)/],
   ["a client's certificate", bundleFor([HOST], { extensions: [clientOnly()] }), /not for servers/],
-  ["an expired one", bundleFor([HOST], { notAfterMs: NOW_MS - 1000 }), /expired on 2\d{3}-.*: put a new one/],
+  ["an expired one", bundleFor([HOST], { notAfterMs: NOW_MS - 1000 }), /expired on 2\d{3}-.*; put a new certificate/],
   ["one of tomorrow", bundleFor([HOST], { notBeforeMs: NOW_MS + DAY_MS }), /not valid before/],
   [
     "other names",
@@ -104,7 +104,7 @@ const REFUSED: readonly (readonly [fault: string, data: string | Buffer, line: R
 for (const [fault, data, expected] of REFUSED) {
   test(`a secret is refused in one line: ${fault}`, async (t) => {
     const line = (await storeWith(data)).view((read) => checkOwnCertificate(read, "tls", [HOST], NOW_MS)) ?? "";
-    t.regex(line, /^secret tls: .+: .+$/);
+    t.regex(line, /^secret tls: .+; .+$/);
     t.regex(line, expected);
   });
 }
@@ -115,5 +115,5 @@ test("a wildcard covers one label, and a wildcard route needs the same wildcard"
     store.view((read) => checkOwnCertificate(read, "tls", [HOST, host], NOW_MS)) === undefined;
   const hosts = ["www.shop.test", "*.shop.test", "a.b.shop.test", "*.www.shop.test", "*.test", "myshop.test"];
   t.deepEqual(hosts.filter(covers), ["www.shop.test", "*.shop.test"]);
-  t.regex(store.view((read) => checkOwnCertificate(read, "other", [HOST], NOW_MS)) ?? "", /^secret other not found: /);
+  t.regex(store.view((read) => checkOwnCertificate(read, "other", [HOST], NOW_MS)) ?? "", /^secret other not found; /);
 });

@@ -62,7 +62,7 @@ test("certificates are made anew when a leader of an earlier release has dropped
   bed.lead();
   const certificate = await bed.untilServed("wiki", before);
   t.true(certificate.verify(new X509Certificate(bed.leader.privateRoot()).publicKey));
-  t.regex(bed.lines.join(), /sealing key is lost/);
+  t.regex(bed.lines.join(), /private keys is lost/);
 });
 
 test("a secret is served from its creation on, also after it has expired, which its status says", async (t) => {
@@ -114,7 +114,7 @@ test("without a proxy, no name is looked up and no CA is asked", async (t) => {
   const bed = await Bed.create(t, { settings: { acmeDirectory: "https://ca.test/dir" }, lookUp });
   bed.lead();
   await bed.route("shop.test");
-  t.truthy(await bed.untilProblem("shop.test", Cause.CERTIFICATE_NO_PROXY, /^no HTTPS proxy runs/));
+  t.truthy(await bed.untilProblem("shop.test", Cause.CERTIFICATE_NO_PROXY, /^no HTTPS proxy is running/));
 });
 
 test("a host that waits for an HTTP-01 challenge is served a self-signed certificate, unless a wildcard covers it", async (t) => {

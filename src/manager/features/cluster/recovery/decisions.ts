@@ -38,7 +38,9 @@ export function refuseOldFiles(read: StoreReader, { keptNames, changesSecrets }:
 
 function oldFiles({ name }: HeldService): StatusError {
   return failedPrecondition(
-    `these files are older than what runs of service ${name}, which is held since the cluster was recovered: deploy your newest files, or run "${tsctl("recovery release", name)}" to go back to the recovered settings`,
+    `these files are older than the running version of service ${name}; ` +
+      "the service is held since the cluster was recovered; deploy your newest files; " +
+      `to go back to the recovered settings instead, run "${tsctl("recovery release", name)}"`,
   );
 }
 

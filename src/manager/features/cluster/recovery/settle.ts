@@ -66,7 +66,8 @@ export function refuseNewerCopies(read: StoreReader, names: readonly string[]): 
     if (!pin) continue;
     const node = nodeNameOf(read, pin.recoveryDoubt!.nodeId);
     throw failedPrecondition(
-      `service ${name} is held, because node ${node} has a newer copy of volume ${pin.name} than the recovered cluster knows: to go on with that copy, first run "tsctl volume pin ${pin.name} --node ${node}"`,
+      `service ${name} is held, because node ${node} has a newer copy of volume ${pin.name} than the recovered cluster has on record; ` +
+        `to use the newer copy, first run "tsctl volume pin ${pin.name} --node ${node}"`,
     );
   }
 }

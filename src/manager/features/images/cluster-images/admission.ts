@@ -23,7 +23,10 @@ export function missingImage(
 
 export function noSuchImage(missing: string): string {
   const what = clusterDigest(missing) ? "digest" : "name";
-  return `the cluster has no image ${shortReference(missing)}: check its ${what} with "tsctl image ls --cluster", or send it with "tsctl image push"`;
+  return (
+    `the cluster has no image ${shortReference(missing)}; ` +
+    `check the image's ${what} with "tsctl image ls --cluster", or push the image with "tsctl image push"`
+  );
 }
 
 /** @throws StatusError (INVALID_ARGUMENT) */
@@ -49,7 +52,8 @@ export function withImagePlatform(read: StoreReader, spec: ServiceSpec): Service
   if (chosen.length > 0 && !chosen.some((one) => fitsPlatform(one, platform))) {
     const image = shortReference(containerOf(task)!.image);
     throw invalidArgument(
-      `image ${image} is for ${platform.os}/${platform.architecture}, which is not the service's platform: change that, or push a build for it`,
+      `image ${image} is for ${platform.os}/${platform.architecture}, which is not the service's platform; ` +
+        "change the service's platform, or push an image that is built for it",
     );
   }
   return { ...spec, task };

@@ -134,7 +134,7 @@ export function describeCopies(
   );
   if (blobs.some(({ digest }) => sourcesOf(facts, digest).length === 0)) {
     const { problem, problemNodes } = joined(away);
-    const lost = problem ? `no copy is available (${problem})` : "a layer is on no node";
+    const lost = problem ? `no copy is available (${problem})` : "no node has one of the image's layers";
     return { holderIds, problem: `${lost}: ${PHRASE.pushAgain}`, problemNodes, isLost: true };
   }
   const failures = lacking.flatMap((place) => {

@@ -58,7 +58,10 @@ export function answeringHolders(replicator: BlobReplicator, read: StoreReader):
   const answering = all.filter(({ inventory }) => inventory);
   if (answering.length > 0) return answering;
   const names = all.map(({ name }) => name).join(", ");
-  throw unavailable(`no node that keeps images answers${names && ` (${names})`}: check "tsctl node ls", and try again`);
+  throw unavailable(
+    `none of the nodes that store the cluster's images responds${names && ` (${names})`}; ` +
+      'try again when one of them is ready; to check the nodes, run "tsctl node ls"',
+  );
 }
 
 async function prepare(
@@ -72,7 +75,8 @@ async function prepare(
     checkManagers(tx, nodeId, "cluster-images", CLUSTER_IMAGE.what);
     checkNameCount(tx, storedName(push.name));
     replicator.updateHolders(tx);
-    if (replicator.where(tx).holders.length === 0) throw unavailable("no node that can keep images is up: try again");
+    if (replicator.where(tx).holders.length === 0)
+      throw unavailable("no node that can store images is up; try again later");
     const digest = manifestDigest(push.parts!);
     const known = IMAGES.get(tx, digest);
     if (!known) makeRoom(tx);
@@ -96,10 +100,10 @@ async function commit(
   await replicator.listHolders(true);
   await store.update((tx) => {
     const image = IMAGES.get(tx, digest);
-    if (!image) throw failedPrecondition(`the push of image ${name} has expired: push it again`);
+    if (!image) throw failedPrecondition(`the push of image ${name} has expired; push it again`);
     const { length } = missingDigests(replicator, tx, push);
     if (length > 0)
-      throw failedPrecondition(`the cluster lacks ${counted(length, "layer")} of image ${name}: push it again`);
+      throw failedPrecondition(`the cluster is missing ${counted(length, "layer")} of image ${name}; push it again`);
     checkNameCount(tx, name);
     const nowMs = store.clock.now();
     IMAGES.put(tx, {
@@ -129,7 +133,7 @@ function missingDigests(replicator: BlobReplicator, read: StoreReader, push: Ima
 function checkNameCount(read: StoreReader, name: string): void {
   if (NAMES.get(read, name) || NAMES.all(read).length < MAX_NAMES) return;
   throw resourceExhausted(
-    `the cluster has ${MAX_NAMES} names of images, which is the limit: remove some with "tsctl image rm"`,
+    `the cluster has reached its limit of ${MAX_NAMES} image names; remove some with "tsctl image rm"`,
   );
 }
 
@@ -140,7 +144,7 @@ function makeRoom(tx: RecordWriter): void {
   if (unfinished.length >= MAX_UNFINISHED) IMAGES.remove(tx, unfinished[0]!.digest);
   else if (images.length >= MAX_IMAGES) {
     throw resourceExhausted(
-      `the cluster keeps ${MAX_IMAGES} images, which is the limit: remove some with "tsctl image rm"`,
+      `the cluster has reached its limit of ${MAX_IMAGES} images; remove some with "tsctl image rm"`,
     );
   }
 }

@@ -154,7 +154,10 @@ export class ImageResolver {
     const image = this.#store.view((read) => findImage(read, tag));
     if (image) return { record: { image: `${tag}@${image.digest}`, ids: [] } };
     const { record } = unasked(lookUp);
-    return { record, warning: record && `the name ${tag} was removed, so the service keeps ${recordText(record)}` };
+    return {
+      record,
+      warning: record && `image ${tag} was removed from the cluster, so the service keeps ${recordText(record)}`,
+    };
   }
 
   /** Returns the nodes through which a registry is asked. Credentials go only to managers, which have them anyway, and to nodes that may run the service. */

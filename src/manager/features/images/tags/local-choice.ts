@@ -76,7 +76,7 @@ export function isRefused({ isDenied }: AskRegistryResponse, { effect }: Choice,
 }
 
 export function refusalText(tag: string): string {
-  return `image ${tag} is not in its registry, and no node has it: check its name and tag, or push it first`;
+  return `image ${tag} is not in its registry, and no node has it; check the image's name and tag, or push the image first`;
 }
 
 export function warningText(tag: string, answer: AskRegistryResponse, choice: Choice, { silent }: LocalSurvey): string {

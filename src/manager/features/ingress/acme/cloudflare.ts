@@ -38,7 +38,7 @@ async function recordsPath(api: DnsApi, name: string): Promise<string> {
     const found = zones.find((one) => one.name === zone);
     if (found) return `/zones/${encodeURIComponent(textOf(found.id))}/dns_records`;
   }
-  throw new DnsError(`Cloudflare shows the token no active zone for ${name}`, `use ${PERMISSIONS}`);
+  throw new DnsError(`the Cloudflare token has access to no active zone for ${name}`, `use ${PERMISSIONS}`);
 }
 
 /** @returns the result, if it is a list */
@@ -49,6 +49,6 @@ async function call(api: DnsApi, method: DnsCall["method"], path: string, body?:
   if (success === true || EXISTS.includes(code)) return listOf(result).map(fieldsOf);
   const text = refusalText(api, answer.status, textOf(message));
   if (answer.status === 429 || answer.status >= 500) throw new DnsError(`Cloudflare is not available (${text})`, "");
-  const remedy = `put ${PERMISSIONS} in a new secret, and name it with 'tsctl ingress enable --dns-secret'`;
+  const remedy = `put ${PERMISSIONS} in a new secret, and pass that secret to 'tsctl ingress enable --dns-secret'`;
   throw new DnsError(`Cloudflare refuses the request (${text})`, remedy);
 }

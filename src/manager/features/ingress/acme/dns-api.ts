@@ -61,8 +61,8 @@ export async function callApi(api: DnsApi, { method, path, authorization, body }
   } catch (error) {
     if (!(error instanceof NoAnswerError)) throw error;
     const remedy = /CERT|SIGNATURE/.test(error.code)
-      ? "give it a certificate that the managers' systems trust"
-      : "let every manager connect to it";
+      ? "give the DNS provider a certificate that the managers' hosts trust"
+      : "allow every manager to connect to the DNS provider";
     throw new DnsError(`the DNS provider at ${url.host} cannot be reached: ${error.message}`, remedy);
   } finally {
     agent?.destroy();

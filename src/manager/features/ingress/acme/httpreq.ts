@@ -16,7 +16,7 @@ async function post(api: DnsApi, path: string, { name, value }: Txt): Promise<vo
   const { status, body } = await callApi(api, call);
   if (status >= 200 && status < 300) return;
   const remedy = [401, 403].includes(status)
-    ? "give it a secret with USER:PASSWORD by 'tsctl ingress enable --dns-secret'"
+    ? "put USER:PASSWORD in a secret, and pass that secret to 'tsctl ingress enable --dns-secret'"
     : `see the log of the server at ${new URL(api.endpoint).host}, and check --dns-endpoint`;
   throw new DnsError(`the httpreq server refuses ${path} for ${name} (${refusalText(api, status, body)})`, remedy);
 }

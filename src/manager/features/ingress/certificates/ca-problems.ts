@@ -17,14 +17,14 @@ const ELSEWHERE: Explanation = [
 ];
 const NO_TXT: Explanation = [
   Cause.CERTIFICATE_DNS_CHALLENGE,
-  "check that the domain's name servers are the DNS provider's; the next attempt gives the record more time",
+  "check that the domain uses the DNS provider's name servers; the next attempt waits longer for the TXT record",
 ];
 const BAD_CONTACT: Explanation = [Cause.CERTIFICATE_REFUSED, "give another address: 'tsctl ingress enable --email'"];
 
 /** By the types of RFC 8555 section 6.7. */
 const VALIDATIONS: ReadonlyMap<string, Explanation> = new Map([
   ["dns", [Cause.CERTIFICATE_NO_ADDRESS, "give the name an A or AAAA record in the DNS that the CA sees"]],
-  ["connection", [Cause.CERTIFICATE_PORT_CLOSED, "let the CA reach port 80 at every address of the name"]],
+  ["connection", [Cause.CERTIFICATE_PORT_CLOSED, "open port 80 to the CA at every address of the host name"]],
   ["unauthorized", ELSEWHERE],
   ["incorrectResponse", ELSEWHERE],
   ["tls", ELSEWHERE],
@@ -52,7 +52,7 @@ export function refusalProblem(error: AcmeError, challengeType?: ChallengeType):
   if (type === EARLY) return problemOf(Cause.CERTIFICATE_OTHER, message, "correct the managers' clocks");
   if (isTemporary) return problemOf(Cause.CERTIFICATE_CA_UNREACHABLE, `the CA is not available: ${message}`);
   if (type === "") {
-    const remedy = "check the URL that 'tsctl ingress enable --acme-directory' was given";
+    const remedy = "check the URL that was set with 'tsctl ingress enable --acme-directory'";
     return problemOf(Cause.CERTIFICATE_OTHER, `the CA cannot be used: ${message}`, remedy);
   }
   const ofValidation = isValidation ? VALIDATIONS.get(type) : undefined;
@@ -65,10 +65,14 @@ export function unreachableProblem({ message, code }: NoAnswerError, directory: 
   const { host } = new URL(directory);
   const cause = Cause.CERTIFICATE_CA_UNREACHABLE;
   if (!/CERT|SIGNATURE|INVALID_CA/.test(code)) {
-    return problemOf(cause, `the CA at ${host} cannot be reached: ${message}`, "let every manager connect to it");
+    return problemOf(
+      cause,
+      `the CA at ${host} cannot be reached: ${message}`,
+      "allow every manager to connect to the CA",
+    );
   }
   const remedy = /ALTNAME|EXPIRED|NOT_YET/.test(code)
     ? "check the directory's URL, the CA's own certificate and the managers' clocks"
-    : "give its root with 'tsctl ingress enable --acme-roots FILE'";
+    : "add the CA's root certificate with 'tsctl ingress enable --acme-roots FILE'";
   return problemOf(cause, `the CA at ${host} is not trusted: ${message}`, remedy);
 }

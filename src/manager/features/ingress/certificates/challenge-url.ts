@@ -77,7 +77,7 @@ export function judge(
   const passOn = `let it pass ${CHALLENGES} on to the proxy nodes`;
   if (kind === "redirected" && !isPartial) {
     const text = `${host} points to ${address}, which redirects the CA's challenge to HTTPS, where it fails (${detail})`;
-    const remedy = `if that is a CDN, ${passOn}, without a redirect or without checking their certificate, or use ${BY_DNS}; otherwise ${correct}`;
+    const remedy = `if that is a CDN, ${passOn}, without a redirect or without checking the proxy nodes' certificate, or use ${BY_DNS}; otherwise ${correct}`;
     return problemOf(Cause.CERTIFICATE_POINTS_ELSEWHERE, text, isProxy ? OTHER_PROGRAM : remedy);
   }
   if (kind !== "closed") {

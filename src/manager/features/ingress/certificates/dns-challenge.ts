@@ -36,9 +36,11 @@ export async function publishTxt(job: DnsJob, subject: Subject, value: string): 
     const server = await names.lacking(name, value);
     if (server === undefined) return pause(job, settleMs);
     if (clock.now() >= addedMs + USUAL_MS) {
-      const text = `${server} does not show the TXT record ${name} yet; the CA is asked after ${patienceMs / MINUTE_MS} minutes in any case`;
+      const text =
+        `${server} does not show the TXT record ${name} yet; ` +
+        `after ${patienceMs / MINUTE_MS} minutes, the CA is asked to validate the record anyway`;
       const remedy =
-        "if your network has its own view of the domain, use 'tsctl ingress enable --dns-resolver 1.1.1.1'";
+        "if your network resolves the domain differently (split DNS), use 'tsctl ingress enable --dns-resolver 1.1.1.1'";
       throw new LocalFailure(problemOf(Cause.CERTIFICATE_DNS_CHALLENGE, text, remedy));
     }
     await pause(job, POLL_MS);

@@ -21,12 +21,12 @@ export function wildcardProblem(host: string, settings: IngressSettings): Certif
   return problemOf(
     CertificateCause.CERTIFICATE_DNS_CHALLENGE,
     `the wildcard ${host} needs DNS-01`,
-    `add its domain with 'tsctl ingress enable --dns-domain', or set ${HTTP_CERTIFICATE_LABEL} to private, secret:NAME or none`,
+    `add the wildcard's domain with 'tsctl ingress enable --dns-domain', or set ${HTTP_CERTIFICATE_LABEL} to private, secret:NAME or none`,
   );
 }
 
 /** Refuses the wildcards for which an ACME CA would give no certificate. @throws StatusError (INVALID_ARGUMENT) */
 export function checkWildcards(hosts: readonly string[], settings: IngressSettings): void {
   const [problem] = hosts.flatMap((host) => wildcardProblem(host, settings) ?? []);
-  if (problem) throw invalidArgument(`${problem.text}: ${problem.remedy}`);
+  if (problem) throw invalidArgument(`${problem.text}; ${problem.remedy}`);
 }

@@ -28,7 +28,7 @@ export function checkedDns(dns: DnsSettings | undefined): DnsSettings | undefine
   const provider = DNS_PROVIDERS.get(name);
   if (!provider) {
     const what = name ? `DNS provider ${quoted(name)} is not built in` : "DNS-01 needs a provider";
-    throw invalidArgument(`${what}: give --dns-provider cloudflare, or httpreq for any other`);
+    throw invalidArgument(`${what}; use --dns-provider cloudflare, or --dns-provider httpreq for any other provider`);
   }
   const missing = [
     domains.length === 0 && "--dns-domain",
@@ -59,7 +59,8 @@ function checkedEndpoint(text: string): string {
   const url = text.length <= MAX_URL_LENGTH && URL.canParse(text) ? new URL(text) : undefined;
   if (!url || !/^https?:$/.test(url.protocol) || url.href !== url.origin + url.pathname) {
     throw invalidArgument(
-      "the DNS endpoint must be a URL such as https://dns.example.com/acme, without a query or a password, which belongs in --dns-secret",
+      "the DNS endpoint must be a URL such as https://dns.example.com/acme, without a query or a password; " +
+        "a password belongs in --dns-secret",
     );
   }
   return url.href.replace(/\/+$/, "");
@@ -89,15 +90,16 @@ export function checkDnsSecret(read: StoreReader, { provider, secret }: DnsSetti
   // The name is not repeated, since it may be the token itself.
   if (credential === undefined) {
     throw invalidArgument(
-      '--dns-secret names no secret: create one with "tsctl secret create NAME FILE", and give its name',
+      '--dns-secret must be the name of an existing secret; to create a secret, run "tsctl secret create NAME FILE"',
     );
   }
   const wanted = DNS_PROVIDERS.get(provider)!.wrongCredential(credential);
-  if (wanted) throw invalidArgument(`secret ${secret} must hold ${wanted}: create another one`);
+  if (wanted) throw invalidArgument(`secret ${secret} must hold ${wanted}; create another secret`);
   const { service } = serviceGiven(read, [secret], (spec) => secretsOfTask(read, spec?.task)) ?? {};
   if (service === undefined) return;
   throw failedPrecondition(
-    `secret ${secret} has been given to service ${service}, and only managers may have the DNS provider's secret: create another one`,
+    `secret ${secret} has been given to service ${service}; only managers may have the DNS provider's secret; ` +
+      "create a separate secret for the DNS provider",
   );
 }
 
@@ -110,7 +112,8 @@ export function checkNoDnsSecret(read: StoreReader, { task }: ServiceSpec): void
   const name = ingressSettings(read).dns && secretsOfTask(read, task).find((one) => isDnsSecret(read, one));
   if (!name) return;
   throw invalidArgument(
-    `secret ${name} belongs to the DNS provider of the HTTPS proxy, and only managers may have it: give the service another secret`,
+    `secret ${name} belongs to the DNS provider of the HTTPS proxy, and only managers may have it; ` +
+      "give the service another secret",
   );
 }
 
@@ -118,7 +121,8 @@ export function checkNoDnsSecret(read: StoreReader, { task }: ServiceSpec): void
 export function checkDnsSecretRemoval(read: StoreReader, name: string): readonly never[] {
   if (!isDnsSecret(read, name)) return [];
   throw invalidArgument(
-    `secret '${name}' is in use by the DNS provider of the HTTPS proxy: name another with "tsctl ingress enable --dns-secret", or clear --dns-provider`,
+    `secret '${name}' is in use by the DNS provider of the HTTPS proxy; ` +
+      'choose another secret with "tsctl ingress enable --dns-secret", or clear --dns-provider',
     { kind: "in-use" },
   );
 }

@@ -33,7 +33,7 @@ export interface HostJobsOptions extends Omit<Job, "signal"> {
 
 const NO_PROXY = problemOf(
   Cause.CERTIFICATE_NO_PROXY,
-  "no HTTPS proxy runs that could answer the CA's challenge",
+  "no HTTPS proxy is running to answer the CA's challenge",
   "see the state of the nodes in 'tsctl ingress inspect --pretty'",
 );
 

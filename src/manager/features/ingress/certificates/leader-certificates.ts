@@ -283,7 +283,10 @@ export class LeaderCertificates implements Certificates {
     const { store, log } = this.#options;
     return this.#startAt(0, REMOVAL, "remove", async () => {
       await store.batch(ids, (tx, id) => tx.get("resource", id) && tx.remove("resource", id));
-      log("certificates: their sealing key is lost, so all of them and the private CA are made anew", "warning");
+      log(
+        "certificates: the key that encrypts their private keys is lost, so all certificates and the private CA are created again",
+        "warning",
+      );
     });
   }
 

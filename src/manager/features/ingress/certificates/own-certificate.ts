@@ -30,7 +30,7 @@ export function checkOwnCertificate(
 ): string | undefined {
   for (const host of hosts) {
     const { problem } = ownCertificate(read, secretName, host, nowMs);
-    if (problem) return `${problem.text}: ${problem.remedy}`;
+    if (problem) return `${problem.text}; ${problem.remedy}`;
   }
   return undefined;
 }
@@ -38,7 +38,7 @@ export function checkOwnCertificate(
 /** Like {@link checkOwnCertificate}, whatever the names in the certificate are. */
 export function unusableSecret(read: StoreReader, secretName: string, nowMs: number): string | undefined {
   const { problem } = ownCertificate(read, secretName, undefined, nowMs);
-  return problem && `${problem.text}: ${problem.remedy}`;
+  return problem && `${problem.text}; ${problem.remedy}`;
 }
 
 /** @param host the name that the certificate has to cover, if any */
@@ -52,7 +52,8 @@ export function ownCertificate(
     problem: problemOf(CertificateCause.CERTIFICATE_BAD_SECRET, `secret ${secretName}${text}`, remedy),
   });
   const data = read.find("secret", "name", nameKey(secretName))[0]?.spec?.data;
-  if (!data) return bad(" not found", "create it from a PEM file with the chain and the key");
+  if (!data)
+    return bad(" not found", "create the secret from a PEM file with the certificate chain and the private key");
   const reading = getOrAdd(READINGS, data, () => readingOf(data));
   if (reading instanceof CertificateError) {
     const end = reading.message.lastIndexOf(": ");
@@ -60,15 +61,18 @@ export function ownCertificate(
   }
   const { served, names } = reading;
   if (host !== undefined && !coversHost(names, host)) {
-    return bad(`: the certificate is for ${namesText(names)}, not for ${host}`, "use one that covers this name");
+    return bad(
+      `: the certificate is for ${namesText(names)}, not for ${host}`,
+      "use a certificate that covers this name",
+    );
   }
   if (served.notAfterMs <= nowMs) {
     const text = `: the certificate expired on ${utcText(served.notAfterMs)}`;
-    return { served, ...bad(text, "put a new one in a new secret, and name that in the route") };
+    return { served, ...bad(text, "put a new certificate in a new secret, and name that secret in the route") };
   }
   if (served.notBeforeMs > nowMs + BACKDATE_MS) {
     const text = `: the certificate is not valid before ${utcText(served.notBeforeMs)}`;
-    return { served, ...bad(text, "use it from then on, or correct the managers' clocks") };
+    return { served, ...bad(text, "wait until then, or correct the managers' clocks") };
   }
   return { served };
 }

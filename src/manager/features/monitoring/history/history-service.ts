@@ -54,7 +54,7 @@ export async function rollBack(context: ControlContext, request: RollBackRequest
     if (found) return found;
     const numbers = rangesText(kept.map((one) => one.revision.number));
     throw notFound(
-      `service ${service.spec?.annotations?.name} has no revision ${request.revision}: it keeps ${numbers}`,
+      `service ${service.spec?.annotations?.name} has no revision ${request.revision}; its history has ${numbers}`,
     );
   });
   await rollBackToSpec(context, request, { number: revision.number, spec: revision.spec!, specVersion });

@@ -69,7 +69,10 @@ export function rollbackNotes(read: StoreReader, { stack, number }: Release): re
       .filter((one) => one.number >= number && !hasConverged(one) && (one !== newest || isChanged))
       .map((one) => `release ${one.number} did not converge${one.number === number ? "" : ", and is skipped"}`),
     ...(isChanged
-      ? [`the services were changed after release ${newest.number}: that is undone, and kept as a release`]
+      ? [
+          `the services were changed after release ${newest.number}; ` +
+            "these changes are undone, and saved in the history as a release",
+        ]
       : []),
   ];
 }
@@ -88,7 +91,7 @@ export function restorableRelease(read: StoreReader, stack: string, number: numb
     const what = wanted
       ? `release ${wanted}`
       : `earlier release${releases.some(({ doubt }) => doubt) ? " that converged" : ""}`;
-    throw notFound(`the stack ${stack} has no ${what}: see "tsctl stack history ${stack}"`);
+    throw notFound(`the stack ${stack} has no ${what}; to list its releases, run "tsctl stack history ${stack}"`);
   }
   const obstacle = obstacleOf(read, release, releases, name);
   if (obstacle) throw failedPrecondition(`release ${wanted} of ${stack} cannot be restored: ${obstacle}`);
@@ -107,7 +110,7 @@ export function obstacleOf(
   for (const { name, id, revision } of release.services) {
     if (only !== undefined && name !== only) continue;
     const spec = findRevision(read, id, revision)?.revision.spec;
-    if (!spec) return `the history lacks the settings of service ${name}`;
+    if (!spec) return `the settings of service ${name} are no longer in the history`;
     const ofRoutes = routeSecrets(read, spec).filter((one) => read.find("secret", "name", nameKey(one)).length === 0);
     const [missing] = [...missingObjects(read, spec), ...ofRoutes.map((one) => `secret ${one}`)];
     if (missing) return `the ${missing} of service ${name} was removed`;

@@ -67,12 +67,13 @@ export class Checker implements Reconciler {
   whyNoHeartbeat(read: StoreReader): string {
     if (isRehearsal(read)) return "the cluster is a rehearsal";
     const nowMs = this.#context.store.clock.now();
-    if (nowMs - (this.#checkedMs ?? nowMs) > STALLED_MS) return "the leader's checks fail: see its log";
+    if (nowMs - (this.#checkedMs ?? nowMs) > STALLED_MS)
+      return "the leader's checks for problems fail; see the log of tswarmd on the leader";
     const alerts = storedAlerts(read).filter(({ isSilenced }) => !isSilenced);
     const targets = TARGETS.all(read).filter((target) => !isHeartbeat(target));
     if (targets.length === 0) {
       const hasError = alerts.some(({ severity }) => severity === "error");
-      return hasError ? "the cluster has an error, and no target for messages" : "";
+      return hasError ? "the cluster has an error, and no notification target is set up to report it" : "";
     }
     const allFail = targets.every(({ name, error }) => error && alerts.some(({ id }) => id === `notify/${name}`));
     return allFail ? "messages reach no target" : "";

@@ -21,7 +21,7 @@ export interface ReleaseNews {
 
 const OUTCOMES = {
   deployed: "has succeeded",
-  detached: "was started, and nobody has waited for its outcome",
+  detached: "was started, and its outcome is unknown because the command did not wait",
   failed: "has failed",
   interrupted: "was interrupted or superseded",
 };

@@ -74,7 +74,9 @@ function silencesService(context: FeatureContext) {
           (one) => JSON.stringify(SilenceScope.fromPartial(one.scope!)) === JSON.stringify(scope),
         );
         if (!same && others.length >= MAX_SILENCES) {
-          throw resourceExhausted(`a cluster has at most ${MAX_SILENCES} silences: end one with "tsctl silence rm"`);
+          throw resourceExhausted(
+            `a cluster has at most ${MAX_SILENCES} silences; remove a silence with "tsctl silence rm"`,
+          );
         }
         const id = same?.id ?? newObjectId(random).slice(0, ID_LENGTH);
         const until = timestampOf(store.clock.now() + spanMs);

@@ -50,7 +50,7 @@ export function targetsService(
       })),
     async addTarget(request, cause) {
       const checked = store.view((read) => newTarget(read, request, nodeId));
-      if (!request.skipsTest) await test(checked, "check the URL and --kind, or add it with --no-test");
+      if (!request.skipsTest) await test(checked, "check the URL and --kind, or add the target with --no-test");
       return store.update((tx) => {
         const target = {
           ...newTarget(tx, request, nodeId),
@@ -91,7 +91,9 @@ function newTarget(read: StoreReader, request: AddNotificationTargetRequest, sel
     throw invalidArgument(`the cluster's name is one line of at most ${MAX_NAME_LENGTH} characters`);
   }
   if (!/^[\w.-]{1,255}$/.test(urlSecret)) {
-    throw invalidArgument('--url-secret takes the name of a secret: store the URL with "tsctl secret create NAME -"');
+    throw invalidArgument(
+      '--url-secret takes the name of a secret; to store the URL in a secret, run "tsctl secret create NAME -"',
+    );
   }
   if (read.find("secret", "name", nameKey(urlSecret)).length === 0) throw notFound(`no such secret: ${urlSecret}`);
   const url = urlIn(read, urlSecret);

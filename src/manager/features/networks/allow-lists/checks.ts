@@ -54,7 +54,8 @@ function checkNodes(spec: ServiceSpec, stored: Service, read: StoreReader): void
       .find((one) => lacks(one) && !isNodeLost(one));
     if (!node) return;
     throw failedPrecondition(
-      `label ${label}: node ${hostnameOf(node)} runs a task of the service, and needs this release of tswarm ${needed}: upgrade the node, or move the task first`,
+      `label ${label}: node ${hostnameOf(node)} runs a task of the service, and needs this release of tswarm ${needed}; ` +
+        "upgrade the node, or move the task first",
     );
   };
   const label = allowLabelOf(spec.annotations);
@@ -75,11 +76,11 @@ function* problemsOf(label: AllowLabel, spec: ServiceSpec | undefined, read: Sto
 
 function* ofPlace(spec: ServiceSpec, read: StoreReader): Iterable<string> {
   const owner = ownerName(spec.task);
-  if (owner !== undefined) yield `the service uses the network of ${owner}: set the label there`;
+  if (owner !== undefined) yield `the service uses the network of ${owner}; set the label on that service instead`;
   for (const { target } of serviceNetworks(spec)) {
     const network = read.get("network", target) ?? read.find("network", "name", nameKey(target))[0];
     if (nodeLocalDriver(network)) {
-      yield `it cannot be enforced on network ${network!.spec?.annotations?.name}: use overlay networks only`;
+      yield `the list cannot be enforced on network ${network!.spec?.annotations?.name}; use overlay networks only`;
     }
   }
 }
@@ -87,14 +88,16 @@ function* ofPlace(spec: ServiceSpec, read: StoreReader): Iterable<string> {
 function* ofClients(list: AllowList, spec: ServiceSpec): Iterable<string> {
   for (const scope of unpublishedScopes(spec)) {
     const { text } = list.entries.find(({ ports }) => scopeText(ports) === scopeText(scope))!;
-    yield `${quoted(text)} names no published port: give the number that clients call, or remove the entry`;
+    yield `${quoted(text)} names no published port; use the published port instead of the container's port, or remove the entry`;
   }
   for (const { text } of idleNones(list.entries)) {
-    yield `${quoted(text)} closes nothing, as other entries allow clients at its ports: remove it, or give them other ports`;
+    yield `${quoted(text)} has no effect, because other entries allow clients at the same ports; ` +
+      "remove the entry, or give the other entries different ports";
   }
 }
 
 function* ofDestinations({ entries }: AllowList): Iterable<string> {
   const nones = entries.filter(({ addresses }) => addresses === "none");
-  if (nones.length > 0 && nones.length < entries.length) yield `"none" cannot stand beside other entries: remove it`;
+  if (nones.length > 0 && nones.length < entries.length)
+    yield '"none" cannot be combined with other entries; remove "none"';
 }

@@ -25,7 +25,7 @@ import { ListKeeper } from "./list-keeper.js";
 import { reviewLists } from "./warnings.js";
 
 const RESERVED = /^(?:com\.)?tswarm[._-]allow/i;
-const SET_BY_MANAGERS = { parse: () => "only tswarm sets it: leave it out" };
+const SET_BY_MANAGERS = { parse: () => "only tswarm sets this label; leave it out" };
 
 const LABELS: readonly Label[] = [
   serviceLabel(ALLOW_FROM_LABEL, "the only clients of the published ports", {
@@ -73,7 +73,7 @@ function neededFilter(task: Task): NeededPlugin | false {
   if (!label) return false;
   const obstacle = listObstacle(task);
   const advice = obstacle
-    ? `the label ${label} cannot be enforced ${obstacle}: remove one of the two`
+    ? `the label ${label} cannot be enforced ${obstacle}; remove either the label or that setting`
     : `the label ${label} needs a node with this release of tswarm and nf_tables`;
   return { type: "Feature", name: `allow-lists ${obstacle ?? ""}`.trim(), excludesDocker: true, advice };
 }

@@ -37,7 +37,8 @@ export function checkDriverChoice(
   for (const [algorithm, names] of namesByText(services.map((one) => [serviceName(one), algorithmOf(one.spec)]))) {
     const subject = choice === "auto" ? "the load balancer auto prefers nftables, which" : "the load balancer nftables";
     throw failedPrecondition(
-      `${subject} lacks the algorithm ${algorithm} of service ${names}: choose another with "tsctl service update --load-balancer-algorithm" first`,
+      `${subject} does not support the algorithm ${algorithm} of service ${names}; ` +
+        'first choose another algorithm with "tsctl service update --load-balancer-algorithm"',
     );
   }
 }

@@ -44,7 +44,8 @@ export function checkNativeNetworks({ spec, stored }: ServiceWrite, read: StoreR
   const name = engineNetworks(spec, read).find((one) => !known.includes(one));
   if (name === undefined) return;
   throw invalidArgument(
-    `label ${NATIVE_IPV6_LABEL}: ports cannot be native on network ${name}, which the node itself provides: leave out the label or the network`,
+    `label ${NATIVE_IPV6_LABEL}: native IPv6 ports cannot be used on the node-local network ${name}; ` +
+      "leave out the label or the network",
   );
 }
 

@@ -56,7 +56,9 @@ function effectsOf(
   isOwn: (at: number) => boolean,
 ): readonly string[] {
   if (!found)
-    return ['may open ports that the firewall closes today, but the node did not tell: run "tsctl doctor" there'];
+    return [
+      'may open ports that the firewall closes today; the node did not report its firewall rules; run "tsctl doctor" there',
+    ];
   return EFFECTS.flatMap(([field, verb]) => {
     const rules = ports.map((_, at) => isOwn(at) && found[at]?.[field]);
     const rule = rules.find(Boolean);
@@ -64,7 +66,7 @@ function effectsOf(
     const shown = rule.replace(/[^ -~]+/g, " ").slice(0, MAX_RULE_LENGTH);
     const reason = field === "bypassedRule" ? `bypass the input chain (${shown})` : `pass the forward chain (${shown})`;
     const named = nativePortsText(ports.filter((_, at) => rules[at]));
-    return `${verb} ${named} to IPv6 clients, since native ports ${reason}: see "tsctl doctor" there`;
+    return `${verb} ${named} to IPv6 clients, since native ports ${reason}; see "tsctl doctor" there`;
   });
 }
 

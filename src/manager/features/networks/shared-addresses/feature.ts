@@ -23,7 +23,7 @@ export const SHARED_ADDRESSES: Feature = {
     onReturn: ({ worker, tasks = [] }) =>
       (worker ? [] : sharingTasks(tasks)).map((name) => ({
         subject: `task ${name}`,
-        text: `Docker could give another service ${WHAT}: ${REMEDY} first`,
+        text: `Docker could give another service ${WHAT}; ${REMEDY} first`,
         isRefusal: true,
       })),
   },

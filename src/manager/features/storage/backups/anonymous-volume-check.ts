@@ -30,6 +30,7 @@ export async function checkKeepsAnonymous(run: BackupRun, { store, caller }: Ste
   });
   if (!task) return;
   throw failedPrecondition(
-    `node ${nodeName} runs an older tswarm, so a stop would discard the anonymous volumes of task ${taskLabel(task)}: upgrade the node, or set ${BACKUP_LABEL.dump} or ${BACKUP_LABEL.live}`,
+    `stopping task ${taskLabel(task)} would delete its anonymous volumes, because node ${nodeName} runs an older tswarm; ` +
+      `upgrade the node, or set the label ${BACKUP_LABEL.dump} or ${BACKUP_LABEL.live}`,
   );
 }

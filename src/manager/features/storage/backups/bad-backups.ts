@@ -23,7 +23,7 @@ export function noteFaulty(tx: RecordWriter, run: BackupRun, error: Error): void
 /** Records a backup that a restore could not read. A damage with a remedy makes the next check read all data. */
 export function noteUnreadable(tx: RecordWriter, subject: BackupSubject, error: Error): void {
   const { backupId, cause = "" } = refusalOf(error, "unreadable-backup") ?? {};
-  const remedy = `run "tsctl backup verify ${subject.volume}" to learn which backups are whole`;
+  const remedy = `to find the backups that are intact, run "tsctl backup verify ${subject.volume}"`;
   if (backupId) addDamage(tx, subject, { snapshotIds: [backupId], cause, remedy });
 }
 

@@ -75,7 +75,7 @@ export function loadOf(
   if (!command) throw failedPrecondition(`volume ${volume} no longer has the label ${BACKUP_LABEL.load}`);
   if (isOffline && !hasFeature(read.get("node", nodeId)?.description, "offline-loads")) {
     throw failedPrecondition(
-      `its tswarm does not know ${BACKUP_LABEL.loadOffline}: upgrade it, or choose another node with --to`,
+      `its tswarm is too old for the label ${BACKUP_LABEL.loadOffline}; upgrade the node, or choose another node with --to`,
     );
   }
   const task = inRehearsal({ ...plannedTask(service), slot, nodeId }, rehearsalId(read));
@@ -102,16 +102,17 @@ export function loadWarnings(volumes: ReadonlySet<string>, before: Policies, aft
   const unloaded = changed.find((volume) => dump in labelsOf(after, volume) && !(load in labelsOf(after, volume)));
   if (unloaded !== undefined) {
     return [
-      `a restore cannot load the dumps of volume ${unloaded}: set ${load} to the command that reads them, or to ${NO_LOAD} if you load them by hand`,
+      `a restore cannot load the dumps of volume ${unloaded}; ` +
+        `set the label ${load} to the command that loads a dump, or to ${NO_LOAD} if you load dumps by hand`,
     ];
   }
   for (const policy of changed.flatMap((volume) => after.get(volume)?.policy ?? [])) {
     if (policy.loadsOffline && !policy.load) return [`label ${loadOffline} has no effect without a command in ${load}`];
     if (!policy.loadsOffline && policy.load?.some((text) => />\s*\S+\.rdb$/.test(text))) {
-      return [`label ${load}: the server overwrites that file when it stops: set ${loadOffline}=true`];
+      return [`label ${load}: the server overwrites the loaded .rdb file when it stops; set ${loadOffline}=true`];
     }
   }
   const commands = changed.map((volume) => labelsOf(after, volume)[load] ?? "");
   if (!commands.some((text) => /\bpsql\b/.test(text) && !text.includes("ON_ERROR_STOP"))) return [];
-  return [`label ${load}: psql succeeds even if a part of the dump fails: add "-v ON_ERROR_STOP=1"`];
+  return [`label ${load}: psql succeeds even if a part of the dump fails; add "-v ON_ERROR_STOP=1"`];
 }

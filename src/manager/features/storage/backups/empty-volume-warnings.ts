@@ -35,7 +35,10 @@ export function emptyVolumeWarnings(
     const isNew = pin.nodeId === "" && (pin.isReleased || pin.copies.length === 0);
     if (!isNew && !hasLatelyStartedEmpty(read, pin, nowMs)) return [];
     const starts = !isNew && before?.hasData ? "has started" : "starts";
-    return `volume ${name} ${starts} empty, but target ${backup.target} has earlier backups of it: to get their data, run "${backup.command}"`;
+    return (
+      `volume ${name} ${starts} empty, but target ${backup.target} has earlier backups of it; ` +
+      `to restore the data, run "${backup.command}"`
+    );
   });
   const more = warnings.length - MAX_WARNINGS;
   if (more <= 0) return warnings;

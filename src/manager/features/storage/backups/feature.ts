@@ -30,7 +30,7 @@ import { VolumeCatalog } from "./volume-catalog.js";
 const LABELLED = harmful("node", "a label of backups", "Docker makes no backups");
 const HAS_TARGET = "Docker's managers make no backups, and would give its recovery key to any service";
 const IS_SCHEDULED =
-  "its backups are scheduled, and Docker's nodes make none: move it to another host, or remove the schedule";
+  "its backups are scheduled, and Docker's nodes make no backups; move the volume to another host, or remove the schedule";
 
 interface Leader extends LeaderPart {
   readonly backups: LeaderBackups;

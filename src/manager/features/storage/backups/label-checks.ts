@@ -54,7 +54,8 @@ export function checkBackupLabels({ serviceId, spec, stored }: ServiceWrite, rea
     !isSameTask(spec.task, stored?.spec?.task) || !isDeepStrictEqual(labelsOf(spec), labelsOf(stored?.spec));
   if (isChanged && dumped.length > Math.max(1, stored ? dumpedVolumes(read, stored).length : 0)) {
     throw invalidArgument(
-      `label ${BACKUP_LABEL.dump}: one dump cannot stand for the volumes ${dumped.join(" and ")}: put the label on the mount of the volume that it dumps`,
+      `label ${BACKUP_LABEL.dump}: one dump cannot back up the volumes ${dumped.join(" and ")}; ` +
+        "put the label on the mount of the volume that the command dumps",
     );
   }
   const labels = labelsOf(spec);
@@ -85,7 +86,9 @@ function checkCoverage(read: StoreReader, service: Service): void {
     hasBackupLabels(volumeOptions?.labels),
   );
   if (mounts.length > labelled.length) {
-    throw invalidArgument(`a volume with labels of backups has no name, or another for each node or task, ${only}`);
+    throw invalidArgument(
+      `a volume with backup labels is anonymous, or has a different name on each node or task, ${only}`,
+    );
   }
   const covered = uses.filter((use) => whyNotCovered(use, service, read) === undefined);
   const ofService = backupLabelsOf(spec?.annotations?.labels);
@@ -94,7 +97,7 @@ function checkCoverage(read: StoreReader, service: Service): void {
   if (uncovered) throw invalidArgument(`volume ${uncovered.name} ${whyNotCovered(uncovered, service, read)}, ${only}`);
   if (coversNothing) {
     const binds = writableMounts(spec).filter((mount) => hostPathOf(mount) !== undefined);
-    const advice = binds.length > 0 ? `: ${pinAdvice(binds)}` : "";
+    const advice = binds.length > 0 ? `; ${pinAdvice(binds)}` : "";
     throw invalidArgument(`label ${Object.keys(ofService)[0]}: the service has no volume of its own, ${only}${advice}`);
   }
   for (const { policy, problem } of volumePolicies(read, [service]).values())
@@ -125,9 +128,12 @@ export function backupWarnings(read: StoreReader, service: Service, survey: Surv
   const warnings = [...names].flatMap((name) => {
     const policy = policies.get(name)?.policy;
     const problem = subjects.get(name)?.problem || (policy?.target ? chosenTarget(read, policy.target).problem : "");
-    if (problem) return [`volume ${name} will not be backed up: ${problem}`];
+    if (problem) return [`volume ${name} will not be backed up; ${problem}`];
     const risk = policy?.schedule && !PINS.get(read, name)?.nodeId && unfitCandidate(read, service);
-    if (risk) return [`volume ${name} may get a node that cannot back it up, unless a constraint excludes it: ${risk}`];
+    if (risk)
+      return [
+        `volume ${name} may be created on a node that cannot back it up, unless a constraint excludes that node; ${risk}`,
+      ];
     if (before.get(name)?.policy?.schedule && !policy?.schedule) return [`volume ${name} will no longer be backed up`];
     const { found } = survey(name);
     const copy = found.get(PINS.get(read, name)?.nodeId ?? "") ?? [...found.values()][0];
@@ -137,7 +143,7 @@ export function backupWarnings(read: StoreReader, service: Service, survey: Surv
     );
     if (ignored.length === 0 || before.has(name)) return [];
     return [
-      `the label ${ignored[0]} of the existing volume ${name} has no effect: put it on the service, or on its mount`,
+      `the label ${ignored[0]} of the existing volume ${name} has no effect; put the label on the service, or on its mount`,
     ];
   });
   return [
@@ -164,7 +170,7 @@ function uncoveredMounts(
   if (left.length === 0) return [];
   const binds = left.filter((mount) => hostPathOf(mount) !== undefined && !isPinnedDirectory(mount, spec?.annotations));
   const names = left.map((mount) => `${mount.target} (${(hostPathOf(mount) ?? mount.source) || "no name"})`);
-  const advice = binds.length > 0 ? `: ${pinAdvice(binds, spec)}` : "";
+  const advice = binds.length > 0 ? `; ${pinAdvice(binds, spec)}` : "";
   return [`the backups do not cover the writable mount${left.length > 1 ? "s" : ""} at ${names.join(", ")}${advice}`];
 }
 
@@ -179,7 +185,7 @@ function writableMounts(spec: ServiceSpec | undefined): readonly Mount[] {
 
 function pinAdvice(binds: readonly Mount[], spec?: ServiceSpec): string {
   const targets = [...pinnedTargets(spec?.annotations), ...binds.map(({ target }) => target)];
-  return `the label ${PIN_LABEL}=${targets.join()} makes directories and files of the host pinned volumes`;
+  return `to pin these host paths so that they can be backed up, add the label ${PIN_LABEL}=${targets.join()}`;
 }
 
 /** Returns the problem of a node that a service's constraints allow, and that makes no backups. The scheduler does not avoid it, since it may have the data. */

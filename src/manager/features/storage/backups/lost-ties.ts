@@ -30,7 +30,9 @@ export function tieWarnings(slots: readonly SlotUses[], read: StoreReader): read
     if (!nodeId) return [];
     const [name, node] = [serviceName(service), read.get("node", nodeId)];
     return node
-      ? `service ${name} is kept on node ${hostnameOf(node)} by a constraint: it waits until you run "${retireCommand(hostnameOf(node))}"`
-      : `service ${name} is kept on a removed node by a constraint: it waits until you run "tsctl service update --constraint-rm ${nodeConstraint(nodeId)} ${name}"`;
+      ? `service ${name} cannot start, because a constraint ties it to node ${hostnameOf(node)}; ` +
+          `to give up that node and restore its volumes elsewhere, run "${retireCommand(hostnameOf(node))}"`
+      : `service ${name} cannot start, because a constraint ties it to a removed node; ` +
+          `to remove the constraint, run "tsctl service update --constraint-rm ${nodeConstraint(nodeId)} ${name}"`;
   });
 }

@@ -50,6 +50,6 @@ export function makerWarnings(read: StoreReader, name: string, snapshot: Snapsho
   const target = TARGETS.get(read, name);
   if (!target || !snapshot.maker || isOwn(makerAt(read, target), originOf(snapshot))) return [];
   return [
-    `backup ${snapshot.id} is not this cluster's: it was made by ${makerText(snapshot)}, on ${snapshot.nodeName}`,
+    `backup ${snapshot.id} was not made by this cluster; it was made by ${makerText(snapshot)}, on ${snapshot.nodeName}`,
   ];
 }

@@ -41,8 +41,8 @@ export function backupNodeProblem(node: Node): string | undefined {
 /** Says why a node's agent makes no backups, which no later attempt would change; undefined when it does. */
 export function backupAgentProblem(node: Node): string | undefined {
   const name = `node ${hostnameOf(node)}`;
-  if (isDockerNode(node.description)) return `${name} runs Docker: run "tsctl migrate host" there first`;
-  return hasFeature(node.description, "backups") ? undefined : `${name} runs an older tswarm: upgrade it first`;
+  if (isDockerNode(node.description)) return `${name} runs Docker; run "tsctl migrate host" there first`;
+  return hasFeature(node.description, "backups") ? undefined : `${name} runs an older tswarm; upgrade it first`;
 }
 
 /**
@@ -105,7 +105,7 @@ export async function runSteps(
   const request = { ...place, runId: newObjectId(random), damagedIds: [] as string[] };
   const nodeName = store.view((read) => nodeNameOf(read, place.nodeId));
   const limitMs = store.clock.now() + STEPS_LIMIT_MS;
-  const late = `the repository did not answer within ${STEPS_LIMIT_MS / 1000} s: check that the node reaches it`;
+  const late = `the repository did not answer within ${STEPS_LIMIT_MS / 1000} s; check that the node can connect to the repository`;
   try {
     let answer: ResticStepResponse | undefined;
     for (const step of steps) {
@@ -132,5 +132,5 @@ export function runStepHere(dependencies: StepDependencies, target: BackupTarget
 
 /** Returns the log's line for a step "end" that has failed. */
 export function notEndedText(nodeName: string, error: Error): string {
-  return `a run of restic was not ended, and its node will end it by itself: ${nodeError(nodeName, error)}`;
+  return `restic could not be stopped, so its node will stop it later: ${nodeError(nodeName, error)}`;
 }

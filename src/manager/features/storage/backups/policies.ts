@@ -114,7 +114,9 @@ function merged(
       labels[key] ??= value;
       if (labels[key] === value) continue;
       const names = [users.find((one) => key in labelsOf(one))!, user].map(({ service }) => serviceName(service));
-      conflict ??= `label ${key} has different values in ${[...new Set(names)].join(" and ")}: give it one value for volume ${user.use.name}`;
+      conflict ??=
+        `label ${key} has different values in ${[...new Set(names)].join(" and ")}; ` +
+        `use the same value everywhere for volume ${user.use.name}`;
     }
   }
   return { labels, conflict };
@@ -123,20 +125,20 @@ function merged(
 /** Returns the name of the target that is meant, and why it cannot be used. @param named empty for the only writable one, or the only one */
 export function chosenTarget(read: StoreReader, named: string): { readonly target: string; readonly problem: string } {
   if (named !== "") {
-    const problem = `backup target ${named} does not exist: create it with "tsctl backup-target create ${named}"`;
+    const problem = `backup target ${named} does not exist; create it with "tsctl backup-target create ${named}"`;
     return { target: named, problem: TARGETS.get(read, named) ? "" : problem };
   }
   const writable = TARGETS.all(read).filter(({ isReadOnly }) => !isReadOnly);
   const names = (writable.length > 0 ? writable : TARGETS.all(read)).map(({ name }) => name);
   if (names.length === 1) return { target: names[0]!, problem: "" };
   if (names.length === 0) {
-    return { target: "", problem: 'there is no backup target: create one with "tsctl backup-target create"' };
+    return { target: "", problem: 'there is no backup target; create one with "tsctl backup-target create"' };
   }
-  return { target: "", problem: `there are several backup targets: choose one of ${names.sort().join(", ")}` };
+  return { target: "", problem: `there are several backup targets; choose one of ${names.sort().join(", ")}` };
 }
 
 /** Says why no schedule can use a target; empty when it is writable. */
 export function readOnlyProblem(read: StoreReader, name: string): string {
   if (!TARGETS.get(read, name)?.isReadOnly) return "";
-  return `backup target ${name} is read-only: remove the schedule, or use a target of this cluster's own`;
+  return `backup target ${name} is read-only; remove the schedule, or use a writable target`;
 }

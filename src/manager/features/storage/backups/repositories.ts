@@ -56,7 +56,7 @@ export function secretNamed(read: StoreReader, name: string): Secret {
   const [secret] = read.find("secret", "name", nameKey(name));
   if (!secret) throw notFound(`secret ${name} not found: create it with "tsctl secret create"`);
   if (secret.spec?.driver?.name || secret.spec?.templating?.name) {
-    throw invalidArgument(`secret ${name} has a driver or is a template, and a backup target needs a plain one`);
+    throw invalidArgument(`secret ${name} has a driver or is a template; a backup target needs a plain secret`);
   }
   return secret;
 }

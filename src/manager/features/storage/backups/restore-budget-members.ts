@@ -58,7 +58,10 @@ export function activePeers(read: StoreReader, volume: string): readonly MemberV
 /** Says what may still undo the restore of a member. @param isLost whether its own copy is gone or unreachable */
 export function memberWarnings(read: StoreReader, { peers }: BudgetMembers, isLost: boolean): readonly string[] {
   if (isLost && peers.some(({ isActive }) => isActive)) {
-    return ["the other members keep their data: if they replicate, this one may copy theirs in place of the backup's"];
+    return [
+      "the other members keep their data; " +
+        "if the members replicate, the restored member may replace the backup's data with theirs",
+    ];
   }
   const restored = RESTORES.all(read).flatMap(({ volume, phase }) => (phase <= Phase.DONE ? volume : []));
   const left = peers.map(({ volume }) => volume).filter((volume) => !restored.includes(volume));
@@ -101,5 +104,9 @@ export function membersRefusal(
   if (peers.length > MAX_NAMED_PEERS) restores.push("…");
   const commands = [scale(() => 0), ...restores, scale(replicasOf)].join(" && ");
   const note = without.length > 0 ? ` (there is no such backup of ${without.join(", ")})` : "";
-  return `volume ${volume} belongs to one of several members, which would copy the others' data again: add --alone if they do not replicate, or restore them together${note} with "${commands}"`;
+  return (
+    `volume ${volume} cannot be restored alone, because it belongs to one of several members; ` +
+    "replication would replace the restored data with that of the other members; " +
+    `if the members do not replicate, add --alone; to restore all members together${note}, run "${commands}"`
+  );
 }

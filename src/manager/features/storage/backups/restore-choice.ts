@@ -43,7 +43,8 @@ export function chooseBackup(
   // restic leaves a snapshot that it cannot read out of its list.
   if (last && !at && snapshotId === "" && compareTimes(chosen.time, last.time) < 0) {
     throw failedPrecondition(
-      `the last backup of volume ${volume}, ${last.id} of ${timeOf(last)}, is missing or unreadable on target ${target}: check the target, or use the one before with "--backup ${chosen.id}"`,
+      `the last backup of volume ${volume}, ${last.id} of ${timeOf(last)}, is missing or unreadable on target ${target}; ` +
+        `check the target, or restore the previous backup with "--backup ${chosen.id}"`,
     );
   }
   const doubts = at ? [] : [...misdated(snapshots, nowMs), ...lossesOf(snapshots, record)];
@@ -59,7 +60,8 @@ export function chooseBackup(
   if (choice?.candidates.some(({ snapshot }) => isUsable(snapshot!))) return choice;
   if (isUsable(chosen)) return chosen;
   throw failedPrecondition(
-    `backup ${chosen.id} is a dump, which cannot replace the files of volume ${volume}: give its service the label tswarm.backup.load, or get the file with "--as ${volume}-dump"`,
+    `backup ${chosen.id} is a dump, which cannot replace the files of volume ${volume}; ` +
+      `give the volume's service the label tswarm.backup.load, or get the dump as a file with "--as ${volume}-dump"`,
   );
 }
 
@@ -128,7 +130,7 @@ function withRivals(
     return { snapshot, note: [note, isNamed && maker].filter(Boolean).join(", ") };
   });
   candidates.sort((one, other) => compareTimes(other.snapshot.time, one.snapshot.time));
-  const ofLines = `several clusters, or copies of one, have backed up volume ${volume}, so only --backup can tell which is meant`;
+  const ofLines = `several clusters, or copies of one cluster, have backed up volume ${volume}, so the backup must be chosen with --backup`;
   return { reason: rivals.length > 0 ? ofLines : choice!.reason, candidates };
 }
 

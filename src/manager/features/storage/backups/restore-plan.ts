@@ -74,7 +74,7 @@ export function planRestore(order: RestoreOrder, read: StoreReader): RestorePlan
   const { source, volume, target, snapshot, loader, survey, nowMs } = order;
   checkUnlocked(read, volume);
   if (RESTORES.all(read).filter(isRestoring).length >= MAX_RESTORES) {
-    throw resourceExhausted(`${MAX_RESTORES} restores are already in progress: try again when one has finished`);
+    throw resourceExhausted(`${MAX_RESTORES} restores are already in progress: try again when a restore has finished`);
   }
   const pin = PINS.get(read, volume);
   const current = currentNodeIds(pin, survey);
@@ -127,14 +127,17 @@ export function planRestore(order: RestoreOrder, read: StoreReader): RestorePlan
     warnings.push(`the last check found backup ${snapshot.id} damaged, so its restore will probably fail`);
   }
   if (snapshot.wasKilled)
-    warnings.push(`a task was killed for backup ${snapshot.id}, so its files are as after a crash`);
+    warnings.push(
+      `a task was killed during backup ${snapshot.id}, so the files are in the same state as after a crash`,
+    );
   const migrated = new Set([
     ...migratedBetween(read, volume, timestampMs(snapshot.time), nowMs),
     ...runningSchemaMigrations(read, volume),
   ]);
   if (migrated.size > 0) {
     warnings.push(
-      `backup ${snapshot.id} is older than the migration of ${[...migrated].join(", ")}: to migrate again, run "${migrateCommand([...migrated])}" afterwards`,
+      `backup ${snapshot.id} is older than the migration of ${[...migrated].join(", ")}; ` +
+        `to migrate again after the restore, run "${migrateCommand([...migrated])}"`,
     );
   }
   return { restore, risks: current.flatMap((nodeId) => riskOn(nodeId, order, read) ?? []), warnings };
@@ -152,7 +155,10 @@ export function whyNoSwitch(
   copyNodeIds: readonly string[],
 ): string | undefined {
   if (node.spec?.availability === Availability.PAUSE && liveUsers(read, node.id, [volume]).some(isWanted)) {
-    return `node ${hostnameOf(node)} is paused, so stopped tasks would not start again: make it active, or choose another node with --to`;
+    return (
+      `node ${hostnameOf(node)} is paused, so stopped tasks would not start again; ` +
+      "make the node active, or choose another node with --to"
+    );
   }
   return [...copyNodeIds, node.id].map((nodeId) => stayingUser(read, nodeId, [volume])).find(Boolean);
 }
@@ -173,7 +179,7 @@ function checkLostWith(nodeId: string, volume: string, pin: VolumePin | undefine
   if (!newerNodeId || !read.get("node", newerNodeId)) return;
   const other = nodeNameOf(read, newerNodeId);
   throw failedPrecondition(
-    `node ${other} has a newer copy of volume ${volume}: to go on with that, run "tsctl volume pin ${volume} --node ${other}"`,
+    `node ${other} has a newer copy of volume ${volume}; to use that copy, run "tsctl volume pin ${volume} --node ${other}"`,
   );
 }
 
@@ -181,7 +187,8 @@ function checkNew({ volume, survey }: RestoreOrder, pin: VolumePin | undefined, 
   const [nodeId] = [...survey.found.keys(), ...currentNodeIds(pin, survey)];
   if (nodeId === undefined) return;
   throw failedPrecondition(
-    `volume ${volume} already exists on node ${nodeNameOf(read, nodeId, pin?.nodeName)}: choose another name for --as, or add --replace`,
+    `volume ${volume} already exists on node ${nodeNameOf(read, nodeId, pin?.nodeName)}; ` +
+      "choose another name for --as, or add --replace",
   );
 }
 
@@ -189,7 +196,8 @@ function checkPlain(volume: string, definitions: readonly VolumeDefinition[]): v
   const isPlain = (one: VolumeDefinition) => volumeKind(one) === "local" && Object.keys(one.options).length === 0;
   if (definitions.every(isPlain)) return;
   throw failedPrecondition(
-    `volume ${volume} is remote or per-node, or has driver options: restore into a new volume with --as NAME, and copy the files from there`,
+    `volume ${volume} is remote or per-node, or has driver options, so it cannot be restored in place; ` +
+      "restore into a new volume with --as NAME, and copy the files from there",
   );
 }
 
@@ -220,8 +228,8 @@ function chooseNode(order: RestoreOrder, { fromNodeId, slots, neighbours }: Node
     if (!hasFeature(node.description, directoryOf(volume) ? "pinned-directories" : "backups"))
       return "runs an older tswarm";
     if (isFile && !hasFeature(node.description, "pinned-files"))
-      return "runs an older tswarm, which restores no single files";
-    if (loader && !hasFeature(node.description, "dump-loads")) return "runs an older tswarm, which loads no dumps";
+      return "runs an older tswarm, which cannot restore single files";
+    if (loader && !hasFeature(node.description, "dump-loads")) return "runs an older tswarm, which cannot load dumps";
     // Skip the trial placement on the current node: the running tasks would count against their own replacements.
     if (node.id === fromNodeId && survey.found.has(node.id)) return undefined;
     if (!acceptsTasks(node)) return "is drained or paused";
@@ -244,7 +252,7 @@ function chooseNode(order: RestoreOrder, { fromNodeId, slots, neighbours }: Node
     const sibling = own.includes(entry.id) ? undefined : siblings?.get(entry.id);
     const problem = sibling === undefined ? refusal(entry) : `has ${sibling}`;
     if (problem === undefined) return entry.node!;
-    if (sibling !== undefined) hint = ": add a node, or let two members share one by naming it with --to";
+    if (sibling !== undefined) hint = "; add a node, or let two members share a node by naming it with --to";
     if (problems.length < 3) problems.push(`node ${hostnameOf(entry.node)} ${problem}`);
   }
   throw failedPrecondition(`volume ${volume} cannot be restored: ${problems.join("; ")}${hint}`);
@@ -256,10 +264,16 @@ function riskOn(nodeId: string, { volume, survey }: RestoreOrder, read: StoreRea
   if (!node) return undefined;
   if (!isReachable(read, node.id)) return mayBeWriting(hostnameOf(node), volume);
   if (!survey.found.has(nodeId) && !survey.silent.has(nodeId)) return undefined;
-  return `the backup replaces volume ${volume} on node ${hostnameOf(node)}, and its tasks restart; the present data is kept`;
+  return (
+    `the backup replaces volume ${volume} on node ${hostnameOf(node)}, and its tasks restart; ` +
+    "the present data is kept as a separate copy"
+  );
 }
 
 function splitWarning({ name, nodeId, nodeName }: VolumePin, node: Node, read: StoreReader): string {
   const command = `tsctl ${isReachable(read, nodeId) ? "volume move" : "backup restore"} ${name} --to ${hostnameOf(node)}`;
-  return `the tasks also need volume ${name}, which is on node ${nodeNameOf(read, nodeId, nodeName)}: they wait until you run "${command}"`;
+  return (
+    `the tasks cannot start without volume ${name}, which is on node ${nodeNameOf(read, nodeId, nodeName)}; ` +
+    `to bring that volume to the same node, run "${command}"`
+  );
 }

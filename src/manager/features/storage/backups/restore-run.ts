@@ -119,7 +119,7 @@ export class RestoreRun {
     if (nowMs - this.awaited.sinceMs < SCHEMA_MIGRATION.limitMs) return SCHEMA_MIGRATION.pollMs;
     return this.#fail(
       restore,
-      `the migration of service ${service} still runs after an hour: restore again when it has ended`,
+      `the migration of service ${service} still runs after an hour; restore again when the migration has ended`,
     );
   }
 
@@ -232,7 +232,10 @@ function stopProblem(
 ): string | undefined {
   const lost = users.find(({ nodeId }) => read.get("node", nodeId)?.status?.state === NodeState.DOWN);
   if (lost) {
-    return `node ${nodeNameOf(read, lost.nodeId)} went down, and task ${taskName(lost)} may still run there: make sure that the host is off, then restore again`;
+    return (
+      `node ${nodeNameOf(read, lost.nodeId)} went down, and task ${taskName(lost)} may still run there; ` +
+      "make sure that the host is off, then restore again"
+    );
   }
   const late = lateUser(read, users, timestampMs(since), nowMs);
   return late && `task ${taskName(late)} did not stop in time`;

@@ -109,7 +109,9 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
       const isRenaming =
         restore.phase === Phase.SWITCHING && store.clock.now() < timestampMs(restore.since) + SWITCH_MS;
       if (isRenaming && isReachable(tx, restore.nodeId)) {
-        throw failedPrecondition(`it is too late: node ${restore.nodeName} is switching to the restored ${volume}`);
+        throw failedPrecondition(
+          `it is too late to cancel; node ${restore.nodeName} is already switching to the restored volume ${volume}`,
+        );
       }
       const moment = { random, nowMs: store.clock.now() };
       writeRestore(tx, restore, { phase: Phase.FAILED, error: "the restore was canceled" }, moment);
@@ -194,7 +196,7 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
     } catch (error) {
       throw error instanceof StatusError ? failedPrecondition(nodeError(restore.nodeName, error)) : error;
     }
-    throw failedPrecondition(`node ${restore.nodeName} does not report its volumes: check its Docker Engine`);
+    throw failedPrecondition(`node ${restore.nodeName} does not report its volumes; check its Docker Engine`);
   }
 }
 

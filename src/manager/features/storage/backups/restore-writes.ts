@@ -133,7 +133,10 @@ function whyMustFail(read: StoreReader, restore: VolumeRestore, phase: Phase): s
   if (!node) return `node ${nodeName} was removed`;
   if (phase === Phase.SWITCHED) return undefined;
   if (restore.needsStoppedMembers && activePeers(read, volume).length > 0) {
-    return "other members were started meanwhile, whose data this one would copy: stop them, and restore again";
+    return (
+      "other members were started meanwhile, and replication would replace the restored data with theirs; " +
+      "stop the other members, and restore again"
+    );
   }
   if (nodeId !== fromNodeId && !acceptsTasks(node)) return `node ${nodeName} no longer accepts tasks`;
   return whyNoSwitch(read, volume, node, copyNodeIds(read, restore));

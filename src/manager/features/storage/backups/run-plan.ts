@@ -103,7 +103,10 @@ export function afterStep(before: BackupRun, answer: ResticStepResponse, read: S
   const made = { ...inPhase(run, Phase.PRUNING, nowMs), snapshot, consistency };
   return hasFeature(read.get("node", run.nodeId)?.description, "backup-checks")
     ? { ...made, isUnchecked: true }
-    : withWarnings(made, `the backup was not checked, because node ${run.nodeName} runs an older tswarm: upgrade it`);
+    : withWarnings(
+        made,
+        `the backup was not checked, because node ${run.nodeName} runs an older tswarm; upgrade the node`,
+      );
 }
 
 /** Damage fails the run if it concerns the new backup. */
@@ -111,7 +114,7 @@ function afterCheck(run: BackupRun, damage: Damage | undefined, nowMs: number): 
   const passed = { ...run, isUnchecked: false };
   if (!damage) return passed;
   if (!damage.snapshotIds.includes(run.snapshot!.id)) return withWarnings(passed, damageText(damage));
-  const remedy = damage.remedy || "the next backup will be complete again: make one now";
+  const remedy = damage.remedy || "the next backup will be complete again, so make a new backup now";
   const error = `it cannot be restored: ${damage.cause}; ${remedy}`;
   return { ...inPhase(run, Phase.FAILED, nowMs), error, isRepaired: !damage.remedy };
 }
@@ -141,10 +144,16 @@ export function whyNoStop(run: BackupRun, read: StoreReader): string | undefined
   const free = users.find((task) => !followsVolumes(task, [run.volume], read));
   const otherwise = `set ${BACKUP_LABEL.dump} or ${BACKUP_LABEL.live}`;
   if (free) {
-    return `service ${free.serviceAnnotations?.name} uses the volume without being pinned to it, so it cannot be stopped for the backup: ${otherwise}`;
+    return (
+      `service ${free.serviceAnnotations?.name} uses the volume without being pinned to it, so the service cannot be stopped for the backup; ` +
+      `${otherwise}`
+    );
   }
   if (!users.some(isWanted) || !isSetAside(run, read)) return undefined;
-  return `node ${run.nodeName} is paused or drained, so stopped tasks would not start again: make it active, or ${otherwise}`;
+  return (
+    `node ${run.nodeName} is paused or drained, so stopped tasks would not start again; ` +
+    `make the node active, or ${otherwise}`
+  );
 }
 
 /** Whether the run's node is paused or drained. */
@@ -179,7 +188,8 @@ function planStop(run: BackupRun, read: StoreReader, nowMs: number): RunAction {
   const preparedMs = Math.max(...group.map(({ prepared }) => timestampMs(prepared)));
   if (nowMs < preparedMs + limitMs) return { kind: "wait", pauseMs: WAIT_POLL_MS };
   const problem = job
-    ? `job ${job.serviceAnnotations?.name} has used the volume for over an hour, and is not stopped for a backup: choose another time`
+    ? `job ${job.serviceAnnotations?.name} has used the volume for over an hour, and jobs are not stopped for a backup; ` +
+      "choose another time for the backup"
     : group.map((one) => whyNoStop(one, read)).find(Boolean);
   const ids = group.map(({ id }) => id);
   const budgetWait = problem ? undefined : whyBudgetWaits(read, users, nowMs, ids);
@@ -218,7 +228,9 @@ function withKills(run: BackupRun, read: StoreReader): BackupRun {
   const killed = run.stoppedTaskIds.flatMap((id) => read.get("task", id) ?? []).filter(wasKilled);
   const remedy = `raise its stop grace period, check that it handles its stop signal, or set ${BACKUP_LABEL.dump}`;
   const warnings = killed.map(
-    (task) => `task ${taskName(task)} was killed instead of stopping, so the backup is as after a crash: ${remedy}`,
+    (task) =>
+      `task ${taskName(task)} did not stop by itself and was killed, so the backup is in the same state as after a crash; ` +
+      `${remedy}`,
   );
   return killed.length > 0 ? withWarnings({ ...run, wasKilled: true }, ...warnings) : run;
 }
@@ -241,7 +253,7 @@ function whyTimedOut(run: BackupRun, { nowMs, progressMs }: RunContext): string 
   const { phase, hasStoppedTasks, livePassMs } = run;
   const isFinal = phase === Phase.FINISHING;
   if (isFinal && nowMs > progressMs + STALL_LIMIT_MS) {
-    return `the final pass made no progress for ${humanDuration(STALL_LIMIT_MS)}: check the repository and the node's disk`;
+    return `the final pass made no progress for ${humanDuration(STALL_LIMIT_MS)}; check the repository and the node's disk`;
   }
   const isOutage = isFinal && hasStoppedTasks;
   const limitMs =

@@ -55,7 +55,7 @@ export function startRequestedRun(tx: RecordWriter, request: RunRequest): Backup
   if (volume !== "") checkVolumeNode(tx, volume);
   if (labels && !labels.policy) throw failedPrecondition(labels.problem);
   if (RUNS.all(tx).filter(isRunning).length >= MAX_RUNS) {
-    throw resourceExhausted(`${MAX_RUNS} backups are already in progress: try again when one has finished`);
+    throw resourceExhausted(`${MAX_RUNS} backups are already in progress: try again when a backup has finished`);
   }
   const run = newRun(tx, request, labels);
   if (run.phase === Phase.FAILED) throw failedPrecondition(run.error);
@@ -71,7 +71,8 @@ function checkVolumeNode(read: StoreReader, volume: string): void {
     throw failedPrecondition(`volume ${volume} is remote or per-node, and only pinned volumes are backed up`);
   if (!pin.isReleased) throw failedPrecondition(writeHold(undecidedReason(pin)));
   throw failedPrecondition(
-    `volume ${volume} was released: first choose one of its copies with "tsctl volume pin ${volume} --node NODE"`,
+    `volume ${volume} was released, so no copy of it is in use; ` +
+      `to choose a copy first, run "tsctl volume pin ${volume} --node NODE"`,
   );
 }
 
@@ -105,7 +106,9 @@ export function newRun(read: StoreReader, request: RunRequest, labels: VolumePol
     consistency: dump || !pin ? CONSISTENCY_DUMP : isLive ? CONSISTENCY_LIVE : CONSISTENCY_STOPPED,
     retention: mayPrune ? retention : undefined,
     warnings:
-      mayPrune || !retention ? [] : [`no backup expires, because node ${nodeName} runs an older tswarm: upgrade it`],
+      mayPrune || !retention
+        ? []
+        : [`old backups are not removed, because node ${nodeName} runs an older tswarm; upgrade the node`],
     started: timestampOf(now.hostMs),
     since: timestampOf(now.clusterMs),
   });
@@ -120,7 +123,7 @@ export function newRun(read: StoreReader, request: RunRequest, labels: VolumePol
     const name = serviceName(read.get("service", labels.dumpServiceId)!);
     if (task) return { ...run, taskId: task.id };
     return refused(
-      `service ${name} has no running task for the command of ${BACKUP_LABEL.dump}: see "tsctl why ${name}"`,
+      `service ${name} has no running task for the command of ${BACKUP_LABEL.dump}; to find out why, run "tsctl why ${name}"`,
     );
   }
   if (!stopsTasks(run)) return run;

@@ -56,18 +56,22 @@ export function claimTarget(target: BackupTarget, others: string, takeOverMs: nu
     const warning =
       others === ""
         ? "--take-over: no backups of another cluster were found at the location"
-        : `${has}, which are now this cluster's: make sure that no other cluster writes there any more`;
+        : `${has}, which now belong to this cluster; make sure that no other cluster writes there any more`;
     return { target: { ...target, takeOverMs }, warnings: [warning] };
   }
   if (others === "" || target.isReadOnly) return { target, warnings: [] };
   if (target.isReadOnly === false) {
-    return { target, warnings: [`${has}: they stay, and "tswarmd restore" will ask which cluster is meant`] };
+    return {
+      target,
+      warnings: [`${has}; these backups are kept, and "tswarmd restore" will ask which cluster to restore`],
+    };
   }
   if (target.clusterSchedule !== "") {
     throw failedPrecondition(
-      `${has}, so the target would be read-only and cannot have a --cluster-schedule: leave that out, or add --take-over if this cluster takes the other's place`,
+      `${has}, so the target would be read-only and cannot have a --cluster-schedule; ` +
+        "leave out --cluster-schedule, or add --take-over if this cluster replaces the other cluster",
     );
   }
-  const remedy = `if this cluster takes the other's place, run "tsctl backup-target update --take-over ${target.name}"`;
-  return { target: { ...target, isReadOnly: true }, warnings: [`${has}, so the target is read-only: ${remedy}`] };
+  const remedy = `if this cluster replaces the other cluster, run "tsctl backup-target update --take-over ${target.name}"`;
+  return { target: { ...target, isReadOnly: true }, warnings: [`${has}, so the target is read-only; ${remedy}`] };
 }

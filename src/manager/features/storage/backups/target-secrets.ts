@@ -30,7 +30,7 @@ export function checkNoTargetSecret(read: StoreReader, spec: ServiceSpec): void 
     const target = targetUsing(read, name);
     if (!target) continue;
     throw invalidArgument(
-      `secret ${name} belongs to backup target ${target.name}, and only managers may have it: give the service another secret`,
+      `secret ${name} belongs to backup target ${target.name}, and only managers may have it; give the service another secret`,
     );
   }
 }
@@ -40,7 +40,8 @@ export function checkSecretsUnused(read: StoreReader, target: BackupTarget): voi
   const given = serviceGiven(read, secretsOf(target), (spec) => secretsOfService(read, spec));
   if (!given) return;
   throw failedPrecondition(
-    `secret ${given.secret} has been given to service ${given.service}, and only managers may have a target's secrets: create another one`,
+    `secret ${given.secret} has been given to service ${given.service}; ` +
+      "only managers may have a target's secrets; create a separate secret for the target",
   );
 }
 

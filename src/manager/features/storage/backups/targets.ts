@@ -125,7 +125,9 @@ function checkAccess(read: StoreReader, { name, isReadOnly, clusterSchedule }: B
   if (!isReadOnly) return;
   checkManagers(read, selfId, "backup-makers", "a read-only backup target");
   if (clusterSchedule === "") return;
-  throw failedPrecondition(`backup target ${name} cannot be read-only and have a schedule: use --cluster-schedule ""`);
+  throw failedPrecondition(
+    `backup target ${name} cannot be read-only and have a schedule; remove the schedule with --cluster-schedule ""`,
+  );
 }
 
 /** Refuses a recovery key that is also another secret of a target, because those are sent to nodes. */
@@ -134,13 +136,17 @@ function checkKeysStayHere(targets: readonly BackupTarget[]): void {
   const key = targets.map(({ passwordSecret }) => passwordSecret).find((name) => sent.includes(nameKey(name)));
   if (key === undefined) return;
   throw invalidArgument(
-    `secret ${key} cannot be both a recovery key and an environment or a file, which nodes are given`,
+    `secret ${key} cannot be both a recovery key and a target's environment or file; ` +
+      "nodes receive the environment and the files, but must not get the recovery key",
   );
 }
 
 function checkIdle(read: StoreReader, name: string, otherwise: string): void {
   const run = RUNS.all(read).find((one) => one.target === name && isRunning(one));
-  if (run) throw failedPrecondition(`${subjectText(run)} is being backed up to ${name}: wait for that${otherwise}`);
+  if (run)
+    throw failedPrecondition(
+      `${subjectText(run)} is being backed up to ${name}; wait for the backup to finish${otherwise}`,
+    );
 }
 
 function isSamePlace(a: BackupTarget, b: BackupTarget): boolean {
@@ -152,14 +158,15 @@ function placeWarnings(read: StoreReader, { name, repository }: BackupTarget): r
   const warnings: string[] = [];
   if (checkLocation(repository) === "local") {
     warnings.push(
-      `${repository} must be the same shared folder on all nodes: a backup on a node's own disk is lost with it`,
+      `${repository} must be the same shared folder on all nodes; a backup on a node's own disk is lost with that node`,
     );
   }
   const open = wantedSubjects(read).filter(({ target }) => target === "");
   if (open.length > 0) {
     const more = open.length > 1 ? ` and ${open.length - 1} more` : "";
     warnings.push(
-      `with ${name} there are several targets, so volume ${open[0]!.volume}${more} cannot be backed up until the label ${BACKUP_LABEL.target} names one`,
+      `volume ${open[0]!.volume}${more} cannot be backed up, because with ${name} there are several targets; ` +
+        `choose a target with the label ${BACKUP_LABEL.target}`,
     );
   }
   return warnings;
@@ -168,7 +175,7 @@ function placeWarnings(read: StoreReader, { name, repository }: BackupTarget): r
 function scheduleWarnings(read: StoreReader, { name, isReadOnly }: BackupTarget): readonly string[] {
   const [first, ...rest] = isReadOnly ? wantedSubjects(read).filter(({ target }) => target === name) : [];
   const more = rest.length > 0 ? ` and ${rest.length} more` : "";
-  return first ? [`volume ${first.volume}${more} will not be backed up: ${readOnlyProblem(read, name)}`] : [];
+  return first ? [`volume ${first.volume}${more} will not be backed up; ${readOnlyProblem(read, name)}`] : [];
 }
 
 /** @throws StatusError */
@@ -178,7 +185,10 @@ export function removeTarget(tx: Transaction, { name, force }: RemoveTargetReque
     checkIdle(tx, name, ", or use --force");
     const naming = [...volumePolicies(tx)].find(([, { policy }]) => policy?.target === name)?.[0];
     const volume = naming ?? wantedSubjects(tx).find((one) => one.target === name && one.volume !== "")?.volume;
-    if (volume) throw failedPrecondition(`volume ${volume} is backed up to ${name}: change its labels, or use --force`);
+    if (volume)
+      throw failedPrecondition(
+        `volume ${volume} is backed up to ${name}; change the volume's backup labels, or use --force`,
+      );
   }
   for (const run of RUNS.all(tx).filter((one) => one.target === name && isRunning(one))) {
     writeRun(tx, failedRun(run, `backup target ${name} was removed`, nowMs));

@@ -106,11 +106,15 @@ function volumeFindings(volume: WrittenVolume, { node, containers }: Host): { re
     const who = `container ${container.name} on ${where}`;
     if (!isRival(volume, container)) {
       const isShared = container.isRunning && container.mounts.some((mount) => volume.names.includes(mount.volume));
-      return isShared ? { warning: `${who} is no task, and can also write to ${writtenText(volume)}` } : {};
+      return isShared
+        ? { warning: `${who} does not belong to a service, and can also write to ${writtenText(volume)}` }
+        : {};
     }
     if (container.isRunning) return { refusal: rivalText(volume, container, where) };
     return {
-      warning: `${who} is stopped, but starts with its engine as a second server on ${writtenText(volume)}: run "${removalCommand(container)}" there`,
+      warning:
+        `${who} is stopped, but will start again with the Docker Engine, as a second server on ${writtenText(volume)}; ` +
+        `to remove the container, run "${removalCommand(container)}" on that node`,
     };
   });
 }
@@ -132,7 +136,7 @@ function portWarning(
   if (users.length === 0) return undefined;
   const named = users.find(({ container }) => container);
   if (named)
-    return `port ${portKey(port)} is already published by container ${named.container!.name} on node ${named.host}, and only one of them can have it`;
+    return `port ${portKey(port)} is already published by container ${named.container!.name} on node ${named.host}, and the container and the service cannot both use it`;
   if (port.publishMode === PublishMode.HOST) return undefined;
   return describeShadowedPort(
     { protocol: protocolOf(port), port: port.publishedPort },

@@ -85,7 +85,10 @@ export function definitionProblem(
     return driverOf(driver) === "local" && options.device !== undefined;
   });
   const otherwise = keepsData ? `, or stop the tasks that use it and run "${removing}"` : ", and copy the data there";
-  return `volume ${name} exists on ${where} with a different ${first.differing.join(", ")}, and a volume cannot be changed: use another name${otherwise}`;
+  return (
+    `volume ${name} exists on ${where} with a different ${first.differing.join(", ")}, and a volume cannot be changed; ` +
+    `use another name${otherwise}`
+  );
 }
 
 /** Lists the labels that a mount asks for and an existing volume does not have. Those of tswarm take effect from the mount. */

@@ -49,16 +49,19 @@ function labelProblems(spec: ServiceSpec | undefined): readonly string[] {
   const mounts = mountsOf(spec);
   const misnamed = mounts.flatMap(({ type, source }) => {
     const path = type === MountType.VOLUME && directoryOf(source);
-    return path ? `the volume name ${source} stands for the directory ${path}: mount that with type=bind` : [];
+    return path
+      ? `the volume name ${source} is reserved for the directory ${path}; mount the directory with type=bind`
+      : [];
   });
   const targets = pinnedTargets(spec?.annotations);
   const problems = targets.flatMap((target) => targetProblem(target, spec!) ?? []);
   const paths = targets.flatMap((target) => directoryOf(useAt(target, spec!)?.name ?? "") ?? []);
   for (const outer of paths) {
     const inner = paths.find((path) => path !== outer && isWithin(path, outer));
-    if (inner) problems.push(`${inner} lies inside ${outer}, whose backups include it: list only the outer mount`);
+    if (inner) problems.push(`${inner} lies inside ${outer}, whose backups include it; list only the outer mount`);
     const side = paths.find((path) => isSideFile(path, outer));
-    if (side) problems.push(`${side} is a side file of ${outer}, whose backups include it: list only the database`);
+    if (side)
+      problems.push(`${side} belongs to the database file ${outer}, whose backups include it; list only the database`);
   }
   return [...misnamed, ...problems.map((problem) => `label ${PIN_LABEL}: ${problem}`)];
 }
@@ -71,16 +74,17 @@ function targetProblem(target: string, spec: ServiceSpec): string | undefined {
       binds.length === 0
         ? "remove the label, since named volumes are pinned without it"
         : `choose from ${binds.map((one) => one.target).join(", ")}`;
-    return `${JSON.stringify(target)} is not the target of a bind mount, or of a volume with o=bind in its mount: ${advice}`;
+    return `${JSON.stringify(target)} is not the target of a bind mount, or of a volume with o=bind in its mount; ${advice}`;
   }
   const use = useAt(target, spec);
-  if (!use) return `${hostPathOf(mount)} is another directory for each node or task, so no later task would find it`;
+  if (!use)
+    return `${hostPathOf(mount)} is a different directory for each node or task, so a later task would not find the data`;
   const reason = directoryNameReason(use.name);
-  if (reason !== undefined) return `${hostPathOf(mount)} ${reason}: keep the data in a directory such as /srv/NAME`;
+  if (reason !== undefined) return `${hostPathOf(mount)} ${reason}; keep the data in a directory such as /srv/NAME`;
   if (volumeBinding(use, spec) !== "free") return undefined;
   return tasksAtOnce(spec) === undefined
-    ? "a global service runs on every node, so nothing of it is pinned: remove the label"
-    : `it contradicts ${VOLUME_SCOPE_LABEL}=${PER_NODE}: remove one of the labels`;
+    ? "a global service runs on every node, so its directories cannot be pinned; remove the label"
+    : `this label contradicts ${VOLUME_SCOPE_LABEL}=${PER_NODE}; remove one of the labels`;
 }
 
 function useAt(target: string, spec: ServiceSpec) {
@@ -104,18 +108,28 @@ export function directoryProblem(
   const used = read.find("task", "service", serviceId).flatMap((task) => (isOnNode(task) ? task.nodeId : []));
   const older = used.find((nodeId) => !hasFeature(description(nodeId), "pinned-directories"));
   if (older !== undefined) {
-    return `label ${PIN_LABEL}: the service runs on node ${nodeNameOf(read, older)}, which has Docker or an older tswarm: upgrade it first`;
+    return (
+      `label ${PIN_LABEL}: the service runs on node ${nodeNameOf(read, older)}, which has Docker or an older tswarm; ` +
+      "upgrade that node first"
+    );
   }
   const isOlderManager = (node: Node) =>
     node.role === NodeRole.MANAGER && lacksFeature(node.description, "pinned-files");
   const manager = [...found.values()].some(({ isFile }) => isFile) && read.all("node").find(isOlderManager);
   if (manager) {
-    return `label ${PIN_LABEL}: ${directoryOf(name)} is a single file, and manager ${nodeNameOf(read, manager.id)} has an older tswarm: upgrade it first`;
+    return (
+      `label ${PIN_LABEL}: ${directoryOf(name)} is a single file, and manager ${nodeNameOf(read, manager.id)} has an older tswarm; ` +
+      "upgrade that manager first"
+    );
   }
   const { nodeId: holder = "", nodeName } = PINS.get(read, name) ?? {};
   const elsewhere = holder === "" ? undefined : used.find((nodeId) => nodeId !== holder);
   if (elsewhere !== undefined) {
-    return `label ${PIN_LABEL}: ${directoryOf(name)} is pinned to node ${nodeNameOf(read, holder, nodeName)}, and the service runs on ${nodeNameOf(read, elsewhere)}: give separate data separate paths, or choose one copy with "tsctl volume pin ${name} --node NODE"`;
+    return (
+      `label ${PIN_LABEL}: ${directoryOf(name)} is pinned to node ${nodeNameOf(read, holder, nodeName)}, and the service runs on ${nodeNameOf(read, elsewhere)}; ` +
+      "if the nodes have different data, give each its own path; " +
+      `to choose one node's copy, run "tsctl volume pin ${name} --node NODE"`
+    );
   }
   const others = found.size > 0 || vacant?.size ? [] : [...refusals.keys()];
   const nodeId = [...used, ...others.filter((id) => !deniesHostAccess(description(id)))].find((id) => refusals.has(id));
@@ -140,8 +154,11 @@ export function directoryWarnings(read: StoreReader, service: Service, survey: S
           warning: `no node has the directory ${path}, so no task can start: create it, or run "tsctl backup restore ${name}"`,
         },
       sharer &&
-        `service ${serviceName(sharer)} also mounts ${path}, and is not stopped for its backups and restores: give it the label ${PIN_LABEL} too`,
-      isSpread && `${path} is pinned only for a service with one replica: these tasks use the directory of any node`,
+        `service ${serviceName(sharer)} also mounts ${path}, and is not stopped when that path is backed up or restored; ` +
+          `give that service the label ${PIN_LABEL} too`,
+      isSpread &&
+        `${path} is pinned only for a service with one replica; ` +
+          "each task of this service uses the directory of the node that it runs on",
     ].flatMap((warning) => warning || []);
   });
   return warnings.slice(0, MAX_WARNINGS);

@@ -82,7 +82,7 @@ class TrialDrain {
       if (!service) continue;
       note(waiting, service, whyBudgetWaits(read, [task]));
       if (service.spec?.mode?.$case === "global" && !this.#trial.view.state.service(service.id)) {
-        note(this.#ending, service, "it is global, and no other node runs it");
+        note(this.#ending, service, "it is a global service, and runs on no other node");
       }
     }
     return { moves, unplaced: this.#unplaced, ending: this.#ending, waiting };
@@ -190,7 +190,8 @@ function checkSendable(name: string, { found, silent }: VolumeSurvey, node: Node
   }
   if (Object.keys(copy?.options ?? {}).length > 0) {
     throw failedPrecondition(
-      `volume ${name} cannot be moved, because its driver options determine the location of its data: copy that into a plain volume`,
+      `volume ${name} cannot be moved, because its driver options determine the location of its data; ` +
+        "copy the data into a volume without driver options",
     );
   }
 }

@@ -49,7 +49,7 @@ export function leftWarnings(change: SpecChange, read: StoreReader): readonly st
     return earlierVolumes(change, read).flatMap((name) => {
       const nodeIds = kept.has(name) ? [] : nodesWithFiles(name, survey, read);
       if (nodeIds.length === 0) return [];
-      return `volume ${name} of the former service of this name is not mounted: its data stays on ${nodesText(nodeIds, read)}`;
+      return `volume ${name} of an earlier service with this name is not mounted; its data stays on ${nodesText(nodeIds, read)}`;
     });
   }
   return [
@@ -70,11 +70,14 @@ function droppedWarning(
   const isRelabelled = service.spec?.annotations?.labels[PIN_LABEL] !== stored?.spec?.annotations?.labels[PIN_LABEL];
   if (isRelabelled && isDeepStrictEqual(mountAt(service, target), mountAt(stored, target))) {
     const path = PINS.get(read, name)?.hasData ? directoryOf(name) : undefined;
-    return path && `without the label ${PIN_LABEL}, ${path} is not pinned: on another node, tasks find other data`;
+    return (
+      path &&
+      `without the label ${PIN_LABEL}, ${path} is not pinned; a task that starts on another node will not find the data`
+    );
   }
   const nodeIds = volumeBinding(use, stored?.spec) === "free" ? [] : nodesWithFiles(name, survey, read);
   if (nodeIds.length === 0) return undefined;
-  return `volume ${name} is no longer mounted: its data stays on ${nodesText(nodeIds, read)}`;
+  return `volume ${name} is no longer mounted; its data stays on ${nodesText(nodeIds, read)}`;
 }
 
 /** Warns when replicas have had a copy on each node, and some of those nodes lose their tasks. */
@@ -96,11 +99,14 @@ function strayWarning(
   const left = nodeIds.filter((id) => (holder ? id !== holder : busy.has(id) && !suits(service, id, read)));
   if (left.length > 0) {
     const used = holder ? `only the copy on ${nodesText([holder], read)} stays in use, and ` : "";
-    return `volume ${name} has files on ${nodesText(left, read)}, where no task will use them: ${used}${advice}`;
+    return `volume ${name} has files on ${nodesText(left, read)}, where no task will use them; ${used}${advice}`;
   }
   const inUse = before === 0 ? nodeIds : nodeIds.filter((id) => busy.has(id));
   if (holder || after === before || inUse.length <= after) return undefined;
-  return `volume ${name} has a copy with files on each of ${nodesText(inUse, read)}, and only ${after} will stay in use: ${advice}`;
+  return (
+    `volume ${name} has a copy with files on each of ${nodesText(inUse, read)}, and only ${after} will stay in use; ` +
+    `${advice}`
+  );
 }
 
 /** Warns of the slots' own volumes when the slots are scaled away. Scaling to 0 only stops the service. */
@@ -113,7 +119,10 @@ function slotWarnings(stored: Service, { service, survey }: SpecChange, read: St
       const isOwn = use.isPerSlot && volumeBinding(use, service.spec) === "pinned" && PINS.get(read, use.name);
       const nodeIds = isOwn ? nodesWithFiles(use.name, survey, read) : [];
       if (nodeIds.length === 0) return [];
-      return `volume ${use.name} loses its replica: its data stays on ${nodesText(nodeIds, read)}, until the service has ${slot} replicas again`;
+      return (
+        `volume ${use.name} is no longer used by a replica; ` +
+        `its data stays on ${nodesText(nodeIds, read)}, and is used again when the service has ${slot} replicas`
+      );
     }),
   );
 }

@@ -130,7 +130,7 @@ export function checkNoDirectory(read: StoreReader, name: string, toNodeId: stri
   const how = movingByRestore(directory, toNodeId === "" ? undefined : nodeNameOf(read, toNodeId));
   const rest = names.length > 1 ? "; then move or restore the other volumes" : "";
   const kind = PINS.get(read, directory)?.isFile ? "file" : "directory";
-  throw failedPrecondition(`volume ${name} ${subject} a ${kind} of its host and is not moved: ${how}${rest}`);
+  throw failedPrecondition(`volume ${name} ${subject} a ${kind} of its host and cannot be moved; ${how}${rest}`);
 }
 
 function movablePin(name: string, pin: VolumePin | undefined): VolumePin {
@@ -141,7 +141,8 @@ function movablePin(name: string, pin: VolumePin | undefined): VolumePin {
   }
   if (!pin.isReleased) throw failedPrecondition(writeHold(undecidedReason(pin)));
   throw failedPrecondition(
-    `volume ${name} was released: first choose one of its copies, on ${copiesText(pin.copies)}, with "tsctl volume pin ${name} --node NODE"`,
+    `volume ${name} was released, so no copy of it is in use; there are copies on ${copiesText(pin.copies)}; ` +
+      `to choose a copy first, run "tsctl volume pin ${name} --node NODE"`,
   );
 }
 
@@ -150,7 +151,8 @@ function checkSource({ name, nodeId, nodeName }: VolumePin, { names }: VolumeGro
     const other = MOVES.get(read, PINS.get(read, one)!.moveId);
     if (other) {
       throw failedPrecondition(
-        `volume ${one} is moving to node ${other.toNodeName}: wait for that, or run "tsctl volume move --cancel ${one}"`,
+        `volume ${one} is moving to node ${other.toNodeName}; wait for the move to finish; ` +
+          `to cancel the move, run "tsctl volume move --cancel ${one}"`,
       );
     }
     checkUnlocked(read, one);
@@ -163,21 +165,22 @@ function checkSource({ name, nodeId, nodeName }: VolumePin, { names }: VolumeGro
     );
   }
   if (MOVES.all(read).filter(isUnderWay).length >= MAX_MOVES) {
-    throw resourceExhausted(`${MAX_MOVES} moves are already in progress: try again when one has finished`);
+    throw resourceExhausted(`${MAX_MOVES} moves are already in progress; try again when a move has finished`);
   }
   const node = read.get("node", nodeId);
   if (node?.status?.state !== NodeState.READY) {
     throw failedPrecondition(
-      `volume ${name} is on node ${nodeName}, which ${node ? "is not ready" : "was removed"}: nothing can be copied from there`,
+      `volume ${name} is on node ${nodeName}, which ${node ? "is not ready" : "was removed"}; ` +
+        "nothing can be copied from there",
     );
   }
   if (isDockerNode(node.description)) {
     throw failedPrecondition(
-      `volume ${name} is on node ${nodeName}, which runs Docker: run "tsctl migrate host" there first`,
+      `volume ${name} is on node ${nodeName}, which runs Docker; run "tsctl migrate host" there first`,
     );
   }
   if (!hasFeature(node.description, "volume-pins"))
-    throw failedPrecondition(`node ${hostnameOf(node)} runs an older tswarm: upgrade it first`);
+    throw failedPrecondition(`node ${hostnameOf(node)} runs an older tswarm; upgrade it first`);
   const problem = stayingUser(read, nodeId, names);
   if (problem !== undefined) throw failedPrecondition(problem);
   return node;
@@ -188,7 +191,10 @@ export function stayingUser(read: StoreReader, nodeId: string, names: readonly s
   const task = liveUsers(read, nodeId, names).find((one) => !followsVolumes(one, names, read));
   if (!task) return undefined;
   const why = `it is global, has several replicas, or has the label ${VOLUME_SCOPE_LABEL}`;
-  return `service ${task.serviceAnnotations?.name} uses volume ${names[0]} and would not follow it (${why}): stop its task on that node first`;
+  return (
+    `service ${task.serviceAnnotations?.name} uses volume ${names[0]} and would not move with it (${why}); ` +
+    "stop the service's task on that node first"
+  );
 }
 
 function chooseTarget(request: MoveRequest, from: Node, group: VolumeGroup, read: StoreReader): Node {
@@ -241,5 +247,8 @@ function targetProblem(node: Node, { names }: VolumeGroup, survey: Survey): stri
     return isDockerNode(node.description) ? "runs Docker" : "runs an older tswarm";
   const taken = names.find((name) => survey(name).found.has(node.id));
   if (taken === undefined) return undefined;
-  return `has another copy of ${taken}, which may be the newer one, and which a move never replaces: "tsctl volume ls --filter name=${taken}" shows the copies`;
+  return (
+    `has another copy of ${taken}, which may be newer; a move never replaces a copy; ` +
+    `to list the copies, run "tsctl volume ls --filter name=${taken}"`
+  );
 }

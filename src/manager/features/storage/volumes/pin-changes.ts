@@ -50,7 +50,7 @@ export function pinTo(tx: Transaction, nodeId: string, change: PinChange): reado
     const how = directoryOf(name)
       ? movingByRestore(name, hostnameOf(node))
       : `run "tsctl volume move ${name} --to ${hostnameOf(node)}"`;
-    throw notFound(`${where} has no volume ${name}: to move the data there, ${how}`);
+    throw notFound(`${where} has no volume ${name}; to move the data there, ${how}`);
   }
   if (copy && copyKind(copy) !== CopyKind.LOCAL)
     throw failedPrecondition(`volume ${name} on ${where} is remote or per-node, and is never pinned`);
@@ -62,7 +62,8 @@ export function pinTo(tx: Transaction, nodeId: string, change: PinChange): reado
   for (const task of users.filter((one) => isReachable(tx, one.nodeId) && isWanted(one))) {
     restartElsewhere(tx, task.id, `its volume ${name} was pinned to ${where}`, random, nowMs);
     warnings.push(
-      `task ${taskLabel(task)} restarts there; what it wrote stays in the copy on ${nodeNameOf(tx, task.nodeId)}`,
+      `task ${taskLabel(task)} restarts on the chosen node; ` +
+        `the data that the task has written stays in the copy on ${nodeNameOf(tx, task.nodeId)}`,
     );
   }
   if (isUnchecked) warnings.push(`${where} runs Docker, which creates volume ${name} empty if it is not there`);
@@ -76,7 +77,7 @@ export function unpin(tx: Transaction, change: PinChange): readonly string[] {
   const { name, survey } = change;
   const pin = unlockedPin(tx, name);
   if (!pin || isRemoteOrPerNode(pin) || (pin.nodeId === "" && pin.copies.length === 0 && !pin.isReleased)) {
-    throw notFound(`volume ${name} is not pinned: "tsctl volume ls" lists pinned volumes`);
+    throw notFound(`volume ${name} is not pinned to a node; to list the volumes, run "tsctl volume ls"`);
   }
   const users = tiedUsers(tx, pin);
   const wanted = users.filter((task) => isReachable(tx, task.nodeId) && isWanted(task));
@@ -84,7 +85,8 @@ export function unpin(tx: Transaction, change: PinChange): readonly string[] {
   if (running) {
     const service = running.serviceAnnotations?.name;
     throw failedPrecondition(
-      `volume ${name} is in use by task ${taskLabel(running)} on node ${nodeNameOf(tx, running.nodeId)}: to start empty, first run "tsctl service scale ${service}=0"`,
+      `volume ${name} is in use by task ${taskLabel(running)} on node ${nodeNameOf(tx, running.nodeId)}; ` +
+        `to stop the service first, run "tsctl service scale ${service}=0"`,
     );
   }
   const known = pin.nodeId === "" ? pin.copies : [VolumeCopy.fromPartial(pin)];
@@ -101,7 +103,10 @@ export function unpin(tx: Transaction, change: PinChange): readonly string[] {
   const removing = directoryOf(name) ? "on the host" : 'with "tsctl volume rm"';
   if (copies.length > 0) warnings.push(`the data stays on ${copiesText(copies)}, until you remove it ${removing}`);
   const backup = restorable(tx, name);
-  if (backup) warnings.push(`target ${backup.target} has backups of volume ${name}: "${backup.command}" restores one`);
+  if (backup)
+    warnings.push(
+      `target ${backup.target} has backups of volume ${name}; to restore a backup, run "${backup.command}"`,
+    );
   PINS.put(tx, {
     ...pin,
     nodeId: "",
@@ -168,5 +173,8 @@ export function giveUpUnreachable(
 }
 
 export function mayBeWriting(nodeName: string, name: string): string {
-  return `node ${nodeName} is unreachable, and a task there may still be writing to its copy of volume ${name}: make sure that the host is off`;
+  return (
+    `node ${nodeName} is unreachable, and a task there may still be writing to its copy of volume ${name}; ` +
+    "make sure that the host is off"
+  );
 }

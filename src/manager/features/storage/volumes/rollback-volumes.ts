@@ -86,7 +86,8 @@ export async function refuseEmpty(
   const named = lost.map(({ name, service }) => `volume ${name} of service ${service}`);
   const backup = store.view((read) => restorable(read, lost[0]!.name));
   throw failedPrecondition(
-    `the rollback would start on an empty volume, because no node has ${firstFew(named, MAX_NAMED)}: restore the data${backup ? ` with "${backup.command}"` : ""}, or roll back with tsctl and ${EMPTY_VOLUMES_FLAG}`,
+    `the rollback would start on an empty volume, because no node has ${firstFew(named, MAX_NAMED)}; ` +
+      `restore the data${backup ? ` with "${backup.command}"` : ""}, or roll back with tsctl and ${EMPTY_VOLUMES_FLAG}`,
   );
 }
 

@@ -27,7 +27,8 @@ export function refuseSecondServer({ writer, serviceId, spec }: ServiceWrite, re
     if (!volume || !tasks.some((task) => isWanted(task) && stateOf(task) === TaskState.RUNNING)) continue;
     const old = serviceName(other);
     throw failedPrecondition(
-      `service ${spec.annotations.name} would be a second database server on volume ${directoryOf(volume.name) ?? volume.name} beside ${old}: add --prune if ${old} is no longer in the file, or scale it to 0 first`,
+      `service ${spec.annotations.name} would be a second database server on volume ${directoryOf(volume.name) ?? volume.name} beside ${old}; ` +
+        `add --prune if ${old} is no longer in the file, or scale ${old} to 0 first`,
     );
   }
 }

@@ -69,7 +69,7 @@ export function serviceWarnings(proposal: Proposal, read: StoreReader): readonly
       .filter((target) => !anonymousTargets(stored).includes(target))
       .map(
         (target) =>
-          `the volume at ${target} has no name, so it is deleted with its task: give it a name to keep the data`,
+          `the volume at ${target} has no name, so it is deleted with its task; give the volume a name to keep the data`,
       ),
   ];
   const warnings = [...new Map(found.map((one) => [warningText(one), one])).values()];
@@ -115,7 +115,10 @@ function tryOut(use: VolumeUse, slot: number, proposal: Proposal, trial: RecordW
 function dockerWarning({ use, earlier, before, pin }: TriedVolume, read: StoreReader): string | undefined {
   const nodes = read.all("node").filter(({ id, description }) => id !== pin.nodeId && isDockerNode(description));
   if (earlier || before?.nodeId || nodes.length === 0) return undefined;
-  return `Docker on ${hostnamesText(nodes)} cannot be asked for volume ${use.name}: if its data is there, run "tsctl volume pin ${use.name} --node NODE"`;
+  return (
+    `tswarm cannot check whether volume ${use.name} exists on ${hostnamesText(nodes)}, where Docker runs; ` +
+    `if the data is there, run "tsctl volume pin ${use.name} --node NODE"`
+  );
 }
 
 function labelWarning({ use, earlier, pin, survey }: TriedVolume): string | undefined {
@@ -123,7 +126,7 @@ function labelWarning({ use, earlier, pin, survey }: TriedVolume): string | unde
   if (!copy) return undefined;
   const kept = `volume ${use.name} already exists and keeps its labels`;
   if (earlier?.kind === "per-node" && use.kind === "local" && copy.labels[VOLUME_SCOPE_LABEL] === PER_NODE) {
-    return `${kept}: it stays ${PER_NODE} until it is removed`;
+    return `${kept}; the volume stays ${PER_NODE} until it is removed`;
   }
   const labels = missingLabels(use, copy).filter(
     // That label of a project's mount means nothing on the volume.
@@ -142,10 +145,13 @@ function bindingWarning(
   const where = `volume ${use.name} is on node ${holder}`;
   if (isTiedTo(use, service, read)) {
     if (volumeBinding(use, service.spec) !== "shared") return undefined;
-    return `${where}, so all tasks of this service run there: the label ${VOLUME_SCOPE_LABEL}=${PER_NODE} gives each node a copy of its own`;
+    return (
+      `${where}, so all tasks of this service run there; ` +
+      `to give each node its own copy, add the label ${VOLUME_SCOPE_LABEL}=${PER_NODE}`
+    );
   }
   if (stored && earlier && !isTiedTo(earlier, stored, read)) return undefined;
-  return `${where}, and this service is not pinned to it: tasks on other nodes use separate copies, which start empty`;
+  return `${where}, and this service is not pinned to that node; tasks on other nodes use separate copies, which start empty`;
 }
 
 /** Warns when the tasks may not find the data that the user expects. */
@@ -157,16 +163,16 @@ function dataWarning(volume: TriedVolume, service: Service, read: StoreReader): 
     return { kind: "missing", warning: `volume ${name} is missing on node ${holder}, so no task can start: ${advice}` };
   }
   if (pin.copies.length > 0) return undefined;
-  const start = holder ? `the copy on node ${holder} is used` : "it starts empty";
+  const start = holder ? `the copy on node ${holder} is used` : "the volume starts empty";
   if (before?.hasData && nodeId !== before.nodeId)
-    return `volume ${name} was removed from node ${before.nodeName}: ${start}`;
+    return `volume ${name} was removed from node ${before.nodeName}; ${start}`;
   const prunedOn = before?.nodeId || holder ? undefined : prunedFrom(read, name);
-  if (prunedOn !== undefined) return `volume ${name} was deleted by a prune on node ${prunedOn}: ${start}`;
+  if (prunedOn !== undefined) return `volume ${name} was deleted by a prune on node ${prunedOn}; ${start}`;
   // Docker's nodes have a warning of their own.
   const silent = [...survey.silent].filter((id) => !isDockerNode(read.get("node", id)?.description));
   if (before?.nodeId || before?.serviceIds.includes(service.id) || silent.length === 0) return undefined;
   const nodes = silent.slice(0, MAX_NODES).map((id) => nodeNameOf(read, id));
-  return `node ${nodes.join(", ")} did not report whether it has volume ${name}: ${start}`;
+  return `node ${nodes.join(", ")} did not report whether it has volume ${name}; ${start}`;
 }
 
 /** Lists why tasks would wait, once those that the service has now have made room. */

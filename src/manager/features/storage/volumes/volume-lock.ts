@@ -18,7 +18,8 @@ export function checkUnlocked(read: StoreReader, name: string): void {
   if (!pin?.moveId) return;
   const { operation = "move" } = pin;
   throw failedPrecondition(
-    `volume ${name} is ${ACTIVITIES[operation]}: wait for that, or run "tsctl volume ${operation} --cancel ${name}"`,
+    `volume ${name} is ${ACTIVITIES[operation]}; wait for the ${operation} to finish; ` +
+      `to cancel the ${operation}, run "tsctl volume ${operation} --cancel ${name}"`,
   );
 }
 

@@ -33,7 +33,7 @@ import { MOVES } from "./records.js";
 const MAX_LISTED = 8;
 
 /** Unpinning abandons data, so every text offers it only on the condition that the data is lost. */
-const unpinning = (name: string) => `"tsctl volume release ${name}" starts empty`;
+const unpinning = (name: string) => `start empty with "tsctl volume release ${name}"`;
 const moving = (name: string) =>
   directoryOf(name) === undefined
     ? `"tsctl volume move ${name} --to NODE"`
@@ -56,7 +56,7 @@ export function strandedReason(
   hasTarget = false,
   task?: Task,
 ): Hold {
-  const restoring = hasTarget ? `"tsctl backup restore ${name}" restores a backup; ` : "";
+  const restoring = hasTarget ? `restore a backup with "tsctl backup restore ${name}", or ` : "";
   const ifLost = `if the host is lost for good, ${restoring}${unpinning(name)}`;
   const where = { volume: name, node: hostnameOf(node) || nodeName };
   if (!node) {
@@ -64,15 +64,15 @@ export function strandedReason(
     return { kind: "node-removed", ...where, text };
   }
   const which = (text: string): Hold => ({ kind: "stranded", ...where, text });
-  const moves = `${moving(name)} moves it`;
+  const moves = `move the volume with ${moving(name)}`;
   if (node.status?.state !== NodeState.READY) {
     const state = node.status?.state === NodeState.DOWN ? "is down" : "is not responding";
-    const retiring = `if the host is lost for good, "${retireCommand(where.node)}" restores its backups; ${unpinning(name)}`;
+    const retiring = `if the host is lost for good, restore its backups with "${retireCommand(where.node)}", or ${unpinning(name)}`;
     return which(
-      `${state}: once the node is back, the task starts there, or ${moves}; ${hasTarget ? retiring : ifLost}`,
+      `${state}: the task starts when the node is back; you can then ${moves}; ${hasTarget ? retiring : ifLost}`,
     );
   }
-  const orActivate = `${moves}, or "tsctl node update --availability active ${where.node}" lets the task start there`;
+  const orActivate = `${moves}, or let the task start there with "tsctl node update --availability active ${where.node}"`;
   if (node.spec?.availability === Availability.DRAIN) return which(`is drained: ${orActivate}`);
   if (node.spec?.availability === Availability.PAUSE) return which(`is paused: ${orActivate}`);
   const engine = node.description?.engine?.labels[ENGINE_PROBLEM_LABEL];
@@ -81,16 +81,14 @@ export function strandedReason(
     return which(`runs no containers: ${engine}`);
   const lack = refusal?.kind === "plugins" && lackOfNode(containerOf(task?.spec), node.description);
   if (lack) return which(`${lack.fact}: ${lack.remedy}, or ${moves}`);
-  return which(
-    `cannot run the task (${refusal ? writeObjection(refusal) : ""}): the task starts once that is fixed, or ${moves}`,
-  );
+  return which(`cannot run the task (${refusal ? writeObjection(refusal) : ""}): fix that, or ${moves}`);
 }
 
 /** Lists the copies of a volume among which the operator has to choose. */
 export function undecidedReason({ name, copies }: VolumePin): Hold {
   const known = copies.filter(({ kind }) => kind !== CopyKind.UNKNOWN);
   const what = known.length > 1 ? "has several copies" : "may be on a node that is not responding";
-  const choice = known.length > 0 ? `choose one with ${choosing(name)}` : "the task starts once that is known";
+  const choice = known.length > 0 ? `choose one with ${choosing(name)}` : "the task starts once that node responds";
   const ifLost = known.length > 0 ? "" : `; if the host is lost for good, ${unpinning(name)}`;
   return unplacedVolume(name, `${what}: ${copiesText(copies)}; ${choice}${ifLost}`);
 }
@@ -112,18 +110,19 @@ export function remoteReason({ name, copies }: VolumePin): Hold {
   );
   return unplacedVolume(
     name,
-    `is defined only on ${nodes}, where the task cannot run: create it on another node, or give the mount its driver options`,
+    `is defined only on ${nodes}, where the task cannot run; ` +
+      "create the volume on another node, or give the mount its driver options",
   );
 }
 
 export function emptyStartReason({ name, copies }: VolumePin): Hold {
   const but = (text: string): Hold => unplacedVolume(name, `must start empty, but ${text}`);
-  if (copies.length === 0) return but("no node can run the task: check the service's constraints and reservations");
+  if (copies.length === 0) return but("no node can run the task; check the service's constraints and reservations");
   const remedy =
     directoryOf(name) === undefined
       ? `mount a volume of another name, or use a copy with ${choosing(name)}`
-      : `move ${directoryOf(name)} aside on one and create it anew, or use a copy with ${choosing(name)}`;
-  return but(`no node without an old copy can run the task: ${remedy}; the copies are on ${copiesText(copies)}`);
+      : `move ${directoryOf(name)} aside on one node and create it again empty, or use a copy with ${choosing(name)}`;
+  return but(`every node that can run the task has an old copy; ${remedy}; the copies are on ${copiesText(copies)}`);
 }
 
 /** Nothing can be copied from a node that is down, so its volume has to be restored. */
@@ -132,7 +131,8 @@ export function splitReason(one: VolumePin, other: VolumePin, read: StoreReader)
   const lost = [one, other].find(isDown);
   const node = lost && nodeNameOf(read, lost.nodeId);
   const text = node
-    ? `node ${node} is down: once it is back, bring them together with ${moving(lost.name)}; if it is lost for good, run "${retireCommand(node)}"`
+    ? `node ${node} is down; once the node is back, bring the volumes together with ${moving(lost.name)}; ` +
+      `if the node is lost for good, run "${retireCommand(node)}"`
     : `bring them together with ${moving(other.name)}`;
   return { kind: "split", volume: one.name, otherVolume: other.name, text };
 }
@@ -157,7 +157,7 @@ export function runWriterReason(read: StoreReader, { task, data }: DataWriter): 
   const node = nodeNameOf(read, task.nodeId);
   const isUp = read.get("node", task.nodeId)?.status?.state === NodeState.READY;
   if (isUp && !isWanted(task)) return "";
-  const writes = projectRunOf(task) ? 'it is a command of "tsctl run"' : "it has just begun to write there";
+  const writes = projectRunOf(task) ? 'it is a command of "tsctl run"' : "that task has just begun to write there";
   const text = isUp ? writes : removingNode(node);
   return { kind: "writer", volume: directoryOf(data.volume) ?? data.volume, node, taskId: task.id, text };
 }
@@ -182,7 +182,8 @@ function rivalRemedy(read: StoreReader, waiting: Task, { task, nodeId }: RivalSe
   }
   return task.serviceId === waiting.serviceId
     ? "run fewer replicas, or give each its own volume with {{.Task.Slot}} in the name"
-    : `remove one of the two services, or label one that is no server ${AT_MOST_ONE_LABEL}=false`;
+    : "remove one of the two services; " +
+        `if one of them is not a database server, give it the label ${AT_MOST_ONE_LABEL}=false instead`;
 }
 
 /** Says why a volume must not be used, backed up or moved yet: its manager was restored, and the copy may be another. */
@@ -196,15 +197,15 @@ export function doubtHold(pin: VolumePin | undefined, read: StoreReader): Hold |
   if (pin.doubt === Doubt.UNCHECKED) {
     return { kind: "unchecked", ...where, text: 'if that lasts, run "tsctl doctor" there' };
   }
-  const restoring = TARGETS.all(read).length > 0 ? `"tsctl backup restore ${name}" restores a backup; ` : "";
-  const text = `"tsctl volume pin ${name} --node ${host}" uses it as it is; if its data is not wanted, ${restoring}"tsctl volume release ${name}" starts empty`;
+  const restoring = TARGETS.all(read).length > 0 ? `restore a backup with "tsctl backup restore ${name}", or ` : "";
+  const text = `keep this copy with "tsctl volume pin ${name} --node ${host}"; if its data is not wanted, ${restoring}${unpinning(name)}`;
   return { kind: "leftover", ...where, text };
 }
 
 function recoveryHold({ name, nodeName, recoveryDoubt }: VolumePin, read: StoreReader): Hold {
   const text = recoveryDoubt?.nodeId
-    ? `has a newer copy on node ${nodeNameOf(read, recoveryDoubt.nodeId)} than on ${nodeName}: see "tsctl why"`
-    : 'may have a newer copy on a node that has not reported since the cluster was recovered: see "tsctl why"';
+    ? `has a newer copy on node ${nodeNameOf(read, recoveryDoubt.nodeId)} than on ${nodeName}; for details, run "tsctl why"`
+    : 'may have a newer copy on a node that has not reported since the cluster was recovered; for details, run "tsctl why"';
   return { kind: "volume", volume: name, text };
 }
 

@@ -27,7 +27,9 @@ export function writerWarnings(service: Service, stored: Service | undefined, re
     stored && surplus === surplusWarning(stored) ? undefined : surplus,
     ...remotes.map(
       (name) =>
-        `volume ${name} is remote, so a task on a node that is cut off keeps writing to it beside its replacement: the label ${AT_MOST_ONE_LABEL}=true prevents that, and false accepts it`,
+        `volume ${name} is remote, so two tasks may write to it at once; ` +
+        "a task on a disconnected node keeps running while its replacement starts; " +
+        `set the label ${AT_MOST_ONE_LABEL}=true to prevent this, or to false to accept the risk`,
     ),
   ].filter((text) => text !== undefined);
 }
@@ -37,7 +39,7 @@ function orderWarning(service: Service, served: string | undefined, read: StoreR
   if (atMostOneSetting(service.spec))
     return `start-first acts as stop-first, because of the label ${AT_MOST_ONE_LABEL}`;
   const name = served ?? writtenPins(read, service, 1)[0]?.name;
-  const exemption = served === undefined ? `: the label ${AT_MOST_ONE_LABEL}=false allows that` : "";
+  const exemption = served === undefined ? `; to allow two writers, set the label ${AT_MOST_ONE_LABEL}=false` : "";
   return `start-first acts as stop-first, so that two tasks never write to volume ${name} at once${exemption}`;
 }
 
@@ -47,7 +49,10 @@ function surplusWarning({ id, spec }: Service): string | undefined {
     (one) => runsOneServer(one, spec) || (!one.isPerSlot && isOneCopy(one, spec)),
   );
   if (replicas < 2 || !volume) return undefined;
-  return `volume ${directoryOf(volume.name) ?? volume.name} takes one server at a time, so the service will not reach ${replicas} replicas, and added replicas wait: if they replicate, give each its own volume with {{.Task.Slot}} in the name`;
+  return (
+    `the service will not reach ${replicas} replicas, because only one server at a time may use volume ${directoryOf(volume.name) ?? volume.name}; ` +
+    "the added replicas wait; if the servers replicate, give each its own volume with {{.Task.Slot}} in the name"
+  );
 }
 
 /** Lists the remote volumes that one task is meant to write, although a partition can leave two running. */

@@ -155,7 +155,7 @@ function release(tx: Transaction, id: string): void {
 
 /** Says that the target of a toolbox has ended; undefined while it runs. */
 function endOf(target: Task | undefined): string | undefined {
-  if (!target) return "the task that it has joined was removed";
+  if (!target) return "the task that the toolbox is attached to was removed";
   return hasEnded(target) ? `task ${taskLabel(target)} has ended` : undefined;
 }
 

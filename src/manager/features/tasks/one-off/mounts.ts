@@ -85,7 +85,10 @@ function outdatedNotes(read: StoreReader, { id, spec }: Service): readonly strin
   return projectMounts(own).flatMap(({ target, follow }) => {
     const idsIn = ({ secrets }: typeof own): string => String(partsOf(follow!, secrets).map((one) => one.secretId));
     if (follow === undefined || idsIn(own) === idsIn(deployed)) return [];
-    return `${target} has the deployed files, and yours differ: "tsctl up" or --write-volumes applies them`;
+    return (
+      `${target} has the deployed files, which differ from your local files; ` +
+      'to use your files, deploy them with "tsctl up", or add --write-volumes'
+    );
   });
 }
 
@@ -178,7 +181,7 @@ function addOther(plan: OneOffMounts, mount: Mount): void {
 
 function addReadOnly(plan: OneOffMounts, mount: Mount, what: string): void {
   plan.mounts.push({ ...mount, readonly: true });
-  if (!mount.readonly) plan.notes.push(`${mount.target} (${what}) is read-only: use "tsctl exec" to write to it`);
+  if (!mount.readonly) plan.notes.push(`${mount.target} (${what}) is read-only; to write there, use "tsctl exec"`);
 }
 
 /** Without a mount in its place, what the command writes there would be lost unnoticed. */

@@ -129,5 +129,7 @@ function checkNodes(read: StoreReader, nodeId: string): void {
   const nodes = read.all("node").filter(({ id }) => nodeId === "" || id === nodeId);
   if (nodes.some(({ description }) => hasPlugin(ONE_OFFS, description))) return;
   const who = nodes.length === 1 ? `node ${hostnameOf(nodes[0])} runs` : "all nodes run";
-  throw failedPrecondition(`${who} Docker or an older tswarm without one-off tasks: see "tsctl upgrade --help"`);
+  throw failedPrecondition(
+    `${who} Docker or an older tswarm without one-off tasks; to learn how to upgrade, run "tsctl upgrade --help"`,
+  );
 }

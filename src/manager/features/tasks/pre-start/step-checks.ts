@@ -16,7 +16,8 @@ export function checkSteps({ spec, stored }: ServiceWrite): void {
   if (text === undefined || text === preStartLabel(stored?.spec)) return;
   const where = `label ${PRE_START_LABEL}: `;
   const steps = orInvalid(PreStartError, () => readPreStart(text), where);
-  if (steps.length > 0 && isJob(spec)) throw invalidArgument(`${where}jobs cannot have steps: run them in the command`);
+  if (steps.length > 0 && isJob(spec))
+    throw invalidArgument(`${where}jobs cannot have pre-start steps; run the steps in the job's command`);
   const service = { ...Service.fromPartial({}), spec };
   for (const [at, step] of steps.entries()) {
     const prefix = `${where}step ${at + 1}: `;

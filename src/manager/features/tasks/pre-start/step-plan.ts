@@ -59,7 +59,7 @@ export function decideStep(facts: StepFacts): StepDecision {
   // Stopping a schema migration halfway does more harm than waiting for it.
   const earlier = facts.tasks.find((task) => hasBegun(task, facts));
   if (!earlier) return { kind: "start", passed: run.passed };
-  const why = `a step of an earlier version is still running; "service rm ${serviceName(job!)}" stops it`;
+  const why = `a step of an earlier version is still running; to stop that step, run "tsctl service rm ${serviceName(job!)}"`;
   return waitUntilLate(facts, 0, { kind: "step-waiting", ...step, error: why }, { kind: "other", quote: why });
 }
 

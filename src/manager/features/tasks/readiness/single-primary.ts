@@ -52,7 +52,9 @@ function promote(tx: Transaction, taskId: string, nowMs: number): void {
   const service = existing(tx, "service", task.serviceId);
   const refusal = (reason: string) => failedPrecondition(`cannot promote ${taskLabel(task)}: ${reason}`);
   if (!hasSinglePrimary(task.spec) || !hasSinglePrimary(service.spec?.task)) {
-    throw refusal(`without the label ${SINGLE_PRIMARY_LABEL}, only the checks of ${serviceName(service)} decide`);
+    throw refusal(
+      `without the label ${SINGLE_PRIMARY_LABEL}, only the checks of ${serviceName(service)} decide which task is the primary`,
+    );
   }
   if (tx.get("node", task.nodeId)?.status?.state === NodeState.DOWN) throw refusal("its node is down");
   if (!isWanted(task)) throw refusal("it is being stopped");

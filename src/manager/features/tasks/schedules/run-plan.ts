@@ -107,7 +107,8 @@ function slotsOf({ run, tasks, rules }: RunFacts): ReadonlyMap<number | string, 
 /** A run begins when those that it replaces have stopped. Where a slot must never have two live tasks, it waits for all others, however long. */
 function whyWaiting({ run, tasks, earlier, rules, view }: RunFacts): string | undefined {
   const isAlone = isExclusive({ number: 1, nodeId: "", tasks: [] }, view);
-  if (isAlone && earlier) return `waits for run ${earlier.number} to end: the job has one writer at a time`;
+  if (isAlone && earlier)
+    return `waits for run ${earlier.number} to end, because only one task of the job may run at a time`;
   // A global run has no slots on the nodes that are down.
   const mayRun = (task: Task) => (isAlone && !rules.isGlobal ? !isOver(task) : isLive(task, view));
   const isAwaited = (task: Task) => mayRun(task) && (isAlone || !isWanted(task));

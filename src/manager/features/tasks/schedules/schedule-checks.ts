@@ -30,7 +30,7 @@ export function checkScheduleLabels(spec: ServiceSpec, stored: ServiceSpec | und
   const problem = isNewExpression ? scheduleLabelProblem(labels) : undefined;
   if (problem !== undefined) throw invalidArgument(problem);
   if (!hasSchedule(spec) && labels[CRONJOB_SCHEDULE_LABEL] === undefined) {
-    throw invalidArgument(`label ${changed[0]} has no effect without a schedule: add the label ${SCHEDULE_LABEL}`);
+    throw invalidArgument(`label ${changed[0]} has no effect without a schedule; add the label ${SCHEDULE_LABEL}`);
   }
   if (changed.includes(MAX_RUNS_LABEL) && labels[OVERLAP_LABEL] !== "allow") {
     throw invalidArgument(`label ${MAX_RUNS_LABEL} has no effect without the label ${OVERLAP_LABEL}=allow`);
@@ -47,6 +47,6 @@ export function checkScheduleSettings(read: StoreReader, settings: ScheduleSetti
   if (!scheduler) return;
   const name = serviceName(scheduler);
   throw failedPrecondition(
-    `service ${name} runs swarm-cronjob, which starts the same jobs: remove it first, or scale it to 0`,
+    `service ${name} runs swarm-cronjob, which starts the same jobs; remove that service first, or scale it to 0`,
   );
 }

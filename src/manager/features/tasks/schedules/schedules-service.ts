@@ -77,7 +77,7 @@ function startRun(
     const refusal = job.startNow(schedule);
     if (refusal === undefined) return runsOf(tx, serviceId)[0]!;
     throw failedPrecondition(
-      `job ${name} cannot run now: ${refusal}; wait for that, or change the label ${OVERLAP_LABEL}`,
+      `job ${name} cannot run now: ${refusal}; wait for a run to end, or change the label ${OVERLAP_LABEL}`,
     );
   }, cause);
 }
@@ -90,9 +90,12 @@ function stopRuns(
   return store.update((tx) => {
     const name = serviceName(existing(tx, "service", serviceId));
     const job = ScheduledJob.open(tx, serviceId, { store, random, features, selfId: nodeId, nowMs: clock.now() });
-    if (!job) throw failedPrecondition(`service ${name} has no schedule in effect: scale it to 0, or remove it`);
+    if (!job)
+      throw failedPrecondition(
+        `service ${name} has no schedule in effect; to stop its tasks, scale the service to 0 or remove it`,
+      );
     if (number !== undefined && !runsOf(tx, serviceId).some((run) => !isPassedOver(run) && run.number === number)) {
-      throw notFound(`job ${name} has no run ${number}: "tsctl job runs ${name}" lists those that are kept`);
+      throw notFound(`job ${name} has no run ${number}; to list its runs, run "tsctl job runs ${name}"`);
     }
     return job.stopNow(number);
   }, cause);

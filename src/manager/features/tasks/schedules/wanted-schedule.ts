@@ -19,7 +19,7 @@ export interface WantedSchedule {
   readonly problem: string;
 }
 
-export const ONLY_JOBS = `label ${SCHEDULE_LABEL}: only jobs can have a schedule: create the service with the mode replicated-job or global-job`;
+export const ONLY_JOBS = `label ${SCHEDULE_LABEL}: only jobs can have a schedule; create the service with the mode replicated-job or global-job`;
 
 const known = new WeakMap<ServiceSpec, { readonly settings: ScheduleSettings; readonly wanted?: WantedSchedule }>();
 
@@ -50,7 +50,7 @@ function fromLabels(
   const problem = refusal ?? scheduleLabelProblem(labels);
   if (problem !== undefined) return { ...facts, schedule: undefined, problem };
   if (size?.completions === 0)
-    return { ...facts, schedule: readSchedule(labels), problem: "it has 0 replicas: scale it up" };
+    return { ...facts, schedule: readSchedule(labels), problem: "it has 0 replicas; scale the job up" };
   return { ...facts, schedule: readSchedule(labels), problem: "" };
 }
 

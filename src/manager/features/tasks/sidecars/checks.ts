@@ -51,25 +51,26 @@ function* ofSidecar(spec: ServiceSpec): Iterable<string> {
     "network sysctls": Object.keys(sysctls).some((name) => name.startsWith("net.")),
   };
   for (const [what, isSet] of Object.entries(owned)) {
-    if (isSet) yield `it has ${what} of its own: move them to ${ownerName(spec.task)}`;
+    if (isSet) yield `it has ${what} of its own; move them to ${ownerName(spec.task)}`;
   }
   if (isJob(spec)) yield "it is a job";
-  if (stepsOf(spec).length > 0) yield "it has pre-start steps: run them in its entrypoint";
+  if (stepsOf(spec).length > 0) yield "it has pre-start steps; run the steps in its entrypoint";
 }
 
 function* ofPair(sidecar: ServiceSpec, owner: ServiceSpec, read: StoreReader): Iterable<string> {
   const name = owner.annotations?.name;
   const next = ownerName(owner.task);
-  if (next !== undefined) yield `${name} would use that of ${next}: name a service with a network of its own`;
-  if (sidecar.mode?.$case !== owner.mode?.$case) yield "their modes differ: make both replicated, or both global";
+  if (next !== undefined) yield `${name} itself uses the network of ${next}; name a service with a network of its own`;
+  if (sidecar.mode?.$case !== owner.mode?.$case)
+    yield "their modes differ; make both services replicated, or both global";
   if (serviceNetworks(owner).some(({ target }) => predefinedNetwork(read.get("network", target)))) {
-    yield `${name} would be on a network of its node, and have no sandbox: use overlay networks`;
+    yield `${name} would be on a network of its node, and have no network namespace to share; use overlay networks`;
   }
   // The new task would wait for its ports, on which a sidecar listens only after the old task has stopped.
   if (startsFirst({ spec: owner })) yield `${name} would have the order start-first: use stop-first`;
   // The agent would undo what the sidecar sets up.
   if (administersNetwork(sidecar.task) && !administersNetwork(owner.task)) {
-    yield `it may administer the network, and ${name} may not: give ${name} the capability NET_ADMIN too`;
+    yield `it may administer the network, and ${name} may not; give ${name} the capability NET_ADMIN too`;
   }
 }
 
@@ -77,9 +78,9 @@ function* ofPair(sidecar: ServiceSpec, owner: ServiceSpec, read: StoreReader): I
 function* ofPlaces(sidecar: ServiceSpec, owner: ServiceSpec): Iterable<string> {
   const name = owner.annotations?.name;
   const [wanted = 0, present = 0] = [sidecar, owner].map((spec) => replicasOf({ spec }));
-  if (wanted > present) yield `it would have more replicas (${wanted}) than ${name}: scale ${name} first`;
+  if (wanted > present) yield `it would have more replicas (${wanted}) than ${name}; scale ${name} first`;
   if (sidecar.mode?.$case !== "global") return;
   const [own = [], needed = []] = [sidecar, owner].map(({ task }) => task?.placement?.constraints);
   for (const one of needed)
-    if (!own.includes(one)) yield `it would run on nodes without ${name}: add the constraint ${one}`;
+    if (!own.includes(one)) yield `it would run on nodes without ${name}; add the constraint ${one}`;
 }
