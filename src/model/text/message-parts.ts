@@ -26,7 +26,7 @@ const ENDS_WITH_COMMAND =
 const OPENING_WORDS = new Set(
   `a add after all allow also an another any as ask at because before begin behind both bring build but by change check
   choose close compare copy correct create delete deploy do download drain each earlier edit either else enable end
-  every find first fix for free from give here however if in inside install instead it its join keep later leave let
+  every find first fix for free from give here however if in inside install instead it its join keep label later leave let
   list look make meanwhile most mount move name neither new no nobody nodes none not nothing now old on once one only open
   or other others otherwise outside pass promote publish pull push put raise remove rename repeat replace restart restore
   resume return roll rotate run save scale see send separate services set since so some specify start stop such take
