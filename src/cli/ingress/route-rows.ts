@@ -128,5 +128,5 @@ function problemText({ source, notAfter, nextAttempt, problem }: CertificateStat
   const what = !notAfter ? "no certificate: " : source.startsWith("secret:") ? "" : "not renewed: ";
   const waitMs = timestampMs(nextAttempt) - nowMs;
   const next = nextAttempt && waitMs > 0 ? ` (next attempt in ${humanDuration(waitMs)})` : "";
-  return `${what}${problem?.text}${problem?.remedy ? `: ${problem.remedy}` : ""}${next}`;
+  return `${what}${problem?.text}${problem?.remedy ? `; ${problem.remedy}` : ""}${next}`;
 }
