@@ -45,8 +45,7 @@ export async function deployBrokenRelease(shop: Shop): Promise<void> {
     writeFileSync(file, `${composeFile(shop, "broken")}\n        tswarm.update.progress-deadline: ${DEADLINE}`);
     const words = ["up", "-f", file, "--quiet", "--rollback-on-failure"];
     const { status, stdout, stderr } = await cluster.outcomeMeanwhile(words);
-    stage.command("", ["tsctl", ...words], stdout);
-    for (const line of stderr.trimEnd().split("\n")) stage.tell(line);
+    stage.command("", ["tsctl", ...words], stdout + stderr);
     stage.check(
       "the command fails, and three tasks run again",
       status === 1 && runningTasks(cluster, "site_web").length === 3,

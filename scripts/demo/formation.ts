@@ -4,7 +4,7 @@
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { join, resolve } from "node:path";
-import { type Shop, tsctl } from "./shop.js";
+import { type Shop, showList, tsctl } from "./shop.js";
 
 const CONTROL = resolve(import.meta.dirname, "../../src/cli/main.js");
 
@@ -34,7 +34,7 @@ export async function initAndJoin(
     stage.check(`${host.name} is a node after ${seconds.toFixed(1)} s`, true);
   }
   await cluster.untilReady();
-  await tsctl(shop, ["node", "ls"], first!.name);
+  await showList(shop, ["node", "ls"], first!.name);
 }
 
 /** Shows the users of the processes, and that a client without a certificate is refused. */

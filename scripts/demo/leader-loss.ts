@@ -6,7 +6,7 @@ import { createService } from "../fabric/control-client.js";
 import { showsNoDrift } from "../fabric/drift.js";
 import { sharesOf, shareTable } from "./answers.js";
 import { RequestStream } from "./request-stream.js";
-import { CLIENTS, type Shop, tsctl } from "./shop.js";
+import { CLIENTS, type Shop, showList } from "./shop.js";
 
 const REQUEST_PAUSE_MS = 20;
 const ANSWERS_AFTER = 60;
@@ -38,7 +38,7 @@ export async function loseLeader(shop: Shop): Promise<void> {
     await cluster.until("a write is taken", () => isTaken(() => createService(cluster.socketOf(asked), service)));
     const tookMs = Date.now() - killedAt;
     stage.check(`${asked} takes a write ${(tookMs / 1000).toFixed(1)} s after the kill`, true);
-    await tsctl(shop, ["node", "ls"], asked);
+    await showList(shop, ["node", "ls"], asked);
     const before = streams.map(({ results }) => results.length);
     await cluster.until("requests go on", () =>
       streams.every(({ results }, at) => results.length >= before[at]! + ANSWERS_AFTER),

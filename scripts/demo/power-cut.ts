@@ -1,7 +1,7 @@
 /** The step of the demo in which a host loses power while new connections arrive at the others. */
 import { Operator } from "../fabric/operator.js";
 import { type Affected, outageOf, SteadyLoad, urlsAt } from "../fabric/steady-load.js";
-import { runningTasks, type Shop, type TaskRow, tsctl } from "./shop.js";
+import { runningTasks, type Shop, showList, type TaskRow } from "./shop.js";
 
 const PER_SECOND = 10;
 const REPLICAS = 3;
@@ -40,7 +40,7 @@ export async function cutPower(shop: Shop): Promise<void> {
     operator.close();
     await load.stop();
   }
-  await tsctl(shop, ["node", "ls"], leader);
+  await showList(shop, ["node", "ls"], leader);
   const { requests, failed, slow } = outageOf(load.results, cutAt);
   const report = (what: string, { count, lastMs }: Affected) =>
     stage.check(`${what} for ${seconds(lastMs)}: ${count} of ${requests}`, lastMs <= FAILOVER_LIMIT_MS);

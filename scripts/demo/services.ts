@@ -1,7 +1,7 @@
 /** The steps of the demo in which services are created and called: from outside by a published port on every host, from inside by name. */
 import { join } from "node:path";
 import { areFair, clientOf, type RequestResult, readAnswers, type Shares, sharesOf, shareTable } from "./answers.js";
-import { runningTasks, type Shop, showOverview, tsctl } from "./shop.js";
+import { runningTasks, type Shop, showList, showOverview, tsctl } from "./shop.js";
 import { PROGRAMS, SERVER } from "./workload.js";
 
 const REQUESTS = 30;
@@ -18,8 +18,8 @@ export async function createServices(shop: Shop): Promise<void> {
   ]);
   await tsctl(shop, ["service", "create", "--name", "stock", "--network", "shop", ...NAME, "--", ...SERVER]);
   await tsctl(shop, ["service", "create", "--name", "cart", "--network", "shop", ...workload.client]);
-  await tsctl(shop, ["service", "ls"]);
-  await tsctl(shop, ["service", "ps", "web"]);
+  await showList(shop, ["service", "ls"]);
+  await showList(shop, ["service", "ps", "web"]);
   if (isContainer) showEngine(shop);
 }
 

@@ -34,6 +34,13 @@ export async function tsctl(shop: Shop, words: readonly string[], host?: string)
   return output;
 }
 
+/** Runs a command that lists objects as on a terminal, where its table has to fit, and shows that. */
+export async function showList({ cluster, stage }: Shop, words: readonly string[], host?: string): Promise<void> {
+  const { status, stdout, stderr } = await cluster.onScreen(words, host);
+  if (status !== 0) throw new Error(`tsctl ${words.join(" ")} ended with status ${status}: ${stderr}`);
+  stage.command(host ?? "", ["tsctl", ...words], stdout);
+}
+
 /** Runs `tsctl net inspect` as on a terminal, where it prints only the overview, and shows that. */
 export async function showOverview({ cluster, stage }: Shop, ...args: readonly string[]): Promise<Outcome> {
   const words = ["net", "inspect", ...args];

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { localSockets } from "../../src/model/nodes/local-sockets.js";
 import { areFair, readAnswers, sharesOf, shareTable } from "./answers.js";
 import { askAsProcess } from "./services.js";
-import { type Shop, tsctl } from "./shop.js";
+import { type Shop, showList, tsctl } from "./shop.js";
 import { SERVER } from "./workload.js";
 
 const STACK = "hello";
@@ -34,7 +34,7 @@ export async function deployStack(shop: Shop): Promise<void> {
   const words = ["--compose-file", file, STACK];
   if (isContainer) {
     await docker(shop, ["stack", "deploy", "--resolve-image", "never", ...words]);
-    await tsctl(shop, ["stack", "services", STACK]);
+    await showList(shop, ["stack", "services", STACK]);
   } else {
     await tsctl(shop, ["stack", "deploy", ...words]);
   }

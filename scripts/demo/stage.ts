@@ -30,14 +30,18 @@ export class Stage {
 
   /** Prints a command and its output. @param host the host on which the command ran; "" to leave it out */
   command(host: string, words: readonly string[], output: string): void {
-    const typed = flagsWithValues(words.map(withShortTokens).map(quote));
+    const typed = flagsWithValues(words.map(withoutTokens).map(quote));
     this.say(wrap(`${host}${host === "" ? "$" : "#"} `, typed, " \\", this.#width));
     if (output.trim() !== "") this.output(output);
   }
 
-  /** Prints the output of a command with its lines whole, since their ends often say what matters. */
+  /** Prints the output of a command. Long sentences are wrapped, and the rows of tables stay as they are. */
   output(text: string): void {
-    this.say(withShortTokens(text).trimEnd());
+    for (const line of withoutTokens(text).trimEnd().split("\n")) {
+      const words = line.trimStart();
+      const indent = " ".repeat(line.length - words.length);
+      this.say(words.includes("  ") ? line : wrap(indent, words.split(" "), "", this.#width));
+    }
   }
 
   /** Reports whether a check has passed. */
@@ -95,11 +99,11 @@ function flagsWithValues(words: readonly string[]): readonly string[] {
   return groups;
 }
 
-/** Join tokens are longer than a line, so they are shortened. */
-function withShortTokens(text: string): string {
-  return text.replace(/(SWMTKN-1-\w{6})[\w-]+/g, "$1…");
+/** Join tokens are longer than a line, so a placeholder stands for them. */
+function withoutTokens(text: string): string {
+  return text.replace(/SWMTKN-1-[\w-]+/g, "TOKEN");
 }
 
 function quote(text: string): string {
-  return /^[\w./:=@,+…-]+$/.test(text) ? text : `'${text}'`;
+  return /^[\w./:=@,+-]+$/.test(text) ? text : `'${text}'`;
 }

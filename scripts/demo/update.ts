@@ -1,7 +1,7 @@
 /** The step of the demo in which the web service is updated under load. */
 import { reasons, sharesOf, shareTable, versionOf } from "./answers.js";
 import { RequestStream } from "./request-stream.js";
-import { CLIENTS, type Shop, tsctl } from "./shop.js";
+import { CLIENTS, type Shop, showList, tsctl } from "./shop.js";
 
 const REQUEST_PAUSE_MS = 20;
 const ANSWERS_AFTER = 60;
@@ -34,7 +34,7 @@ export async function updateUnderLoad(shop: Shop): Promise<void> {
       "the new version alone answers now",
       streams.every(({ results }) => versionOf(results.at(-1)!) === "version 2"),
     );
-    await tsctl(shop, ["service", "ps", "web"]);
+    await showList(shop, ["service", "ps", "web"]);
   } finally {
     await Promise.all(streams.map((stream) => stream.stop()));
   }

@@ -1,5 +1,5 @@
 /** The step of the demo in which a service keeps the rows in its volume through an update, and through a drain of its node. */
-import { runningTasks, type Shop, tsctl } from "./shop.js";
+import { runningTasks, type Shop, showList, tsctl } from "./shop.js";
 
 const PORT = 8100;
 const NO_ANSWER = "no answer";
@@ -33,7 +33,7 @@ export async function keepRows(shop: Shop): Promise<void> {
 
   stage.title(`${first} is drained, and the volume moves`);
   await tsctl(shop, ["node", "update", "--availability", "drain", "--move-volumes", first]);
-  await tsctl(shop, ["volume", "ls"]);
+  await showList(shop, ["volume", "ls"]);
   stage.check(`the service runs on ${nodeOfRows()} now`, nodeOfRows() !== first);
   const answers: string[] = [];
   for (const { address } of cluster.hosts) {
