@@ -2,6 +2,9 @@
 import type { Command, Option } from "commander";
 import { LeafCommand } from "../../src/cli/leaf-command.js";
 import { buildProgram } from "../../src/cli/program.js";
+import { pathOf } from "../../src/cli/short-help.js";
+
+export { pathOf };
 
 export const TSCTL: Command = buildProgram(async () => undefined);
 
@@ -18,11 +21,6 @@ export function isRunnable(command: Command): boolean {
 /** Returns the command that the help lists instead of this one, if there is one. */
 export function sameAs(command: Command): string | undefined {
   return command instanceof LeafCommand ? command.sameAs : undefined;
-}
-
-/** Returns the words that name a command: `tsctl node ls`. */
-export function pathOf(command: Command): string {
-  return command.parent ? `${pathOf(command.parent)} ${command.name()}` : command.name();
 }
 
 /** Returns a command with its arguments: `tsctl node rm <node...>`. */

@@ -6,7 +6,10 @@ import { overrideBudget } from "../operations/services/budgets.js";
 import type { Invocation } from "./invocation.js";
 
 export function addBudgetFlag(command: Command): Command {
-  return command.option("--ignore-budget", "Stop members even if more are away than tswarm.max-unavailable allows");
+  return command.option(
+    "--ignore-budget",
+    "Stop tasks even if more would then be unavailable than the label tswarm.max-unavailable allows",
+  );
 }
 
 /** Overrides the budget for an operation that has begun, if the flag asks for that. */

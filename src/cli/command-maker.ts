@@ -1,8 +1,8 @@
 import type { Command } from "commander";
-import { WrappingCommand } from "../host/wrapping-command.js";
 import type { Action } from "./invocation.js";
 import { LeafCommand } from "./leaf-command.js";
 import { addGlobalFlags } from "./settings.js";
+import { markRareFlags, ShortHelpCommand } from "./short-help.js";
 
 /** Runs the action of the command that was typed. */
 export type Perform = (command: Command, action: Action) => Promise<void>;
@@ -60,7 +60,8 @@ export interface CommandMaker {
 
 export function commandMaker(perform: Perform): CommandMaker {
   return {
-    group: (name, summary) => new WrappingCommand(name).summary(summary).description(summary).enablePositionalOptions(),
+    group: (name, summary) =>
+      new ShortHelpCommand(name).summary(summary).description(summary).enablePositionalOptions(),
     leaf(parent, usage, summary, load, sameAs) {
       const leaf = new LeafCommand().summary(summary).description(summary);
       const [name = "", ...args] = usage.split(" ");
@@ -75,11 +76,7 @@ export function commandMaker(perform: Perform): CommandMaker {
   };
 }
 
-/** Creates tsctl itself, without any commands yet. */
-export function rootCommand(maker: CommandMaker): Command {
-  return maker.group("tsctl", "Manage a tswarm cluster: services, networks, tasks and nodes").addHelpText(
-    "after",
-    `
+const ROOT_HELP_TEXT = `
 Examples:
   tsctl setup root@host1 root@host2 root@host3
   tsctl up
@@ -89,15 +86,21 @@ Examples:
   tsctl service ps web
   tsctl net inspect shop
 
-Exit status: 0 success, 1 failure, 2 usage error (nothing was changed).
+Exit status: 0 success, 1 failure, 2 usage error (nothing was changed).`;
 
-Run "tsctl COMMAND --help" for more information on a command.`,
-  );
+/** Creates tsctl itself, without any commands yet. */
+export function rootCommand(maker: CommandMaker): Command {
+  const root = maker.group("tsctl", "Manage a tswarm cluster: services, networks, tasks and nodes");
+  if (root instanceof ShortHelpCommand) root.addFullHelpText(ROOT_HELP_TEXT);
+  return root.addHelpText("after", '\nFor help on a command, run "tsctl COMMAND --help".');
 }
 
 /** Adds the global flags to all commands. It is called last, so that the help of each command shows the command's own flags first. */
 export function addGlobalFlagsBelow(command: Command): void {
   addGlobalFlags(command);
+  if (!command.parent)
+    markRareFlags(command, "--socket", "--certificate", "--no-resolve", "--format", "--timeout", "--help-all");
+  if (command instanceof ShortHelpCommand) command.offerFullHelp();
   for (const child of command.commands) addGlobalFlagsBelow(child);
 }
 

@@ -32,85 +32,107 @@ import { NOTIFY_GROUP, SILENCE_GROUP } from "./notify/commands.js";
 import { CONFIG_ENTRY, SECRET_GROUP } from "./payload/commands.js";
 import { RECOVERY_GROUP } from "./recovery/commands.js";
 import { SERVICE_GROUP } from "./service/commands.js";
+import { markRareCommand } from "./short-help.js";
 import { STACK_GROUP } from "./stack/commands.js";
 import { SWARM_ENTRIES } from "./swarm/commands.js";
 import { CP_ENTRY, EXEC_ENTRY, PORT_FORWARD_ENTRY, RUN_ENTRY, TASK_GROUP } from "./task/commands.js";
 import { PROJECT_ENTRIES } from "./up/commands.js";
 import { VOLUME_GROUP } from "./volume/commands.js";
 
-/** The top-level commands, by their headings in the help. */
-const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
-  "Swarm:": [...SWARM_ENTRIES, MIGRATE_GROUP],
-  "Cluster:": [
-    ...PROJECT_ENTRIES,
-    NODE_GROUP,
-    SERVICE_GROUP,
-    JOB_GROUP,
-    STACK_GROUP,
-    TASK_GROUP,
-    EXEC_ENTRY,
-    RUN_ENTRY,
-    PORT_FORWARD_ENTRY,
-    CP_ENTRY,
-    NETWORK_GROUP,
-    INGRESS_GROUP,
-    VOLUME_GROUP,
-    BACKUP_ENTRY,
-    BACKUP_TARGET_GROUP,
-    RECOVERY_GROUP,
-    IMAGE_GROUP,
-    ENV_GROUP,
-    SECRET_GROUP,
-    CONFIG_ENTRY,
-    CLUSTER_GROUP,
-    {
-      usage: "events",
-      summary: "Stream real-time events from the cluster",
-      load: async () => (await import("./events/follow.js")).EVENTS_COMMAND,
-    },
-  ],
-  "Diagnostics:": [
-    DASHBOARD_ENTRY,
-    {
-      usage: "why [service|task|node|host|stack]",
-      summary: "Explain a stack, service, task, node or host name",
-      details: "It says what helps. Without an argument, it lists the problems of the whole cluster",
-      load: async () => (await import("./why/why.js")).WHY_COMMAND,
-    },
-    {
-      usage: "top [service|task|node]",
-      summary: "Show the CPU, memory and disk use of the last hour",
-      details: "Without an argument, it lists all nodes and services. 100% is one CPU",
-      load: async () => (await import("./top/top.js")).TOP_COMMAND,
-    },
-    NOTIFY_GROUP,
-    SILENCE_GROUP,
-    NET_GROUP,
-    {
-      usage: "doctor",
-      summary: "Check this host and node for problems",
-      load: async () => (await import("./doctor/doctor.js")).DOCTOR_COMMAND,
-    },
-  ],
-  "Managers:": [DEBUG_GROUP],
-  "Other:": [
-    CONTEXT_GROUP,
-    {
-      usage: "docker-context [name]",
-      summary: "Point the docker CLI at tswarm on this node, or over SSH",
-      details: "With NAME, it creates a docker context. Without it, it prints a shell command that sets DOCKER_HOST",
-      load: async () => (await import("./context/docker-context.js")).DOCKER_CONTEXT_COMMAND,
-    },
-    {
-      usage: "version",
-      summary: "Show the tsctl and tswarmd versions",
-      load: async () => (await import("./version.js")).VERSION_COMMAND,
-    },
-    COMPLETION_GROUP,
-  ],
-};
+const TOP_LEVEL: readonly CommandEntry[] = [
+  ...SWARM_ENTRIES,
+  MIGRATE_GROUP,
+  ...PROJECT_ENTRIES,
+  NODE_GROUP,
+  SERVICE_GROUP,
+  JOB_GROUP,
+  STACK_GROUP,
+  TASK_GROUP,
+  EXEC_ENTRY,
+  RUN_ENTRY,
+  PORT_FORWARD_ENTRY,
+  CP_ENTRY,
+  NETWORK_GROUP,
+  INGRESS_GROUP,
+  VOLUME_GROUP,
+  BACKUP_ENTRY,
+  BACKUP_TARGET_GROUP,
+  RECOVERY_GROUP,
+  IMAGE_GROUP,
+  ENV_GROUP,
+  SECRET_GROUP,
+  CONFIG_ENTRY,
+  CLUSTER_GROUP,
+  {
+    usage: "events",
+    summary: "Stream real-time events from the cluster",
+    load: async () => (await import("./events/follow.js")).EVENTS_COMMAND,
+  },
+  DASHBOARD_ENTRY,
+  {
+    usage: "why [service|task|node|host|stack]",
+    summary: "Diagnose a stack, service, task, node or host name",
+    details:
+      "It shows what is wrong, and how to fix it. Without an argument, it lists the problems of the whole cluster",
+    load: async () => (await import("./why/why.js")).WHY_COMMAND,
+  },
+  {
+    usage: "top [service|task|node]",
+    summary: "Show the CPU, memory and disk use of the last hour",
+    details: "Without an argument, it lists all nodes and services. 100% is one CPU",
+    load: async () => (await import("./top/top.js")).TOP_COMMAND,
+  },
+  NOTIFY_GROUP,
+  SILENCE_GROUP,
+  NET_GROUP,
+  {
+    usage: "doctor",
+    summary: "Check this host and node for problems",
+    load: async () => (await import("./doctor/doctor.js")).DOCTOR_COMMAND,
+  },
+  DEBUG_GROUP,
+  CONTEXT_GROUP,
+  {
+    usage: "docker-context [name]",
+    summary: "Point the docker CLI at tswarm on this node, or over SSH",
+    details: "With NAME, it creates a docker context. Without it, it prints a shell command that sets DOCKER_HOST",
+    load: async () => (await import("./context/docker-context.js")).DOCKER_CONTEXT_COMMAND,
+  },
+  {
+    usage: "version",
+    summary: "Show the tsctl and tswarmd versions",
+    load: async () => (await import("./version.js")).VERSION_COMMAND,
+  },
+  COMPLETION_GROUP,
+];
 
-const TOP_LEVEL = Object.values(SECTIONS).flat();
+interface Section {
+  readonly heading: string;
+  /** The names of the commands that the short help describes, separated by spaces. */
+  readonly daily: string;
+  /** Those of the commands that it only names. */
+  readonly rare: string;
+}
+
+/** The order of the top-level commands in the help. Each of them must stand here once. */
+const SECTIONS: readonly Section[] = [
+  {
+    heading: "Compose projects:",
+    daily: "up ps logs exec run restart down env",
+    rare: "stop start kill pull build config port port-forward cp",
+  },
+  { heading: "Diagnostics:", daily: "why top net doctor dashboard", rare: "events notify silence debug" },
+  {
+    heading: "Services and data:",
+    daily: "service stack ingress volume backup secret",
+    rare: "task job network image backup-target recovery",
+  },
+  {
+    heading: "Cluster:",
+    daily: "setup node upgrade context",
+    rare: "init join join-token leave info update ca unlock unlock-key cluster migrate docker-context version completion",
+  },
+];
 
 /** The entries to declare, each with its definition if that was loaded. Groups have none, nor have commands that are only listed in a help. */
 export type LoadedCommands = ReadonlyMap<CommandEntry, CommandDefinition | undefined>;
@@ -137,9 +159,12 @@ export async function loadCommands(words?: readonly string[]): Promise<LoadedCom
 export function buildCommandTree(perform: Perform, loaded: LoadedCommands): Command {
   const maker = commandMaker(perform);
   const program = rootCommand(maker);
-  for (const [heading, entries] of Object.entries(SECTIONS)) {
+  for (const { heading, daily, rare } of SECTIONS) {
     program.commandsGroup(heading);
-    addEntries(program, maker, entries, loaded);
+    addEntries(program, maker, daily.split(" ").flatMap(entriesNamed), loaded);
+    const described = program.commands.length;
+    addEntries(program, maker, rare.split(" ").flatMap(entriesNamed), loaded);
+    for (const command of program.commands.slice(described)) markRareCommand(command);
   }
   addHelpCommand(program);
   addGlobalFlagsBelow(program);

@@ -1,10 +1,8 @@
 import type { Command } from "commander";
-import { WrappingCommand } from "../host/wrapping-command.js";
+import { ShortHelpCommand } from "./short-help.js";
 
 /** A command whose flags without a value may also be given one, as with Docker: `--detach=false`, `--init=true`. */
-export class LeafCommand extends WrappingCommand {
-  /** Whether its --format may also be a template. */
-  takesTemplates = false;
+export class LeafCommand extends ShortHelpCommand {
   /** A flag that no subcommand has. With it, a sole argument is a file, also if a subcommand has that name. */
   fileFlag: string | undefined;
   /** The command that the help lists instead of this one. */

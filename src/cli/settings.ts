@@ -8,6 +8,7 @@ import { addressesOf, type Context, contextNamed, DEFAULT_CONTEXT, readContexts 
 import { canLearn, learnedOf } from "./context/learned.js";
 import { CommandError, UsageError } from "./failure.js";
 import { LeafCommand } from "./leaf-command.js";
+import { GLOBAL_HEADING } from "./short-help.js";
 import { parseSocketAddress } from "./socket-address.js";
 import { oneOf } from "./values/amount.js";
 import { readPem } from "./values/bounded-file.js";
@@ -52,22 +53,23 @@ export function addGlobalFlags(command: Command): Command {
   // To kill, `-s` is the signal.
   const hasSignal = command.options.some(({ short }) => short === "-s");
   return command
-    .optionsGroup("Global options:")
+    .optionsGroup(GLOBAL_HEADING)
     .option(
       hasSignal ? "--socket <address>" : "-s, --socket <address>",
       `Manager to connect to: a socket, ssh://USER@HOST or HOST:PORT; separate several with commas (env: TSWARM_HOST; default: ${DEFAULT_CONTROL_SOCKET})`,
     )
     .option("--certificate <file>", "Client certificate for HOST:PORT (env: TSWARM_CERTIFICATE)")
-    .option("--context <name>", "Name of the context to use (env: TSWARM_CONTEXT)")
+    .option("--context <name>", "Cluster to use, by its context (env: TSWARM_CONTEXT)")
     .option(hasOther ? "--no-resolve" : "-n, --no-resolve", "Do not map IDs to names")
     .option(
       "--format <format>",
-      "Output format: table, json or, for lists, inspect, info and events, a Go template such as '{{.Name}}' (default: table)",
+      "Output format: table (default) or json; lists, inspect, info and events also take a Go template such as '{{.Name}}'",
     )
     .option(
       "--timeout <duration>",
-      `Timeout for each request (default: ${DEFAULT_TIMEOUT}) and, if set, for a service to converge`,
+      `Time limit for each request (default: ${DEFAULT_TIMEOUT}); if you set it, it also limits the wait for a service to converge`,
     )
+    .option("--help-all", "Show help with all commands and options")
     .helpOption("-h, --help", "Show help");
 }
 

@@ -217,14 +217,17 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
       "Time that conntrack and IPVS keep an idle UDP flow (default: 120 in conntrack, 300 in IPVS)",
       timeoutSeconds,
     )
-    .option("--no-direct-path", "Send all connections to published ports through the ingress sandbox")
+    .option(
+      "--no-direct-path",
+      "Route every connection to a published port through the ingress network's namespace, and never directly to a task",
+    )
     .option("--engine-socket <path>", 'Docker Engine socket, or "off" to run no containers', DEFAULT_ENGINE_SOCKET)
     .option(
       "--allow <privilege,...>",
       `Privileges that containers may request beyond Docker's defaults: ${PRIVILEGES.join(", ")} (repeatable)`,
       joined(privileges),
     )
-    .option("--no-gossip", "Leave port 7946 to another program; tunnels are still probed")
+    .option("--no-gossip", "Turn off gossip, so that another program can use port 7946; tunnels are still probed")
     .option("--no-host-access", "Refuse processes, bind mounts and other task settings that give access to this host")
     .option(
       "--credential-helper <scope=name>",
@@ -262,7 +265,7 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
     .option("--dashboard-key <file>", "Private key for --dashboard-cert")
     .option(
       "--dashboard-name <name,...>",
-      "Host names under which the dashboard is reached, beside those of its certificate (repeatable)",
+      "Host names that the dashboard accepts, in addition to those in its certificate (repeatable)",
       joined(hostNames),
     )
     .option("--heartbeat-period <seconds>", "Interval between the heartbeats of nodes", heartbeatSeconds, 5)
@@ -322,7 +325,7 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
     .option("--data-path-addr <address>", "Address or interface for overlay network traffic (default: Docker's)")
     .option(
       "--engine-socket <path>",
-      'Socket of the Docker Engine, which must be in no swarm, or "off"',
+      'Socket of the Docker Engine, which must not be in a swarm, or "off"',
       DEFAULT_ENGINE_SOCKET,
     )
     .action((_: Flags, self: Command) => {
@@ -347,7 +350,7 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
       `Docker Engine configuration file (default: that of the running engine, or ${DEFAULT_ENGINE_CONFIG})`,
     )
     .option("--pid-file <file>", "Docker Engine PID file, to choose one of several engines")
-    .option("--if-installed", "Do nothing on a host without an engine")
+    .option("--if-installed", "Do nothing if Docker Engine is not installed")
     .option("--remove", "Unregister the runtime")
     .action((flags: Flags, self: Command) => {
       accept({

@@ -24,15 +24,20 @@ export class WrappingCommand extends Command {
   override addHelpText(position: AddHelpTextPosition, text: Parameters<Command["addHelpText"]>[1] | string): this {
     if (typeof text !== "string") return super.addHelpText(position, text);
     this.helpTexts.push(text);
+    return this.addWrappedText(position, () => text);
+  }
+
+  /** Adds a text that is chosen when the help is printed, and is not among the `helpTexts`. */
+  protected addWrappedText(position: AddHelpTextPosition, text: () => string): this {
     return super.addHelpText(position, ({ error }) => {
       const { getErrHelpWidth, getOutHelpWidth } = this.configureOutput();
-      return wrapText(text, usableColumns(error ? getErrHelpWidth?.() : getOutHelpWidth?.()));
+      return wrapText(text(), usableColumns(error ? getErrHelpWidth?.() : getOutHelpWidth?.()));
     });
   }
 }
 
 /** Commander stops wrapping when one flag is long. This puts the description of such a flag on the next line instead. */
-class WrappingHelp extends Help {
+export class WrappingHelp extends Help {
   override helpWidth = DEFAULT_COLUMNS;
 
   override prepareContext({ helpWidth }: { helpWidth?: number }): void {
@@ -81,7 +86,7 @@ export function wrapText(text: string, columns = DEFAULT_COLUMNS): string {
 }
 
 /** Breaks a text into lines, of which all but the first are indented. A word that is longer than a line is broken only after a comma. */
-function fill(text: string, columns: number, indent = "", separator = / /): string[] {
+export function fill(text: string, columns: number, indent = "", separator = / /): string[] {
   const lines: string[] = [];
   for (const word of text.split(separator)) {
     const isTooLong = indent === "" && word.length > columns;

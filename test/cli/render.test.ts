@@ -2,7 +2,7 @@ import test from "ava";
 import { humanDuration } from "../../src/api/time.js";
 import { canonicalJson } from "../../src/cli/render/protobuf-json.js";
 import { renderSections } from "../../src/cli/render/sections.js";
-import { cutMiddle, cutTo, displayWidth, renderTable, visible } from "../../src/cli/render/table.js";
+import { type Column, cutTo, displayWidth, renderTable, visible } from "../../src/cli/render/table.js";
 import { timeAgo } from "../../src/cli/render/time-ago.js";
 
 const columns = [
@@ -54,43 +54,60 @@ test("on a narrow screen, columns that can shorten their values shrink", (t) => 
   t.is(widthAt(), 55);
   t.is(widthAt(60), 55);
   t.is(widthAt(50), 50, "the last column is empty, and is left out");
-  t.is(widthAt(24), 24, "then all do");
-  t.is(widthAt(10), 17, "each keeps a few cells");
+  t.is(widthAt(29), 29);
+  t.is(widthAt(10), 16, "it keeps a few cells");
 });
 
-test("at 80 columns titles are cut before values, and names keep their slot number", (t) => {
-  const wide = (title: string, value: string, cut?: typeof cutMiddle) => ({
-    title,
-    value: () => value,
-    ...(cut ? { cut } : {}),
-  });
-  const table = renderTable(
-    [
-      wide("NAME", "a-service-with-a-long-name.12", cutMiddle),
-      wide("MANAGER STATUS", "Leader"),
-      wide("ADDRESS", "10.0.0.1"),
-    ],
-    [{}],
-    { columns: 36 },
-  );
-  t.is(table, "NAME                 MANAG… ADDRESS\na-service-with-a….12 Leader 10.0.0.1\n");
+/** Renders one row, whose values are given with the rest of their columns by title. */
+function oneRow(cells: Readonly<Record<string, readonly [string, Partial<Column<0>>?]>>, screen?: number): string {
+  const all = Object.entries(cells).map(([title, [value, rest]]) => ({ title, value: () => value, ...rest }));
+  return renderTable<0>(all, [0], { columns: screen });
+}
+
+test("a table that is too wide loses its empty columns, and then whole columns by priority", (t) => {
+  const row = {
+    ID: ["0123456789ab", { priority: "low" }],
+    NAME: ["shop_notification-worker"],
+    PORTS: [""],
+    MODE: ["replicated-job", { priority: "high" }],
+  } as const;
+  t.regex(oneRow(row), /^ID +NAME +PORTS +MODE\n/, "a pipe gets every column");
+  t.is(oneRow(row, 64), oneRow(row), "and so does a screen with room for them");
+  t.is(oneRow(row, 0), oneRow(row), "or of unknown width");
+  const lineAt = (screen: number) => oneRow(row, screen).split("\n")[1];
+  t.is(lineAt(56), "0123456789ab   shop_notification-worker   replicated-job");
+  t.is(lineAt(54), "0123456789ab  shop_notification-worker  replicated-job");
+  t.is(lineAt(53), "shop_notification-worker   replicated-job");
+  t.is(lineAt(39), "0123456789ab   shop_notification-worker");
+  t.is(lineAt(10), "shop_notification-worker");
+  t.is(renderTable(columns, [], { columns: 11 }), "NAME  COUNT\n", "an empty list keeps its header");
 });
 
-test("a table that is too wide loses its empty columns and cuts other values before names", (t) => {
-  const table = (values: Readonly<Record<string, string>>, screen?: number) =>
-    renderTable(
-      Object.entries(values).map(([title, value]) => ({ title, value: () => value })),
-      [{}],
-      { columns: screen },
-    );
-  const row = { ID: "0123456789ab", NAME: "shop_notification-worker", PORTS: "", NOTE: "twenty cells of text" };
-  t.regex(table(row), /^ID +NAME +PORTS +NOTE\n/, "a pipe gets every column");
-  t.is(table(row, 70), table(row), "and so does a screen with room for them");
-  t.regex(table(row, 62), /^ID +NAME +NOTE\n0123456789ab {3}shop_notification-worker {3}twenty cells of text\n$/);
-  t.is(table(row, 54).split("\n")[1], "0123456789ab shop_notification-worker twenty cells of…");
-  t.is(table(row, 50).split("\n")[1], "0123456… shop_notification-worker twenty cells of…");
-  t.is(table(row, 46).split("\n")[1], "0123456… shop_n…cation-worker twenty cells of…");
-  t.is(renderTable(columns, [], { columns: 10 }), "NAME COUNT\n", "an empty list keeps its header");
+test("no heading or name is cut: a needed column without room moves below its row", (t) => {
+  const row = { NAME: ["a-service-with-a-long-name.12"], "MANAGER STATUS": ["Leader"], ADDRESS: ["10.0.0.1"] } as const;
+  t.deepEqual(oneRow(row, 48).split("\n"), [
+    "NAME                            MANAGER STATUS",
+    "a-service-with-a-long-name.12   Leader",
+    "    ADDRESS: 10.0.0.1",
+    "",
+  ]);
+});
+
+test("on a narrow screen a list continues in its column, and a sentence below its row", (t) => {
+  const row = {
+    NAME: ["web"],
+    ERROR: ["no suitable node (insufficient memory on 3 nodes)", { holds: "sentence" }],
+    PORTS: ["*:80->80/tcp, *:443->443/tcp, *:443->443/udp", { holds: "list" }],
+  } as const;
+  t.is(oneRow(row).split("\n").length, 3, "a pipe gets one line for each row");
+  t.deepEqual(oneRow(row, 40).split("\n"), [
+    "NAME  PORTS",
+    "web   *:80->80/tcp, *:443->443/tcp,",
+    "      *:443->443/udp",
+    "    ERROR: no suitable node",
+    "    (insufficient memory on 3 nodes)",
+    "",
+  ]);
 });
 
 test("indented and painted rows", (t) => {

@@ -38,9 +38,9 @@ test("a service is the sum of the nodes that have answered, and the others are n
   ]);
 });
 
-test("at 80 columns names are cut, and figures and graphs are not", (t) => {
+test("at 80 columns graphs are left out for long names, and names and figures stay whole", (t) => {
   const text = nodeTable(usage.nodes, 80) + serviceTable(usage.services, 80) + taskTable(usage.tasks, 80);
   t.notRegex(text, /^.{81}/m);
   t.regex(text, /^h2 +3210%\/6400% +·{10} +128G\/256G +·{10} +90%$/m);
-  t.regex(text, /^monitoring\S+…\.2 +600%\/800% +·{10} +256M\/512M +·{10} +h2$/m);
+  t.regex(text, /^monitoring[\w-]+\.2 +600%\/800% +(?:·{10} +)?256M\/512M +h2$/m);
 });

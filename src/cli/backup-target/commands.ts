@@ -13,7 +13,7 @@ export const BACKUP_TARGET_GROUP: GroupEntry = {
     {
       usage: "update <backup-target>",
       summary: "Update a backup target",
-      details: "Settings that are not named stay as they are, and an empty value clears a setting",
+      details: "Settings that you leave out stay as they are, and an empty value clears a setting",
       load: async () => (await import("./put.js")).TARGET_UPDATE_COMMAND,
     },
     {

@@ -112,9 +112,15 @@ function addTargetFlags(command: Command): Command {
     .option("--cluster-schedule <cron>", "When to back up the cluster's state (default: never)")
     .option("--time-zone <zone>", "Time zone of that schedule (default: UTC)")
     .option("--cluster-keep <rules>", `Which backups of the cluster's state to keep, or all (default: ${DEFAULT_KEEP})`)
-    .option("--read-only", "Only list, verify and restore backups (default: if the location has another cluster's)")
-    .option("--no-read-only", "Write there, even beside another cluster")
-    .option("--take-over", "Take the place of the cluster whose backups are there, and own them");
+    .option(
+      "--read-only",
+      "Only list, verify and restore backups (the default if the location has backups of another cluster)",
+    )
+    .option("--no-read-only", "Write backups to the location, even if another cluster also uses it")
+    .option(
+      "--take-over",
+      "Make this cluster the owner of another cluster's backups at the location, when it replaces that cluster",
+    );
 }
 
 /** Defines `tsctl backup-target create` and its flags. */
@@ -137,7 +143,7 @@ Example:
 export const TARGET_UPDATE_COMMAND: CommandDefinition = {
   configure(command) {
     addTargetFlags(command)
-      .option("--file-secret-rm <purpose>", "Remove a file (repeatable)", repeated)
+      .option("--file-secret-rm <purpose>", "Remove a file that was set with --file-secret (repeatable)", repeated)
       .option("--option-rm <key>", "Remove an option (repeatable)", repeated);
   },
   run: updateTarget,

@@ -28,10 +28,10 @@ export async function printSnapshots(invocation: Invocation, subject: BackupSubj
     columns: [
       { title: "ID", value: (row) => (invocation.flags.trunc === false ? row.id : shortSnapshotId(row)) },
       { title: "TIME", value: ({ time }) => utcText(timestampMs(time)) },
-      { title: "AGE", value: ({ time }) => timeAgo(time, nowMs).replace(/ ago$/, "") },
+      { title: "AGE", priority: "medium", value: ({ time }) => timeAgo(time, nowMs).replace(/ ago$/, "") },
       { title: "SIZE", value: ({ bytes }) => formatRoughSize(bytes), align: "right" },
       ...(subject.volume === "" ? [] : [{ title: "CONSISTENCY", value: consistencyText }]),
-      { title: "NODE", value: ({ nodeName }) => nodeName },
+      { title: "NODE", priority: "low", value: ({ nodeName }) => nodeName },
       ...(snapshots.some(isOther) ? [{ title: "MAKER", value: makerCell }] : []),
     ],
     json: (snapshot) => ({

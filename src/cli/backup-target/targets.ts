@@ -18,7 +18,6 @@ import { withTemplates } from "../leaf-command.js";
 import { removeAction } from "../remove.js";
 import { addListFlags, printList, printRemarks } from "../render/list.js";
 import { renderSections } from "../render/sections.js";
-import { cutTo } from "../render/table.js";
 import { labelLines } from "../render/words.js";
 import { backupCell, backupProblemLines, statusJson, statusSections } from "./status-text.js";
 
@@ -73,11 +72,15 @@ const listTargets: Action = async (invocation) => {
       { title: "NAME", value: ({ name }) => name },
       {
         title: "REPOSITORY",
+        priority: "high",
         value: ({ repository }) => repository,
-        narrow: ({ repository }, cells) => cutTo(repository, cells),
       },
-      { title: "VOLUMES", value: ({ volumes }) => String(volumes.length), align: "right" },
-      { title: "CLUSTER SCHEDULE", value: (row) => (row.isReadOnly ? "(read-only)" : row.clusterSchedule) },
+      { title: "VOLUMES", priority: "medium", value: ({ volumes }) => String(volumes.length), align: "right" },
+      {
+        title: "CLUSTER SCHEDULE",
+        priority: "low",
+        value: (row) => (row.isReadOnly ? "(read-only)" : row.clusterSchedule),
+      },
       { title: "CLUSTER BACKUP", value: ({ cluster }) => backupCell(cluster, nowMs) },
     ],
     json: rowJson,

@@ -129,9 +129,9 @@ export const BACKUP_FETCH_COMMAND: CommandDefinition = {
       .option("-q, --quiet", "Suppress progress output");
   },
   helpText: `
-PATH begins at the top of the volume. The backup of a dump command has one file, "dump". The newest backup is read, as in a restore.
+PATH is relative to the root of the volume. The backup of a dump command has one file, "dump". By default, the newest backup is read.
 
-DESTINATION is a new name, or a folder to put it in; by default the current one. "-" is standard output, where a folder becomes a tar archive.
+DESTINATION is the name of the copy, or a folder to copy into. The default is the current folder. "-" is standard output, where a folder becomes a tar archive.
 
 Examples:
   tsctl backup fetch shop_data uploads/logo.png

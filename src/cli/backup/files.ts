@@ -31,14 +31,15 @@ function printEntries(invocation: Invocation, rows: readonly BackupEntry[]): Pro
     rows,
     id: ({ path }) => visible(path),
     columns: [
-      { title: "MODE", value: modeText },
-      { title: "OWNER", value: ({ uid, gid }) => `${uid}:${gid}` },
+      { title: "MODE", priority: "medium", value: modeText },
+      { title: "OWNER", priority: "low", value: ({ uid, gid }) => `${uid}:${gid}` },
       {
         title: "SIZE",
+        priority: "high",
         value: ({ type, sizeBytes }) => (type === "file" ? formatRoughSize(sizeBytes) : ""),
         align: "right",
       },
-      { title: "MODIFIED", value: timeOf },
+      { title: "MODIFIED", priority: "high", value: timeOf },
       { title: "PATH", value: ({ path }) => path },
     ],
     json: (entry) => {
@@ -56,7 +57,7 @@ function modeText({ type, mode }: BackupEntry): string {
 export const BACKUP_FILES_COMMAND: CommandDefinition = {
   configure: (command) => void addChoiceFlags(withTemplates(command)).option("-q, --quiet", "Only display paths"),
   helpText: `
-PATH begins at the top of the volume. The newest backup is read, as in a restore.
+PATH is relative to the root of the volume. By default, the newest backup is read.
 
 Examples:
   tsctl backup files shop_data

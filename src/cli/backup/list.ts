@@ -43,11 +43,20 @@ const listStatuses: Action = async (invocation) => {
     id: ({ volume }) => volume,
     columns: [
       { title: "VOLUME", value: ({ volume }) => volume || "(cluster)" },
-      { title: "TARGET", value: ({ target }) => target },
+      { title: "TARGET", priority: "medium", value: ({ target }) => target },
       { title: "STATE", value: stateOf },
       { title: "LAST", value: ({ last }) => age(last?.time) },
-      { title: "SIZE", value: ({ last }) => (last ? formatRoughSize(last.bytes) : ""), align: "right" },
-      { title: "VERIFIED", value: ({ last, checks }) => age(checks?.verified) || (last ? "never" : "") },
+      {
+        title: "SIZE",
+        priority: "high",
+        value: ({ last }) => (last ? formatRoughSize(last.bytes) : ""),
+        align: "right",
+      },
+      {
+        title: "VERIFIED",
+        priority: "medium",
+        value: ({ last, checks }) => age(checks?.verified) || (last ? "never" : ""),
+      },
     ],
     json: (status) => ({
       volume: status.volume,

@@ -11,7 +11,7 @@ export function addTargetFlag(command: Command): Command {
 }
 
 export function addSubjectFlags(command: Command): Command {
-  return addTargetFlag(command.option("--cluster", "The cluster's state instead of a volume"));
+  return addTargetFlag(command.option("--cluster", "Use the cluster's state instead of a volume"));
 }
 
 /** @throws UsageError */

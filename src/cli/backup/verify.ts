@@ -73,7 +73,7 @@ async function readAllData(invocation: Invocation): Promise<VerifyBackupsRespons
 export const BACKUP_VERIFY_COMMAND: CommandDefinition = {
   configure(command) {
     addSubjectFlags(command)
-      .option("--remove-damaged", "Remove the backups that cannot be restored whole")
+      .option("--remove-damaged", "Remove the backups that cannot be restored completely")
       .option("-q, --quiet", "Suppress progress output");
   },
   helpText: `

@@ -98,7 +98,7 @@ export const BACKUP_COMMAND: CommandDefinition = {
     for (const option of command.options) option.hideHelp(option.long !== "--key-file");
   },
   helpText: `
-The manager keeps running during a backup of the cluster's state. To restore that, run "tswarmd restore" on a host that is not part of a swarm: see docs/backup.md. Write FILE with a slash, as in ./state: a bare word gets a warning, and is refused if it names a volume.
+The manager keeps running during a backup of the cluster's state. To restore that, run "tswarmd restore" on a host that is not part of a swarm: see docs/backup.md. Write FILE with a slash, as in ./state. A name without a slash gets a warning, and is refused if a volume has that name.
 
 Examples:
   tsctl backup ls

@@ -22,7 +22,7 @@ export const listClustersCommand: Action = async (invocation) => {
     rows: clusters,
     id: ({ id }) => id,
     columns: [
-      { title: "ID", value: ({ id }) => shortId(invocation, id) },
+      { title: "ID", priority: "low", value: ({ id }) => shortId(invocation, id) },
       { title: "NAME", value: clusterName },
       { title: "CREATED", value: ({ meta }) => timeAgo(meta?.createdAt, invocation.terminal.now()) },
       { title: "AUTOLOCK", value: (cluster) => (hasAutolock(cluster) ? "on" : "off") },

@@ -3,7 +3,7 @@ import type { GroupEntry } from "../command-maker.js";
 /** The subcommands of `tsctl context`. */
 export const CONTEXT_GROUP: GroupEntry = {
   name: "context",
-  summary: "Manage contexts",
+  summary: "Manage contexts, the saved connections to clusters",
   commands: [
     {
       usage: "create <name>",

@@ -53,7 +53,7 @@ export const CONTEXT_CREATE_COMMAND: CommandDefinition = {
     command.addHelpText(
       "after",
       `
---socket is the manager's address. Several managers may follow each other, separated by commas. For HOST:PORT, --certificate is a file that "tsctl cluster client-certificate" created there.
+--socket is the manager's address. To name several managers, separate them with commas. For HOST:PORT, --certificate is a file that "tsctl cluster client-certificate" has created in that cluster.
 
 Examples:
   tsctl context create shop -s ssh://root@host1,ssh://root@host2
@@ -89,7 +89,7 @@ const updateContext: Action = async ({ args: [name = ""], settings: { given }, t
 /** Defines `tsctl context update`. */
 export const CONTEXT_UPDATE_COMMAND: CommandDefinition = {
   helpText: `
---socket replaces all addresses, also the learned ones. --certificate replaces the certificate. The rest of the context stays.
+--socket replaces all addresses, including those that tsctl has learned from the cluster. --certificate replaces the certificate. The rest of the context stays.
 
 Examples:
   tsctl context update shop -s 192.0.2.8:2377
@@ -116,8 +116,8 @@ const listContexts: Action = async (invocation) => {
     id: ({ name }) => name,
     columns: [
       { title: "NAME", value: ({ name, isCurrent }) => (isCurrent ? `${name} *` : name) },
-      { title: "ENDPOINT", value: ({ socket }) => socket },
-      { title: "LEARNED", value: ({ learned }) => learned.join(",") },
+      { title: "ENDPOINT", holds: "list", value: ({ socket }) => socket },
+      { title: "LEARNED", priority: "low", holds: "list", value: ({ learned }) => learned.join(",") },
     ],
     fields: { Name: ({ name }) => name, Current: ({ isCurrent }) => isCurrent },
     json: ({ name, socket, learned, isCurrent }) => ({ name, endpoint: socket, current: isCurrent, learned }),

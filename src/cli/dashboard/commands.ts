@@ -4,7 +4,7 @@ import type { LeafEntry } from "../command-maker.js";
 export const DASHBOARD_ENTRY: LeafEntry = {
   usage: "dashboard",
   summary: "Serve the web dashboard on this machine",
-  details: "It prints a link that signs one browser in, and the next link whenever one has been used",
+  details: "It prints a sign-in link that works once. When that link has been used, it prints a new link",
   load: async () => (await import("./serve.js")).DASHBOARD_COMMAND,
   subcommands: [
     {

@@ -33,8 +33,9 @@ export const debugRaft: Action = async (invocation) => {
   // A manager that is locked or has no leader may not know the nodes; their ids are shown then.
   const nameOf = (await unlessFailed(namesOf(invocation, connection, "node", nodeIds))) ?? ((id: string) => id);
   invocation.terminal.write(describe(status, nameOf));
+  const columns = invocation.terminal.outputColumns();
   if (status.peers.length > 0)
-    invocation.terminal.write(`\n${renderTable(peerColumns(nameOf, status), sorted(status.peers))}`);
+    invocation.terminal.write(`\n${renderTable(peerColumns(nameOf, status), sorted(status.peers), { columns })}`);
 };
 
 /** Defines `tsctl debug raft`. */
@@ -108,17 +109,21 @@ function describe(status: ManagerStatusResponse, nameOf: NameOf): string {
 
 function peerColumns(nameOf: NameOf, status: ManagerStatusResponse): readonly Column<RaftPeer>[] {
   return [
-    { title: "RAFT ID", value: (peer) => (peer.self ? `${hexadecimal(peer.raftId)} *` : hexadecimal(peer.raftId)) },
+    {
+      title: "RAFT ID",
+      priority: "medium",
+      value: (peer) => (peer.self ? `${hexadecimal(peer.raftId)} *` : hexadecimal(peer.raftId)),
+    },
     { title: "NODE", value: (peer) => nameOf(peer.nodeId) },
-    { title: "ADDRESS", value: (peer) => peer.address },
+    { title: "ADDRESS", priority: "high", value: (peer) => peer.address },
     { title: "ROLE", value: (peer) => (peer.leader ? "leader" : peer.voter ? "follower" : "learner") },
     { title: "REACHABLE", value: (peer) => (peer.reachable ? "yes" : isDirectPeer(peer, status) ? "no" : "") },
     { title: "STATE", value: replication },
-    { title: "MATCH", value: (peer) => (peer.match > 0 ? String(peer.match) : ""), align: "right" },
+    { title: "MATCH", priority: "medium", value: (peer) => (peer.match > 0 ? String(peer.match) : ""), align: "right" },
     { title: "LAG", value: (peer) => (peer.match > 0 ? String(peer.lag) : ""), align: "right" },
-    { title: "QUEUE", value: queue },
-    { title: "DROPPED", value: (peer) => String(peer.droppedMessages), align: "right" },
-    { title: "BY", value: (peer) => peer.transport },
+    { title: "QUEUE", priority: "low", value: queue },
+    { title: "DROPPED", priority: "low", value: (peer) => String(peer.droppedMessages), align: "right" },
+    { title: "BY", priority: "low", value: (peer) => peer.transport },
   ];
 }
 

@@ -133,7 +133,7 @@ export const DOCTOR_COMMAND: CommandDefinition = {
       .option("--node <node>", "Check this node of the cluster instead of the local host")
       .option(
         "--node-addr <address>",
-        "Address of a further node that the firewall has to admit (repeatable)",
+        "Also check that the firewall allows a node with this address (repeatable)",
         repeated,
       )
       .option("--verbose", "List all checks, not only the problems");

@@ -1,4 +1,5 @@
 /** Implements `tsctl env set`, `env import` and `env rm`. */
+
 import { join, relative, resolve } from "node:path";
 import { ChangeVariablesRequest, ProjectVariablesService } from "../../api/generated/tswarm/v1/project_variables.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
@@ -9,6 +10,7 @@ import { requireSupport } from "../../operations/volumes/pins.js";
 import type { CommandDefinition } from "../command-maker.js";
 import type { Invocation } from "../invocation.js";
 import { printChanged } from "../render/list.js";
+import { markAnswers } from "../short-help.js";
 import { searchProject } from "../up/project-flags.js";
 import { refuseReplacedImport } from "../up/replaced-values.js";
 import { addProjectFlag, projectArguments, projectName, STORING } from "./project.js";
@@ -33,7 +35,8 @@ export const ENV_IMPORT_COMMAND: CommandDefinition = {
   configure(command) {
     addProjectFlag(command)
       .option("--replace", "Also replace stored values that differ from the file's")
-      .option("--allow-replaced-values", "Store values although another checkout has replaced them since");
+      .option("--allow-replaced-values", "Store your older values, even if another checkout has stored newer ones");
+    markAnswers(command, "--allow-replaced-values");
   },
   async run(invocation) {
     const project = await projectName(invocation);

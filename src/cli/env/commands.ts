@@ -3,13 +3,13 @@ import type { GroupEntry } from "../command-maker.js";
 /** The subcommands of `tsctl env`. */
 export const ENV_GROUP: GroupEntry = {
   name: "env",
-  summary: "Manage the variables that the cluster keeps for a project",
+  summary: "Manage a project's variables that are stored in the cluster",
   commands: [
     {
       usage: "set <variable...>",
       summary: "Store variables, as NAME=VALUE",
       details:
-        'With a name alone, it reads the value from standard input. It replaces no task: the next "tsctl up" does',
+        'With a name alone, it reads the value from standard input. Running tasks are not changed until the next "tsctl up"',
       load: async () => (await import("./change.js")).ENV_SET_COMMAND,
     },
     {

@@ -10,7 +10,7 @@ import { searchProject } from "../up/project-flags.js";
 export const STORING = "storing a project's variables";
 
 export function addProjectFlag(command: Command): Command {
-  return command.option("-p, --project-name <name>", "Name of the project (default: that of this folder)");
+  return command.option("-p, --project-name <name>", "Name of the project (default: the project in this folder)");
 }
 
 /** @throws UsageError */

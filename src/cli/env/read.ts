@@ -22,9 +22,9 @@ export const ENV_LS_COMMAND: CommandDefinition = {
       id: ({ name }) => name,
       columns: [
         { title: "NAME", value: ({ name }) => name },
-        { title: "AUTHOR", value: ({ author }) => author },
-        { title: "CHANGED", value: ({ time }) => timeAgo(time, nowMs) },
-        { title: "STATUS", value: statusText },
+        { title: "AUTHOR", priority: "medium", value: ({ author }) => author },
+        { title: "CHANGED", priority: "high", value: ({ time }) => timeAgo(time, nowMs) },
+        { title: "STATUS", holds: "sentence", value: statusText },
       ],
       json: rowJson,
     });

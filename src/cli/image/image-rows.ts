@@ -2,9 +2,8 @@
 import { NodeImage_State as State } from "../../api/generated/tswarm/v1/images.js";
 import { familiarName, parseImage, shortReference } from "../../model/images/image-reference.js";
 import type { Invocation } from "../invocation.js";
-import { imageCell } from "../render/image-cell.js";
+import { narrowImage } from "../render/image-cell.js";
 import { type List, shortId } from "../render/list.js";
-import { cutTo } from "../render/table.js";
 import { timeAgo, timestampText } from "../render/time-ago.js";
 import { formatRoughSize } from "../values/amount.js";
 import type { LocatedImage } from "./ask-nodes.js";
@@ -30,17 +29,21 @@ export function imageList(
     invocation.flags.trunc === false ? first : shortReference(first);
   const services = (image: LocatedImage) => image.services.join(",");
   const stateColumns: List<LocatedImage>["columns"] = [
-    { title: "SERVICES", value: services, narrow: (image, cells) => cutTo(services(image), cells) },
+    { title: "SERVICES", priority: "high", holds: "list", value: services },
     { title: "STATE", value: stateText },
   ];
   return {
     rows,
     id: ({ id }) => id,
     columns: [
-      { title: "IMAGE", value: name, narrow: (image, cells) => imageCell(name(image), cells) },
+      { title: "IMAGE", value: name, narrow: (image, cells) => narrowImage(name(image), cells) },
       { title: "NODE", value: ({ node }) => node },
       { title: "SIZE", value: ({ sizeBytes }) => formatRoughSize(sizeBytes), align: "right" },
-      { title: "LAST USED", value: ({ lastUsedAt }) => (lastUsedAt ? timeAgo(lastUsedAt, nowMs) : "") },
+      {
+        title: "LAST USED",
+        priority: "medium",
+        value: ({ lastUsedAt }) => (lastUsedAt ? timeAgo(lastUsedAt, nowMs) : ""),
+      },
       ...(withState ? stateColumns : []),
     ],
     fields: {

@@ -4,9 +4,8 @@ import { CLUSTER_DOMAIN } from "../../model/images/cluster-images.js";
 import { dockerPlatform } from "../../operations/image/node-platforms.js";
 import { explainOlderLeader } from "../../operations/image/short-names.js";
 import type { Invocation } from "../invocation.js";
-import { imageCell } from "../render/image-cell.js";
+import { narrowImage } from "../render/image-cell.js";
 import { printList, printRemarks, shortId } from "../render/list.js";
-import { cutTo } from "../render/table.js";
 import { timeAgo, timestampText } from "../render/time-ago.js";
 import { formatRoughSize } from "../values/amount.js";
 
@@ -31,12 +30,12 @@ export async function listClusterImages(invocation: Invocation): Promise<undefin
     rows,
     id: (row) => row.name ?? row.digest,
     columns: [
-      { title: "IMAGE", value: name, narrow: (row, cells) => imageCell(name(row), cells) },
-      { title: "DIGEST", value: digest },
+      { title: "IMAGE", value: name, narrow: (row, cells) => narrowImage(name(row), cells) },
+      { title: "DIGEST", priority: "low", value: digest },
       { title: "SIZE", value: ({ sizeBytes }) => formatRoughSize(sizeBytes), align: "right" },
-      { title: "PUSHED", value: ({ pushedAt }) => (pushedAt ? timeAgo(pushedAt, nowMs) : "") },
+      { title: "PUSHED", priority: "medium", value: ({ pushedAt }) => (pushedAt ? timeAgo(pushedAt, nowMs) : "") },
       { title: "COPIES", value: ({ holderIds, wantedCopies }) => `${holderIds.length}/${wantedCopies}` },
-      { title: "SERVICES", value: services, narrow: (row, cells) => cutTo(services(row), cells) },
+      { title: "SERVICES", priority: "high", holds: "list", value: services },
     ],
     fields: { Platform: platform },
     json: (row) => ({

@@ -41,7 +41,7 @@ function parsePlatform(text: string, flag: string): string {
 export const IMAGE_PUSH_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--platform <platform>", "Platform to take from an image that has several (default: that of the nodes)")
+      .option("--platform <platform>", "Platform to push from a multi-platform image (default: the nodes' platform)")
       .option("-q, --quiet", "Suppress progress output");
   },
   helpText: `

@@ -14,7 +14,12 @@ import { printWarnings } from "../render/warnings.js";
 
 export function addAccessLogFlags(command: Command): void {
   addSwitch(command, "update", "access-log", 'Record each request on its node, for "tsctl ingress logs"');
-  addSwitch(command, "update", "access-log-queries", "The same with query strings, which may hold tokens");
+  addSwitch(
+    command,
+    "update",
+    "access-log-queries",
+    "Like --access-log, but also record query strings, which may contain tokens",
+  );
 }
 
 /** @throws UsageError */

@@ -9,7 +9,7 @@ export const INGRESS_GROUP: GroupEntry = {
       usage: "enable",
       summary: "Run the HTTPS proxy on ports 80 and 443, or change its settings",
       details:
-        "Settings that are not named stay as they are. A list replaces the stored one, and an empty value clears a setting",
+        "Settings that you leave out stay as they are. A repeatable flag replaces the whole stored list, and an empty value clears a setting",
       load: async () => (await import("./enable.js")).INGRESS_ENABLE_COMMAND,
     },
     {
@@ -44,7 +44,7 @@ export const INGRESS_GROUP: GroupEntry = {
           usage: "set <name> [key=value...]",
           summary: "Create a policy, or change some of its keys",
           details:
-            'The keys are deny, allow, listen, trusted-proxies-only, rate-limit, basic-auth, forward-auth, forward-auth-headers, request-header.NAME, header.NAME, hsts, cors, cors-credentials, compress and retry. A route takes a policy by the label tswarm.http.policy, and all routes take the policy "default"',
+            'The keys are deny, allow, listen, trusted-proxies-only, rate-limit, basic-auth, forward-auth, forward-auth-headers, request-header.NAME, header.NAME, hsts, cors, cors-credentials, compress and retry. The label tswarm.http.policy applies a policy to a route. The policy "default" applies to all routes',
           load: async () => (await import("./policy.js")).POLICY_SET_COMMAND,
         },
         {
@@ -56,7 +56,7 @@ export const INGRESS_GROUP: GroupEntry = {
         {
           usage: "rm <name>",
           aliases: ["remove"],
-          summary: "Remove a policy that no service names",
+          summary: "Remove a policy that no service uses",
           load: async () => (await import("./policy.js")).POLICY_RM_COMMAND,
         },
       ],
@@ -68,9 +68,9 @@ export const INGRESS_GROUP: GroupEntry = {
     },
     {
       usage: "convert [service...]",
-      summary: "Print the labels that replace those of Traefik",
+      summary: "Convert Traefik's labels to tswarm's, and print them",
       details:
-        "It reads a Compose file or the running services, and changes nothing. A route whose middlewares it cannot convert is printed closed, and the exit status is then 1",
+        "It reads a Compose file or the running services, and changes nothing. If a route's middlewares cannot be converted, the printed labels block that route, and the exit status is 1",
       load: async () => (await import("./convert.js")).INGRESS_CONVERT_COMMAND,
     },
   ],

@@ -122,19 +122,19 @@ export const INGRESS_CONVERT_COMMAND: CommandDefinition = {
       )
       .option(
         "--traefik-file <path>",
-        "Traefik's own file in YAML or TOML, a folder of them, or another Compose file with middlewares or entry points (repeatable)",
+        "Traefik's configuration file in YAML or TOML, a folder of such files, or another Compose file with middlewares or entry points (repeatable)",
         repeated,
       )
       .option(
         "--assume-public",
-        "Where Traefik's own settings or ports are not found, assume that they keep nobody out",
+        "If Traefik's configuration or ports are not found, assume that they do not restrict access",
       )
       .option(
         "--public-entry-point <name>",
-        "Entry point of Traefik that the internet reaches, on whatever port; others then count as private (repeatable)",
+        "Treat this entry point of Traefik as public, whatever its port is, and all others as private (repeatable)",
         repeated,
       )
-      .option("--env-file <path>", "File of variables for interpolation (default: .env) (repeatable)", repeated);
+      .option("--env-file <path>", "File of variables for interpolation (repeatable; default: .env)", repeated);
   },
   run: convertLabels,
 };

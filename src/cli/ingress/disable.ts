@@ -33,7 +33,7 @@ const disableIngress: Action = async (invocation) => {
 export const INGRESS_DISABLE_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("-f, --force", "Disable the HTTPS proxy even though services are routed")
+      .option("-f, --force", "Disable the HTTPS proxy even if services still have routes")
       .option("-d, --detach", "Exit immediately instead of waiting for the HTTPS proxy")
       .option("-q, --quiet", "Suppress progress output");
   },

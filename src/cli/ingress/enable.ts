@@ -164,34 +164,41 @@ export const INGRESS_ENABLE_COMMAND: CommandDefinition = {
       .option("--email <address>", "Contact of the ACME account; required the first time")
       .option("--constraint <constraint>", "Run the HTTPS proxy only on nodes that match (repeatable)", repeated)
       .option("--acme-directory <url>", "ACME directory, whose terms of service you accept (default: Let's Encrypt)")
-      .option("--acme-roots <path>", "PEM file with the roots to trust for the directory's own TLS")
+      .option(
+        "--acme-roots <path>",
+        "PEM file with the root certificates to trust when connecting to the ACME directory",
+      )
       .option(
         "--trusted-proxy <cidr>",
-        "Believe the X-Forwarded-* headers of a proxy at this address or prefix (repeatable)",
+        "Trust the X-Forwarded-* headers of a proxy at this address or prefix (repeatable)",
         repeated,
       )
       .option(
         "--proxy-protocol-from <cidr>",
-        "Require the PROXY protocol of a load balancer at this address or prefix (repeatable)",
+        "Require the PROXY protocol from a load balancer at this address or prefix (repeatable)",
         repeated,
       );
     addSwitch(
       command,
       "update",
       "skip-url-test",
-      "Ask the CA without testing the URL, for routers without hairpin NAT",
+      "Request certificates without first testing the challenge URL, for routers without hairpin NAT",
     );
     addAccessLogFlags(command);
     command
       .option("--dns-provider <name>", 'Use DNS-01 with "cloudflare", or with "httpreq" for any other provider')
       .option(
         "--dns-domain <domain>",
-        "Use DNS-01 and wildcard certificates at and below this domain (repeatable)",
+        "Use DNS-01 and wildcard certificates for this domain and its subdomains (repeatable)",
         repeated,
       )
       .option("--dns-secret <name>", "Secret with Cloudflare's API token, or with USER:PASSWORD for httpreq")
       .option("--dns-endpoint <url>", "URL of the httpreq server")
-      .option("--dns-resolver <address>", "Resolver that sees the domains as the CA does (repeatable)", repeated)
+      .option(
+        "--dns-resolver <address>",
+        "DNS server that gives the same answers for the domains as the CA gets (repeatable)",
+        repeated,
+      )
       .option("-d, --detach", "Exit immediately instead of waiting for the HTTPS proxy")
       .option("-q, --quiet", "Suppress progress output");
   },

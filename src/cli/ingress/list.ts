@@ -29,11 +29,21 @@ const listRoutes: Action = async (invocation) => {
     columns: [
       { title: "ROUTE", value: ({ route }) => routeText(route) },
       { title: "SERVICE", value: serviceText },
-      { title: "BACKENDS", value: backendsText, align: "right" },
-      { title: "REQUESTS", value: ({ backend }) => String(backend.counts?.requests ?? 0), align: "right" },
-      { title: "ERRORS", value: ({ backend }) => String(backend.counts?.serverErrors ?? 0), align: "right" },
+      { title: "BACKENDS", priority: "high", value: backendsText, align: "right" },
+      {
+        title: "REQUESTS",
+        priority: "low",
+        value: ({ backend }) => String(backend.counts?.requests ?? 0),
+        align: "right",
+      },
+      {
+        title: "ERRORS",
+        priority: "medium",
+        value: ({ backend }) => String(backend.counts?.serverErrors ?? 0),
+        align: "right",
+      },
       { title: "CERTIFICATE", value: (row) => certificateText(row, nowMs) },
-      ...(rows.some(detailsText) ? [{ title: "DETAILS", value: detailsText }] : []),
+      ...(rows.some(detailsText) ? [{ title: "DETAILS", holds: "sentence" as const, value: detailsText }] : []),
     ],
     fields: {
       Host: ({ route }) => route.host,
@@ -61,7 +71,9 @@ const listRoutes: Action = async (invocation) => {
 /** Defines `tsctl ingress ls` and its flags. */
 export const INGRESS_LS_COMMAND: CommandDefinition = {
   configure(command) {
-    withTemplates(command).option("-q, --quiet", "Only display routes").option("--no-trunc", "Do not truncate output");
+    withTemplates(command)
+      .option("-q, --quiet", "Only display routes")
+      .option("--no-trunc", "Show all columns, and do not shorten values");
   },
   run: listRoutes,
 };

@@ -41,7 +41,9 @@ export const POLICY_RM_COMMAND: CommandDefinition = {
 
 export const POLICY_LS_COMMAND: CommandDefinition = {
   configure(command) {
-    withTemplates(command).option("-q, --quiet", "Only display names").option("--no-trunc", "Do not truncate output");
+    withTemplates(command)
+      .option("-q, --quiet", "Only display names")
+      .option("--no-trunc", "Show all columns, and do not shorten values");
   },
   async run(invocation) {
     const { policies } = await requireIngress(await invocation.connect());
@@ -53,7 +55,7 @@ export const POLICY_LS_COMMAND: CommandDefinition = {
       columns: [
         { title: "NAME", value: nameOf },
         { title: "SERVICES", value: ({ serviceCount }) => String(serviceCount), align: "right" },
-        { title: "SETTINGS", value: (row) => pairsOf(row).join(" ") },
+        { title: "SETTINGS", holds: "sentence", value: (row) => pairsOf(row).join(" ") },
       ],
       json: ({ policy, serviceCount }) => ({ ...policy, services: serviceCount }),
     });

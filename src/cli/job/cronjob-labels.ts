@@ -33,7 +33,10 @@ const switchLabels: Action = async (invocation) => {
 /** Defines `tsctl job cronjob-labels` and its flags. */
 export const JOB_CRONJOB_LABELS_COMMAND: CommandDefinition = {
   configure(command) {
-    command.option("--time-zone <zone>", "Time zone that swarm-cronjob had in its variable TZ (initially UTC)");
+    command.option(
+      "--time-zone <zone>",
+      "Time zone of these schedules, as in swarm-cronjob's variable TZ (initially UTC)",
+    );
   },
   run: switchLabels,
 };

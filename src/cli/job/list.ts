@@ -25,8 +25,13 @@ const listJobs: Action = async (invocation) => {
     id: ({ serviceId }) => serviceId,
     columns: [
       { title: "NAME", value: ({ serviceName }) => serviceName },
-      { title: "SCHEDULE", value: ({ expression }) => expression },
-      { title: "TIME ZONE", value: ({ timeZone }) => timeZone, narrow: ({ timeZone }) => timeZone.replace(/.*\//, "") },
+      { title: "SCHEDULE", priority: "high", value: ({ expression }) => expression },
+      {
+        title: "TIME ZONE",
+        priority: "low",
+        value: ({ timeZone }) => timeZone,
+        narrow: ({ timeZone }) => timeZone.replace(/.*\//, ""),
+      },
       { title: "NEXT RUN", value: ({ next, isPaused }) => (isPaused ? "paused" : timeText(next) || "never") },
       { title: "LAST RUN", value: lastRunText },
     ],

@@ -6,7 +6,6 @@ import type { CommandDefinition } from "../command-maker.js";
 import type { Action } from "../invocation.js";
 import { withTemplates } from "../leaf-command.js";
 import { printList } from "../render/list.js";
-import { cutTo } from "../render/table.js";
 import { timestampText } from "../render/time-ago.js";
 import { formatDuration } from "../values/duration.js";
 
@@ -24,7 +23,7 @@ const listJobRuns: Action = async (invocation) => {
       { title: "TIME", value: ({ started, scheduled }) => timeText(started ?? scheduled) },
       { title: "STATUS", value: runState },
       { title: "DURATION", value: (run) => durationText(run, nowMs) },
-      { title: "NOTE", value: noteOf, narrow: shortNote },
+      { title: "NOTE", holds: "sentence", value: noteOf },
     ],
     json: runJson,
   });
@@ -35,7 +34,7 @@ export const JOB_RUNS_COMMAND: CommandDefinition = {
   configure(command) {
     withTemplates(command)
       .option("-q, --quiet", "Only display run numbers")
-      .option("--no-trunc", "Do not truncate output");
+      .option("--no-trunc", "Show all columns, and do not shorten values");
   },
   run: listJobRuns,
 };
@@ -60,11 +59,6 @@ export function durationText({ started, ended, state }: JobRun, nowMs: number): 
   const ms = Math.max(0, (ended ? timestampMs(ended) : nowMs) - timestampMs(started));
   const unitMs = ms < 10_000 ? 100 : 1000;
   return formatDuration(durationOf(Math.round(ms / unitMs) * unitMs));
-}
-
-/** The name of a task that has failed would leave no room for the cause. */
-function shortNote(run: JobRun, cells: number): string {
-  return cutTo(noteOf(run).replace(/^task \S+(?: on \S+)?: (?:task: )?/, ""), cells);
 }
 
 function noteOf({ scheduled, lastScheduled, count, reason }: JobRun): string {

@@ -11,7 +11,7 @@ const MAX_LINE_BYTES = 1024 * 1024;
 export function addGrepFlag(command: Command): Command {
   return command.option(
     "--grep <regexp>",
-    "Show only matching lines among those that --tail and --since select; begin with (?i) to ignore case",
+    "Show only matching lines, after --tail and --since are applied; begin with (?i) to ignore case",
   );
 }
 

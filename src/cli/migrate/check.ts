@@ -23,7 +23,7 @@ const loadChecks = () => import("../../migrate/check/assess.js");
 export const MIGRATE_CHECK_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--back", "Check the return to Docker instead")
+      .option("--back", "Check the migration back to Docker instead")
       .option("--this-host", "Check only this host and its firewall, which also works on a worker");
   },
   async run(invocation) {

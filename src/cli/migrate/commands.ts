@@ -7,8 +7,9 @@ export const MIGRATE_GROUP: GroupEntry = {
   commands: [
     {
       usage: "check",
-      summary: "Show what cannot move and what a migration interrupts",
-      details: "Run it on a manager of either kind. It changes nothing, and exits with 1 if something cannot move",
+      summary: "Show what cannot be migrated, and what the migration interrupts",
+      details:
+        "Run it on a manager of Docker or tswarm. It changes nothing, and exits with 1 if something cannot be migrated",
       load: async () => (await import("./check.js")).MIGRATE_CHECK_COMMAND,
     },
     {

@@ -26,7 +26,7 @@ import { StepDisplay } from "./step-display.js";
 export const MIGRATE_HOST_COMMAND: CommandDefinition = {
   configure(command) {
     addFlags(command);
-    command.option("--allow-open-ports", "Move although ports would open that this host's firewall closes today");
+    command.option("--allow-open-ports", "Migrate even if that opens ports which this host's firewall blocks now");
   },
   run: (invocation) => move(invocation, "tswarm"),
 };
@@ -34,7 +34,10 @@ export const MIGRATE_HOST_COMMAND: CommandDefinition = {
 export const MIGRATE_BACK_COMMAND: CommandDefinition = {
   configure(command) {
     addFlags(command);
-    command.option("--discard-changes", "Return the only host to Docker's saved state, and lose the changes since");
+    command.option(
+      "--discard-changes",
+      "In a cluster of one host, restore Docker's saved state, and lose all changes since the migration",
+    );
   },
   run: (invocation) => move(invocation, "docker"),
 };
@@ -44,7 +47,7 @@ function addFlags(command: Command): void {
     .option("-y, --yes", "Do not prompt for confirmation")
     .option(
       "--token-file <path>",
-      "Read the manager join token, which a worker needs, from a file, or - for standard input",
+      "File with the manager join token, or - for standard input; needed when this host is a worker",
     );
 }
 

@@ -7,7 +7,7 @@ import { migrationStatus, statusText } from "./status-text.js";
 
 /** Defines `tsctl migrate status`. */
 export const MIGRATE_STATUS_COMMAND: CommandDefinition = {
-  configure: (command) => void command.option("--back", "Name the host that returns to Docker next"),
+  configure: (command) => void command.option("--back", "Show which host is next in the migration back to Docker"),
   async run(invocation) {
     const { terminal, settings, flags } = invocation;
     const host = await thisHost(invocation);

@@ -122,14 +122,17 @@ function page(invocation: Invocation, title: string, evidence: Evidence): string
 export const NET_INSPECT_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--tables", "Show the tables of traffic and kernel state on a terminal too")
+      .option("--tables", "Also show the tables of traffic and kernel state (the default in a pipe)")
       .option("-a, --all", "Show the tables with all rows and objects")
       .option("-w, --watch", "Follow a service's new connections and failed look-ups")
-      .option("--no-trunc", "Do not truncate output")
-      .option("--exit-code", "Exit with status 3 if there is drift or a node does not respond");
+      .option("--no-trunc", "Show all columns, and do not shorten values")
+      .option(
+        "--exit-code",
+        "Exit with status 3 if a node's kernel state differs from the desired state (drift), or a node does not respond",
+      );
   },
   helpText:
-    "\nThe overview begins with a verdict, and then shows paths, backends, allow lists, failed connections and drift. In a pipe, the tables always follow. Each node has 5s to respond, or most of --timeout if that is set.\n\nExamples:\n  tsctl net inspect shop\n  tsctl net inspect web\n  tsctl net inspect web --tables\n  tsctl net inspect web --watch\n  tsctl net inspect shop --exit-code --format json",
+    "\nThe overview begins with a verdict, and then shows paths, backends, allow lists, failed connections and drift. Drift is kernel state that differs from the desired state. In a pipe, the output of --tables always follows. Each node has 5s to respond, or most of --timeout if that is set.\n\nExamples:\n  tsctl net inspect shop\n  tsctl net inspect web\n  tsctl net inspect web --tables\n  tsctl net inspect web --watch\n  tsctl net inspect shop --exit-code --format json",
   run: inspectNet,
 };
 

@@ -48,7 +48,7 @@ export const NETWORK_CREATE_COMMAND: CommandDefinition = {
       .option("-d, --driver <driver>", "Network driver: overlay, macvlan or ipvlan (default: overlay)")
       .option("--config-only", "Create a configuration for macvlan or ipvlan on this node")
       .option("--config-from <name>", "Take subnets and options from each node's configuration")
-      .option("--scope <scope>", "Accepted as in Docker; the only scope is swarm")
+      .option("--scope <scope>", "Accepted for compatibility with Docker; the only scope is swarm")
       .option(
         "--subnet <cidr>",
         "Subnet in CIDR format, such as 10.1.0.0/24 or fd00:1::/64 (repeatable; default: automatic)",

@@ -18,11 +18,11 @@ export const listNetworksCommand: Action = async (invocation) => {
     rows: networks,
     id: ({ id }) => id,
     columns: [
-      { title: "ID", value: ({ id }) => shortId(invocation, id) },
+      { title: "ID", priority: "low", value: ({ id }) => shortId(invocation, id) },
       { title: "NAME", value: networkName },
-      { title: "DRIVER", value: networkDriver },
-      { title: "SUBNET", value: (network) => networkSubnets(network).join(", ") },
-      { title: "OPTIONS", value: (network) => networkTraits(network).join(", ") },
+      { title: "DRIVER", priority: "medium", value: networkDriver },
+      { title: "SUBNET", holds: "list", value: (network) => networkSubnets(network).join(", ") },
+      { title: "OPTIONS", holds: "list", value: (network) => networkTraits(network).join(", ") },
     ],
     fields: NETWORK_FIELDS,
     json: (network) => ({

@@ -52,12 +52,16 @@ export const listNodesCommand: Action = async (invocation) => {
   const nodes = seen.filter(fits).sort((a, b) => byName(nodeName(a), nodeName(b)) || byName(a.id, b.id));
   // Without a leader, the states are those that this manager's node sees now.
   const silent = new Set(leaderless ? [] : nodes.filter((node) => silentSinceMs(node) !== undefined));
+  // A narrow screen keeps these two columns when they have something to tell.
+  const hasCertificateFault = nodes.some((node) => ["rotating", "expired"].includes(certificate(node).state));
+  const versions = new Set(nodes.map((node) => node.description?.engine?.engineVersion));
   await printList(invocation, {
     rows: nodes,
     id: ({ id }) => id,
     columns: [
       {
         title: "ID",
+        priority: "medium",
         // Ids are shown in full, since --node-id and constraints need them so.
         value: (node) => (isSelf(node) ? `${node.id} *` : node.id),
         narrow: (node) => (isSelf(node) ? `${shortId(invocation, node.id)} *` : shortId(invocation, node.id)),
@@ -66,12 +70,24 @@ export const listNodesCommand: Action = async (invocation) => {
       { title: "STATUS", value: (node) => capital(nodeState(node)) },
       { title: "AVAILABILITY", value: (node) => capital(availability(node)) },
       { title: "MANAGER STATUS", value: (node) => capital(managerStatus(node, local)) },
-      { title: "ADDRESS", value: nodeAddress },
-      { title: "CERT EXPIRES", value: (node) => certificate(node).text },
+      { title: "ADDRESS", priority: "high", value: nodeAddress },
+      {
+        title: "CERT EXPIRES",
+        priority: hasCertificateFault ? undefined : "low",
+        value: (node) => certificate(node).text,
+      },
       ...(found.some((node) => agentOf(node) === "docker") ? [{ title: "AGENT", value: agentOf }] : []),
-      { title: "VERSION", value: (node) => node.description?.engine?.engineVersion ?? "" },
+      {
+        title: "VERSION",
+        priority: versions.size > 1 ? undefined : "low",
+        value: (node) => node.description?.engine?.engineVersion ?? "",
+      },
       // The reason why a node runs no containers is too long for a table, so it follows below.
-      { title: "CONTAINERS", value: (node) => (engineOf(node).engineProblem === "" && engineOf(node).engine) || "no" },
+      {
+        title: "CONTAINERS",
+        priority: "low",
+        value: (node) => (engineOf(node).engineProblem === "" && engineOf(node).engine) || "no",
+      },
     ],
     fields: {
       ID: ({ id }) => id,

@@ -98,20 +98,20 @@ const retireNode: Action = async (invocation) => {
 export const NODE_RETIRE_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--restore", "For a dead host: restore its data on other nodes from backups")
+      .option("--restore", "Retire a node whose host has failed, and restore its data from backups on other nodes")
       .option(
         "--accept-loss <name>",
-        "With --restore, go on without this volume, folder or file (repeatable)",
+        "With --restore, accept that this volume, folder or file is lost (repeatable)",
         repeated,
       )
       .option("--dry-run", "Show the plan, but change nothing")
-      .option("-y, --yes", "Do not ask");
+      .option("-y, --yes", "Do not ask for confirmation");
     addBudgetFlag(command);
   },
   helpText: `
-Moves the node's volumes, drains it, demotes it, lets it leave, and removes it from the cluster and from your contexts. No data is deleted from its host.
+The command moves the node's volumes to other nodes. Then it drains and demotes the node, and removes it from the cluster and from your contexts. No data is deleted from its host.
 
-For a dead host, add --restore, and make sure that the host is off. Its volumes, folders and files are restored from their newest backups, its services start on other nodes, and the node is removed. A service whose data has no backup stays down until you accept that loss, which --yes does not do.
+For a dead host, add --restore, and make sure that the host is off. Its volumes, folders and files are restored from their newest backups, its services start on other nodes, and the node is removed. A service whose data has no backup stays down until you accept that loss with --accept-loss. --yes does not accept it.
 
 Examples:
   tsctl node retire host3

@@ -3,12 +3,13 @@ import type { GroupEntry } from "../command-maker.js";
 /** The subcommands of `tsctl notify`. */
 export const NOTIFY_GROUP: GroupEntry = {
   name: "notify",
-  summary: "Send problems to a phone, a chat or a webhook",
+  summary: "Report problems to a phone, a chat or a webhook",
   commands: [
     {
       usage: "add <name>",
       summary: "Add a notification target",
-      details: "It gets a test message now, and from then on each problem that lasts for a minute, and its end",
+      details:
+        "The target gets a test message now. After that, it gets a message when a problem has lasted for a minute, and another when the problem ends",
       load: async () => (await import("./targets.js")).NOTIFY_ADD_COMMAND,
     },
     {
@@ -20,14 +21,15 @@ export const NOTIFY_GROUP: GroupEntry = {
     {
       usage: "test [notify-target...]",
       summary: "Send a test message now",
-      details: "Without an argument, all targets get one. It prints the names of those that have accepted it",
+      details:
+        "Without an argument, all targets get one. It prints the names of the targets that have accepted the message",
       load: async () => (await import("./targets.js")).NOTIFY_TEST_COMMAND,
     },
     {
       usage: "rm <notify-target...>",
       aliases: ["remove"],
       summary: "Remove one or more notification targets",
-      details: "Messages that wait for them are discarded",
+      details: "Their unsent messages are discarded",
       load: async () => (await import("./targets.js")).NOTIFY_RM_COMMAND,
     },
   ],
@@ -36,12 +38,12 @@ export const NOTIFY_GROUP: GroupEntry = {
 /** The subcommands of `tsctl silence`. */
 export const SILENCE_GROUP: GroupEntry = {
   name: "silence",
-  summary: "Send no messages about some problems for a time",
+  summary: "Mute notifications about some problems for a time",
   commands: [
     {
       usage: "add",
       summary: "Silence a problem, a node, a stack or a service",
-      details: "tsctl why still lists the problems. Those that outlast the silence are sent then",
+      details: "The problems still appear in tsctl why. A problem that remains when the silence ends is reported then",
       load: async () => (await import("./silences.js")).SILENCE_ADD_COMMAND,
     },
     {

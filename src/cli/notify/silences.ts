@@ -29,9 +29,12 @@ export const SILENCE_ADD_COMMAND: CommandDefinition = {
       .option("--node <node>", "Silence the problems of a node")
       .option("--stack <stack>", "Silence the problems of a stack")
       .option("--service <service>", "Silence the problems of a service")
-      .option("--problem <problem>", "Only this kind or key, as in tsctl why --format json")
+      .option(
+        "--problem <problem>",
+        "Silence only the problems with this kind or key, as shown by tsctl why --format json",
+      )
       .option("--for <duration>", "How long, such as 30m, 2h or 7d (at most 30d)")
-      .option("--reason <text>", "Why, for those who see the problem");
+      .option("--reason <text>", "Reason for the silence, which is shown with the problem");
   },
   helpText: `
 Examples:
@@ -112,7 +115,7 @@ export const SILENCE_LS_COMMAND: CommandDefinition = {
         { title: "ID", value: ({ id }) => id },
         { title: "SILENCED", value: scopeText },
         { title: "UNTIL", value: untilText },
-        { title: "REASON", value: ({ reason }) => reason },
+        { title: "REASON", holds: "sentence", value: ({ reason }) => reason },
       ],
       json: rowJson,
     });

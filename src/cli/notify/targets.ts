@@ -34,14 +34,17 @@ export const NOTIFY_ADD_COMMAND: CommandDefinition = {
   configure(command) {
     command
       .option("--url-secret <secret>", "Secret with the URL")
-      .option("--kind <kind>", `One of ${NOTIFICATION_KINDS.join(", ")} (default: by the URL, or else webhook)`)
+      .option(
+        "--kind <kind>",
+        `One of ${NOTIFICATION_KINDS.join(", ")} (default: detected from the URL, or else webhook)`,
+      )
       .option("--cluster-name <name>", "Begin each message with this name")
-      .option("--errors-only", "Send errors and their ends, but no warnings")
-      .option("--deployments", "Also send who has released which commit, and whether it has succeeded")
+      .option("--errors-only", "Report only when errors begin and end, and no warnings")
+      .option("--deployments", "Also report each deployment, with its author, commit and result")
       .option("--no-test", "Add the target without sending a test message");
   },
   helpText: `
-A heartbeat gets no messages. Its URL is called every minute while the cluster is well, so that a service such as Healthchecks or Uptime Kuma can tell you when the cluster itself cannot.
+A target of the kind heartbeat gets no messages. Its URL is called every minute while the cluster is healthy, so that a service such as Healthchecks or Uptime Kuma can alert you when the calls stop.
 
 Example:
   echo https://ntfy.sh/YOUR-TOPIC | tsctl secret create phone-url -
@@ -86,10 +89,10 @@ export const NOTIFY_LS_COMMAND: CommandDefinition = {
       id: ({ name }) => name,
       columns: [
         { title: "NAME", value: ({ name }) => name },
-        { title: "KIND", value: ({ kind }) => kind },
-        { title: "URL SECRET", value: ({ urlSecret }) => urlSecret },
-        { title: "STATUS", value: statusOf },
-        { title: "WAITING", value: ({ waiting }) => String(waiting), align: "right" },
+        { title: "KIND", priority: "high", value: ({ kind }) => kind },
+        { title: "URL SECRET", priority: "low", value: ({ urlSecret }) => urlSecret },
+        { title: "STATUS", holds: "sentence", value: statusOf },
+        { title: "WAITING", priority: "medium", value: ({ waiting }) => String(waiting), align: "right" },
         { title: "LAST SENT", value: ({ lastSent }) => timeAgo(lastSent, nowMs) },
       ],
       json: rowJson,

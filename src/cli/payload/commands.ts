@@ -25,8 +25,9 @@ Example:
 /** `tsctl config` is Compose's command too, unless one of the subcommands follows. */
 export const CONFIG_ENTRY: LeafEntry = {
   usage: "config [name...]",
-  summary: "Print this folder's project, or manage swarm configs",
-  details: "Without a subcommand, it prints the Compose files as one, with their variables filled in",
+  summary: "Print the merged Compose file, or manage swarm configs",
+  details:
+    "Without a subcommand, it merges the Compose files of this folder, fills in their variables, and prints the result",
   load: async () => {
     const { CONFIG_COMMAND } = await import("../up/config-flags.js");
     return { ...CONFIG_COMMAND, helpText: `${CONFIG_GROUP.helpText}\n  tsctl config --services` };

@@ -27,10 +27,10 @@ export function listPayloads(kind: PayloadKind): Action {
       rows,
       id: ({ id }) => id,
       columns: [
-        { title: "ID", value: ({ id }) => shortId(invocation, id) },
+        { title: "ID", priority: "low", value: ({ id }) => shortId(invocation, id) },
         { title: "NAME", value: payloadName },
         { title: "CREATED", value: ({ meta }) => timeAgo(meta?.createdAt, nowMs) },
-        { title: "UPDATED", value: ({ meta }) => timeAgo(meta?.updatedAt, nowMs) },
+        { title: "UPDATED", priority: "medium", value: ({ meta }) => timeAgo(meta?.updatedAt, nowMs) },
       ],
       fields: {
         CreatedAt: ({ meta }) => timeAgo(meta?.createdAt, nowMs),

@@ -3,12 +3,13 @@ import type { GroupEntry } from "../command-maker.js";
 /** The subcommands of `tsctl recovery`. */
 export const RECOVERY_GROUP: GroupEntry = {
   name: "recovery",
-  summary: "Settle what is held after a restore of the cluster",
+  summary: "Manage services that are on hold after a cluster restore",
   commands: [
     {
       usage: "release <name...>",
-      summary: "Let the recovered cluster decide about held stacks or services",
-      details: "Newer tasks stop, and the specification that the cluster has applies again. No volume is removed",
+      summary: "End the hold on stacks or services after a cluster restore",
+      details:
+        "The restored specification applies again, and tasks that are newer than it are stopped. No volume is removed",
       load: async () => (await import("./release.js")).RECOVERY_RELEASE_COMMAND,
     },
   ],

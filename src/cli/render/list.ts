@@ -23,7 +23,7 @@ export interface List<Row> {
 export function addListFlags(command: Command): Command {
   return withTemplates(command)
     .option("-q, --quiet", "Only display full IDs")
-    .option("--no-trunc", "Do not truncate output");
+    .option("--no-trunc", "Show all columns, and do not shorten values");
 }
 
 /** Prints a list: ids with --quiet, a JSON array, or a table. */

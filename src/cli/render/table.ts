@@ -1,27 +1,28 @@
-/** A column of a table. */
+import { layOut, type Measure, type Priority } from "./table-layout.js";
+
+/** A column of a table. All but its title, value and alignment matter only on a screen that is too narrow. */
 export interface Column<Row> {
   readonly title: string;
   readonly value: (row: Row) => string;
-  /** Returns the value in at most the given number of cells, for a screen that is too narrow for the whole value. */
-  readonly narrow?: (row: Row, cells: number) => string;
-  /** Cuts a value when nothing else helps; by default a name loses its middle, and any other value its end. */
-  readonly cut?: (text: string, cells: number) => string;
   readonly align?: "left" | "right";
+  /** Allows the table to leave the column out. A column without a priority is left out only if it is empty. */
+  readonly priority?: Priority | undefined;
+  /** Returns a short form of the value, if possible in the given number of cells. */
+  readonly narrow?: (row: Row, cells: number) => string;
+  /** A list continues on further lines of its column. A sentence moves below its row, where it has the whole width. */
+  readonly holds?: "list" | "sentence";
+  /** @deprecated It has no effect, since tables no longer cut values. */
+  readonly cut?: (text: string, cells: number) => string;
 }
 
-/** The gap between columns in cells, the same as in Docker's lists. */
-const GAP = 3;
-/** The least width that a column's own `narrow` function gets, which still holds a short id and its marker. */
+/** The least width that a list or a column's `narrow` function gets, which still holds a short id and its marker. */
 const MIN_SHORTENED_CELLS = 16;
-/** The least width of a column when all columns have to shrink; with fewer cells, little but the ellipsis would remain. */
-const MIN_CELLS = 6;
-/** The width to which ids are cut before names are. Objects are found by the beginning of their id. */
-const CUT_ID_CELLS = 8;
+const BELOW_INDENT = "    ";
 
 /**
- * Renders rows below a header, with columns aligned by their width on a terminal (wide characters count two cells). An empty list gives only the
- * header. A table that is too wide for the screen loses its empty columns before anything is cut.
- * @param columns the width of the screen in cells; absent for a file or a pipe, where nothing is cut
+ * Renders rows below a header, with columns aligned by their width on a terminal (wide characters count two cells). An
+ * empty list gives only the header. No heading or value is cut: table-layout.ts has the rule for a narrow screen.
+ * @param columns the width of the screen in cells; absent for a file or a pipe, which gets one whole line for each row
  * @param paint colours a whole line of the table, for example a drifted one
  */
 export function renderTable<Row>(
@@ -33,89 +34,74 @@ export function renderTable<Row>(
     readonly paint?: (line: string, row: Row) => string;
   } = {},
 ): string {
-  const available = (options.columns ?? Number.POSITIVE_INFINITY) - (options.indent ?? 0);
-  const columns = shownColumns(allColumns, rows, available);
-  const cells = rows.map((row) => columns.map((column) => visible(column.value(row))));
-  const widthOf = (at: number) =>
-    Math.max(displayWidth(columns[at]!.title), ...cells.map((row) => displayWidth(row[at]!)));
-  const widths = columns.map((_, at) => widthOf(at));
-  for (const [at, { narrow }] of columns.entries()) {
-    const excess = widths.reduce((sum, width) => sum + width + GAP, -GAP) - available;
-    if (!narrow || excess <= 0 || widths[at]! <= MIN_SHORTENED_CELLS) continue;
-    const most = Math.max(MIN_SHORTENED_CELLS, widths[at]! - excess);
-    for (const [number, row] of rows.entries()) cells[number]![at] = visible(narrow(row, most));
-    widths[at] = widthOf(at);
-  }
-  const needed = columns.map((_, at) => Math.max(0, ...cells.map((row) => displayWidth(row[at]!))));
-  const gap = squeeze(
-    widths,
-    needed,
-    columns.map(({ title }) => title),
-    available,
-  );
-  // A value that has lost its beginning must not lose its end too.
-  for (const [at, { narrow }] of columns.entries()) {
-    if (!narrow || needed[at]! <= widths[at]!) continue;
-    for (const [number, row] of rows.entries()) cells[number]![at] = visible(narrow(row, widths[at]!));
-  }
-  const cuts = columns.map(({ cut, title }) => cut ?? (title === "NAME" ? cutName : cutTo));
+  const { indent = 0, paint = (line) => line } = options;
+  // A terminal that does not know its size reports 0.
+  const available = (options.columns || Number.POSITIVE_INFINITY) - indent;
+  const measured = allColumns.map((column) => measure(column, rows, available));
+  const { widths, below, gap } = layOut(measured, available);
+  const shown = [...widths].map(([{ column, full }, room]) => {
+    const cells = rows.map((row) => (room < full ? shortened(column, row, room) : [visible(column.value(row))]));
+    return { column, cells, width: widest([column.title, ...cells.flat()]) };
+  });
   const line = (texts: readonly string[]) =>
-    (
-      " ".repeat(options.indent ?? 0) +
-      texts.map((text, at) => pad(cuts[at]!(text, widths[at]!), widths[at]!, columns[at]!)).join(" ".repeat(gap))
-    ).trimEnd();
-  const lines = [line(columns.map(({ title }) => title))];
-  for (const [at, row] of rows.entries()) {
-    const text = line(cells[at]!);
-    lines.push(options.paint ? options.paint(text, row) : text);
-  }
-  return `${lines.join("\n")}\n`;
+    shown.map(({ column, width }, at) => pad(texts[at]!, width, column)).join(" ".repeat(gap));
+  const indented = (text: string) => (" ".repeat(indent) + text).trimEnd();
+  const body = rows.flatMap((row, number) => {
+    const own = shown.map(({ cells }) => cells[number]!);
+    const height = Math.max(1, ...own.map(({ length }) => length));
+    const lines = Array.from({ length: height }, (_, at) => line(own.map((cell) => cell[at] ?? "")));
+    const notes = below.flatMap(({ column }) => linesBelow(column, row, available));
+    return [...lines, ...notes].map((text) => paint(indented(text), row));
+  });
+  return `${[indented(line(shown.map(({ column }) => column.title))), ...body].join("\n")}\n`;
 }
 
-/** Leaves out the columns without any value, if the table does not fit with them. */
-function shownColumns<Row>(
-  columns: readonly Column<Row>[],
+function measure<Row>(
+  column: Column<Row>,
   rows: readonly Row[],
   available: number,
-): readonly Column<Row>[] {
-  if (available === Number.POSITIVE_INFINITY) return columns;
-  const needed = columns.map(({ value }) => Math.max(0, ...rows.map((row) => displayWidth(visible(value(row))))));
-  const wanted = columns.reduce((sum, { title }, at) => sum + Math.max(displayWidth(title), needed[at]!) + GAP, -GAP);
-  const filled = columns.filter((_, at) => needed[at]! > 0);
-  return wanted <= available || filled.length === 0 ? columns : filled;
+): Measure & { readonly column: Column<Row> } {
+  const values = rows.map((row) => visible(column.value(row)));
+  const full = widest([column.title, ...values]);
+  const mayShrink = available !== Number.POSITIVE_INFINITY && full > MIN_SHORTENED_CELLS;
+  const shortest = mayShrink ? rows.flatMap((row) => shortened(column, row, MIN_SHORTENED_CELLS)) : values;
+  return {
+    column,
+    full,
+    least: Math.min(full, widest([column.title, ...shortest])),
+    isEmpty: values.every((value) => value === ""),
+    isSentence: column.holds === "sentence",
+    priority: column.priority,
+  };
 }
 
-/**
- * Shrinks columns until the table fits, since wrapped lines are hard to read. Names come last, because the next command
- * needs them whole: first titles are cut, then long values, then ids, and then the widest of all columns.
- * @param needed the widths that the values alone need
- * @returns the gap between the columns
- */
-function squeeze(widths: number[], needed: readonly number[], titles: readonly string[], available: number): number {
-  const wanted = (gap: number) => widths.reduce((sum, width) => sum + width + gap, -gap);
-  if (wanted(GAP) <= available) return GAP;
-  const gap = wanted(GAP - 1) <= available ? GAP - 1 : 1;
-  const spare = () => widths.map((width, at) => width - Math.max(MIN_CELLS, needed[at]!));
-  while (wanted(gap) > available) {
-    const most = Math.max(...spare());
-    if (most <= 0) break;
-    widths[spare().indexOf(most)]!--;
+function widest(texts: readonly string[]): number {
+  return texts.reduce((most, text) => Math.max(most, displayWidth(text)), 0);
+}
+
+/** Returns the lines of a cell whose column has less room than its values need. */
+function shortened<Row>({ value, narrow, holds }: Column<Row>, row: Row, cells: number): readonly string[] {
+  const text = visible(narrow ? narrow(row, cells) : value(row));
+  return holds === "list" ? joinWithin(text.split(/(?<=, |,(?! ))/), cells) : [text];
+}
+
+/** Returns a value with its heading, for the lines below its row; none for an empty value. */
+function linesBelow<Row>({ title, value }: Column<Row>, row: Row, available: number): readonly string[] {
+  const text = visible(value(row));
+  if (text === "") return [];
+  const words = `${title}: ${text}`.split(/(?<= )/);
+  return joinWithin(words, available - BELOW_INDENT.length).map((line) => BELOW_INDENT + line);
+}
+
+/** Fills lines with pieces of a text, which end with their own spaces. A piece that is longer than a line stays whole. */
+function joinWithin(pieces: readonly string[], cells: number): readonly string[] {
+  const lines: string[] = [];
+  for (const piece of pieces) {
+    const last = lines.at(-1);
+    if (last !== undefined && displayWidth((last + piece).trimEnd()) <= cells) lines[lines.length - 1] = last + piece;
+    else lines.push(piece);
   }
-  const shrink = (least: number, mayShrink: (title: string) => boolean) => {
-    while (wanted(gap) > available) {
-      const candidates = widths.map((width, at) => (mayShrink(titles[at]!) ? width : 0));
-      const widest = Math.max(...candidates);
-      if (widest <= least) break;
-      widths[candidates.indexOf(widest)]!--;
-    }
-  };
-  const nameTitle = titles.find((title) => title.endsWith("NAME"));
-  if (nameTitle) {
-    shrink(MIN_SHORTENED_CELLS, (title) => title !== nameTitle);
-    shrink(CUT_ID_CELLS, (title) => title === "ID");
-  }
-  shrink(MIN_CELLS, () => true);
-  return gap;
+  return lines.map((line) => line.trimEnd());
 }
 
 export function pad(text: string, width: number, column: { readonly align?: "left" | "right" }): string {

@@ -69,7 +69,7 @@ export const SERVICE_GROUP: GroupEntry = {
     {
       usage: "history <service>",
       summary: "List a service's revisions, with their authors and changes",
-      details: "The last revision is the present one",
+      details: "The last revision is the current one",
       load: async () => (await import("./history.js")).SERVICE_HISTORY_COMMAND,
     },
     {

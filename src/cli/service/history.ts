@@ -58,7 +58,7 @@ export const SERVICE_HISTORY_COMMAND: CommandDefinition = {
     withTemplates(command)
       .option("--revision <number>", "Show all settings of one revision")
       .option("-q, --quiet", "Only display revision numbers")
-      .option("--no-trunc", "Do not truncate output");
+      .option("--no-trunc", "Show all columns, and do not shorten values");
   },
   run: showHistory,
 };

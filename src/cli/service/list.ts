@@ -26,7 +26,7 @@ import { readFilters } from "../values/filter.js";
 import { formatPorts, protocolName, publishModeName } from "../values/port.js";
 import { portWarnings } from "./port-warnings.js";
 import { hostsCell, routedHosts } from "./route-text.js";
-import { runtimeCell, runtimeText } from "./runtime-text.js";
+import { narrowRuntime, runtimeCell, runtimeText } from "./runtime-text.js";
 
 interface Row {
   readonly service: Service;
@@ -85,20 +85,25 @@ export async function printServices(
     rows,
     id: ({ service }) => service.id,
     columns: [
-      { title: "ID", value: ({ service }) => shortId(invocation, service.id) },
+      { title: "ID", priority: "low", value: ({ service }) => shortId(invocation, service.id) },
       { title: "NAME", value: ({ service }) => serviceName(service) },
-      { title: "MODE", value: ({ service }) => serviceMode(service) },
+      { title: "MODE", priority: "medium", value: ({ service }) => serviceMode(service) },
       { title: "REPLICAS", value: ({ service, counts }) => replicasText(service, counts) },
       {
         title: "RUNS",
+        priority: "high",
         value: ({ service }) => runsCell(invocation, service),
-        narrow: ({ service }, cells) => runtimeCell(service.spec?.task, cells),
+        narrow: ({ service }, cells) => narrowRuntime(service.spec?.task, cells),
       },
       {
         title: "PORTS",
+        priority: "always",
+        holds: "list",
         value: ({ service }) => formatPorts(servicePorts(service), open(service)).join(", "),
       },
-      ...(services.some(({ spec }) => routedHosts(spec).length > 0) ? [{ title: "HOSTS", value: hostsText }] : []),
+      ...(services.some(({ spec }) => routedHosts(spec).length > 0)
+        ? [{ title: "HOSTS", priority: "high" as const, value: hostsText }]
+        : []),
     ],
     fields: {
       Image: ({ service }) => {

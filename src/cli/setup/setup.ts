@@ -205,19 +205,25 @@ export const SETUP_COMMAND: CommandDefinition = {
       .option("--managers <number>", "Number of managers (default: 3, or 1 with fewer than three hosts)")
       .option(
         "--advertise-addr <network>",
-        "Interface, subnet or address by which the hosts reach each other, or HOST=ADDRESS for a host behind 1:1 NAT (repeatable; default: a private network that all share)",
+        "Interface, subnet or address by which the hosts reach each other, or HOST=ADDRESS for a host behind 1:1 NAT (repeatable; default: a private network that all hosts share)",
         repeated,
       )
       .option("--gateway-subnet <cidr>", "Subnet of the bridge tswarm0 on each new host (default: an unused one)")
-      .option("--no-encryption", "Do not encrypt the networks of a new cluster on public addresses")
+      .option(
+        "--no-encryption",
+        "Do not encrypt a new cluster's networks, even if its hosts connect over public addresses",
+      )
       .option("--load-balancer <driver>", "Load balancer of a new cluster (ipvs, nftables, auto; default: auto)")
       .option("--name <name>", "Name of the context (default: the first host's name)")
-      .option("--package <path>", "Package to install, or a folder of packages (default: that of this tsctl)")
+      .option(
+        "--package <path>",
+        "Package to install, or a folder of packages (default: the package of this tsctl's version)",
+      )
       .option("--dry-run", "Check the hosts and show the plan, but change nothing")
       .option("-y, --yes", "Do not ask before changing the hosts");
   },
   helpText: `
-HOST is [USER@]HOST[:PORT], as ssh knows it. USER is root, or may use sudo.
+HOST is [USER@]HOST[:PORT], as for ssh. USER must be root, or be allowed to use sudo.
 To add hosts to a cluster, name one of its managers first.
 
 Examples:

@@ -22,6 +22,7 @@ import type { Action, Invocation } from "../invocation.js";
 import { warnOfDeployment } from "../member-warnings.js";
 import { printWarnings } from "../render/warnings.js";
 import { addWaitFlags } from "../service/progress/wait.js";
+import { markAnswers } from "../short-help.js";
 import { watchLeftFiles } from "../up/left-files.js";
 import { reportAddresses } from "./addresses/report.js";
 import { composeWarnings } from "./compose-warnings.js";
@@ -178,7 +179,10 @@ export const STACK_DEPLOY_COMMAND: CommandDefinition = {
     addStackFileFlags(command);
     addStackImageFlags(command, "deploy");
     command
-      .option("--build", "Build the services that have build: with your Docker, and push their images to the cluster")
+      .option(
+        "--build",
+        "Build each service that has a build: section, using your Docker, and push the images to the cluster",
+      )
       .option("--prune", "Remove services, networks, secrets and configs that are no longer in the files")
       .option("--no-wait-order", "Ignore depends_on and start all services at once, as docker does");
     addDeploymentFlags(command);
@@ -200,10 +204,14 @@ For a project that runs with "docker compose up", use "tsctl up".`,
 export function addDeploymentFlags(command: Command): void {
   command
     .option("--keep-images", "Copy the images from their registries into the cluster, so that nodes need no login")
-    .option("--strict", "Fail on any warning, and change nothing if it is known beforehand")
+    .option("--strict", "Treat warnings as errors; a warning before the rollout prevents all changes")
     .option("--rollback-on-failure", "Roll back the whole stack if the release fails")
-    .option(OVERRIDES_FLAG, "Let services switch to the settings that 0.5.0 lost when it merged files")
-    .option("--allow-privileges", "Allow an existing stack to add privileged, devices, gpus or a looser security_opt");
+    .option(OVERRIDES_FLAG, "Apply the settings of override files that version 0.5.0 ignored by mistake")
+    .option(
+      "--allow-privileges",
+      "Allow the services of an existing stack to gain the keys privileged, devices or gpus, or a less strict security_opt",
+    );
+  markAnswers(command, OVERRIDES_FLAG, "--allow-privileges");
   addMessageFlag(command);
   addBudgetFlag(command);
 }

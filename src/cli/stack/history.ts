@@ -32,10 +32,10 @@ const showHistory: Action = async (invocation) => {
     columns: [
       { title: "RELEASE", value: ({ number }) => String(number) },
       { title: "CREATED", value: ({ time }) => timeAgo(time, nowMs) },
-      { title: "AUTHOR", value: ({ author }) => authorText(author) || "-" },
-      { title: "COMMIT", value: (release) => commitText(release) || "-" },
+      { title: "AUTHOR", priority: "medium", value: ({ author }) => authorText(author) || "-" },
+      { title: "COMMIT", priority: "high", value: (release) => commitText(release) || "-" },
       { title: "STATE", value: stateText },
-      { title: "MESSAGE", value: messageText },
+      { title: "MESSAGE", holds: "sentence", value: messageText },
     ],
     fields: { CreatedAt: ({ time }) => timestampText(time) },
     json: (release) => releaseJson(release, obstacles[release.number]),
@@ -56,7 +56,7 @@ export const STACK_HISTORY_COMMAND: CommandDefinition = {
   configure(command) {
     withTemplates(command)
       .option("-q, --quiet", "Only display release numbers")
-      .option("--no-trunc", "Do not truncate output");
+      .option("--no-trunc", "Show all columns, and do not shorten values");
   },
   helpText: `
 A + after a commit means that the working tree had changes. A release with the state "found" was not deployed by "tsctl up" or "tsctl stack deploy": it records what was running after other changes, such as "tsctl service update".

@@ -45,9 +45,9 @@ const listStacks: Action = async (invocation) => {
     columns: [
       { title: "NAME", value: ({ name }) => name },
       { title: "SERVICES", value: ({ services: own }) => String(own) },
-      { title: "NETWORKS", value: ({ networks: own }) => String(own) },
-      { title: "SECRETS", value: ({ secrets: own }) => String(own) },
-      { title: "CONFIGS", value: ({ configs: own }) => String(own) },
+      { title: "NETWORKS", priority: "low", value: ({ networks: own }) => String(own) },
+      { title: "SECRETS", priority: "low", value: ({ secrets: own }) => String(own) },
+      { title: "CONFIGS", priority: "low", value: ({ configs: own }) => String(own) },
     ],
     // Docker's list has the orchestrator, which is always the same.
     fields: { Orchestrator: () => "Swarm" },

@@ -114,7 +114,7 @@ export function addStackFileFlags(command: Command): Command {
       "Path to a Compose file, or - for standard input; later files override earlier ones (repeatable)",
       repeated,
     )
-    .option("--env-file <path>", "File of variables for interpolation (default: .env) (repeatable)", repeated)
+    .option("--env-file <path>", "File of variables for interpolation (repeatable; default: .env)", repeated)
     .option("--profile <profile>", "Enable a profile, or * for all (repeatable)", repeated);
 }
 
@@ -158,7 +158,7 @@ export function addStackImageFlags(command: Command, of: "deploy" | "diff"): voi
   command.option("--resolve-image <when>", "Resolve image digests: always, changed or never (default: always)");
   command.option(
     APPLY_FLAG,
-    "Let existing services gain keys that were ignored so far, such as shm_size and network_mode",
+    "Apply Compose keys that earlier deployments ignored, such as shm_size and network_mode, to existing services",
   );
   if (of === "deploy") command.option("--with-registry-auth", "Send registry credentials to the nodes");
 }

@@ -16,7 +16,7 @@ export type ReleaseSource = Pick<ReleaseOrigin, "message" | "commit" | "isModifi
   Partial<Pick<ReleaseOrigin, "unapplied">>;
 
 export function addMessageFlag(command: Command): void {
-  command.option("-m, --message <text>", 'Describe the release, for "tsctl stack history"');
+  command.option("-m, --message <text>", 'Describe the release in "tsctl stack history"');
 }
 
 /** @throws UsageError */

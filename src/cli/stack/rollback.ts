@@ -84,10 +84,10 @@ const rollBack: Action = async (invocation) => {
 export const STACK_ROLLBACK_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--to <release>", "Release to return to (default: the last one that converged before what runs now)")
+      .option("--to <release>", "Release to return to (default: the last successful release before the current one)")
       .option("--dry-run", "Show the plan, and change nothing")
       .option("--strict", "Change nothing if a check has a warning")
-      .option(PENDING_FLAG, "Roll back although a new task cannot start yet")
+      .option(PENDING_FLAG, "Roll back even if a task of that release cannot start yet")
       .option("-y, --yes", "Do not ask for confirmation");
     addMessageFlag(command);
     addEmptyVolumesFlag(command);
@@ -96,7 +96,7 @@ export const STACK_ROLLBACK_COMMAND: CommandDefinition = {
   },
   helpText: `
 All services return to the images, settings, secrets and configs of the release.
-What applications have written stays, so migrations are not undone.
+Data is not rolled back, so database migrations are not undone.
 
 Examples:
   tsctl stack rollback shop

@@ -71,7 +71,10 @@ export function addInitRetentionFlags(command: Command): void {
 export function addClusterSettingFlags(command: Command): void {
   command
     .option("--cert-expiry <duration>", "Validity period for newly issued node certificates")
-    .option("--cert-grace-period <duration>", "Time in which a node may renew its expired certificate, or off")
+    .option(
+      "--cert-grace-period <duration>",
+      "How long after its expiry a node may still renew its certificate, or off",
+    )
     .option(
       "--external-ca <ca>",
       "External certificate signing endpoint: protocol=cfssl,url=URL,cacert=FILE (repeatable)",
@@ -80,7 +83,7 @@ export function addClusterSettingFlags(command: Command): void {
     .option("--dispatcher-heartbeat <duration>", "Dispatcher heartbeat period")
     .option(
       "--load-balancer <driver>",
-      "Load balancer of all nodes (ipvs, nftables, auto); a node that changes it resets its connections to services",
+      "Load balancer of all nodes (ipvs, nftables, auto); the change resets open connections to services",
     )
     .option(
       "--ipv6-egress <on>",
@@ -88,7 +91,7 @@ export function addClusterSettingFlags(command: Command): void {
     )
     .option(
       "--internal-dns <mode>",
-      "Outside names for new tasks that have only internal networks (closed, open, auto)",
+      "Whether new tasks that have only internal networks can resolve external names (closed: no; open: yes; auto: only on networks created by Docker or before version 0.5.0)",
     )
     .option("--network-encryption <kind>", "Encryption of new networks (ipsec, wireguard, none)")
     .option("--max-snapshots <number>", "Number of additional Raft snapshots to retain")

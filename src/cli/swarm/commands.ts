@@ -5,7 +5,7 @@ import type { LeafEntry } from "../command-maker.js";
 export const SWARM_ENTRIES: readonly LeafEntry[] = [
   {
     usage: "setup <host...>",
-    summary: "Turn hosts into a cluster over SSH, or add hosts to one",
+    summary: "Create a cluster from hosts over SSH, or add hosts to it",
     details:
       "It checks every host, shows its plan, and installs what is missing. Run it again to continue after a failure",
     load: async () => (await import("../setup/setup.js")).SETUP_COMMAND,
@@ -39,7 +39,7 @@ export const SWARM_ENTRIES: readonly LeafEntry[] = [
     usage: "upgrade [host...]",
     summary: "Upgrade the cluster over SSH to the version of this tsctl",
     details:
-      "It shows its plan, takes one host after another, managers first, and waits until each is healthy. No task restarts. Run it again to continue after a failure",
+      "It shows its plan, upgrades one host after another, managers first, and waits until each is healthy. Tasks are not restarted. Run it again to continue after a failure",
     load: async () => (await import("../upgrade/upgrade.js")).UPGRADE_COMMAND,
   },
   {

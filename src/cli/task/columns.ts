@@ -14,8 +14,9 @@ import { byName, createdMs, taskName } from "../../operations/objects.js";
 import { whyHeldBack } from "../../operations/volumes/waiting-task.js";
 import type { Invocation } from "../invocation.js";
 import type { NameOf } from "../names.js";
+import { withShortPath } from "../render/image-cell.js";
 import { shortId } from "../render/list.js";
-import { type Column, cutMiddle, renderTable } from "../render/table.js";
+import { type Column, renderTable } from "../render/table.js";
 import { timestampText } from "../render/time-ago.js";
 import { capital, currentState, taskState } from "../render/words.js";
 import { runtimeText } from "../service/runtime-text.js";
@@ -57,19 +58,18 @@ export function taskColumns(
   options: TaskColumnOptions,
 ): Column<TaskRow>[] {
   const columns: Column<TaskRow>[] = [
-    { title: "ID", value: ({ task }) => shortId(invocation, task.id) },
+    { title: "ID", priority: "low", value: ({ task }) => shortId(invocation, task.id) },
     {
       title: "NAME",
       value: ({ task, replaced }) => `${replaced ? "\\_ " : ""}${displayName(task, nodeOf)}`,
-      cut: cutMiddle,
     },
     ...imageColumn(tasks, invocation.flags.trunc === false),
     { title: "NODE", value: ({ task }) => nodeCell(task, nodeOf, options.nodeStateOf) },
-    { title: "DESIRED STATE", value: ({ task }) => capital(taskState(task.desiredState)) },
+    { title: "DESIRED STATE", priority: "medium", value: ({ task }) => capital(taskState(task.desiredState)) },
     { title: "CURRENT STATE", value: ({ task }) => currentState(task, invocation.terminal.now()) },
     ...roleColumn(tasks),
-    { title: "ERROR", value: ({ task }) => taskError(task) },
-    { title: "PORTS", value: ({ task }) => taskPorts(task).join(", ") },
+    { title: "ERROR", holds: "sentence", value: ({ task }) => taskError(task) },
+    { title: "PORTS", priority: "high", holds: "list", value: ({ task }) => taskPorts(task).join(", ") },
     ...silenceColumn(invocation, tasks, options),
   ];
   return options.withNode ? columns : columns.filter(({ title }) => title !== "NODE");
@@ -113,7 +113,7 @@ export function renderTasks(
 ): string {
   if (tasks.length === 0) return "";
   const columns = taskColumns(invocation, tasks, options.nodeOf, options);
-  return `Tasks:\n${renderTable(columns, arrangeTasks(tasks), { indent: 2 })}`;
+  return `Tasks:\n${renderTable(columns, arrangeTasks(tasks), { indent: 2, columns: invocation.terminal.outputColumns() })}`;
 }
 
 /**
@@ -132,12 +132,10 @@ function imageColumn(tasks: readonly Task[], isFull: boolean): Column<TaskRow>[]
   return [
     {
       title: "IMAGE",
+      priority: "high",
       value: ({ task }) => short(imageOf(task)),
-      // Images usually differ at the end.
-      narrow({ task }, cells) {
-        const text = short(imageOf(task));
-        return text.length > cells ? `…${text.slice(1 - cells)}` : text;
-      },
+      // The digest stays, since the images may differ only there.
+      narrow: ({ task }, cells) => withShortPath(short(imageOf(task)), cells),
     },
   ];
 }

@@ -56,8 +56,8 @@ export const TASK_GROUP: GroupEntry = {
     { ...EXEC_ENTRY, sameAs: "tsctl exec" },
     {
       usage: "promote <task>",
-      summary: "Give a superseded primary its service's traffic again",
-      details: "TASK must pass its primary check. It lacks the writes that only its successor has taken",
+      summary: "Send a service's traffic to its former primary again",
+      details: "TASK must pass its primary check. Data that was written only to the newer primary is missing on TASK",
       load: async () => (await import("./promote.js")).TASK_PROMOTE_COMMAND,
     },
     {

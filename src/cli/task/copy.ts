@@ -101,7 +101,7 @@ export const CP_COMMAND: CommandDefinition = {
     command.option("-q, --quiet", "Suppress progress output");
   },
   helpText: `
-One of both is TASK:PATH, where TASK is an ID, SERVICE.SLOT, or a SERVICE, which stands for any of its running tasks. The source goes into a destination that is a folder, and otherwise takes its name. FOLDER/. stands for a folder's contents. The image needs no tar.
+Either SOURCE or DESTINATION is TASK:PATH, where TASK is an ID, SERVICE.SLOT, or a SERVICE, which stands for any of its running tasks. If DESTINATION is a folder, SOURCE is copied into it. Otherwise DESTINATION is the name of the copy. FOLDER/. stands for a folder's contents. The image needs no tar.
 
 Examples:
   tsctl cp shop_web:/app/log .

@@ -65,7 +65,10 @@ export const EXEC_COMMAND: CommandDefinition = {
       .option("--no-TTY", "The same as --no-tty")
       .option("-d, --detach", "Run the command in the background, and drop its output")
       .option("--index <replica>", "Use this replica of the service, as SERVICE.SLOT does")
-      .option("--image <image>", "Run a toolbox of this image in the task's network and process namespaces")
+      .option(
+        "--image <image>",
+        "Run the command in a debug container of this image, which shares the task's network and processes",
+      )
       .option("--with-registry-auth", "Send the credentials from docker login for --image to the node");
   },
   helpText: `

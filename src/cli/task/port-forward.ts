@@ -54,7 +54,7 @@ const forwardPorts: Action = async ({ args: [argument = "", ...ports], terminal,
 
 export const PORT_FORWARD_COMMAND: CommandDefinition = {
   helpText: `
-It listens on this machine's loopback until Ctrl-C, and does not change the service. A SERVICE stands for one of its tasks that get traffic, such as the primary. New connections follow a task that is replaced. With :PORT, a free local port is chosen.
+It listens on this machine's loopback until Ctrl-C, and does not change the service. For a SERVICE, it connects to a task that gets traffic, such as the primary. If that task is replaced, new connections go to the new task. With :PORT, a free local port is chosen.
 
 Examples:
   tsctl port-forward shop_db 5432

@@ -1,4 +1,5 @@
 /** Implements `tsctl run SERVICE COMMAND…`. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   type HoldInProjectRequest,
@@ -19,6 +20,7 @@ import { alternativeToComposeFlag } from "../docker-compatibility.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
+import { markAnswers } from "../short-help.js";
 import { addFolderFlags } from "../up/folder.js";
 import type { RunTarget } from "../up/prepare-run.js";
 import { addProjectFlags } from "../up/project-flags.js";
@@ -144,7 +146,7 @@ export const RUN_COMMAND: CommandDefinition = {
   configure(command) {
     addCommandFlags(command)
       .option("--entrypoint <command>", 'Override the entrypoint; "" for none')
-      .option("--rm", "Remove the task afterwards, which is always done")
+      .option("--rm", "Has no effect: the task is always removed afterwards")
       .option("--no-TTY", "The same as --no-tty");
     addProjectFlags(command)
       .option(
@@ -152,19 +154,29 @@ export const RUN_COMMAND: CommandDefinition = {
         "Enable a profile besides those of the service, or * for all (repeatable)",
         repeated,
       )
-      .option("--no-deps", "Do not start the services that it depends on, nor wait for them")
-      .option("--write-volumes", "Write to a project's volumes although other tasks do, except to a database's")
-      .option("--build", "Build the service if it has build:, also if it would be pulled")
+      .option("--no-deps", "Do not start the service's dependencies, or wait for them")
+      .option(
+        "--write-volumes",
+        "Mount the project's volumes writable even while other tasks write to them; a database's volumes are excepted",
+      )
+      .option("--build", "Build the service if it has a build: section, even if its image would be pulled")
       .option("--no-build", "Use the image that is deployed, or was built before")
-      .option("--accept-defaults", "Run although a variable or a file of the last up is missing now")
-      .option("--allow-replaced-values", "Start dependencies with values that another checkout has replaced")
-      .option("--allow-privileges", "Allow privileged, devices, gpus or a looser security_opt in an existing stack")
+      .option("--accept-defaults", "Run even if a variable or a Compose file that the last up used is missing now")
+      .option(
+        "--allow-replaced-values",
+        "Start dependencies with your older values of secrets and variables, even if another checkout has deployed newer ones",
+      )
+      .option(
+        "--allow-privileges",
+        "Allow the services of an existing stack to gain the keys privileged, devices or gpus, or a less strict security_opt",
+      )
       .option("--with-registry-auth", "Send registry credentials to the nodes")
       .option("-q, --quiet", "Suppress progress output");
     addFolderFlags(command);
+    markAnswers(command, "--accept-defaults", "--allow-replaced-values", "--allow-privileges");
   },
   helpText: `
-The task has the service's image, variables, secrets, configs and networks, and COMMAND is passed to its entrypoint. It gets no traffic, and is removed when the command or tsctl ends. Named volumes are read-only, except in a project. There COMMAND can write where the service can, but not beside a database server. Flags must come before SERVICE.
+The task has the service's image, variables, secrets, configs and networks, and COMMAND is passed to its entrypoint. It gets no traffic, and is removed when the command or tsctl ends. Outside of a Compose project, named volumes are read-only. In a project, COMMAND can write wherever the service can, except to the volumes of a running database server. Flags must come before SERVICE.
 
 The exit status is that of the command: 126 if it cannot be executed, 127 if it is not found, 128+N if signal N killed it.
 

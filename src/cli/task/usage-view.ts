@@ -27,7 +27,7 @@ export function usageColumns({ nodeOf }: TaskNodes): Column<UsageView>[] {
       view.usage.error === "" ? text(view) : "-";
   return [
     { title: "NAME", value: ({ task }) => displayName(task, nodeOf) },
-    { title: "NODE", value: ({ task }) => nodeOf(task.nodeId) },
+    { title: "NODE", priority: "high", value: ({ task }) => nodeOf(task.nodeId) },
     { title: "CPU %", value: unlessMissing(({ cpuPercent }) => cpuPercent?.toFixed(1) ?? "-"), align: "right" },
     {
       title: "MEM USAGE / LIMIT",
@@ -35,9 +35,10 @@ export function usageColumns({ nodeOf }: TaskNodes): Column<UsageView>[] {
         return `${shortSize(memoryBytes)} / ${memoryLimitBytes > 0 ? shortSize(memoryLimitBytes) : "-"}`;
       }),
     },
-    { title: "PIDS", value: unlessMissing(({ usage }) => String(usage.pids)), align: "right" },
+    { title: "PIDS", priority: "medium", value: unlessMissing(({ usage }) => String(usage.pids)), align: "right" },
     {
       title: "BLOCK I/O",
+      priority: "low",
       value: unlessMissing(({ usage }) => `${shortSize(usage.readBytes)} / ${shortSize(usage.writtenBytes)}`),
     },
   ];

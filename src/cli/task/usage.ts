@@ -100,7 +100,7 @@ function display(invocation: Invocation, isOnce: boolean): (views: readonly Usag
       else terminal.write(`${JSON.stringify(json)}\n`);
       return;
     }
-    const table = renderTable(usageColumns(nodes), views);
+    const table = renderTable(usageColumns(nodes), views, { columns: terminal.outputColumns() });
     const errors = [...new Set(views.map(({ usage }) => usage.error).filter((error) => error !== ""))].map(visible);
     if (!screen) {
       terminal.write(table);

@@ -1,7 +1,7 @@
 /** The tables of `tsctl top`. This module is pure. */
 import type { Amount, NodeUsage, TaskUsage, UsageRow, WorkloadUsage } from "../../diagnosis/usage/cluster-usage.js";
 import { graphTop } from "../../model/nodes/usage-history.js";
-import { type Column, cutMiddle, renderTable } from "../render/table.js";
+import { type Column, renderTable } from "../render/table.js";
 
 /** Two graphs of this width leave room for the names on a screen of 80 columns. */
 export const GRAPH_STEPS = 10;
@@ -42,11 +42,11 @@ export function taskTable(rows: readonly TaskUsage[], width: number | undefined)
 
 function usageColumns(kind: string, limit: string): readonly Column<UsageRow>[] {
   return [
-    { title: kind, value: ({ name }) => name, cut: cutMiddle },
+    { title: kind, value: ({ name }) => name },
     { title: `CPU/${limit}`, value: ({ cpuPercent }) => against(cpuPercent, (percent) => `${short(percent)}%`) },
-    { title: "LAST HOUR", value: ({ cpuPercent }) => sparkline(cpuPercent) },
+    { title: "LAST HOUR", priority: "low", value: ({ cpuPercent }) => sparkline(cpuPercent) },
     { title: `MEM/${limit}`, value: ({ memoryBytes }) => against(memoryBytes, size) },
-    { title: "LAST HOUR", value: ({ memoryBytes }) => sparkline(memoryBytes) },
+    { title: "LAST HOUR", priority: "low", value: ({ memoryBytes }) => sparkline(memoryBytes) },
   ];
 }
 

@@ -72,7 +72,7 @@ export const TOP_COMMAND: CommandDefinition = {
       .option("--type <type>", "Only look for an object of this type (service, task, node)")
       .option("--tasks", "Also show all running tasks")
       .option("--sort <column>", "Sort by cpu, memory or name (default cpu)")
-      .option("--no-trunc", "Do not truncate output");
+      .option("--no-trunc", "Show all columns, and do not shorten values");
   },
   helpText:
     '\nFor the processes of a task, use "tsctl task top TASK".\n\nExamples:\n  tsctl top\n  tsctl top web\n  watch -n 10 tsctl top host2 --sort memory',

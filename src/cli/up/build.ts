@@ -69,9 +69,9 @@ export const BUILD_COMMAND: CommandDefinition = {
       .option("--build-arg <name=value>", "Set a build argument (repeatable)", repeated)
       .option("--no-cache", "Do not use the build cache")
       .option("--pull", "Pull newer versions of the base images")
-      .option("--push", "Also push the images that have image: to their registries")
+      .option("--push", "Also push each image to the registry in its service's image: key")
       .option("--progress <type>", "Type of the build's output: auto, tty, plain, json or quiet")
-      .option("--with-dependencies", "Also build the services that the named ones depend on");
+      .option("--with-dependencies", "Also build the images of the named services' dependencies");
   },
   helpText: `
 Examples:

@@ -6,7 +6,7 @@ export const PROJECT_ENTRIES: readonly LeafEntry[] = [
     usage: "up [name...]",
     summary: "Deploy the Compose project of this folder",
     details:
-      "Its files mean what they mean to docker compose, and the result is a stack. With names, it deploys only those services and what they depend on",
+      "It reads the files as docker compose does, and deploys them as a stack. With service names, it deploys only those services and their dependencies",
     load: async () => (await import("./up.js")).UP_COMMAND,
   },
   {
@@ -27,25 +27,25 @@ export const PROJECT_ENTRIES: readonly LeafEntry[] = [
   {
     usage: "restart [name...]",
     summary: "Restart the services of this folder's project",
-    details: "It applies no edited file. A service that has finished runs again only if it is named",
+    details: "It does not apply changes to the files. A service that has finished runs again only if you name it",
     load: async () => (await import("./start.js")).RESTART_COMMAND,
   },
   {
     usage: "stop [name...]",
     summary: "Stop the services of this folder's project",
-    details: 'They keep their data, ports and number of replicas, for "tsctl start" or "tsctl up"',
+    details: 'They keep their data, ports and number of replicas. "tsctl start" or "tsctl up" starts them again',
     load: async () => (await import("./stop.js")).STOP_COMMAND,
   },
   {
     usage: "start [name...]",
     summary: "Start the stopped services of this folder's project",
-    details: "A service that has finished or was scaled to 0 starts only if it is named",
+    details: "A service that has finished or was scaled to 0 starts only if you name it",
     load: async () => (await import("./start.js")).START_COMMAND,
   },
   {
     usage: "kill [name...]",
     summary: "Send a signal to the services of this folder's project",
-    details: 'A task that ends of it is replaced: "tsctl stop" keeps a service down',
+    details: 'If the signal ends a task, the task is replaced. To keep a service stopped, use "tsctl stop"',
     load: async () => (await import("./kill.js")).KILL_COMMAND,
   },
   {
@@ -56,7 +56,7 @@ export const PROJECT_ENTRIES: readonly LeafEntry[] = [
   {
     usage: "pull [name...]",
     summary: "Pull the images of this folder's project to the nodes",
-    details: 'It replaces no task: the next "tsctl up" deploys them',
+    details: 'Running tasks are not changed. The next "tsctl up" deploys the images',
     load: async () => (await import("./pull.js")).PULL_COMMAND,
   },
   {

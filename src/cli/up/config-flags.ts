@@ -7,7 +7,7 @@ export const CONFIG_COMMAND: CommandDefinition = {
   configure(command) {
     addServicesFlags(command)
       .option("-q, --quiet", "Only check the files, and print nothing")
-      .option("-o, --output <file>", "Write to a file, which only you can read if it is new")
+      .option("-o, --output <file>", "Write to a file; a new file is readable only by you")
       .option("--services", "Print the names of the services")
       .option("--images", "Print the names of the images")
       .option("--volumes", "Print the names of the volumes")

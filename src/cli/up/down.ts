@@ -41,7 +41,7 @@ export const DOWN_COMMAND: CommandDefinition = {
   configure(command) {
     addProjectFlags(command)
       .allowExcessArguments()
-      .option("--remove-orphans", "Also remove services that are no longer in the files, as without this flag")
+      .option("--remove-orphans", "Has no effect: down always removes the services that are no longer in the files")
       .option("-q, --quiet", "Suppress progress output");
   },
   run: down,

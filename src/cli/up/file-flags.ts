@@ -6,12 +6,15 @@ export function addProjectFlags(command: Command, fileFlag = "-f, --file"): Comm
   return command
     .option(
       `${fileFlag} <path>`,
-      "Compose file, or - for standard input (default: compose.yaml and its override file) (repeatable)",
+      "Compose file, or - for standard input (repeatable; default: compose.yaml and its override file)",
       repeated,
     )
-    .option("-p, --project-name <name>", "Name of the stack (default: name: in the file, or the folder's)")
-    .option("--project-directory <path>", "Folder in which relative paths begin (default: that of the first file)")
-    .option("--env-file <path>", "File of variables for interpolation (default: .env) (repeatable)", repeated);
+    .option("-p, --project-name <name>", "Name of the stack (default: the file's top-level name, or the folder's name)")
+    .option(
+      "--project-directory <path>",
+      "Base folder for relative paths (default: the folder of the first Compose file)",
+    )
+    .option("--env-file <path>", "File of variables for interpolation (repeatable; default: .env)", repeated);
 }
 
 /** Adds --profile too, for the commands that choose among a project's services. */

@@ -1,4 +1,5 @@
 /** The stage of `tsctl up` that plans how the mounted paths of a project reach the nodes, and asks what is unclear. */
+
 import type { Command } from "commander";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
@@ -27,6 +28,7 @@ import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
 import { isThisNode } from "../settings.js";
+import { markAnswers } from "../short-help.js";
 import { Answers } from "../volume/restore-questions.js";
 
 export interface FolderContext {
@@ -57,14 +59,33 @@ export function addFolderFlags(command: Command): void {
   command
     .option(
       "--follow <path>",
-      "Send a folder's untracked files too, or replace a file that differs on its node (repeatable)",
+      "For a bind mount, also send the files that git does not track, at each deployment; or overwrite a file that differs on the node (repeatable)",
       repeated,
     )
-    .option("--keep <path>", "Leave a path on a node to the application, and never compare it (repeatable)", repeated)
-    .option("--copy-once <path>", "Copy a writable path's untracked files into its new volume (repeatable)", repeated)
-    .option("--start-empty <path>", "Leave a writable path's untracked files out (repeatable)", repeated)
-    .option(OWNERS_FLAG, "Give the files that are sent the owners that they have in this folder of a node")
-    .option(EMPTY_VOLUMES_FLAG, "Start a path anew whose data is gone, or in another folder");
+    .option(
+      "--keep <path>",
+      "Keep the node's version of a bind-mounted path, and stop comparing it with yours (repeatable)",
+      repeated,
+    )
+    .option(
+      "--copy-once <path>",
+      "For a writable bind mount, copy the files that git does not track into its new volume, once (repeatable)",
+      repeated,
+    )
+    .option(
+      "--start-empty <path>",
+      "For a writable bind mount, do not send the files that git does not track (repeatable)",
+      repeated,
+    )
+    .option(
+      OWNERS_FLAG,
+      "When run on a manager, deploy bind-mounted files with the owners that they have in this folder",
+    )
+    .option(
+      EMPTY_VOLUMES_FLAG,
+      "Deploy even if a bind mount's earlier data is lost or is in another folder, and start without that data",
+    );
+  markAnswers(command, "--follow", "--keep", "--copy-once", "--start-empty", OWNERS_FLAG, EMPTY_VOLUMES_FLAG);
 }
 
 /** Changes nothing in the cluster. @throws CommandError */

@@ -14,6 +14,7 @@ import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { printChanged } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
+import { markAnswers } from "../short-help.js";
 import { explainOlder } from "../task/older-access.js";
 import { isRunning } from "../task/running.js";
 import { parseSignal } from "../values/text.js";
@@ -68,10 +69,15 @@ const kill: Action = async (invocation) => {
 
 /** Defines `tsctl kill` and its flags. */
 export const KILL_COMMAND: CommandDefinition = {
-  configure: (command) =>
+  configure(command) {
     addServicesFlags(command)
       .option("-s, --signal <signal>", "Signal to send, such as SIGHUP (required)")
-      .option("--drop-image-volumes", "End tasks although they have files in a VOLUME that is not mounted"),
+      .option(
+        "--drop-image-volumes",
+        "Go on even if that deletes the tasks' files in an image's VOLUME that has no volume mounted",
+      );
+    markAnswers(command, "--drop-image-volumes");
+  },
   helpText: "\nExample:\n  tsctl kill -s SIGHUP web",
   run: kill,
 };

@@ -60,7 +60,7 @@ export const PORT_COMMAND: CommandDefinition = {
   configure: (command) =>
     addServicesFlags(command)
       .option("--protocol <protocol>", "Protocol of the port: tcp, udp or sctp (default: tcp)")
-      .option("--index <replica>", "Ask about this replica of the service"),
+      .option("--index <replica>", "Show the port of this replica of the service"),
   helpText: "\nExample:\n  tsctl port web 80",
   run: showPort,
 };

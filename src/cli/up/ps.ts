@@ -17,8 +17,8 @@ import { type CommandDefinition, repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
+import { narrowImage } from "../render/image-cell.js";
 import { addListFlags, printList, printRemarks, shortId } from "../render/list.js";
-import { cutMiddle } from "../render/table.js";
 import { currentState } from "../render/words.js";
 import { servicePorts } from "../service/list.js";
 import { arrangeTasks, displayName, taskError, taskJson } from "../task/columns.js";
@@ -105,13 +105,13 @@ const ps: Action = async (invocation) => {
     rows,
     id: ({ task }) => task.id,
     columns: [
-      { title: "NAME", value: ({ task }) => displayName(task, nodeOf), cut: cutMiddle },
-      { title: "IMAGE", value: imageOf },
-      { title: "SERVICE", value: ({ service }) => service.name },
-      { title: "NODE", value: ({ task }) => nodeOf(task.nodeId) },
+      { title: "NAME", value: ({ task }) => displayName(task, nodeOf) },
+      { title: "IMAGE", priority: "medium", narrow: (row, cells) => narrowImage(imageOf(row), cells), value: imageOf },
+      { title: "SERVICE", priority: "low", value: ({ service }) => service.name },
+      { title: "NODE", priority: "high", value: ({ task }) => nodeOf(task.nodeId) },
       { title: "STATUS", value: statusOf },
-      { title: "PORTS", value: (row) => portsOf(row).join(", ") },
-      { title: "HEALTH", value: healthOf },
+      { title: "PORTS", holds: "list", value: (row) => portsOf(row).join(", ") },
+      { title: "HEALTH", priority: "high", value: healthOf },
     ],
     fields: {
       ID: ({ task }) => shortId(invocation, task.id),
@@ -150,8 +150,8 @@ export const PS_COMMAND: CommandDefinition = {
       .option("--services", "Only display the names of the services")
       .option("--status <status>", "Filter output by created, running, restarting or exited (repeatable)", repeated)
       .option("--filter <key=value>", "Filter output by status (repeatable)", repeated)
-      .option("--orphans", "Include services that the files or profiles do not have, as without this flag")
-      .option("--no-orphans", "Leave out services that the files or profiles do not have");
+      .option("--orphans", "Include services that are not in the files or the active profiles (the default)")
+      .option("--no-orphans", "Leave out services that are not in the files or the active profiles");
   },
   helpText: "\nExamples:\n  tsctl ps -a\n  tsctl ps --services --status running",
   run: ps,

@@ -154,10 +154,10 @@ function onAllBut(spec: ServiceSpec, others: readonly Node[]): ServiceSpec {
 export const PULL_COMMAND: CommandDefinition = {
   configure(command) {
     addImageProjectFlags(command)
-      .option("--include-deps", "Also pull the services that the named ones depend on")
+      .option("--include-deps", "Also pull the images of the named services' dependencies")
       .option("--policy <policy>", "Use this pull policy: always or missing")
       .option("--ignore-buildable", "Skip the images that can be built")
-      .option("--ignore-pull-failures", "Pull what can be pulled, and only warn of the rest")
+      .option("--ignore-pull-failures", "Only warn about images that cannot be pulled")
       .option("--with-registry-auth", "Send registry credentials to the nodes");
   },
   helpText: `

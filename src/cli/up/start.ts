@@ -195,10 +195,10 @@ async function rollOut(
 /** Defines `tsctl start` and its flags. */
 export const START_COMMAND: CommandDefinition = {
   configure(command) {
-    addServicesFlags(command).option("--no-deps", "Leave out the services that the named ones depend on");
-    addWaitFlags(command, "Exit once the last service has been told to start")
-      .option("--wait", "Wait until the services run and are healthy, as without this flag")
-      .option("--wait-timeout <seconds>", "Fail if they do not within this time");
+    addServicesFlags(command).option("--no-deps", "Do not start dependencies of the named services");
+    addWaitFlags(command, "Do not wait for the last service to finish starting")
+      .option("--wait", "Wait until the services are running and healthy (the default)")
+      .option("--wait-timeout <seconds>", "Fail if the services are not running and healthy within this time");
   },
   helpText: "\nExamples:\n  tsctl start\n  tsctl start --wait-timeout 60 worker",
   run: (invocation) => startServices(invocation, "start"),
@@ -207,8 +207,11 @@ export const START_COMMAND: CommandDefinition = {
 /** Defines `tsctl restart` and its flags. */
 export const RESTART_COMMAND: CommandDefinition = {
   configure(command) {
-    addServicesFlags(command).option("--no-deps", "Leave out the dependents that have restart: true in depends_on");
-    addWaitFlags(addBudgetFlag(addStopFlags(command)), "Exit once the last service has been told to restart");
+    addServicesFlags(command).option(
+      "--no-deps",
+      "Do not restart dependent services, even if their depends_on has restart: true",
+    );
+    addWaitFlags(addBudgetFlag(addStopFlags(command)), "Do not wait for the last service to finish restarting");
   },
   helpText: "\nExamples:\n  tsctl restart web\n  tsctl restart --no-deps db",
   run: (invocation) => startServices(invocation, "restart"),

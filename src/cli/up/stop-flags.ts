@@ -1,4 +1,5 @@
 /** The flags and checks of the commands that end a project's tasks. */
+
 import type { Command } from "commander";
 import { stopGraceMs } from "../../model/task-limits.js";
 import { shortList } from "../../stacks/compose/warnings.js";
@@ -6,14 +7,22 @@ import { CommandError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
+import { markAnswers } from "../short-help.js";
 import { parseWhole } from "../values/amount.js";
 import { refuseReplacement } from "./image-volumes.js";
 import type { OpenProject, ProjectService } from "./project-services.js";
 
 export function addStopFlags(command: Command): Command {
-  return command
-    .option("-t, --stop-timeout <seconds>", "Refuse if stop_grace_period gives a task less time to end")
-    .option("--drop-image-volumes", "End tasks although they have files in a VOLUME that is not mounted");
+  command
+    .option(
+      "-t, --stop-timeout <seconds>",
+      "Refuse to go on if a service's stop_grace_period is shorter than this; the flag does not change that period",
+    )
+    .option(
+      "--drop-image-volumes",
+      "Go on even if that deletes the tasks' files in an image's VOLUME that has no volume mounted",
+    );
+  return markAnswers(command, "--drop-image-volumes");
 }
 
 /**

@@ -16,6 +16,7 @@ import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
 import { addWaitFlags } from "../service/progress/wait.js";
+import { ANSWERS_HEADING, markRareFlags, moveFlags } from "../short-help.js";
 import { addDeploymentFlags, beginDeployment, deployLoaded } from "../stack/deploy.js";
 import { checkStackFeatures } from "../stack/features.js";
 import { readOrRefuse } from "../stack/files.js";
@@ -181,38 +182,72 @@ function warnOfOrphans({ terminal, flags }: Invocation, { orphans }: StackPlan):
     printWarnings(terminal, [`no longer in the files, and kept without --remove-orphans: ${shortList(names)}`]);
 }
 
+const COMPOSE_HEADING = "Options of docker compose:";
+
 /** Defines `tsctl up` and its flags. */
 export const UP_COMMAND: CommandDefinition = {
   configure(command) {
-    addServicesFlags(command)
+    addServicesFlags(command.optionsGroup(COMPOSE_HEADING))
       .option("--dry-run", "Show the plan; build and change nothing")
-      .option("--build", "Build the services that have build: with your Docker, also those that would be pulled")
+      .option("--build", "Build each service that has a build: section, even if its image would be pulled")
       .option("--no-build", "Use the images that were built before")
-      .option("--images-only", "Change only the images of the deployed services, as a limited certificate may")
-      .option("--pull <policy>", "Look for newer images: always, missing or never (default: by pull_policy)")
-      .option("--no-deps", "Leave out the services that the named ones depend on")
+      .option("--pull <policy>", "When to pull images: always, missing or never (default: the service's pull_policy)")
+      .option("--no-deps", "Do not deploy dependencies of the named services")
       .option("--force-recreate", "Replace the tasks even if nothing has changed")
-      .option("--no-recreate", "Only start and scale the services that exist, and create the others")
-      .option("--scale <name=replicas>", "Set the number of replicas of a service (repeatable)", repeated)
-      .option("--quiet-pull", "Print no progress for the layers of images, as without this flag")
+      .option(
+        "--no-recreate",
+        "Do not update existing services; only start and scale them, and create the missing ones",
+      )
+      .option("--scale <name=replicas>", "Set a service's number of replicas (repeatable)", repeated)
       .option("--remove-orphans", "Remove services, networks, secrets and configs that are no longer in the files")
-      .option("--prune", "The same as --remove-orphans")
-      .option("--take-over", "Replace the project's containers of docker compose without asking")
-      .option("--drop-image-volumes", "Replace tasks although they have files in a VOLUME that is not mounted")
-      .option("-V, --renew-anon-volumes", "Replace the tasks, and give them new volumes in place of the anonymous ones")
-      .option("--accept-defaults", "Deploy although a variable or a file of the last up is missing now")
-      .option("--allow-replaced-values", "Bring back secrets and variables that another checkout has replaced")
+      .option("-V, --renew-anon-volumes", "Replace the tasks, and give them new anonymous volumes")
+      .option("--quiet-pull", "Has no effect: up never shows the progress of image layers")
+      .optionsGroup("Further options:")
+      .option("--images-only", "Change only the images of deployed services; a limited client certificate needs this")
+      .option("--with-registry-auth", "Send registry credentials to the nodes")
       .option("--resolve-image <when>", "Resolve image digests: always, changed or never (default: changed)")
-      .option("--with-registry-auth", "Send registry credentials to the nodes");
-    addFolderFlags(command);
+      .option("--prune", "The same as --remove-orphans");
     addDeploymentFlags(command);
     addWaitFlags(
       command,
-      "Leave the services running in the background, as without this flag",
-      "15s; with the defaults of 0.6, 1s",
+      "Has no effect: up never attaches to the services",
+      "15s, or 1s for a project that uses the defaults of version 0.6",
     )
-      .option("--wait", "Wait until the services run and are healthy, as without this flag")
-      .option("--no-wait", "Exit without waiting for the services to converge");
+      .option("--wait", "Has no effect: up waits until the services are running and healthy, unless you add --no-wait")
+      .option("--no-wait", "Do not wait for the services to converge")
+      .optionsGroup(ANSWERS_HEADING)
+      .option("--take-over", "Replace the containers that docker compose runs for this project, without asking")
+      .option(
+        "--drop-image-volumes",
+        "Replace tasks even if that deletes their files in an image's VOLUME that has no volume mounted",
+      )
+      .option("--accept-defaults", "Deploy even if a variable or a Compose file that the last up used is missing now")
+      .option(
+        "--allow-replaced-values",
+        "Deploy your older values of secrets and variables, even if another checkout has deployed newer ones",
+      );
+    addFolderFlags(command);
+    moveFlags(command, COMPOSE_HEADING, "--detach", "--wait");
+    moveFlags(command, "Further options:", "--quiet", "--verify", "--no-wait");
+    markRareFlags(
+      command,
+      "--project-directory",
+      "--no-recreate",
+      "--renew-anon-volumes",
+      "--quiet-pull",
+      "--detach",
+      "--wait",
+    );
+    markRareFlags(
+      command,
+      "--resolve-image",
+      "--prune",
+      "--keep-images",
+      "--strict",
+      "--ignore-budget",
+      "--quiet",
+      "--verify",
+    );
   },
   helpText: `
 Examples:

@@ -193,13 +193,16 @@ function report(invocation: Invocation, steps: readonly UpgradeStep[], version: 
 export const UPGRADE_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--package <path>", "Package to install, or a folder of packages (default: that of this tsctl)")
-      .option("--allow-downgrade", "Also install the version on hosts that have a newer one")
+      .option(
+        "--package <path>",
+        "Package to install, or a folder of packages (default: the package of this tsctl's version)",
+      )
+      .option("--allow-downgrade", "Also downgrade hosts that have a newer version than this tsctl")
       .option("--dry-run", "Check the hosts and show the plan, but change nothing")
       .option("-y, --yes", "Do not ask before changing the hosts");
   },
   helpText: `
-HOST is [USER@]HOST[:PORT], as ssh knows it. USER is root, or may use sudo.
+HOST is [USER@]HOST[:PORT], as for ssh. USER must be root, or be allowed to use sudo.
 Without HOST, it upgrades the hosts that the context knows from "tsctl setup"
 or from an earlier upgrade. The exit status is 0 only if all nodes have the
 version.

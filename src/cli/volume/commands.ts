@@ -52,7 +52,7 @@ export const VOLUME_GROUP: GroupEntry = {
     },
     {
       usage: "release <volume>",
-      summary: "Release a lost volume, so that tasks start with an empty one",
+      summary: "Give up a lost volume, so that tasks start with an empty volume",
       load: async () => (await import("./pin.js")).VOLUME_RELEASE_COMMAND,
     },
     {

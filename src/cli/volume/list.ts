@@ -39,7 +39,7 @@ const listVolumes: Action = async (invocation) => {
     rows,
     id: ({ name }) => name,
     columns: [
-      { title: "DRIVER", value: ({ driver }) => driver },
+      { title: "DRIVER", priority: "low", value: ({ driver }) => driver },
       // Volumes without a name from a user have names of 64 characters.
       {
         title: "VOLUME NAME",
@@ -47,8 +47,8 @@ const listVolumes: Action = async (invocation) => {
         narrow: ({ name }, cells) => (ANONYMOUS_NAME.test(name) ? cutTo(name, cells) : name),
       },
       { title: "NODE", value: ({ node }) => node },
-      { title: "SIZE", value: sizeText, align: "right" },
-      { title: "SERVICES", value: servicesText, narrow: (volume, cells) => cutTo(servicesText(volume), cells) },
+      { title: "SIZE", priority: "medium", value: sizeText, align: "right" },
+      { title: "SERVICES", priority: "medium", holds: "list", value: servicesText },
       {
         title: "STATE",
         value: (volume) => stateText(volume, nowMs),

@@ -164,9 +164,12 @@ export const VOLUME_RESTORE_COMMAND: CommandDefinition = {
       .option("--to <node>", "Destination node (default: the volume's node if it is up, or a suitable one)")
       .option("--as <name>", "Restore into a new volume, and leave the volume and its tasks as they are")
       .option("--replace", "With --as, replace that volume if it exists, and restart its tasks")
-      .option("--no-load", "With --as, put a dump into the new volume as a file")
-      .option("--alone", "Replace the volume of one member or shard while the others run")
-      .option("--accept-size", "Use a loaded dump although it has left less than a tenth of its size")
+      .option("--no-load", "With --as, put a database dump into the new volume as a file instead of loading it")
+      .option(
+        "--alone",
+        "Restore the volume of one database replica or shard while the other replicas or shards keep running",
+      )
+      .option("--accept-size", "Accept the result even if loading a dump produced less than a tenth of the dump's size")
       .option("-f, --force", "Do not prompt for confirmation")
       .option("--cancel", "Cancel the restore in progress")
       .option("-d, --detach", "Exit immediately instead of waiting for the restore to finish")
@@ -177,7 +180,7 @@ The newest backup is restored into a new volume while the services run. Then the
 
 A dump is loaded by the command in the label tswarm.backup.load, in a second instance of the service that has the new volume and no network. Without that label a dump needs --as, and becomes a file in the new volume.
 
-If the newest backup is damaged, or follows a loss of the data, the command lists the candidates and asks which one to use. Without a terminal, choose with --backup or --at; --force makes no choice.
+If the newest backup is damaged, or was made after data was lost, the command lists the candidates and asks which one to use. Without a terminal, choose with --backup or --at; --force does not choose for you.
 
 Examples:
   tsctl backup restore shop_data --to host2

@@ -37,7 +37,10 @@ export function addRestoreFlags(command: Command): void {
     .option("--key-file <file>", "File with the backup key or the recovery key, or '-' for standard input", "-")
     .option("--repository <location>", "Restore from this backup target, as the only manager of the cluster")
     .option("--at <time>", "Use the newest backup up to this time, e.g. 2026-12-20T03:00:00Z", timeMs)
-    .option("--rehearsal", "Make a confined copy that can run beside production")
+    .option(
+      "--rehearsal",
+      "Test the restore in an isolated copy of the cluster, which can run while production is running",
+    )
     .option(
       "--unlock-key-file <file>",
       "File with the unlock key, for a rehearsal with autolock, or '-' for standard input",
@@ -48,7 +51,7 @@ export function addRestoreFlags(command: Command): void {
     .option("--listen-addr <address:port>", "Address or interface to listen on", hostPort)
     .option(
       "--advertise-addr <address:port>",
-      "Address or interface to advertise (default: the former one, or this host's only one)",
+      "Address or interface to advertise (default: the address in the backup, or this host's only address)",
       hostPort,
     )
     .option("--data-path-addr <address>", "Address or interface for overlay network traffic");

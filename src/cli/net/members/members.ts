@@ -50,7 +50,7 @@ const showMembers: Action = async (invocation) => {
 /** Defines `tsctl net members` and its flags. */
 export const NET_MEMBERS_COMMAND: CommandDefinition = {
   configure(command) {
-    withTemplates(command).option("--no-trunc", "Do not truncate output");
+    withTemplates(command).option("--no-trunc", "Show all columns, and do not shorten values");
   },
   helpText:
     "\nWithout a manager, only this node's own view is shown.\n\nExamples:\n  tsctl net members\n  tsctl net members host2\n  tsctl net members self --format json",

@@ -35,7 +35,7 @@ export function addWaitFlags(
     .option("-q, --quiet", "Suppress progress output")
     .option(
       "--verify <duration>",
-      `Time that all tasks must keep running for the service to count as converged (default: ${defaultVerify})`,
+      `How long all tasks must keep running before the command reports success (default: ${defaultVerify})`,
     );
 }
 

@@ -27,16 +27,18 @@ export function addAllowFlags(command: Command, of: "create" | "update"): void {
   const flags =
     of === "create"
       ? {
-          "--allow-from": "Admit only these clients to the published ports: 203.0.113.0/24,192.0.2.7:5432, or none",
+          "--allow-from":
+            "Allow only these clients to connect to the published ports: 203.0.113.0/24,192.0.2.7:5432, or none",
           "--allow-to":
-            "Let tasks call only these destinations outside of their networks: a list of entries such as api.example.com:443, *.example.org, 10.0.0.0/24, public:443 and host-gateway, or none",
+            "Allow connections outside of the tasks' networks only to these destinations: a list of entries such as api.example.com:443, *.example.org, 10.0.0.0/24, public:443 and host-gateway, or none",
         }
       : {
-          "--allow-from-add": "Add clients of the published ports; the first entry for a port shuts out all others",
-          "--allow-from-rm": "Remove clients of the published ports",
+          "--allow-from-add":
+            "Allow these clients to connect to the published ports; once a port has an entry, all other clients are blocked",
+          "--allow-from-rm": "Remove clients from the allow list of the published ports",
           "--allow-to-add":
-            "Add outside destinations of the tasks, by host name or address; the first entry forbids all others",
-          "--allow-to-rm": "Remove outside destinations of the tasks",
+            "Allow tasks to connect to these external host names or addresses; once there is an entry, all other destinations are blocked",
+          "--allow-to-rm": "Remove external destinations from the tasks' allow list",
         };
   for (const [flag, text] of Object.entries(flags)) command.option(`${flag} <list>`, `${text} (repeatable)`, repeated);
 }

@@ -44,11 +44,11 @@ export function addVolumeFlags(command: Command): void {
   command
     .option(
       "--volume-scope <scope>",
-      "Keep tasks with their volumes, or give each node its own, as for caches (pinned, per-node; default: pinned)",
+      "Where volumes live (pinned: tasks stay on the node that has their volume; per-node: each node has its own volume, as for caches; default: pinned)",
     )
     .option(
       "--at-most-one",
-      "Start a task only after its predecessor is known to have stopped (default with a pinned volume)",
+      "Start a new task only when the task that it replaces is known to have stopped (default with a pinned volume)",
     )
     .option("--no-at-most-one", "Allow an old and a new task to overlap, even on a pinned volume");
 }
@@ -71,11 +71,11 @@ export function addTrafficFlags(command: Command): void {
     )
     .option(
       "--load-balancer-prefer <node>",
-      "Whose tasks a node chooses first for a connection (any-node, same-node; default: any-node)",
+      "Whether a node prefers its own tasks for a connection (any-node, same-node; default: any-node)",
     )
     .option(
       "--drain-timeout <duration>",
-      "Time for a stopping task's connections to finish while another task serves (default: 15s)",
+      "How long a stopping task may finish its open connections, if another task can take the new ones (default: 15s)",
     )
     .option("--dns-starting-tasks", "List tasks in DNS before they are healthy, for peer discovery")
     .option("--no-dns-starting-tasks", "List only running tasks in DNS (the default)");

@@ -61,7 +61,12 @@ export function addFileFlags(command: Command, of: "create" | "update"): void {
   }
   const fromSecret = "an environment variable to the value of one of the service's secrets (repeatable)";
   command.option(`--secret-env${of === "create" ? "" : "-add"} <name=secret>`, `Set ${fromSecret}`, repeated);
-  if (of === "update") command.option("--secret-env-rm <name>", "Remove such a variable (repeatable)", repeated);
+  if (of === "update")
+    command.option(
+      "--secret-env-rm <name>",
+      "Remove an environment variable that is set from a secret (repeatable)",
+      repeated,
+    );
   addMountFlags(command, of);
 }
 

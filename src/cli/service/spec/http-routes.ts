@@ -36,7 +36,11 @@ export function addHttpFlags(command: Command, of: FlagsOf): void {
   } else {
     command
       .option("--http-host-add <name>", "Route requests for a host name or a wildcard (repeatable)", repeated)
-      .option("--http-host-rm <name>", "Remove a host name; the last one removes all routes (repeatable)", repeated)
+      .option(
+        "--http-host-rm <name>",
+        "Remove a host name; removing the last one removes all routes (repeatable)",
+        repeated,
+      )
       .option("--http-path-add <prefix>", "Add a path prefix (repeatable)", repeated)
       .option("--http-path-rm <prefix>", "Remove a path prefix (repeatable)", repeated);
   }
@@ -45,7 +49,7 @@ export function addHttpFlags(command: Command, of: FlagsOf): void {
     .option("--http-protocol <protocol>", "Protocol of the tasks (http, https, or h2c for gRPC; default: http)")
     .option(
       "--http-weight <weight>",
-      `Share of the requests, among services that have a route in common (0 to 100${of === "update" ? '; "" for none' : ""})`,
+      `This service's share of the requests, when several services have the same route (0 to 100${of === "update" ? '; "" for none' : ""})`,
     )
     .option(
       "--http-certificate <source>",

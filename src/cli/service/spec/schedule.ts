@@ -43,8 +43,14 @@ export function addScheduleFlags(command: Command, of: "create" | "update"): voi
       "--schedule-overlap <policy>",
       `Action when the previous run has not ended (${OVERLAPS.join(", ")}; default: ${DEFAULT_OVERLAP})`,
     )
-    .option("--schedule-max-runs <number>", `Number of runs that may overlap with allow (default: ${DEFAULT_MAX_RUNS})`)
-    .option("--schedule-deadline <duration>", "How late a run may still start (default: no limit)")
+    .option(
+      "--schedule-max-runs <number>",
+      `Maximum number of simultaneous runs, with --schedule-overlap allow (default: ${DEFAULT_MAX_RUNS})`,
+    )
+    .option(
+      "--schedule-deadline <duration>",
+      "Skip a run that cannot start within this time after it was due (default: no limit)",
+    )
     .option("--schedule-timeout <duration>", "How long a run may take before it is stopped (default: no limit)")
     .option("--schedule-keep <number>", `Number of ended runs to keep with their logs (default: ${DEFAULT_KEEP})`);
 }
