@@ -93,7 +93,7 @@ function linesBelow<Row>({ title, value }: Column<Row>, row: Row, available: num
   return joinWithin(words, available - BELOW_INDENT.length).map((line) => BELOW_INDENT + line);
 }
 
-/** Fills lines with pieces of a text, which end with their own spaces. A piece that is longer than a line stays whole. */
+/** Fills lines with pieces of a text, which end with their own spaces. A piece longer than a line stays whole. */
 function joinWithin(pieces: readonly string[], cells: number): readonly string[] {
   const lines: string[] = [];
   for (const piece of pieces) {
