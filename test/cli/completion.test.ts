@@ -16,7 +16,7 @@ const model = completionModel(program);
 
 /** Command lines whose last word is incomplete, with the expected completions. */
 const TYPED: readonly (readonly [readonly string[], readonly string[]])[] = [
-  [["no"], ["node", "notify"]],
+  [["no"], ["notify", "node"]],
   [["join-"], ["join-token"]],
   [
     ["join-token", ""],
