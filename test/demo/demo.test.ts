@@ -5,6 +5,7 @@ import { resolve } from "node:path";
 import test from "ava";
 import { displayWidth } from "../../src/cli/render/table.js";
 import { tracesOnMachine } from "../leaks/traces.js";
+import { IS_SOAK } from "../soak.js";
 
 const DEMO = resolve(import.meta.dirname, "../../scripts/demo/main.js");
 
@@ -43,18 +44,19 @@ class Run {
   }
 }
 
-/** The demo checks its own claims about the cluster on every run. */
-test.serial("no line of the demo is cut off, or wider than 80 columns", async (t) => {
-  t.timeout(900_000);
-  const run = new Run();
-  await run.end();
-  t.regex(run.output, /^(?:Everything held|Not kept), in /m, "it has shown all of its steps");
-  const lines = run.output.split("\n");
-  t.deepEqual(
-    lines.filter((line) => line.includes("…") || displayWidth(line) > 80),
-    [],
-  );
-});
+// The whole demo takes minutes. It checks its own claims about the cluster on every run.
+if (IS_SOAK)
+  test.serial("no line of the demo is cut off, or wider than 80 columns", async (t) => {
+    t.timeout(900_000);
+    const run = new Run();
+    await run.end();
+    t.regex(run.output, /^(?:Everything held|Not kept), in /m, "it has shown all of its steps");
+    const lines = run.output.split("\n");
+    t.deepEqual(
+      lines.filter((line) => line.includes("…") || displayWidth(line) > 80),
+      [],
+    );
+  });
 
 test.serial("Ctrl-C ends the demo while engines start, and nothing stays", async (t) => {
   t.timeout(600_000);
