@@ -1,4 +1,5 @@
 /** The type of a problem: what `tsctl why` and the dashboard show as wrong, and notifications send. */
+import { OUTPUT_MARK } from "../model/text/cause-parts.js";
 
 /** kinds.ts adds a property for each row of its table. It imports the rules, so they cannot import it. */
 // biome-ignore lint/suspicious/noEmptyInterface: it is extended
@@ -90,7 +91,7 @@ export function distinctSubjects(subjects: readonly Subject[]): readonly Subject
 }
 
 export function causeWithOutput({ cause, output }: Pick<Problem, "cause" | "output">): string {
-  return output ? `${cause}; output: ${output}` : cause;
+  return output ? cause + OUTPUT_MARK + output : cause;
 }
 
 /** Returns the problems that an object has or suffers from. */

@@ -26,6 +26,8 @@ import type { Connection } from "../../operations/connection.js";
 import { nameList } from "../../operations/name-list.js";
 import { type ClusterSnapshot, snapshotOf } from "../../operations/snapshot/cluster-snapshot.js";
 import { askForReports } from "../../operations/snapshot/node-reports.js";
+import { causeLines, NEXT } from "../render/cause.js";
+import { commandLines, wrapped } from "../render/paragraphs.js";
 import { type Column, renderTable, visible } from "../render/table.js";
 import { listFacts } from "./cluster-facts.js";
 import { proseLines } from "./prose.js";
@@ -85,9 +87,8 @@ export function renderTraffic({ snapshot, service, survey }: ServiceTraffic, opt
   const callees: Column<Call>[] = [
     { title: "CALLS", value: ({ to, port, protocol }) => endText(to.name, port, protocol) },
   ];
-  const problems = connectionProblems(snapshot, [service], survey, options.nowMs).map(
-    ({ summary, cause, command }) =>
-      `${proseLines([`${capital(summary)}: ${cause.replace(/(?<!\?)$/, ".")}`])}  next: ${visible(command)}\n`,
+  const problems = connectionProblems(snapshot, [service], survey, options.nowMs).map(({ summary, cause, command }) =>
+    [...wrapped(`${capital(summary)}.`), ...causeLines(cause), ...commandLines(command, NEXT), ""].join("\n"),
   );
   return [
     table(listenerColumns(tasks), listenersOf(tasks), "It listens on no port."),

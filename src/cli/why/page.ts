@@ -1,30 +1,27 @@
 /** Writes explanations and problems for a terminal of 80 columns, and as JSON. This module is pure. */
 
-import { humanDuration, utcText } from "../../api/time.js";
+import { utcText } from "../../api/time.js";
 import { isLeaderless, observerOf, seenFindings } from "../../diagnosis/cluster/without-leader.js";
-import type {
-  Explanation,
-  FirstFailureOutput,
-  PastEvent,
-  TaskOutput,
-  Unanswered,
-} from "../../diagnosis/explain/explanation.js";
+import type { Explanation, PastEvent, TaskOutput, Unanswered } from "../../diagnosis/explain/explanation.js";
 import { clusterRefusalLines } from "../../diagnosis/ingress/refusal-findings.js";
 import { routesOf } from "../../diagnosis/ingress/routes.js";
-import { causeWithOutput, type WordedProblem } from "../../diagnosis/problem.js";
+import { causeWithOutput, type Subject, type WordedProblem } from "../../diagnosis/problem.js";
 import { gapsOf } from "../../diagnosis/unanswered-sources.js";
 import { wordsOf } from "../../model/findings/finding.js";
 import { counted } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
-import { commandLines, indented, pieces, WIDTH, wrapped } from "../render/paragraphs.js";
-import { visible } from "../render/table.js";
+import { causeLines, firstSentence, furtherLines, NEXT } from "../render/cause.js";
+import { commandLines, indented, wrapped } from "../render/paragraphs.js";
 import { capital } from "../render/words.js";
+import { excerptLines, loggedProblem, logSections } from "./logs.js";
+import { span } from "./span.js";
 
 /** The page of a healthy object shows only this many events. */
 const HEALTHY_EVENTS = 3;
+const PREPOSITIONS: Partial<Record<Subject["kind"], string>> = { node: "on", service: "in", stack: "in" };
 
 export function explanationPage(explanation: Explanation, nowMs: number): string {
-  const { subject, verdict, summary, problems, findings, history, logs, unanswered, command } = explanation;
+  const { subject, verdict, summary, problems, findings, history, unanswered, command } = explanation;
   const hasFailed = subject.kind === "stack" && findings.some(({ isWrong }) => isWrong);
   const known = calmText(unanswered, hasFailed ? "Nothing else" : "Nothing");
   const calm = { ok: ` ${known}.`, changing: ` ${known}; a change is under way.`, warning: "", error: "" }[verdict];
@@ -36,8 +33,7 @@ export function explanationPage(explanation: Explanation, nowMs: number): string
       columns(findings.map(({ source, text }, at) => [findings[at - 1]?.source === source ? "" : source, text])),
     ),
     section("History", historyLines(verdict === "ok" ? history.slice(-HEALTHY_EVENTS) : history, nowMs)),
-    explanation.firstFailure ? firstFailureLines(explanation.firstFailure, nowMs) : [],
-    logs ? logLines(logs) : [],
+    ...logSections(explanation, nowMs),
     unansweredLines(unanswered),
     section("Next step", command === "" ? [] : commandLines(command)),
   ]);
@@ -51,7 +47,7 @@ export function clusterPage(snapshot: ClusterSnapshot, problems: readonly Worded
   const calm = `${calmText(unanswered)} with ${counted(services.size, "service")}${routes} and ${counted(nodes.size, "node")}.`;
   return page([
     problems.length === 0 ? wrapped(calm) : [],
-    ...problems.map((problem) => [...problemLines(problem, undefined, nowMs), ...commandLines(problem.command)]),
+    ...problems.map((problem) => problemLines(problem, undefined, nowMs)),
     seenLines(snapshot),
     ...clusterRefusalLines(snapshot).map((line) => wrapped(line)),
     unansweredLines(unanswered),
@@ -75,20 +71,19 @@ function unansweredLines(unanswered: readonly Unanswered[]): readonly string[] {
 
 /** @param explanation the page that the problem is on, whose title need not be repeated */
 function problemLines(problem: WordedProblem, explanation: Explanation | undefined, nowMs: number): readonly string[] {
-  const { severity, subject, summary, sinceMs, command } = problem;
+  const { severity, subject, summary, sinceMs, command, silence } = problem;
   const isOwn = subject.kind === "cluster" || explanation?.subject.id === subject.id;
-  const label = `${capital(severity)}${sinceMs === undefined ? "" : ` for ${span(sinceMs, nowMs)}`}`;
-  const sentence = causeWithOutput(problem).replace(/(?<!\?)$/, ".");
-  const lines =
-    summary === explanation?.summary
-      ? [...wrapped(`${label}: ${sentence}`)]
-      : [
-          ...wrapped(`${label}: ${isOwn ? "" : `${subject.kind} ${subject.name}: `}${summary}`),
-          ...indented(sentence, "  Cause: "),
-        ];
-  const { silence } = problem;
-  if (silence) lines.push(...indented(`until ${utcText(silence.untilMs)}: ${silence.reason}`, "  Silenced "));
-  return explanation === undefined || explanation.command === command ? lines : [...lines, ...commandLines(command)];
+  const where = isOwn ? "" : ` ${PREPOSITIONS[subject.kind] ?? "about"} ${subject.kind} ${subject.name}`;
+  const label = `${capital(severity)}${where}${sinceMs === undefined ? "" : ` (for ${span(sinceMs, nowMs)})`}`;
+  const cause = causeWithOutput(problem);
+  return [
+    ...(isOwn && summary === explanation?.summary
+      ? [...wrapped(`${label}: ${firstSentence(cause)}`), ...furtherLines(cause, "  ")]
+      : [...wrapped(`${label}: ${summary}`), ...causeLines(cause)]),
+    ...(explanation && problem === loggedProblem(explanation) ? excerptLines(explanation, nowMs) : []),
+    ...(silence ? indented(`until ${utcText(silence.untilMs)}: ${silence.reason}`, "  Silenced ") : []),
+    ...(explanation?.command === command ? [] : commandLines(command, NEXT)),
+  ];
 }
 
 function historyLines(history: readonly PastEvent[], nowMs: number): readonly string[] {
@@ -98,23 +93,6 @@ function historyLines(history: readonly PastEvent[], nowMs: number): readonly st
       author === "" ? message : `${message} (by ${author})`,
     ]),
   );
-}
-
-function logLines({ task, node, lines }: TaskOutput): readonly string[] {
-  if (lines.length === 0) return wrapped(`Task ${task} on ${node} has written no output.`);
-  return [...wrapped(`Last output of ${task} on ${node}:`), ...outputLines(lines)];
-}
-
-function firstFailureLines({ node, timeMs, exitCode, lines }: FirstFailureOutput, nowMs: number): readonly string[] {
-  const title = `The first failure, ${span(timeMs, nowMs)} ago on ${node}${exitCode ? ` with status ${exitCode}` : ""}`;
-  return lines.length === 0 ? wrapped(`${title}, left no output.`) : [...wrapped(`${title}:`), ...outputLines(lines)];
-}
-
-function outputLines(lines: readonly string[]): readonly string[] {
-  // Colours of the program would show as escaped text.
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is to go
-  const plain = lines.map((line) => visible(line.replace(/\u001b\[[\d;]*m/g, "")).trimEnd());
-  return plain.flatMap((line) => pieces(line, WIDTH - 4).map((piece, at) => `  ${at === 0 ? "|" : " "} ${piece}`));
 }
 
 function columns(rows: readonly (readonly [label: string, text: string])[]): readonly string[] {
@@ -128,10 +106,6 @@ function section(title: string, lines: readonly string[]): readonly string[] {
 
 function page(blocks: readonly (readonly string[])[]): string {
   return blocks.flatMap((lines) => (lines.length > 0 ? `${lines.join("\n")}\n` : [])).join("\n");
-}
-
-function span(timeMs: number, nowMs: number): string {
-  return humanDuration(Math.max(1000, nowMs - timeMs));
 }
 
 /** Returns a problem with all of its keys, which are documented and must not change. */
@@ -152,11 +126,13 @@ export function explanationJson(explanation: Explanation): Record<string, unknow
     time: new Date(timeMs).toISOString(),
     ...rest,
   });
+  const withoutExcerpt = <Output extends TaskOutput>({ excerpt: _, ...rest }: Output) => rest;
+  const { logs, firstFailure } = explanation;
   return {
     ...explanation,
     problems: explanation.problems.map(problemJson),
     history: explanation.history.map(withTime),
-    logs: explanation.logs ?? null,
-    firstFailure: explanation.firstFailure ? withTime(explanation.firstFailure) : null,
+    logs: logs ? withoutExcerpt(logs) : null,
+    firstFailure: firstFailure ? withTime(withoutExcerpt(firstFailure)) : null,
   };
 }

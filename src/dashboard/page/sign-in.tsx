@@ -1,7 +1,7 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { signIn } from "./api.js";
 import { Logo } from "./components/icon.js";
-import { Notice } from "./components/layout.js";
+import { Failure } from "./components/message.js";
 import { capital } from "./format.js";
 
 interface SignInProps {
@@ -30,7 +30,7 @@ export function SignIn({ reason, linkFailure, onSignedIn }: SignInProps) {
         <Logo />
         <h1>Sign in to tswarm</h1>
         <p class="muted">{capital(reason)}</p>
-        {failure && <Notice tone="error">{capital(failure)}</Notice>}
+        {failure && <Failure text={failure} />}
         <label class="field">
           Token
           <input ref={input} type="password" name="token" autocomplete="current-password" required />

@@ -65,6 +65,8 @@ export interface TaskOutput {
   readonly task: string;
   readonly node: string;
   readonly lines: readonly string[];
+  /** The few lines that say most about a failure. A stack trace may have pushed them out of `lines`. */
+  readonly excerpt: readonly string[];
 }
 
 export interface FirstFailureOutput extends TaskOutput {

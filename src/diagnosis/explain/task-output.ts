@@ -4,6 +4,7 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type FailureLog, FailureLogsService } from "../../api/generated/tswarm/v1/failure_logs.js";
 import { earlierFailure } from "../../model/failure-series.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
+import { errorExcerpt } from "../../model/logs/error-excerpt.js";
 import { stateOf } from "../../model/task-states.js";
 import { type Connection, unlessStatus } from "../../operations/connection.js";
 import { ClientError } from "../../operations/failure.js";
@@ -15,6 +16,9 @@ import { hostOf, readable, shownTaskName } from "../wording.js";
 import type { FirstFailureOutput, TaskOutput } from "./explanation.js";
 
 const LOG_LINES = 10;
+/** A stack trace may follow the error. */
+const READ_LINES = 200;
+const EXCERPT_LINES = 3;
 const MAX_LINE_LENGTH = 1000;
 
 /** @returns undefined for a task that has not started @throws ClientError when its node does not answer */
@@ -25,13 +29,13 @@ export async function taskOutput(
 ): Promise<TaskOutput | undefined> {
   if (stateOf(task) < TaskState.STARTING || stateOf(task) === TaskState.REJECTED) return undefined;
   const node = reachableHost(snapshot, task.nodeId);
-  const { lines, problem } = await readLastLines(connection, task.id, LOG_LINES, Date.now);
+  const { lines, problem } = await readLastLines(connection, task.id, READ_LINES, Date.now);
   const about = { taskId: task.id, task: shownTaskName(snapshot, task), node };
-  if (lines.length > 0) return { ...about, lines: lines.map(shortened) };
+  if (lines.length > 0) return { ...about, ...lastLines(lines.map(shortened)) };
   // What is wrong with the log itself says more than a second failure.
   const kept = await keptLog(connection, task.nodeId, task.serviceId, task.id).catch(() => undefined);
   if (!kept && problem) throw new ClientError(readable(snapshot, problem));
-  return { ...about, lines: kept?.lines.slice(-LOG_LINES) ?? [] };
+  return { ...about, ...lastLines(kept?.lines ?? []) };
 }
 
 /**
@@ -51,7 +55,19 @@ export async function firstFailureOutput(
   const node = reachableHost(snapshot, nodeId);
   const kept = await keptLog(connection, nodeId, task.serviceId, taskId);
   if (!kept) return undefined;
-  return { taskId, task: shownTaskName(snapshot, task), node, timeMs, exitCode: kept.exitCode, lines: kept.lines };
+  const { exitCode, lines } = kept;
+  return { taskId, task: shownTaskName(snapshot, task), node, timeMs, exitCode, lines, excerpt: excerptOf(lines) };
+}
+
+function lastLines(lines: readonly string[]): Pick<TaskOutput, "lines" | "excerpt"> {
+  return { lines: lines.slice(-LOG_LINES), excerpt: excerptOf(lines) };
+}
+
+function excerptOf(lines: readonly string[]): readonly string[] {
+  return errorExcerpt(
+    lines.filter((line) => line.trim() !== ""),
+    EXCERPT_LINES,
+  );
 }
 
 /** Asks a node for the log that it has kept of a failed task. COMPAT(0.3.0): such a node does not know the call. */

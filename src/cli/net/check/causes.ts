@@ -4,6 +4,7 @@ import { counted, firstFew } from "../../../model/text/format.js";
 import { nameList } from "../../../operations/name-list.js";
 import { indented, wrapped } from "../../render/paragraphs.js";
 import { type Column, displayWidth, renderTable } from "../../render/table.js";
+import { sentencesOf } from "../prose.js";
 import { type ProbeFinding, type ProbeRow, placedAdvice, rowOf } from "./diagnose.js";
 
 export interface Causes {
@@ -45,7 +46,7 @@ export function renderCauses(rows: readonly ProbeRow[], columns: number | undefi
   if (!columns || table.split("\n").every((line) => displayWidth(line) <= columns)) return table;
   const lines = rows.flatMap(({ from, to, what, found }, at) => [
     ...wrapped(`${rows.length > 1 ? `${at + 1}. ` : ""}From ${from}${to && ` to ${to}`}, ${what}:`, columns),
-    ...indented(found, "  ", columns),
+    ...sentencesOf(found).flatMap((sentence) => indented(sentence, "  ", columns)),
   ]);
   return `${lines.join("\n")}\n`;
 }

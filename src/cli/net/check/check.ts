@@ -19,7 +19,7 @@ import { isClientQuestion } from "../client/plan.js";
 import { listFacts, observeKernels } from "../cluster-facts.js";
 import { askForViews } from "../members/views.js";
 import { checkPath } from "../path/check-path.js";
-import { proseLines } from "../prose.js";
+import { proseLines, remedyLines, sentencesOf } from "../prose.js";
 import { causesOf, renderCauses } from "./causes.js";
 import { clientFindings, type SendProbes } from "./clients.js";
 import { closedPortWarnings } from "./closed-ports.js";
@@ -137,20 +137,21 @@ function print(
   missing: readonly MissingEvidence[],
 ): void {
   const { rows, notes } = causesOf([...lossy, ...lost, ...clients]);
-  const remedies = [...new Set(rows.flatMap(({ remedy }) => (remedy === "" ? [] : [remedy])))];
   const passed = unsent === 0 ? `all ${sent} probes succeeded` : `${counted(sent, "probe")} succeeded`;
   const outcome = lost.length === 0 ? passed : `${lost.length} of ${sent} probes failed`;
   const open = unsent === 0 ? "" : `; the result of ${unsent} more is unknown`;
   const hidden = clients.length === 0 ? "" : "; some tasks do not see their clients' addresses";
   const loss = lossy.length === 0 ? "" : "; some tunnels lose packets";
+  const verdict = sent === 0 ? "no probe has a result, so nothing is known" : `${outcome}${open}${loss}${hidden}`;
   const blocks = [
     renderCauses(rows, terminal.outputColumns()),
     proseLines(notes),
-    renderSections([["What to do", remedies]]),
+    renderSections([["What to do", remedyLines(rows)]]),
     proseLines(missing.map(({ nodes, what, reason }) => `Missing: ${what} of ${nameList(nodes)}: ${reason}`)),
-    sent === 0 ? "no probe has a result, so nothing is known\n" : `${outcome}${open}${loss}${hidden}\n`,
   ];
-  terminal.write(blocks.filter((block) => block !== "").join("\n"));
+  // A reader begins at the top, while a script takes the last line.
+  const all = terminal.isOutputScreen ? [proseLines(sentencesOf(verdict)), ...blocks] : [...blocks, `${verdict}\n`];
+  terminal.write(all.filter((block) => block !== "").join("\n"));
 }
 
 /** Repeats failed datagram probes after a moment: a task may just have been told to stop, and other nodes learn of it slightly later. */

@@ -7,9 +7,11 @@ import { addressUseText } from "../../../model/network/address-use.js";
 import { ALLOW_FROM_LABEL, ALLOW_TO_LABEL } from "../../../model/network/allow-lists.js";
 import { addressesPrefix } from "../../../model/ports/host-address.js";
 import { publishedText, targetText } from "../../../model/ports/port-ranges.js";
+import { clausesAroundCommands } from "../../../model/text/cause-parts.js";
 import { capital, counted, firstFew, formatEnum } from "../../../model/text/format.js";
 import { nameList } from "../../../operations/name-list.js";
 import { byName } from "../../../operations/objects.js";
+import { causeLines, firstSentence, furtherLines, NEXT } from "../../render/cause.js";
 import { commandLines, indented, wrapped } from "../../render/paragraphs.js";
 import { type Column, cutName, displayWidth, pad, visible } from "../../render/table.js";
 import type { Backend } from "./backends.js";
@@ -99,10 +101,13 @@ function faultTitle(page: Page, fault: Fault, start: string): Lines {
 
 function faultDetails({ columns }: Page, fault: Fault): Lines {
   const { text: cause, advice, isCommand } = wordsOf({ ...fault, message: fault.cause });
-  const next = "  Next:  ";
+  const ofAdvice = (clause: string, at: number): Lines =>
+    at === 0 ? indented(clause, NEXT, columns) : indented(clause, " ".repeat(NEXT.length), columns);
   return [
-    ...(cause === "" ? [] : indented(cause.replace(/(?<!\?)$/, "."), "  Cause: ", columns)),
-    ...(advice === "" ? [] : isCommand ? commandLines(advice, next, columns) : indented(advice, next, columns)),
+    ...(cause === "" ? [] : causeLines(cause, columns)),
+    ...(advice !== "" && isCommand
+      ? commandLines(advice, NEXT, columns)
+      : clausesAroundCommands(advice).flatMap(ofAdvice)),
   ];
 }
 
@@ -183,7 +188,8 @@ function listLines(page: Page): Lines {
     const remarks = [
       refused > 0 && `${refused} refused`,
       hasOmitted && "not all are remembered",
-      forgetfulNodeIds.length > 0 && `tswarm on ${nodesText(page, forgetfulNodeIds)} is too old to say whom`,
+      forgetfulNodeIds.length > 0 &&
+        `tswarm on ${nodesText(page, forgetfulNodeIds)} is too old to report the refused addresses`,
     ].filter(Boolean);
     const listed = firstFew(entries, page.all || page.full ? entries.length : MOST.listEntries);
     const owner = page.subject.kind === "network" ? ` of ${service}` : "";
@@ -217,7 +223,8 @@ function refusalLines({ columns }: Page, { found, remedy, command, note }: ListR
   const advice = command
     ? commandLines(command, "  To allow it: ", columns)
     : indented(`${capital(remedy)}.`, "  ", columns);
-  const sentence = wrapped(`${found.replace(/^the /, "The ")}.`, columns);
+  const first = wrapped(firstSentence(found).replace(/^the /, "The "), columns);
+  const sentence = [...first, ...furtherLines(found, "  ", columns)];
   return ["", ...sentence, ...advice, ...(note ? indented(`${capital(note)}.`, "  ", columns) : [])];
 }
 
@@ -239,7 +246,7 @@ function driftLines(page: Page): Lines {
   ];
   const isLasting = page.drift.some((one) => one.isLasting);
   const hint = isLasting
-    ? wrapped("Nodes cannot repair all of this. With --tables, they say what to do.", page.columns)
+    ? wrapped("The nodes cannot repair all of this drift. Add --tables to see what to do.", page.columns)
     : [];
   return [...table(page, columns, shown), ...more, ...hint];
 }

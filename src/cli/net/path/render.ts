@@ -3,6 +3,7 @@ import { type Finding, wordsOf } from "../../../model/findings/finding.js";
 import { nameList } from "../../../operations/name-list.js";
 import { visible } from "../../render/table.js";
 import { wrap } from "../../render/wrap.js";
+import { remedyLines, sentencesOf } from "../prose.js";
 import { isFailed, isReached } from "./hops.js";
 
 /** The check from one task. Its names are empty for a service without a running task. */
@@ -37,8 +38,8 @@ export function renderChecks(
   columns = DEFAULT_WIDTH,
 ): string {
   const names = (some: readonly CallerSteps[]) => nameList(some.map(({ task, node }) => `${task} on ${node}`));
-  const title = (shown: CallerSteps) => `From ${shown.task === "" ? from : names([shown])} to ${to}:`;
-  return render(checks, columns, title, (some) => `from ${names(some)}`);
+  const way = (shown: CallerSteps) => `${shown.task === "" ? from : names([shown])} to ${to}`;
+  return render(checks, columns, way, (some) => `from ${names(some)}`);
 }
 
 /** Does the same for the nodes that an outside client may call. @param unpublished the nodes that do not have the port */
@@ -49,10 +50,10 @@ export function renderClientChecks(
   unpublished: readonly string[],
   columns = DEFAULT_WIDTH,
 ): string {
-  const title = ({ node }: CallerSteps) => `From ${client} to port ${port} of ${node}:`;
+  const way = ({ node }: CallerSteps) => `${client} to port ${port} of ${node}`;
   const at = (some: readonly CallerSteps[]) => `at ${nameList(some.map(({ node }) => node))}`;
   const notes = unpublished.length > 0 ? [`The port is not published on ${nameList(unpublished)}.`] : [];
-  return render(checks, columns, title, at, [
+  return render(checks, columns, way, at, [
     ...notes,
     "Nothing was sent, so firewalls in front of the nodes are not tested.",
   ]);
@@ -61,7 +62,7 @@ export function renderClientChecks(
 function render(
   checks: readonly CallerSteps[],
   columns: number,
-  title: (shown: CallerSteps) => string,
+  way: (shown: CallerSteps) => string,
   where: (some: readonly CallerSteps[]) => string,
   notes: readonly string[] = [],
 ): string {
@@ -74,13 +75,19 @@ function render(
   const row = (step: string, result: string, found: string) =>
     step.padEnd(STEP_CELLS) +
     result.padEnd(RESULT_CELLS) +
-    wrap(visible(found), width - STEP_CELLS - RESULT_CELLS, "").join(`\n${" ".repeat(STEP_CELLS + RESULT_CELLS)}`);
+    sentencesOf(visible(found))
+      .flatMap((sentence) => wrap(sentence, width - STEP_CELLS - RESULT_CELLS, ""))
+      .join(`\n${" ".repeat(STEP_CELLS + RESULT_CELLS)}`);
   const rows = shown.steps.map(stepRow);
-  const remedies = [...new Set(rows.flatMap(({ remedy }) => (remedy === "" ? [] : `  ${visible(remedy)}`)))];
+  const remedies = remedyLines(rows).map((line) => `  ${visible(line)}`);
+  const failed = shown.steps.find(isFailed);
+  const title = failed
+    ? `The connection from ${way(shown)} fails at the step "${failed.subject}":`
+    : `From ${way(shown)}:`;
   const sentence = (start: string, some: readonly CallerSteps[]) =>
     some.length > 0 ? ["", visible(`${start} ${where(some)}.`)] : [];
   return [
-    visible(title(shown)),
+    ...wrap(visible(title), width),
     row("STEP", "RESULT", "FOUND"),
     ...rows.map(({ step, result, found }) => row(step, result, found)),
     ...sentence("It also fails", failing.slice(1)),

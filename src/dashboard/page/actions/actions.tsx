@@ -2,7 +2,7 @@
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { Notice } from "../components/layout.js";
-import { capital } from "../format.js";
+import { Message } from "../components/message.js";
 import { useSession } from "../live.js";
 import { type Draft, type Outcome, PlanDialog } from "./plan-dialog.js";
 
@@ -32,7 +32,7 @@ export function Actions({ subject, children }: { readonly subject: string; reado
               <strong>Applied:</strong> {outcome.title}
             </p>
             {outcome.warnings.map((warning) => (
-              <p key={warning}>{capital(warning)}</p>
+              <Message key={warning} text={warning} />
             ))}
             {outcome.warnings.length > 0 && (
               <button type="button" class="button" onClick={() => setOutcome(undefined)}>

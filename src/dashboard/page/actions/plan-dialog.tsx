@@ -5,6 +5,7 @@ import { post, RequestError } from "../api.js";
 import { Changes } from "../components/changes.js";
 import { Command } from "../components/command.js";
 import { Notice } from "../components/layout.js";
+import { Failure, Message } from "../components/message.js";
 import { capital } from "../format.js";
 
 /** A plan may ask a registry, so it waits for a pause in the typing. */
@@ -138,10 +139,10 @@ export function PlanDialog({ draft, onApplied, onClosed }: PlanDialogProps) {
             </select>
           </label>
         )}
-        {refusal && <Notice tone="error">{capital(refusal)}</Notice>}
+        {refusal && <Failure text={refusal} />}
         <section class="plan" aria-label="Plan" aria-live="polite">
           {plan && <Plan {...plan} />}
-          {failure && <Notice tone="error">{capital(failure)}</Notice>}
+          {failure && <Failure text={failure} />}
           {!plan && !failure && <p class="muted">{typeof action === "string" ? action : "Making the plan…"}</p>}
         </section>
         {plan?.confirmation !== undefined && (
@@ -183,7 +184,7 @@ function Plan({ changes, foldsChanges, effects, warnings, command }: ActionPlan)
       </ul>
       {warnings.map((warning) => (
         <Notice key={warning} tone="warning">
-          {capital(warning)}
+          <Message text={warning} />
         </Notice>
       ))}
       {foldsChanges && changes.length > 0 && (

@@ -6,9 +6,10 @@ import { useItems } from "../live.js";
 import { useRoute } from "../route.js";
 import { Changes } from "./changes.js";
 import { Icon } from "./icon.js";
-import { Card, Empty, Notice } from "./layout.js";
+import { Card, Empty } from "./layout.js";
 import { Link } from "./link.js";
 import { Loading } from "./loaded.js";
+import { Failure } from "./message.js";
 import { Choice, NoMatch, Search } from "./paging.js";
 import { StatusIcon } from "./status.js";
 import { Ago } from "./time.js";
@@ -76,7 +77,7 @@ export function History() {
   );
   return (
     <Card title="Events" aside={filters}>
-      {failure && <Notice tone="error">{capital(failure)}</Notice>}
+      {failure && <Failure text={failure} />}
       {events ? <Days events={events} /> : !failure && <Loading />}
       {events && (hasOlder || route.before) && (
         <nav class="card-footer" aria-label="Pages">

@@ -2,12 +2,13 @@ import type { ComponentChildren } from "preact";
 import { capital } from "../format.js";
 import { usePart } from "../live.js";
 import type { Target } from "../route.js";
-import { Card, Empty, Notice, PageHeader } from "./layout.js";
+import { Card, Empty, PageHeader } from "./layout.js";
+import { Failure } from "./message.js";
 
 /** Shows a part of the view once its data is there, or why it is not. */
 export function Loaded<Data>({ part, children }: { readonly part: string; children(data: Data): ComponentChildren }) {
   const { data, failure } = usePart<Data>(part);
-  if (failure !== undefined) return <Notice tone="error">{capital(failure)}</Notice>;
+  if (failure !== undefined) return <Failure text={failure} />;
   return data === undefined ? <Loading /> : children(data);
 }
 

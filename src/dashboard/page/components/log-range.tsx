@@ -3,11 +3,10 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Route } from "../../protocol.js";
 import type { LogLine } from "../../views/log-lines.js";
 import { readStream } from "../api.js";
-import { capital } from "../format.js";
 import { hrefOf, navigate, useRoute } from "../route.js";
 import { Icon } from "./icon.js";
-import { Notice } from "./layout.js";
 import { Link } from "./link.js";
+import { Failure } from "./message.js";
 
 const DOWNLOAD_TIMEOUT_MS = 300_000;
 
@@ -32,7 +31,7 @@ export function LogRange({ name }: { readonly name: string }) {
           {state.isBusy ? "Downloading…" : "Download"}
         </button>
       </div>
-      {state.failure && <Notice tone="error">{capital(state.failure)}</Notice>}
+      {state.failure && <Failure text={state.failure} />}
     </>
   );
 }

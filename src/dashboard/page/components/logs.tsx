@@ -3,14 +3,15 @@
 import { Component } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { LogLine } from "../../views/log-lines.js";
-import { capital, formatClock, formatMoment } from "../format.js";
+import { formatClock, formatMoment } from "../format.js";
 import { useItems } from "../live.js";
 import { useRoute } from "../route.js";
 import { Icon } from "./icon.js";
-import { Card, Empty, Notice } from "./layout.js";
+import { Card, Empty } from "./layout.js";
 import { Link } from "./link.js";
 import { Loading } from "./loaded.js";
 import { LogRange } from "./log-range.js";
+import { Failure } from "./message.js";
 import { NoMatch, Search } from "./paging.js";
 
 /** Within this many pixels of the end, the log counts as scrolled to the end. */
@@ -81,7 +82,7 @@ export function Logs({ name, namesTasks = false, hasEnded = false }: LogsProps) 
       aside={controls}
     >
       <LogRange name={name} />
-      {failure && <Notice tone="error">{capital(failure)}</Notice>}
+      {failure && <Failure text={failure} />}
       {!lines && !failure && <Loading />}
       {lines?.length === 0 &&
         !failure &&

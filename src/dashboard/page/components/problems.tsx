@@ -5,6 +5,7 @@ import { capital, formatCount } from "../format.js";
 import { type Target, useRoute } from "../route.js";
 import { Command } from "./command.js";
 import { Link } from "./link.js";
+import { Message } from "./message.js";
 import { StatusIcon } from "./status.js";
 import { Ago } from "./time.js";
 
@@ -25,11 +26,6 @@ export function Problems({ problems }: { readonly problems: readonly ProblemRow[
       ))}
     </ul>
   );
-}
-
-/** A name keeps its case. */
-export function asSentence(text: string, name: string): string {
-  return text.startsWith(name) ? text : capital(text);
 }
 
 interface ProblemProps {
@@ -67,7 +63,7 @@ export function Problem({ problem, children }: ProblemProps) {
             </span>
           )}
         </div>
-        <p>{asSentence(cause, subject.name)}</p>
+        <Message text={cause} name={subject.name} />
         {children}
         {problem.silence && (
           <p class="muted">

@@ -6,8 +6,9 @@ import type { AddressRow, JobRow, VolumeBackupRow } from "../../views/stack-list
 import type { Status } from "../../views/tone.js";
 import { ActionButton } from "../actions/actions.js";
 import { RecentEvents } from "../components/events.js";
-import { Card, Notice } from "../components/layout.js";
+import { Card } from "../components/layout.js";
 import { Link } from "../components/link.js";
+import { Failure } from "../components/message.js";
 import { breakable, RouteName } from "../components/route-name.js";
 import { State } from "../components/status.js";
 import { Ago, When } from "../components/time.js";
@@ -169,7 +170,7 @@ export function Variables() {
   if (data.length === 0 && !failure) return null;
   return (
     <Card title="Variables" aside="Values are not shown">
-      {failure && <Notice tone="error">{capital(failure)}</Notice>}
+      {failure && <Failure text={failure} />}
       <Entries>
         {data.map((variable) => (
           <Entry

@@ -6,8 +6,9 @@ import { ActionButton } from "../actions/actions.js";
 import { Card, Empty, PageHeader, Tabs } from "../components/layout.js";
 import { Loaded } from "../components/loaded.js";
 import { Logs } from "../components/logs.js";
+import { Message } from "../components/message.js";
 import { Pager } from "../components/paging.js";
-import { asSentence, Problem } from "../components/problems.js";
+import { Problem } from "../components/problems.js";
 import { Badge, StatusIcon } from "../components/status.js";
 import { Ago } from "../components/time.js";
 import { capital, counted } from "../format.js";
@@ -106,12 +107,14 @@ function ProblemWithLog({ problem }: { readonly problem: StackProblem }) {
         <details class="more">
           <summary>{counted(related.length, "related problem")}</summary>
           {related.map(({ key, subject, summary, cause }) => (
-            <p key={key}>
-              <strong>
-                {subject.name}: {summary}.
-              </strong>{" "}
-              {asSentence(cause, subject.name)}
-            </p>
+            <div key={key}>
+              <p>
+                <strong>
+                  {subject.name}: {summary}
+                </strong>
+              </p>
+              <Message text={cause} name={subject.name} />
+            </div>
           ))}
         </details>
       )}
