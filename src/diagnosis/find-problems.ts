@@ -89,7 +89,7 @@ function withServiceEffects(problem: Problem, effects: readonly ServiceProblem[]
     ...problem,
     severity: effects.some((one) => one.problem.severity === "error") ? "error" : problem.severity,
     affected: [...affected, ...(problem.affected ?? []).filter(({ id }) => !byService.has(id))],
-    summary: `${problem.summary}, and ${names} ${affected.length === 1 ? "lacks" : "lack"} replicas`,
+    summary: `${problem.summary}, and ${names} ${affected.length === 1 ? "is" : "are"} missing replicas`,
     cause: [problem.cause, ...texts].join("; "),
   };
 }

@@ -31,7 +31,7 @@ export class RuleRunner {
         severity: "warning",
         affected: subject ? [...earlier, subject] : earlier,
         summary: "a part of the diagnosis has failed, so problems may be missing",
-        cause: `the rule "${name}" has a defect: please report it`,
+        cause: `the rule "${name}" has a defect; please report that as a bug in tswarm`,
         output: oneLine(String(error)),
         command: "tsctl version",
       });

@@ -35,7 +35,7 @@ test("a backup that succeeds, and one that fails, show in the commands, the metr
     renameSync(folder, `${folder}.unmounted`);
     t.is(outcome("volume backup data").status, 1);
     t.regex(tsctl("volume ls"), /^local +data .* pinned +failed$/m);
-    t.regex(tsctl("why"), /^Warning.*: volume data: its backup has failed$/m);
+    t.regex(tsctl("why"), /^Warning about volume data: its backup has failed$/m);
     t.regex(tsctl("events --since 1h --until 0s --filter event=backup"), /volume backup data .*state.new=failed/);
     const prometheus = await Prometheus.start(cluster, "host1");
     await prometheus.untilFiring("TswarmVolumeBackupFailed: tsctl volume inspect data");

@@ -142,7 +142,7 @@ test.serial("a failure at the start of a pipeline fails the dump, and all of its
   const error = new RegExp(`exited with status 1: ${output}`);
   t.is(status, 1);
   t.regex(stderr, error);
-  t.regex(tsctl("why").replace(/\s+/g, " "), new RegExp(`exited with status 1; .*; output: ${output}`));
+  t.regex(tsctl("why").replace(/\s+/g, " "), new RegExp(`exited with status 1\\. .*Output: ${output}`));
   t.regex(tsctl("events --since 1h --until 0s --filter event=backup"), error);
   setDump(`${DUMP} | gzip`);
   t.is((await backUp()).status, 0);

@@ -63,7 +63,7 @@ test("an operator reads the logs, runs a job, makes a backup, restores it, and f
     const action = { kind: "restore", volume: "shop_data" };
     const { basis } = (await client.post<{ readonly basis: string }>("plan", action)).body;
     for (const confirmation of [undefined, "data"]) {
-      const refusal = { status: 400, body: { message: "nothing was changed: type shop_data to confirm" } };
+      const refusal = { status: 400, body: { message: "nothing was changed; type shop_data to confirm" } };
       t.like(await client.post("apply", { action, basis, confirmation }), refusal);
     }
     const other = { action: { ...action, backup: first }, basis, confirmation: "shop_data" };

@@ -51,7 +51,7 @@ async function database(t: ExecutionContext, cluster: Cluster): Promise<void> {
   t.false(await hasRow());
   t.true(await succeeds("INSERT INTO commits VALUES (42)"));
 
-  const named = /task db\.1 has files in an anonymous volume at \S+\/db\/data, which no backup covers/;
+  const named = /task db\.1 has files in an anonymous volume at \S+\/db\/data; no backup covers/;
   await until("why names the service", async () => named.test(await tsctl(cluster, "why --format json")), WAIT);
   t.regex(await tsctl(cluster, "why db --format json"), named);
   t.regex(await tsctl(cluster, "volume backup db"), /db\.1 has files .* the backup does not cover/);

@@ -92,10 +92,10 @@ test("a change waits until a deployment has had it, and why says so", async (t) 
     variables.map(({ name, isPending }) => `${name} ${isPending}`),
     ["A false", "B true", "C true"],
   );
-  t.regex((await outcome("why shop")).stdout.replace(/\s+/g, " "), /variables B(,| and) C waits for the next up/);
+  t.regex((await outcome("why shop")).stdout.replace(/\s+/g, " "), /variables B(,| and) C has not been deployed yet/);
   await run("stack rm shop");
   t.is((await env("get B")).stdout, "2\n");
-  t.notRegex((await outcome("why")).stdout, /waits for the next up/);
+  t.notRegex((await outcome("why")).stdout, /has not been deployed yet/);
 });
 
 test("a pipeline reads only the variables of its project's images, and a viewer none", async (t) => {

@@ -120,10 +120,10 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "a stranger": [list("198.51.100.0/24"), /^list failed: .* of web \(198.51.100.0\/24\) does not allow 203.0.113.7 on port 8080 \| .* --allow-from-add 203.0.113.7:8080 web$/],
   "a family that is not listed": [{ ...list("0.0.0.0/0"), ...SIX }, /^list failed: .*-add '\[2001:db8::7\]:8080' web$/],
   "the node itself": [{ ...list("none"), from: "192.0.2.1", ways: [] }, /^$/],
-  "a bad list": [list("office"), /^list failed: the list of web allows nothing: label/],
+  "a bad list": [list("office"), /^list failed: the allow list of web is invalid, and allows nothing: label/],
   "a list on an older node": [{ ...list("203.0.113.7"), isOld: true }, /^port failed: .* keeps the port closed \| upgrade h1$/],
   "a node that is late": [LATE, /^route unknown: .* no answer in time \| $/],
-  "a node that is late, and a stranger": [{ ...LATE, ...list("none") }, /^route unknown: .*\nlist unknown: h1 enforces the list that it had last, .* does not allow 203.0.113.7 on port 8080 \| $/],
+  "a node that is late, and a stranger": [{ ...LATE, ...list("none") }, /^route unknown: .*\nlist unknown: h1 enforces the last allow list that it received, .* does not allow 203.0.113.7 on port 8080 \| $/],
   "a node that is late, and a listed client": [{ ...LATE, ...list("203.0.113.7") }, /\nlist unknown: h1 enforces .* allows 203.0.113.7 \| $/],
   "a rule that drops the client": [{ ways: [{ blockedBy: "a rule", isByRule: true }] }, /^firewall failed: .* \| if that is not intended, change that rule on h1$/],
   "a rule that limits a rate": [{ ways: [{ unclearRules: ["limit"] }] }, /^firewall unknown: .*limit/],
@@ -131,7 +131,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "a port on another interface": [{ labels: { "tswarm.publish-on": "wg0:8080" }, ways: [] }, /^address failed: 203.0.113.7 arrives by eth0, and .* only on wg0/],
   "a port on an address that the node lacks": [{ labels: { "tswarm.publish-on": "10.1.1.1:8080" } }, /^port failed: .* which the node does not have/],
   "host mode": [HOST_MODE, /^$/],
-  "host mode on another node": [{ ...HOST_MODE, on: "h2" }, /^port failed: .* has no task here/],
+  "host mode on another node": [{ ...HOST_MODE, on: "h2" }, /^port failed: .* has no task on this node/],
   "a task that does not listen": [{ message: `started${writeReport({ ports: SILENT }).message}`, unread: "too old" }, /^backend failed: .* 80\/tcp in 1 of 1 task/],
   "a task that has begun to listen since": [{ message: `started${writeReport({ ports: SILENT }).message}` }, /^$/],
   "a task on another node": [{ remote: {} }, /^$/],
@@ -197,7 +197,7 @@ test("a question that has no answer is refused", (t) => {
     [{ to: "8080/icmp" }, /unknown protocol/],
     [{ to: "8080/udp" }, /no service publishes port 8080\/udp/],
     [{ to: "web:8080" }, /so write only 8080$/],
-    [{ to: "[2001:db8::1]:8080" }, /other address family/],
+    [{ to: "[2001:db8::1]:8080" }, /one address is IPv4 and the other IPv6/],
   ];
   for (const [incident, message] of refusals) t.throws(() => check(incident), { message });
 });
@@ -221,7 +221,7 @@ The port is not published on h4.
 Nothing was sent, so firewalls in front of the nodes are not tested.
 
 What to do:
-  change that on h1; for a default policy, see tsctl doctor --node h1
+  change the firewall on h1; if its default policy is the cause, see tsctl doctor --node h1
 `,
   );
 });

@@ -430,7 +430,7 @@ test("the verdict on a node that is down leaves out the other services that suff
     tasks: [...tasks.values(), task(db, { on: "n4" })],
     reports,
   });
-  t.regex(findProblems(snapshot, NOW_MS)[0]!.summary, /db lacks replicas/);
+  t.regex(findProblems(snapshot, NOW_MS)[0]!.summary, /db is missing replicas/);
   const [fault] = overviewOf({ ...evidence, snapshot }).faults;
   t.is(fault!.message, "the node is down");
   t.notRegex(String(fault!.cause), /db/);

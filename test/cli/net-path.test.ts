@@ -230,7 +230,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
       gives: ["192.0.2.11"],
       report: { forwardingBlockedBy: "policy DROP", hasLostRules: true },
     },
-    /the firewall of h1 closes its published ports: blocked by policy DROP \| on h1, run tsctl doctor/,
+    /the firewall of h1 closes its published ports; they are blocked by policy DROP \| on h1, run tsctl doctor/,
   ],
   "a banned task": [
     outside({ ...REFUSED, firewall: verdict({ blockedBy: "a ban" }) }),
@@ -288,7 +288,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "a listed destination that refuses": [{ ...outside(REFUSED), ...allowTo(OUTSIDE) }, /nothing listens there/],
   "a listed and another address of one name": [
     { ...outside(REFUSED), gives: ["198.51.100.6", OUTSIDE], ...allowTo(OUTSIDE) },
-    /198.51.100.7:443 refuses: nothing listens there/,
+    /198.51.100.7:443 refuses the connection; either nothing listens there/,
   ],
   "a list, and a service on the same network": [{ results: { all: REFUSED }, ...allowTo("none") }, /^listener failed/],
   "an outside name with none": [
@@ -303,11 +303,11 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "a typo beside a list of names": [{ ...unknown("bd"), ...allowTo("api.test") }, /nearest name is db/],
   "a short name whose completion is not listed": [
     { ...unknown("nas"), ...IN_LAN },
-    /^list failed: .* only to a listed name, and does not list nas.lan.example \| .* --allow-to-add nas.lan.example:80 web;/,
+    /^list failed: .* only if the full name is listed, and does not list nas.lan.example \| .* --allow-to-add nas.lan.example:80 web;/,
   ],
   "a short name without a known search domain": [
     { ...unknown("nas"), ...allowTo("api.test") },
-    /^list failed: .* only to a listed name \| if nas is an outside host, add its full name/,
+    /^list failed: .* only if the full name is listed \| if nas is an outside host, add its full name/,
   ],
   "a short name whose completion is listed": [
     { ...unknown("nas"), ...IN_LAN, ...allowTo("*.lan.example") },
@@ -352,7 +352,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   ],
   "a private address below a wildcard": [
     { ...outside(REFUSED), gives: ["192.168.7.5"], ...allowTo("*.test") },
-    /only by a wildcard, which opens no private address .* --allow-to-add api.test:443 web$/,
+    /only by a wildcard, which never allows a private address .* --allow-to-add api.test:443 web$/,
   ],
   "a name that resolves, and is not listed": [
     { ...outside(REFUSED), ...allowTo("other.test, 10.0.0.0/8"), ...recorded(OUTSIDE) },
@@ -361,7 +361,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "an address that a name may have opened": [{ ...BY_ADDRESS, ...allowTo("api.test") }, /nothing listens there/],
   "an address that no name has opened": [
     { ...BY_ADDRESS, ...allowTo("api.test"), ...recorded(OUTSIDE) },
-    /^list failed: .* No look-up of a listed name has given that address/,
+    /^list failed: .* no DNS look-up of a listed name has returned that address/,
   ],
   "a node with an earlier list": [
     { ...outside(REFUSED), ...allowTo("api.test"), ...recorded(OUTSIDE) },
@@ -432,7 +432,7 @@ test("a destination is a name or an address, with a port", (t) => {
     "db:http": /from 1 to 65535/,
     "db:53/udp": /only TCP/,
     "10.0.1:80": /neither a name nor/,
-    "postgres://shop:secret@db:5432/shop": /^the destination is a URL: write db:5432$/,
+    "postgres://shop:secret@db:5432/shop": /^the destination cannot be a URL; write db:5432$/,
     "https://api.test/v1": /write api.test:443$/,
   };
   for (const [text, message] of Object.entries(refusals)) t.throws(() => parseDestination(text), { message }, text);

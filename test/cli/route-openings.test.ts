@@ -126,7 +126,7 @@ test("an opening is in the history, and a published port beside a protected rout
   const { cluster, tsctl } = await startCluster(t, [create("web", PASSWORD, "--publish 8080:80 ")]);
   t.regex(
     (await tsctl("why web")).stdout,
-    /a published port leads past the access rules of a\.test.*--publish-rm 80 web/s,
+    /a published port bypasses the access rules of a\.test.*--publish-rm 80 web/s,
   );
   await tsctl(update("--label-rm tswarm.http.basic-auth"));
   t.notRegex((await tsctl("why web")).stdout, /published port/);

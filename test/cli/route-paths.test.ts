@@ -47,7 +47,7 @@ test("routes that match one path differently are claimed and shown apart", async
     "a.test/app/": /routed to app/,
     "a.test/app/admin.php": /denied by guard/,
     "a.test/app$": /redirected to \/app\//,
-    "a.test/tmp": /no service routes it/,
+    "a.test/tmp": /no service has a route for this address/,
   };
   for (const [address, summary] of Object.entries(summaries))
     t.regex((await tsctl(`why ${address}`)).stdout.split("\n")[0]!, summary, address);

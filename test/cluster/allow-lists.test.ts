@@ -136,7 +136,7 @@ async function checkNames(t: ExecutionContext, cluster: Cluster): Promise<void> 
   const causes = {
     "typo.example.net:80": /web asked for typo.example.net, which tswarm.allow-to does not list/,
     [`${listed}:25`]: /but only at port 80, not for port 25/,
-    [`${STRANGER}:80`]: /No look-up of a listed name has given that address/,
+    [`${STRANGER}:80`]: /no DNS look-up of a listed name has returned that address/,
     [`${cluster.host("host1").address}:5432`]: /--allow-to-add host-gateway:5432 web/,
   };
   const checks = Object.entries(causes).map(async ([to, cause]) => {

@@ -217,7 +217,7 @@ export async function checkDownNode(t: ExecutionContext, cluster: Cluster): Prom
     output("why", "web"),
   ]);
   t.notRegex(mesh, /4789/);
-  t.regex(client, /list unknown host3 enforces the list that it had last/);
+  t.regex(client, /list unknown host3 enforces the last allow list that it received/);
   t.regex(overview, /An earlier list may still be in force on host3/);
   t.regex(why, /node host3: the node is down, so published ports may not answer there/);
 }

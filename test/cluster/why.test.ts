@@ -36,7 +36,7 @@ const FAULTS: readonly Fault[] = [
     name: "a child process that is killed for memory",
     cause: async (cluster) =>
       create(cluster, "app --limit-memory 32M --memory-swap 0", "dd if=/dev/zero of=/dev/null bs=40M count=1; true"),
-    problem: /^service app: .*the kernel has killed .* for memory; its limit is 32 MiB/,
+    problem: /^service app: .*the kernel has killed .* for lack of memory; its limit is 32 MiB/,
     command: /^tsctl service update --limit-memory 64M app$/,
     helps: "ends",
   },
@@ -54,7 +54,7 @@ const FAULTS: readonly Fault[] = [
       const script = "sleep 4; : >/dev/shm/up; exec sleep 100000";
       cluster.control(["service", "create", "--detach", "--name", "slow", ...check, "--", "sh", "-c", script]);
     },
-    problem: /^service slow: .*killed before it was ever healthy: .* start_period/,
+    problem: /^service slow: .*killed before it was ever healthy; .* start_period/,
     command: /^tsctl service update --health-start-period 5m slow$/,
     helps: "ends",
   },

@@ -50,7 +50,7 @@ test.serial("an existing service gains hooks with the flag, and a failed pre_sto
   tsctl("service update --force shop_db");
   t.deepEqual(log().slice(2), ["pre_stop", "signal", "1234 /out b"]);
   t.regex(flat("service ps --no-trunc shop_db"), /pre_stop hook 2 exited with status 3: no replica/);
-  t.regex(flat("why"), /pre_stop hook 2 exited with status 3; output: no replica/);
+  t.regex(flat("why"), /pre_stop hook 2 exited with status 3\. Output: no replica/);
   await cluster.until("the daemon has logged it", () =>
     /tswarmd: .*pre_stop hook 2 exited with status 3$/m.test(cluster.logs()),
   );
@@ -76,7 +76,7 @@ test.serial(
     t.not((await deploy({ post_start: [{ command: "absent" }] })).status, 0);
     t.regex(flat("service ps --no-trunc shop_db"), /post_start hook 1 exited with status 12[67]: .*absent/);
     const cause =
-      /post_start hook 1 exited with status 12[67]; correct the program or its settings [^;]*; output: .*absent/;
+      /post_start hook 1 exited with status 12[67]\. Correct the program or its settings [^.]*\. Output: .*absent/;
     await cluster.until("why names the hook", async () =>
       cause.test((await cluster.outcomeMeanwhile(["why"])).stdout.replace(/\s+/g, " ")),
     );

@@ -139,7 +139,7 @@ const WITH_NAMES: readonly Case[] = [
   [
     "a short name whose completion is not listed",
     named({ missed: "nas", env: ["NAS=nas:80"], container: IN_LAN }),
-    /complete nas only to a listed name, and does not list nas.lan.example; .* --allow-to-add nas.lan.example:80 web:/,
+    /appended to nas only if the full name is listed, and does not list nas.lan.example; .* --allow-to-add nas.lan.example:80 web:/,
   ],
   ["a short name without a known search domain", named({ missed: "nas" }), /if nas is an outside host, add its full/],
   [
@@ -174,7 +174,7 @@ const WITH_NAMES: readonly Case[] = [
       },
       "api.example,10.9.0.0/16",
     ),
-    /^(?!.*No look-up).*That name server needs an entry only for names that the list does not have/,
+    /^(?!.*no DNS look-up).*that name server needs an entry in the list only to resolve names that are not listed/,
   ],
   [
     "one look-up of a name that is not listed",
@@ -204,7 +204,7 @@ const WITH_NAMES: readonly Case[] = [
     (name): Case => [
       `the refused text ${name}`,
       named({ refused: [refusedName(name)] }),
-      /asked for "[^"]+", (?!.*allow-to-add).*that is no host name/,
+      /asked for "[^"]+", (?!.*allow-to-add).*that is not a valid host name/,
     ],
   ),
   [
@@ -223,7 +223,7 @@ const WITH_NAMES: readonly Case[] = [
   [
     "a private address below a wildcard",
     named(refusedAt("192.168.7.5", 80, "*.mirror.example")),
-    /a wildcard opens no private address such as 192.168.7.5\. An exact name would.* --allow-to-add 192.168.7.5:80 web/,
+    /a wildcard never allows a private address such as 192.168.7.5; an exact name would allow it.* --allow-to-add 192.168.7.5:80 web/,
   ],
   [
     "a private address whose exact name is listed by now",
@@ -243,14 +243,18 @@ const WITH_NAMES: readonly Case[] = [
   [
     "a listed name with a link-local address",
     named(refusedAt("169.254.7.7", 443, "api.example")),
-    /no name opens a link-local .* --allow-to-add 169.254.7.7:443 web/,
+    /a listed name never allows a link-local .* --allow-to-add 169.254.7.7:443 web/,
   ],
   [
     "a listed name with the address of the task's node",
     named(refusedAt("192.0.2.1", 5432, "*.mirror.example")),
-    /belongs to the task's own node, where a name opens only .* --allow-to-add host-gateway:5432 web/,
+    /belongs to the task's own node, where a listed name allows only .* --allow-to-add host-gateway:5432 web/,
   ],
-  ["a call without a look-up", named(refusedAt(OUTSIDE, 443)), /No look-up of a listed name has given that address/],
+  [
+    "a call without a look-up",
+    named(refusedAt(OUTSIDE, 443)),
+    /no DNS look-up of a listed name has returned that address/,
+  ],
   ["a call that a new name may allow", named({ ...refusedAt(OUTSIDE, 443), isUpdated: true }), undefined],
   [
     "a listed name in the hosts file",
@@ -260,12 +264,12 @@ const WITH_NAMES: readonly Case[] = [
   [
     "a task with NET_ADMIN",
     named({ ...refusedAt(OUTSIDE, 443), container: { capabilityAdd: ["CAP_NET_ADMIN"] } }),
-    /open no address for web, because it has the capability NET_ADMIN.* --allow-to-add 203.0.113.9:443 web/,
+    /allow no connection for web, because it has the capability NET_ADMIN.* --allow-to-add 203.0.113.9:443 web/,
   ],
   [
     "a task with a name server of its own",
     named({ ...refusedAt(OUTSIDE, 443), container: { dnsConfig: { nameservers: ["127.0.0.1"] } } }),
-    /open no address for web, because it has only name servers in the task itself/,
+    /allow no connection for web, because it has only name servers in the task itself/,
   ],
   [
     "a closed port at an address that a name has opened",
@@ -275,7 +279,7 @@ const WITH_NAMES: readonly Case[] = [
   [
     "a listed name that the service's outside name server does not know",
     named({ missed: "api.example", env: ["API=api.example"], container: { dnsConfig: { nameservers: [OUTSIDE] } } }),
-    /its name servers do not know it/,
+    /its name servers cannot resolve it/,
   ],
   [
     "a call to the node's tswarm0",
@@ -348,7 +352,7 @@ const INCIDENTS: readonly Case[] = [
   [
     "a server without IPv4",
     { web: calling(DB_VIP, 5432, { refused: 1 }), db: on("::", { isIpv6Only: true }) },
-    /only on \[::\]:5432, and is called by IPv4/,
+    /only on \[::\]:5432, and is called over IPv4/,
   ],
   [
     "a server for UDP",
@@ -370,7 +374,7 @@ const INCIDENTS: readonly Case[] = [
   [
     "an address that was kept",
     { web: calling("10.0.1.77", 80, { unreachable: 1 }) },
-    /where no task has it. Either the subnet hides an outside host, or .* kept/,
+    /but no task has that address; either the subnet overlaps with that of an outside host, or .* kept/,
   ],
   [
     "data that is lost",
@@ -414,7 +418,7 @@ const INCIDENTS: readonly Case[] = [
   [
     "a proxy",
     { ...PROXIED, env: PROXY_ENV },
-    /its requests to db may go to a proxy: HTTP_PROXY is set and NO_PROXY lacks db/,
+    /its requests to db may go to a proxy: HTTP_PROXY is set and NO_PROXY does not list db/,
   ],
   [
     "a program on the host",
@@ -439,7 +443,7 @@ const INCIDENTS: readonly Case[] = [
   [
     "an outside name with none",
     { web: {}, missed: "api.example.test", env: ["API=api.example.test"], labels: { "tswarm.allow-to": "none" } },
-    /have that name, but the list tswarm.allow-to of web \(none\)/,
+    /contain that name, but the list tswarm.allow-to of web \(none\)/,
   ],
   [
     "a server whose listeners were not read",
@@ -448,12 +452,12 @@ const INCIDENTS: readonly Case[] = [
   ],
   ["the stack after the name", { web: {}, missed: "db.shop2", env: ["DB=db.shop2"] }, /did you mean db\?/],
   ["a typo", { web: {}, db: DB, missed: "dbb" }, /^unknown-name: the name dbb is not found: .* did you mean db\?/],
-  ["another word", { web: {}, db: DB, missed: "postgres" }, /has that name; they have db:/],
+  ["another word", { web: {}, db: DB, missed: "postgres" }, /has that name; the names on its networks are db:/],
   ["a name on another network", { web: {}, missed: "cache" }, /^missed-name: .* on network other/],
   [
     "an outside name of its settings",
     { web: {}, missed: "api.example.test", env: ["API=https://api.example.test/"] },
-    /its name servers do not know it/,
+    /its name servers cannot resolve it/,
   ],
 
   [

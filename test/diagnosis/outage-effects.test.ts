@@ -55,7 +55,7 @@ const CASES: readonly (readonly [string, ClusterObjects, RegExp?])[] = [
   ["a service whose other node is drained", { services: [BOUND], tasks: evicted(BOUND) }, /db has no other node/],
   ["the route of a global service", serving([GLOBAL]), /service web: no task takes the requests/],
   ["the only proxy", serving([WEB], { proxies: [{ nodeId: DEAD.id }] }), /the HTTPS proxy is enabled, but no node runs it/],
-  ["a login service", serving([WEB, LOGIN], { tasks: [task(WEB), ...evicted(LOGIN)], rules: { [WEB.id]: { forwardAuth: { serviceId: LOGIN.id } } } }), /nobody is let in/],
+  ["a login service", serving([WEB, LOGIN], { tasks: [task(WEB), ...evicted(LOGIN)], rules: { [WEB.id]: { forwardAuth: { serviceId: LOGIN.id } } } }), /nobody can log in/],
   ["the copy of an image", image("node h2 is down"), /fewer than 2 copies/],
   ["the last copy of an image", image("no copy is available (node h2 is down): push the image again"), /not available/],
   ["a backup on that node", backup("node h2 is down"), /volume data: its backup has failed/],

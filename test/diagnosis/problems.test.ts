@@ -44,7 +44,7 @@ test("a dead node under fifty services is one problem, which each of them has", 
   const problems = findProblems(snapshotOf({ nodes: [H1, H2_DOWN], services, tasks }), NOW_MS);
   t.deepEqual(
     problems.map(({ summary }) => summary),
-    ["the node is down, and s0, s1, s2 and 47 more lack replicas"],
+    ["the node is down, and s0, s1, s2 and 47 more are missing replicas"],
   );
   t.deepEqual(problemsOf(problems, services[49]!.id), problems);
   t.deepEqual(problemsOf(problems, H1.id), []);

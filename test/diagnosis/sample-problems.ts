@@ -113,7 +113,7 @@ const HOST_PORT = { endpoint: { ports: [{ publishedPort: 80, targetPort: 80, pub
 export const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> = {
   "a crash": [
     having(WEB, (of) => restarting(of, EXIT)),
-    /^error web \| 0 of 1 replicas run \| it crashes: image web:1 exits with status 1 right after the start \| tsctl service logs --tail 50 web$/,
+    /^error web \| 0 of 1 replicas run \| it crashes, because image web:1 exits with status 1 right after the start \| tsctl service logs --tail 50 web$/,
   ],
   "a crash loop between two crashes": [
     having(WEB, (of) => [...crashes(of, 6), task(of, { created: 6, changed: 1 })]),
@@ -170,7 +170,7 @@ export const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegE
   ],
   "the wrong target port": [
     having(PUBLISHED, (of) => task(of, { message: note(["3000/tcp"]), created: 1 })),
-    /^error web \| 1 of 1 replicas run, but connections are refused \| nothing listens on port 80\/tcp in its tasks, the target of published port 8080: they listen on 3000\/tcp \| tsctl service update --publish-rm 80 --publish-add 8080:3000 web$/,
+    /^error web \| 1 of 1 replicas run, but connections are refused \| nothing listens on port 80\/tcp in its tasks, the target of published port 8080; the tasks listen on 3000\/tcp \| tsctl service update --publish-rm 80 --publish-add 8080:3000 web$/,
   ],
   "the target port in the other protocol": [
     having(PUBLISHED, (of) => task(of, { message: note(["3000/tcp", "80/udp"]), created: 1 })),
@@ -248,7 +248,7 @@ export const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegE
         task(of, { state: State.NEW, err: "no available IP addresses in network shop (10.0.1.0/24)" }),
       ),
     },
-    /^error shop \| the network has no free addresses, and api, web lack replicas \| no available IP/,
+    /^error shop \| the network has no free addresses, and api, web are missing replicas \| no available IP/,
   ],
   "a volume on a dead node": [
     having(
@@ -261,7 +261,7 @@ export const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegE
         nodes: [H1, H2_DOWN],
       },
     ),
-    /^error h2 \| the node is down, and web lacks replicas \| .* service web waits for its volume data, .* \| ssh 192.0.2.1 systemctl status tswarmd$/,
+    /^error h2 \| the node is down, and web is missing replicas \| .* service web waits for its volume data, .* \| ssh 192.0.2.1 systemctl status tswarmd$/,
   ],
   "a volume on a drained node": [
     having(WEB, (of) => pending(of, writeHold(strandedReason("data", "h2", H2_DRAINED, undefined))), {
@@ -287,7 +287,7 @@ export const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegE
   ],
   "the only engine has stopped": [
     having(WEB, (of) => pending(of, refusedBy("plugins")), { nodes: [node("h1", {}, NO_ENGINE)] }),
-    /^error h1 \| the node runs no containers, and web lacks replicas \| the Docker Engine at/,
+    /^error h1 \| the node runs no containers, and web is missing replicas \| the Docker Engine at/,
   ],
   "a rack without power": [
     { nodes: ["h1", "h2", "h3", "h4", "h5"].map((name) => node(name, DOWN)) },
@@ -334,7 +334,7 @@ export const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegE
         ),
       ],
     },
-    /or NAT hides h2: .* --data-path-addr \| tsctl net check$/,
+    /NAT in front of h2; .* --data-path-addr \| tsctl net check$/,
   ],
   "a node with both families that has joined one without IPv4": [
     {

@@ -209,16 +209,16 @@ withDocker(
     for (const line of ["why", "why shop"])
       t.regex(
         await run(line),
-        /lacks shop_db of release 1 .* shop_web depends on it.* tsctl stack rollback --to 1 shop/,
+        /is missing shop_db of release 1 .* shop_web depends on it.* tsctl stack rollback --to 1 shop/,
       );
     await run("stack rollback --to 1 shop --yes --verify 0s");
     t.regex(await run("why shop"), /2 of 2 services ready/);
     await run("stack rm -d shop");
-    t.notRegex(await run("why"), /lacks/);
+    t.notRegex(await run("why"), /is missing/);
 
     await deploy(both);
     await run(`stack deploy -c ${file} --resolve-image never --verify 0s shop`);
     await docker.docker(`${await deploy({ web: { image } })} --prune`);
-    t.notRegex(await run("why shop"), /lacks/);
+    t.notRegex(await run("why shop"), /is missing/);
   },
 );

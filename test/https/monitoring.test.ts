@@ -45,7 +45,7 @@ test.serial("a route that is off, a closed port, server errors and a wrong port 
     `https://${SHOP}/cart`,
   );
   await untilWhySays(/^Nothing is wrong with 1 service, 1 route and 1 node/);
-  await untilWhySays(/no service routes it/, "www.example.test");
+  await untilWhySays(/no service has a route for this address/, "www.example.test");
   await untilWhySays(/HAProxy \S+ serves the current routes/, "host1");
   await prometheus.untilHolds(`tswarm_ingress_certificate_expiry_timestamp_seconds{host="${SHOP}"} > time()`);
   await prometheus.untilFiring();
@@ -99,7 +99,7 @@ test.serial("a route that is off, a closed port, server errors and a wrong port 
   t.deepEqual([...complaints, ...defects], []);
 
   await bed().setLabel("shop", "port", "8001");
-  await untilWhySays(/the target of its HTTP routes: they listen on 8000\/tcp.* --http-port 8000 shop/, SHOP);
+  await untilWhySays(/the target of its HTTP routes\. The tasks listen on 8000\/tcp.* --http-port 8000 shop/, SHOP);
 });
 
 test.serial("a release that fails its check is explained, and the advice ends the problem", async (t) => {

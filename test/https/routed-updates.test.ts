@@ -52,7 +52,7 @@ test.serial(
     await untilStatus("shop", SILENT);
     t.deepEqual([await answers("shop"), await answers("shop", ":8080/")], [["1:8000"], ["1:8000"]]);
     const why = (await tsctl("why shop")).stdout;
-    t.regex(why.replace(/\s+/g, " "), /its update waits.* they listen on 9000\/tcp.* --http-port 9000 shop/);
+    t.regex(why.replace(/\s+/g, " "), /its update waits.* The tasks listen on 9000\/tcp.* --http-port 9000 shop/);
     const { status, stderr } = await update;
     t.is(status, 1);
     t.regex(stderr, new RegExp(`starting on host. \\(it ${SILENT}, only on 9000/tcp\\)`));

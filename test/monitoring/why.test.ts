@@ -28,7 +28,7 @@ test.serial("tsctl why names the cause of each fault, and its commands help", as
 
     const all = why();
     for (const { cause } of Object.values(FOUR_FAULTS)) t.regex(all, cause);
-    t.is(all.match(/Error(?: for [\w ]+)?: /g)?.length, 4, "the dead node and its database are one problem");
+    t.is(all.match(/Error (?:in|on) \w+ \w+: /g)?.length, 4, "the dead node and its database are one problem");
 
     const worker = why("worker");
     t.regex(worker, /image shop-worker:2 exits with status 3/);

@@ -91,7 +91,7 @@ test.serial("after a power cut, why brings the files back, and up keeps them", a
   const kept = volumes();
   await up();
   const { cause } = (await problem())!;
-  t.notRegex(cause, /undoes the command/);
+  t.notRegex(cause, /undoes the suggested command/);
   for (const name of kept) t.true(cause.includes(name), cause);
 
   await bringBack();

@@ -28,7 +28,7 @@ import { type ClusterSnapshot, snapshotOf } from "../../operations/snapshot/clus
 import { askForReports } from "../../operations/snapshot/node-reports.js";
 import { causeLines, NEXT } from "../render/cause.js";
 import { commandLines, wrapped } from "../render/paragraphs.js";
-import { type Column, renderTable, visible } from "../render/table.js";
+import { type Column, renderTable } from "../render/table.js";
 import { listFacts } from "./cluster-facts.js";
 import { proseLines } from "./prose.js";
 
@@ -100,7 +100,7 @@ export function renderTraffic({ snapshot, service, survey }: ServiceTraffic, opt
     table(
       [...callees, ...COUNTS],
       calls.filter(({ isIncoming }) => !isIncoming),
-      "No call of its own was seen.",
+      "No outgoing connection was seen.",
     ),
     table(nameColumns("NAME NOT FOUND"), unknownNamesOf(snapshot, service), ""),
     table(nameColumns("NAME NOT IN ALLOW-TO"), refusedNames(snapshot, service, survey.refusals ?? []), ""),

@@ -50,7 +50,9 @@ export const inspectNet: Action = async (invocation) => {
   const connection = await invocation.connect();
   const { id, name, networkId, serviceId, title, isNodeLocal } = await findTarget(connection, argument);
   if (isNodeLocal) {
-    throw new CommandError(`network ${name} is local to each node: the cluster does not manage its kernel state`);
+    throw new CommandError(
+      `network ${name} cannot be inspected, because it is local to each node; the cluster does not manage its kernel state`,
+    );
   }
   if (flags.isSet("--watch")) {
     if (serviceId === "") throw new UsageError(`--watch follows a service, and ${name} is a network`);

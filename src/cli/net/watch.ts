@@ -127,7 +127,7 @@ class Watch {
       await terminal.pass(Buffer.from(events.map((event) => this.#line(nodeId, event)).join("")), "output");
       const host = hostOf(this.snapshot, nodeId);
       if (omitted > 0)
-        printWarnings(terminal, [`${host} has left out ${counted(omitted, "event")}: there are too many`]);
+        printWarnings(terminal, [`${host} has left out ${counted(omitted, "event")}, because there are too many`]);
     }
   }
 
@@ -160,7 +160,7 @@ class Watch {
       return;
     }
     const reason = hasStatus(error, Status.UNIMPLEMENTED)
-      ? "it or a manager runs an earlier release"
+      ? "that node or a manager runs an earlier release"
       : (error as Error).message;
     const text = nodeId === "" ? reason : `the tasks on ${hostOf(this.snapshot, nodeId)} are not watched: ${reason}`;
     if (this.#warned.get(nodeId) !== text) printWarnings(this.invocation.terminal, [text]);

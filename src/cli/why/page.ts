@@ -74,13 +74,14 @@ function problemLines(problem: WordedProblem, explanation: Explanation | undefin
   const { severity, subject, summary, sinceMs, command, silence } = problem;
   const isOwn = subject.kind === "cluster" || explanation?.subject.id === subject.id;
   const where = isOwn ? "" : ` ${PREPOSITIONS[subject.kind] ?? "about"} ${subject.kind} ${subject.name}`;
-  const label = `${capital(severity)}${where}${sinceMs === undefined ? "" : ` (for ${span(sinceMs, nowMs)})`}`;
+  const label = capital(severity) + where;
   const cause = causeWithOutput(problem);
   return [
     ...(isOwn && summary === explanation?.summary
       ? [...wrapped(`${label}: ${firstSentence(cause)}`), ...furtherLines(cause, "  ")]
       : [...wrapped(`${label}: ${summary}`), ...causeLines(cause)]),
     ...(explanation && problem === loggedProblem(explanation) ? excerptLines(explanation, nowMs) : []),
+    ...(sinceMs === undefined ? [] : [`  Since: ${span(sinceMs, nowMs)} ago`]),
     ...(silence ? indented(`until ${utcText(silence.untilMs)}: ${silence.reason}`, "  Silenced ") : []),
     ...(explanation?.command === command ? [] : commandLines(command, NEXT)),
   ];

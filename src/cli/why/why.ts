@@ -65,7 +65,9 @@ export async function resolveTarget(
       throw new CommandError(`${error.message}: add ${error.kinds.map((one) => `--type ${one}`).join(" or ")}`);
     }
     if (error instanceof NotFoundError && namesHeld(snapshot, argument)) {
-      throw new CommandError(`${argument} is held since the cluster was recovered: run "tsctl why" without a name`);
+      throw new CommandError(
+        `${argument} is held since the cluster was recovered, so the managers do not change its tasks; to see why, run "tsctl why"`,
+      );
     }
     if (!(error instanceof NotFoundError) || argument !== SELF || (kind ?? "node") !== "node") throw error;
     return { kind: "node", id: (await findNode(connection, SELF)).id };

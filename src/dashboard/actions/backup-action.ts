@@ -60,7 +60,7 @@ export async function prepareBackup(
     async apply() {
       const call = connection.call(BackupsService.startBackup, { volume, target });
       if (!missesNewWrites(await requireSupport("backing up a volume", call))) return [];
-      throw new ClientError(`an earlier backup of ${volume} is in progress: try again when it has ended`);
+      throw new ClientError(`an earlier backup of ${volume} is in progress; try again when it has ended`);
     },
   };
 }
@@ -68,7 +68,7 @@ export async function prepareBackup(
 /** @throws ClientError */
 async function usersOf(connection: Connection, volume: string): Promise<readonly User[]> {
   const pins = await askForPins(connection);
-  if (!pins) throw new ClientError("the leader does not answer: try again in a moment");
+  if (!pins) throw new ClientError("the leader does not answer; try again in a moment");
   const serviceIds = pins.uses.filter((use) => use.volume === volume).map(({ serviceId }) => serviceId);
   if (serviceIds.length === 0) return [];
   const [services, tasks] = await Promise.all([

@@ -53,7 +53,9 @@ export function updateEffects({ spec, isRollback, plan, nodeName }: PlannedUpdat
     isJob(spec) && (hasSchedule(spec) ? "The change applies from the next run." : "The job runs again."),
     isRolling && `${tasks(replaced, "is", "are")} replaced${replaced > 1 ? `, ${paceOf(policy)}` : ""}.`,
     isRolling &&
-      (stopsFirst ? "An old task stops before its successor starts." : "An old task stops once its successor runs."),
+      (stopsFirst
+        ? "An old task stops before its replacement starts."
+        : "An old task stops once its replacement runs."),
     isRolling && `If new tasks fail, the ${isRollback ? "rollback" : "update"} ${ON_FAILURE[policy.failureAction]}.`,
     placed > 0 && `${tasks(placed, "starts", "start")} on ${listed(places.sort(byName))}.`,
     removed > 0 && `${tasks(removed, "is", "are")} stopped and removed.`,
@@ -97,11 +99,11 @@ export function drainEffects(node: Node, cluster: ClusterSnapshot): Effects {
     ),
     sentence(
       global,
-      "stops and is not replaced: its service is global",
-      "stop and are not replaced: their services are global",
+      "stops and is not replaced, because its service is global",
+      "stop and are not replaced, because their services are global",
     ),
     budgeted.length > 0 &&
-      `Tasks of ${namesOf(budgeted)} stop only when their budget allows it: shut the host down when they have.`,
+      `Tasks of ${namesOf(budgeted)} stop only when their disruption budget allows it. Shut the host down after they have stopped.`,
     "The node gets no new tasks.",
   ].filter((line) => line !== false);
   const runsElsewhere = ({ id }: Service) =>
@@ -113,9 +115,12 @@ export function drainEffects(node: Node, cluster: ClusterSnapshot): Effects {
   );
   const hasRoom = [...cluster.nodes.values()].some((other) => other.id !== node.id && isOpen(other));
   if (moving.length > 0 && !hasRoom) {
-    return { effects, warnings: [`no other node is ready and active: ${namesOf(moving)} will stop and wait for one`] };
+    return {
+      effects,
+      warnings: [`no other node is ready and active, so ${namesOf(moving)} will stop and wait for a node`],
+    };
   }
-  const warning = `no other node runs a task of ${namesOf(interrupted)}: requests fail until the new tasks have started`;
+  const warning = `no other node runs a task of ${namesOf(interrupted)}, so requests fail until the new tasks have started`;
   return { effects, warnings: interrupted.length > 0 ? [warning] : [] };
 }
 
@@ -123,7 +128,7 @@ export function activationEffects(node: Node): Effects {
   return {
     effects: [
       "The node gets tasks again: those of global services, and those that wait for a node.",
-      'Running tasks are not moved to it; "tsctl service rebalance SERVICE" does that.',
+      'Running tasks are not moved to the node. To move them, run "tsctl service rebalance SERVICE".',
     ],
     warnings: node.status?.state === NodeState.READY ? [] : ["the node is not ready, and gets no task until it is"],
   };

@@ -24,7 +24,7 @@ export interface PreparedAction {
 export class OutdatedPlanError extends ClientError {
   override readonly name = "OutdatedPlanError";
   constructor() {
-    super("something has changed since the plan was made: review the new plan");
+    super("something has changed since the plan was made; review the new plan");
   }
 }
 

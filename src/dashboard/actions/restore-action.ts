@@ -47,7 +47,7 @@ export async function prepareRestore(
       };
     },
     async apply() {
-      if (!restore) throw new ClientError("nothing was changed: choose a backup");
+      if (!restore) throw new ClientError("nothing was changed; choose a backup");
       const agreed = { ...request, snapshotId: id, nodeId: restore.nodeId, isConfirmed: true };
       const started = await connection.call(RestoresService.startRestore, agreed, TIMEOUT_MS);
       return started.risks.filter((risk) => !risks.includes(risk));

@@ -45,7 +45,7 @@ interface Edit {
 }
 
 const NO_PLAN =
-  "the leader cannot predict what happens to the tasks, because it is Docker's or runs an earlier release";
+  "the leader cannot predict what happens to the tasks, because it runs Docker's Swarm mode or an earlier release of tswarm";
 
 export async function prepareServiceAction(context: ActionContext, action: ServiceAction): Promise<PreparedAction> {
   const { connection } = context;
@@ -70,7 +70,10 @@ async function editOf({ connection, images }: ActionContext, service: Specified,
     case "scale": {
       const { replicas } = action;
       const mode = scaledMode(spec, replicas);
-      if (!mode) throw new ClientError(`service ${name} is not replicated: its mode determines the number of tasks`);
+      if (!mode)
+        throw new ClientError(
+          `service ${name} cannot be scaled, because it is not replicated; its mode determines the number of tasks`,
+        );
       return {
         title: `Scale ${name} to ${replicas}`,
         command: `tsctl service scale ${name}=${replicas}`,
@@ -168,7 +171,7 @@ function stackEffects(service: Service, { rollback, resolve }: Edit): readonly s
   return [
     `the next deployment of ${stack} undoes this, unless you also change its Compose file`,
     ...(rollback
-      ? ["the stack's other services stay as they are: to take back a whole release, roll back the stack"]
+      ? ["the stack's other services stay as they are; to take back a whole release, roll back the stack"]
       : []),
   ];
 }

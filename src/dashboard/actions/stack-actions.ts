@@ -108,7 +108,9 @@ async function begin(connection: Connection, plan: DeploymentPlan, command: stri
   const signal = AbortSignal.timeout(BEGIN_MS);
   const id = await submitDeployment(connection, plan, { now: Date.now, signal });
   if (id === undefined)
-    throw new ClientError(`the managers cannot carry out this rollback by themselves: run "${command}"`);
+    throw new ClientError(
+      `the managers cannot carry out this rollback by themselves; to roll back from a terminal, run "${command}"`,
+    );
   const request = { id, stack: plan.stack, cursor: "", hasSeenFailure: false, interrupts: false };
   for (;;) {
     const { deployment, cursor } = await connection.call(DeploymentsService.follow, request, BEGIN_MS);
@@ -118,7 +120,7 @@ async function begin(connection: Connection, plan: DeploymentPlan, command: stri
     if (state !== State.WAITING) return [];
     if (blocker || signal.aborted)
       return [
-        `the rollback waits for ${blocker ? blockerText(blocker) : "its turn"}, and is dropped if the stack changes meanwhile: see the stack's deployments`,
+        `the rollback waits for ${blocker ? blockerText(blocker) : "its turn"}, and is dropped if the stack changes meanwhile; see the stack's deployments`,
       ];
     request.cursor = cursor;
   }

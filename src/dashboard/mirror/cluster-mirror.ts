@@ -42,7 +42,7 @@ const MAX_SILENT_PROBES = 3;
 /** The age changes once a minute at most, because screen readers announce each new text. */
 function noLeaderText(forMs: number): string {
   const age = forMs < 120_000 ? "" : ` from at least ${humanDuration(forMs).replace(/^about /, "")} ago`;
-  return `the managers have no leader: nodes and tasks are shown as this manager's node sees them, the rest is the last agreed state${age}, and nothing can be changed until more than half of them are online`;
+  return `the managers have no leader; nodes and tasks are shown as this manager's node sees them, and the rest is the last agreed state${age}; nothing can be changed until more than half of the managers are online`;
 }
 
 export class ClusterMirror {
@@ -193,6 +193,6 @@ export class ClusterMirror {
 
   #explain(error: unknown): string {
     if (!(error instanceof TimeoutError)) return (error as Error).message;
-    return `the manager at ${this.#connection.address} does not answer: it is frozen, cut off or waiting for an election`;
+    return `the manager at ${this.#connection.address} does not answer; it is frozen, cut off or waiting for an election`;
   }
 }

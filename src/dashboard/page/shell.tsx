@@ -47,7 +47,7 @@ export function Shell({ onSignedOut }: { onSignedOut(reason: string, hadSession:
         </a>
         <Navigation view={route.view ?? "overview"} />
         <Account
-          onSignedOut={() => onSignedOut("you have signed out: to come back, open a new link or enter a token", true)}
+          onSignedOut={() => onSignedOut("you have signed out; to come back, open a new link or enter a token", true)}
         />
       </header>
       <main ref={main} tabIndex={-1} class={live.stale ? "content is-stale" : "content"}>

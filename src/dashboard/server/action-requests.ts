@@ -30,14 +30,15 @@ export class ActionRequests {
     return this.#run(context, action, async ({ apply, basis, confirmation }) => {
       if (basis !== planned) throw new OutdatedPlanError();
       if (confirmation !== undefined && body.confirmation !== confirmation) {
-        throw new HttpError(400, `nothing was changed: type ${confirmation} to confirm`);
+        throw new HttpError(400, `nothing was changed; type ${confirmation} to confirm`);
       }
       return { warnings: await apply() };
     });
   }
 
   async #run<T>(context: ActionContext, action: Action, use: (prepared: PreparedAction) => Promise<T>): Promise<T> {
-    if (this.#running >= MAX_CONCURRENT) throw new HttpError(429, "too many actions at once: try again in a moment");
+    if (this.#running >= MAX_CONCURRENT)
+      throw new HttpError(429, "too many actions are running at once; try again in a moment");
     this.#running++;
     try {
       return await use(await prepare(context, action));
@@ -70,7 +71,7 @@ function allowedAction({ canRestore }: Session, body: JsonObject): Action {
   const action = readAction(body);
   if (action.kind !== "restore" || canRestore) return action;
   const command = "tsctl dashboard token create --role operator --allow-restore NAME";
-  throw new HttpError(403, `this token cannot restore volumes: create another one with "${command}"`);
+  throw new HttpError(403, `this token cannot restore volumes; to create a token that can, run "${command}"`);
 }
 
 /** @throws HttpError */

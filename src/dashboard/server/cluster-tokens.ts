@@ -17,7 +17,7 @@ const LIST_TIMEOUT_MS = 10_000;
 const KNOWN_WAIT_MS = 1000;
 /** While the manager does not answer, the last list holds for this long, so that open tabs can say what has happened. */
 const GRACE_MS = 300_000;
-const ADVICE = 'create one on a manager with "tsctl dashboard token create NAME"';
+const ADVICE = 'to create a token on a manager, run "tsctl dashboard token create NAME"';
 
 /** A list of tokens that has been asked for. */
 interface Listing {
@@ -52,7 +52,7 @@ export class ClusterTokens implements Gate {
     const token = find();
     if (!token && this.#problem !== "") throw new HttpError(503, this.#problem);
     if (key === "") throw new HttpError(401, `a token is needed: ${ADVICE}`);
-    if (!token) throw new HttpError(401, `this token is wrong or was revoked: ${ADVICE}`);
+    if (!token) throw new HttpError(401, `this token is wrong or was revoked; ${ADVICE}`);
     if (token.expiresMs <= Date.now()) throw new HttpError(401, `this token has expired: ${ADVICE}`);
     return { name: token.name, role: token.role, ...(token.canRestore && { canRestore: true }) };
   }
@@ -83,7 +83,7 @@ export class ClusterTokens implements Gate {
       this.#problem = "";
     } catch (error) {
       const isExplained = error instanceof ClientError && !(error instanceof TimeoutError);
-      this.#problem = isExplained ? error.message : "this node's manager does not answer: try another manager";
+      this.#problem = isExplained ? error.message : "this node's manager does not answer; try another manager";
     }
     this.#askedMs = performance.now();
   }

@@ -137,7 +137,7 @@ export class Dashboard {
       this.#windowEndMs = performance.now() + RATE_WINDOW_MS;
     }
     const count = (this.#requests.get(name) ?? 0) + 1;
-    if (count > MAX_REQUESTS) throw new HttpError(429, "too many requests: try again in a few seconds");
+    if (count > MAX_REQUESTS) throw new HttpError(429, "too many requests; try again in a few seconds");
     this.#requests.set(name, count);
   }
 
@@ -150,7 +150,7 @@ export class Dashboard {
   ): Promise<void> {
     const own = [...this.#tabs.values()].filter((name) => name === session.name).length;
     if (own >= MAX_TABS_PER_NAME || this.#tabs.size >= MAX_TABS) {
-      throw new HttpError(429, "too many tabs show the dashboard: close some");
+      throw new HttpError(429, "too many tabs show the dashboard; close some of them");
     }
     // The browser may have left while its key was checked.
     if (request.socket.destroyed) return;

@@ -21,7 +21,7 @@ const RPC_STATUSES: Readonly<Record<number, number>> = {
 };
 
 /** What the page is told about a defect. The error itself may contain anything, so only the log gets it. */
-export const INTERNAL_ERROR = "internal error: see the log of the dashboard's server";
+export const INTERNAL_ERROR = "internal error; see the log of the dashboard's server";
 
 export function statusOf(error: ClientError): number {
   if (error instanceof HttpError) return error.status;

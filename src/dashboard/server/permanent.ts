@@ -37,7 +37,7 @@ const MAX_CONNECTIONS_PER_ADDRESS = 256;
 /** A new connection makes the server look for a renewed certificate, but no more often than this. */
 const RENEWAL_CHECK_MS = 1000;
 const NO_MANAGER =
-  "no manager runs on this node: it is a worker, is in no cluster, or its manager is starting; open the dashboard of a manager";
+  "no manager runs on this node; the node is a worker, is in no cluster, or its manager is starting; open the dashboard of a manager";
 
 export function openPermanentDashboard(options: PermanentOptions): PermanentDashboard {
   const { controlSocket, engineSocket, files, certificate, names, ...rest } = options;
@@ -77,7 +77,7 @@ function siteOf(served: () => X509Certificate, names: readonly string[]): Site {
     refuseHost: (host) =>
       isIP(host) !== 0 || names.includes(host) || served().checkHost(host) !== undefined
         ? undefined
-        : `${host} is not a name of this dashboard: add it with tswarmd --dashboard-name, or use an IP address`,
+        : `${host} is not a name of this dashboard; add the name with tswarmd --dashboard-name, or use an IP address`,
   };
 }
 

@@ -28,7 +28,7 @@ const MAX_DOWNLOADS = 3;
 let downloads = 0;
 
 export async function sendDownload(request: RangeRequest): Promise<void> {
-  if (downloads >= MAX_DOWNLOADS) throw new ClientError("too many logs are being downloaded: try again in a minute");
+  if (downloads >= MAX_DOWNLOADS) throw new ClientError("too many logs are being downloaded; try again in a minute");
   downloads++;
   await sendRange(request, MAX_FILE_LINES, MAX_FILE_LINE_LENGTH).finally(() => downloads--);
 }

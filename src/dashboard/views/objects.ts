@@ -47,16 +47,16 @@ function found<Found>(object: Found | undefined, message: string): Found {
 
 /** These return the object that the route's `id` names. @throws NotFoundError */
 export function routeService({ route, snapshot }: ViewContext): Service {
-  return found(snapshot().services.get(route.id ?? ""), "there is no such service: it may have been removed");
+  return found(snapshot().services.get(route.id ?? ""), "there is no such service; it may have been removed");
 }
 
 export function routeNode({ route, snapshot }: ViewContext): Node {
-  return found(snapshot().nodes.get(route.id ?? ""), "there is no such node: it may have been removed");
+  return found(snapshot().nodes.get(route.id ?? ""), "there is no such node; it may have been removed");
 }
 
 export function routeTask({ route, snapshot }: ViewContext): Task {
   return found(
     snapshot().tasks.get(route.id ?? ""),
-    "there is no such task: the cluster keeps only the last few tasks of each slot",
+    "there is no such task; the cluster keeps only the last few tasks of each slot",
   );
 }

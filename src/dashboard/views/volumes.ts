@@ -110,9 +110,11 @@ export function volumesData(snapshot: ClusterSnapshot, answers: Answers | undefi
     .filter(({ name, node, services, state }) => matches(() => [name, node, STATES[state].text, ...services]))
     .sort((a, b) => urgency(b) - urgency(a));
   const gaps = [
-    ...(snapshot.pins ? [] : ["the leader has not said which volumes are pinned"]),
+    ...(snapshot.pins ? [] : ["the leader has not reported which volumes are pinned"]),
     ...(nodes.length > MAX_ASKED_NODES
-      ? ["a cluster of this size lists its pinned volumes; a node's page leads to all of its own"]
+      ? [
+          "in a cluster of this size, only pinned volumes are listed; to see all volumes of a node, open that node's page",
+        ]
       : []),
     ...problems.slice(0, MAX_NAMED).map((problem) => cut(problem)),
   ];

@@ -16,7 +16,7 @@ export function expiringClientProblems({ expiringClients = [] }: ClusterSnapshot
       severity: "warning",
       subject: CLUSTER,
       summary: `the client certificate ${name} ${expiresMs > nowMs ? "expires" : "has expired"} at ${utcText(expiresMs)}`,
-      cause: `it made a change at ${utcText(usedMs)}, and nothing renews it: revoke it, issue a new one, and give that to its user`,
+      cause: `the certificate was used for a change at ${utcText(usedMs)}, and is not renewed automatically; revoke it, issue a new certificate, and give the new one to its user`,
       command: `${tsctl("cluster client-certificate --revoke", name)} && ${tsctl(`cluster client-certificate${flags} -o ${file}`, name)}`,
     };
   });

@@ -38,5 +38,12 @@ export function quorumProblems(snapshot: ClusterSnapshot): readonly Problem[] {
   const follower = managers.find(({ managerStatus }) => !managerStatus?.leader) ?? managers[0]!;
   const command = tsctl(worker ? "node promote" : "node demote", nodeArgument(snapshot, worker ?? follower));
   const summary = "the cluster loses its quorum if either manager fails";
-  return [{ ...atRisk, summary, cause: "it has two managers, and needs both: use one or three", command }];
+  return [
+    {
+      ...atRisk,
+      summary,
+      cause: "the cluster has two managers, and needs both for a majority; use one manager or three",
+      command,
+    },
+  ];
 }

@@ -59,7 +59,7 @@ function awaitedProblem(snapshot: ClusterSnapshot, { awaitedNodeIds, services }:
       severity: "error",
       affected: known(snapshot, unconfirmed),
       summary: `the recovered cluster waits for ${hosts}`,
-      cause: `${hosts} may have newer tasks or data than the cluster knows, so no task starts for ${waiting}; if a host is lost for good, remove its node, as with "${removal}"; to go on without waiting, run "tsctl recovery release NAME" for a service, and "tsctl volume pin NAME --node NODE" for a volume`,
+      cause: `${hosts} may have newer tasks or data than the recovered state has, so no task starts for ${waiting}; if a host is lost for good, remove its node, as with "${removal}"; to go on without waiting, run "tsctl recovery release NAME" for a service, and "tsctl volume pin NAME --node NODE" for a volume`,
       command: agentCommand(first),
     },
   ];
@@ -77,13 +77,13 @@ function newerCopyProblems(snapshot: ClusterSnapshot, recovery: Recovery | undef
     const isLost = !node || isDown(node);
     const ifLost =
       isLost && restore ? `; if that copy is lost for good, "${restore.command}" restores ${restore.backup}` : "";
-    const doubt = awaited ? `; ${hostOf(snapshot, awaited.id)} has not reported, and may have a still newer one` : "";
+    const doubt = awaited ? `; ${hostOf(snapshot, awaited.id)} has not reported, and may have an even newer copy` : "";
     const rivals = (recovery?.copies ?? [])
       .filter(({ volume, nodeId, isInUse }) => volume === name && isInUse && nodeId !== recoveryDoubt.nodeId)
       .flatMap(({ nodeId }) => snapshot.nodes.get(nodeId) ?? [])
       .map(
         (rival) =>
-          `; a task on ${hostOf(snapshot, rival.id)} uses another copy, so compare the copies first, and to keep that one, run "${tsctl("volume pin", name, "--node", nodeArgument(snapshot, rival))}"`,
+          `; a task on ${hostOf(snapshot, rival.id)} uses another copy, so compare the copies first; to keep that copy, run "${tsctl("volume pin", name, "--node", nodeArgument(snapshot, rival))}"`,
       );
     const next =
       node && (isLost ? agentCommand(node) : tsctl("volume pin", name, "--node", nodeArgument(snapshot, node)));
@@ -110,19 +110,19 @@ function newerVersionProblem(snapshot: ClusterSnapshot, services: readonly HeldS
     : "applies the settings that the cluster has now, which may open ports and routes";
   const isDisputed = services.every(({ id }) => recovery.confirmedServiceIds.includes(id));
   const word = isDisputed
-    ? `only ${hosts} reported the change, while another node runs what the cluster knows, so the hold also ends if you remove ${hosts} from the cluster`
-    : `${hosts} reported that`;
+    ? `only ${hosts} reported the change, while another node runs the recovered version; the hold therefore also ends if you remove ${hosts} from the cluster`
+    : `the change was reported by ${hosts}`;
   const repeat = stack
     ? `deploy the newest files of ${stack} from their folder`
     : isUnknown
       ? "create the service again"
-      : "repeat your last changes of it";
+      : "repeat your last changes to the service";
   return {
     ...problemAbout(KIND, stack ? namedSubject("stack", stack) : subjectOf(services[0]!), "recovery"),
     severity: "error",
     affected: stack ? known(snapshot, services) : [],
-    summary: `it is held as it runs, because it was ${isUnknown ? "created" : "changed"} after the time of the recovered state`,
-    cause: `${word}; the tasks of ${names} on ${hosts} are left as they are, and none is replaced if it ends or its host restarts; to settle that, ${repeat}; "${tsctl("recovery release", stack || name)}" ${giveUp}`,
+    summary: `it is held, because it was ${isUnknown ? "created" : "changed"} after the time of the recovered state`,
+    cause: `${word}; the tasks of ${names} on ${hosts} are left as they are, and none is replaced if it ends or its host restarts; to end the hold, ${repeat}; otherwise "${tsctl("recovery release", stack || name)}" ${giveUp}`,
     command: stack
       ? tsctl(isOfProject ? "up -p" : "stack deploy -c FILE", stack)
       : isUnknown

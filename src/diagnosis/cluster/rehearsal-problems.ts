@@ -16,7 +16,7 @@ export function rehearsalProblem({ tasks }: ClusterSnapshot): Problem | undefine
     severity: "warning",
     summary: "this cluster is a rehearsal",
     cause:
-      "it sends no notifications and orders no certificates, and tasks reach the outside only if their service is allowed to",
+      "a rehearsal is a test copy of a cluster, which sends no notifications and orders no certificates; its tasks can connect to outside hosts only if you allow that for their service",
     command: allowCommand(rehearsalOf(task)!, "SERVICE"),
   };
 }
@@ -25,7 +25,7 @@ export function rehearsalProblem({ tasks }: ClusterSnapshot): Problem | undefine
 export function rehearsalCause({ service }: ServiceCase, task: Task): Cause | undefined {
   const obstacle = confinementObstacle(task);
   if (obstacle === undefined) return undefined;
-  const text = `a rehearsal does not allow ${obstacle}; if you allow it, it can act with production's secrets`;
+  const text = `a rehearsal does not allow ${obstacle}; if you allow that, the service can act with production's secrets`;
   return { text, command: allowCommand(rehearsalOf(task)!, serviceName(service)) };
 }
 

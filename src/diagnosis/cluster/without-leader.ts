@@ -56,7 +56,7 @@ export function leaderlessProblems(snapshot: LeaderlessSnapshot, preferred: read
     .map((one) => serviceSubject(one).name);
   const summary = [
     down.length > 0 && `${hostsOf(snapshot, down)} cannot be reached from ${observerOf(snapshot)}`,
-    hurt.length > 0 && `${nameList(hurt.map(({ name }) => name))} ${hurt.length === 1 ? "lacks" : "lack"} replicas`,
+    hurt.length > 0 && `${nameList(hurt.map(({ name }) => name))} ${hurt.length === 1 ? "is" : "are"} missing replicas`,
   ];
   const silence =
     snapshot.leaderless.handshakeFault === undefined
@@ -95,8 +95,8 @@ function leaderProblem(snapshot: LeaderlessSnapshot, preferred: readonly Node[])
     unreachable.find((node) => !isDown(node)) ?? unreachable.find((node) => preferred.includes(node)) ?? unreachable[0];
   const wayOut =
     spare >= 0 && snapshot.leaderless.nodeId !== ""
-      ? "Enough of them answer, so they should elect a leader soon; if not, look for a slow or full disk in their logs"
-      : `Start, unlock or reconnect managers, and the cluster recovers by itself. If only ${observer} is cut off, the others may still have a leader. Only if they are lost for good, run "tsctl init --force-new-cluster" on one remaining manager: changes that it has not received are lost, and the others must never start again with their old state`;
+      ? "enough managers answer, so they should elect a leader soon; if they do not, look for a slow or full disk in their logs"
+      : `start, unlock or reconnect the missing managers, and the cluster recovers by itself; if only ${observer} is cut off, the other managers may still have a leader; only if they are lost for good, run "tsctl init --force-new-cluster" on one remaining manager; any changes that this manager has not received are then lost, and the other managers must never start again with their old state`;
   const ofCertificates =
     rejectedManagerText(snapshot, snapshot.leaderless) ?? expiredManagersText(snapshot, snapshot.leaderless);
   return {
@@ -104,7 +104,7 @@ function leaderProblem(snapshot: LeaderlessSnapshot, preferred: readonly Node[])
     severity: "error",
     affected: unreachable.map(nodeSubject),
     summary: `the managers have had no leader for at least ${humanDuration(Math.max(1000, snapshot.leaderless.forMs))}`,
-    cause: `${needed}${silent}. Tasks keep running, but nothing can be changed. ${ofCertificates ?? wayOut}`,
+    cause: `${needed}${silent}; tasks keep running, but nothing can be changed; ${ofCertificates ?? wayOut}`,
     command: !first
       ? "tsctl debug raft"
       : isDown(first) || isDockerNode(first.description)

@@ -74,8 +74,8 @@ export function destinationRefusal(
   const ofSandbox = sandboxOwner(snapshot, caller)!;
   const obstacle = whyNamesOpenNothing(snapshot, ofSandbox);
   if (obstacle) {
-    const found = `the names in ${ALLOW_TO_LABEL} open no address for ${serviceName(ofSandbox)}, because ${obstacle}`;
-    return byAddress(doubt, `${found}. No other entry allows ${withPort(call.address, call.port)}`);
+    const found = `the names in ${ALLOW_TO_LABEL} allow no connection for ${serviceName(ofSandbox)}, because ${obstacle}`;
+    return byAddress(doubt, `${found}; no other entry allows ${withPort(call.address, call.port)}`);
   }
   if (isOfListedName && opens(doubt, entriesFor(list, call.name!))) return undefined;
   // Any listed name may have had the same address.
@@ -83,7 +83,7 @@ export function destinationRefusal(
   if (isOfListedName) return whyNotOpened(doubt, call.name!);
   const extraHost = listedExtraHost(doubt);
   if (!extraHost) return unlisted(doubt);
-  const found = `${extraHost} is in ${ALLOW_TO_LABEL}, but ${serviceName(owner)} has its address ${call.address} as an extra host. Only a look-up in DNS opens an address`;
+  const found = `${extraHost} is in ${ALLOW_TO_LABEL}, but ${serviceName(owner)} has its address ${call.address} as an extra host; a listed name allows only the addresses that a DNS look-up returns`;
   return byAddress(doubt, found);
 }
 
@@ -145,16 +145,16 @@ function unlisted(doubt: Doubt): ListRefusal {
   if (plain.isMistake) return plain;
   const isHost = hostAddresses(snapshot, doubt).includes(address);
   if (node && !isHost && list.entries.some(({ addresses }) => addresses === HOST_GATEWAY)) {
-    const meaning = `${HOST_GATEWAY} stands only for the tunnel address of the task's own node, and for its tswarm0`;
-    return { ...plain, found: `${plain.found}. That address belongs to ${node}, but ${meaning}` };
+    const meaning = `${HOST_GATEWAY} stands only for two addresses of the task's own node, those of its tunnels and of its bridge tswarm0`;
+    return { ...plain, found: `${plain.found}; that address belongs to ${node}, but ${meaning}` };
   }
   if (hasNames && port?.port === 53 && isListed(address, readWorkload(owner.spec?.task).settings.dns.nameservers)) {
-    const meaning = `That name server needs an entry only for names that the list does not have`;
-    return { ...plain, found: `${plain.found}. ${meaning}` };
+    const meaning = `that name server needs an entry in the list only to resolve names that are not listed`;
+    return { ...plain, found: `${plain.found}; ${meaning}` };
   }
   if (!hasNames || node || !doubt.isRecorded || doubt.hasTaskEnded) return plain;
-  const reason = "No look-up of a listed name has given that address";
-  return { ...plain, found: `${plain.found}. ${reason}` };
+  const reason = "no DNS look-up of a listed name has returned that address";
+  return { ...plain, found: `${plain.found}; ${reason}` };
 }
 
 /** @param name a listed one, which has not opened the address at that port */
@@ -170,7 +170,7 @@ function whyNotOpened(doubt: Doubt, name: string): ListRefusal {
   if (node && !isProxyPort(doubt)) {
     return byAddress(
       doubt,
-      `${start} its address ${address} belongs to ${node}, where a name opens only the ports of the HTTPS proxy`,
+      `${start} its address ${address} belongs to ${node}, where a listed name allows only the ports of the HTTPS proxy`,
     );
   }
   if (entries.some((entry) => mayOpen(entry.name!, address))) {
@@ -181,12 +181,15 @@ function whyNotOpened(doubt: Doubt, name: string): ListRefusal {
   }
   // Any exact name stands for what one may open.
   if (!mayOpen(name.replace("*", "a"), address)) {
-    return byAddress(doubt, `${start} no name opens a link-local or reserved address such as ${address}`);
+    return byAddress(doubt, `${start} a listed name never allows a link-local or reserved address such as ${address}`);
   }
   if (isWildcard(name)) {
-    return byAddress(doubt, `${start} a wildcard opens no private address such as ${address}. An exact name would`);
+    return byAddress(
+      doubt,
+      `${start} a wildcard never allows a private address such as ${address}; an exact name would allow it`,
+    );
   }
-  return byName(`${start} only by a wildcard, which opens no private address such as ${address}`);
+  return byName(`${start} only by a wildcard, which never allows a private address such as ${address}`);
 }
 
 function byAddress(doubt: Doubt, found: string): ListRefusal {

@@ -51,7 +51,7 @@ export function whyRefused(callee: Service, all: readonly TaskListener[], wanted
   if (code === "other-family") {
     const open = listeners.filter((one) => !isOnLoopback(one));
     const [used, any] = wanted.isIpv6 ? ["IPv6", "[::]"] : ["IPv4", "0.0.0.0"];
-    return `${name} listens only on ${listed(open)}, and is called by ${used}; make it listen on ${any} too`;
+    return `${name} listens only on ${listed(open)}, but is called over ${used}; make it listen on ${any} too`;
   }
   if (code === "loopback-only") return onlyOnLoopback(callee, listeners);
   if (code === "other-protocol")

@@ -67,7 +67,7 @@ export function refusal(label: AllowLabel, service: Service, what: string, entry
   const name = serviceName(service);
   if (problem)
     return {
-      found: `the list of ${name} allows nothing: ${problem}`,
+      found: `the allow list of ${name} is invalid, and allows nothing: ${problem}`,
       remedy: `correct that label of ${name}`,
       isMistake: true,
     };

@@ -54,8 +54,8 @@ export function lookUpRefusal(
   if (entries.length > 0) return { found, ...allowing(ALLOW_TO_LABEL, listOwner(snapshot, caller)!, entries.join()) };
   const desktop = named.find((name) => DESKTOP_NAME.test(name));
   const remedy = desktop
-    ? `to call the node, add the extra host ${desktop}:host-gateway, and list host-gateway:PORT`
-    : "that is no host name, so look at the program's settings";
+    ? `to connect to the node, add the extra host ${desktop}:host-gateway, and add host-gateway:PORT to the list`
+    : "that is not a valid host name, so look at the program's settings";
   return { found, remedy };
 }
 
@@ -82,7 +82,7 @@ export function whyNamesOpenNothing(snapshot: ClusterSnapshot, { spec }: Service
   const { capabilityAdd, dns } = readWorkload(spec?.task).settings;
   const { privileged, privilegedHook = false } = readHostPrivileges(containerOf(spec?.task)?.labels ?? {});
   if (mayAdministerNetwork(privileged || privilegedHook, capabilityAdd)) {
-    return "it has the capability NET_ADMIN, with which it could forge answers";
+    return "it has the capability NET_ADMIN, with which it could forge DNS answers";
   }
   const servers = dns.nameservers.filter((one) => one !== RESOLVER_ADDRESS);
   const networks = serviceNetworks(spec).flatMap(({ target }) => snapshot.networks.get(target) ?? []);

@@ -111,7 +111,7 @@ function sharingNote({ services }: ClusterSnapshot, service: Service): string {
   const ownerOf = (one: Service): string => ownerName(one.spec?.task) ?? serviceName(one);
   const others = [...services.values()].filter((one) => one !== service && ownerOf(one) === ownerOf(service));
   return others.length > 0
-    ? ` (or this concerns ${nameList(others.map(serviceName))}, in the same network namespace)`
+    ? `; this may instead concern ${nameList(others.map(serviceName))}, in the same network namespace`
     : "";
 }
 
@@ -154,7 +154,7 @@ function overflow({ tasksOf, service }: Evidence, callee: Service): Fault | unde
   return {
     kind: "backlog-overflow",
     summary: `${who} ${isNow ? "drops" : "has dropped"} connections to port ${worst.port}`,
-    cause: `${serviceName(callee)} accepts connections too slowly: its backlog of ${worst.backlog} has overflowed ${counted(total, "time")} since its tasks started. Give it more workers or replicas, or a larger backlog`,
+    cause: `${serviceName(callee)} accepts connections too slowly: its backlog of ${worst.backlog} has overflowed ${counted(total, "time")} since its tasks started; give it more workers or replicas, or a larger backlog`,
     command: tsctl("top", serviceName(callee)),
   };
 }
@@ -166,7 +166,7 @@ function withoutWayOut({ snapshot, service, tasksOf }: Evidence): Fault | undefi
   return {
     kind: "connection-lost",
     summary: "it cannot reach outside addresses",
-    cause: `it has tried ${counted(unrouted, "time")}, but is only on internal networks (${nameList(networks.map(networkName))}). If it should, add one that is not internal`,
+    cause: `it has tried ${counted(unrouted, "time")}, but is only on internal networks (${nameList(networks.map(networkName))}); if the service should reach outside addresses, add a network that is not internal`,
     command: updateService(serviceName(listOwner(snapshot, service) ?? service), "--network-add", "NETWORK"),
   };
 }
@@ -205,25 +205,27 @@ function failedCall(evidence: Evidence, call: Call): Fault | undefined {
   });
   if (!isFailing) {
     return fault(
-      "they open, but their data is not acknowledged, as when the other side has vanished or large packets are lost",
+      "the connections open, but their data is not acknowledged; either the other side has vanished, or large packets are lost",
     );
   }
   if (to.kind === "localhost") return fault(onLocalhost(evidence, call));
   if (to.kind === "unused") {
     return fault(
-      "that address is in the subnet of an overlay network, where no task has it. Either the subnet hides an outside host, or the program has kept the address of an earlier task",
+      "that address is in the subnet of an overlay network, but no task has that address; either the subnet overlaps with that of an outside host, or the program has kept the address of an earlier task",
     );
   }
   if (!to.service) {
     const refusal = listRefusal(evidence, from.service, call);
     if (refusal) return fault(`${refusal.found}; ${refusal.remedy}`);
-    const onHost = to.kind === "node" ? "; a program on the host's 127.0.0.1 is out of a task's reach" : "";
+    const onHost =
+      to.kind === "node" ? "; a task cannot connect to a program that listens only on the host's 127.0.0.1" : "";
     if (refused > 0) return fault(`nothing listens there, or a firewall rejects them${onHost}`);
-    if (unreachable > 0) return fault("the host or a router has no way there, or a firewall rejects them");
+    if (unreachable > 0)
+      return fault("the host or a router has no route to that address, or a firewall rejects the connections");
     return fault(
       working(call) > 0
-        ? `${unanswered} got no answer in the last two minutes, and others did. The next step shows whether that lasts`
-        : "their first packet is never answered: a firewall drops it, or that host is down",
+        ? `${unanswered} got no answer in the last two minutes, while other connections worked; the suggested command shows whether they still fail`
+        : "their first packet is never answered; either a firewall drops it, or that host is down",
     );
   }
   if (startedTasks(snapshot, to.service).length === 0)
@@ -235,9 +237,15 @@ function failedCall(evidence: Evidence, call: Call): Fault | undefined {
     const share = deaf.length < tasks.length ? `in ${deaf.length} of ${tasks.length} tasks, ` : "";
     return fault(share + whyRefused(to.service, listenersOf(deaf), wanted));
   }
-  if (tasks.length === 0) return fault(`the listeners of ${to.name} were not read; the next step tests the way there`);
+  if (tasks.length === 0)
+    return fault(`the listening sockets of ${to.name} could not be read; the suggested command tests the path to them`);
   const full = unanswered > 0 ? overflow(evidence, to.service) : undefined;
-  return full ?? fault(`the listeners of ${to.name} do not explain that; the next step tests the way there`);
+  return (
+    full ??
+    fault(
+      `the listening sockets of ${to.name} do not explain the failure; the suggested command tests the path to them`,
+    )
+  );
 }
 
 /** A task that calls a published port is a client with the address of its node. */
@@ -266,7 +274,8 @@ function onLocalhost({ service, neighbours, tasksOf }: Evidence, { port, protoco
     return isTaken ? `it listens on ${listed(own)} now` : `it calls ${address}, but listens only on ${listed(own)}`;
   }
   const others = neighbours.filter((one) => on(one).length > 0).map(serviceName);
-  const hint = others.length > 0 ? `; ${nameList(others)} listens on that port, so use that name` : "";
+  const hint =
+    others.length > 0 ? `; ${nameList(others)} listens on that port, so connect to that name instead of localhost` : "";
   return `localhost is the task itself, where nothing listens on port ${port}${hint}`;
 }
 
@@ -306,7 +315,7 @@ function pastFailure(evidence: Evidence, caller: Service, callee: Service): Faul
   if (!hasNeverWorked || named.length > 0 || !areMany) return undefined;
   return {
     ...fault(
-      `${to} has refused ${counted(refusals, "connection")}, and has accepted none of ${from}. It listens on ${listed(listeners)}; the next step shows which port ${from} calls`,
+      `${to} has refused ${counted(refusals, "connection")}, and has accepted none from ${from}; it listens on ${listed(listeners)}; the suggested command shows which port ${from} calls`,
       0,
     ),
     command: tsctl("net inspect --watch", from),

@@ -109,7 +109,7 @@ export function refusedLookUps(
   return {
     kind: "connection-refused",
     summary: `its look-ups of ${namesText(names)} are refused`,
-    cause: `${found}. The last query was ${lastAge} ago. The list may be meant to refuse it; ${remedy}`,
+    cause: `${found}; the last query was ${lastAge} ago; this refusal may be intended; ${remedy}`,
     command: tsctl("net inspect", serviceName(service)),
   };
 }
@@ -162,7 +162,7 @@ function faultOf(service: Service, calls: readonly RefusedCall[]): RefusedCalls 
   return {
     kind: "connection-refused",
     summary: `its calls to ${end}${others} keep being refused`,
-    cause: `${refusal.found}. The list has refused ${what} in the last hour, most recently ${lastAge} ago. It may be meant to do that; ${refusal.remedy}`,
+    cause: `${refusal.found}; the list has refused ${what} in the last hour, most recently ${lastAge} ago; this refusal may be intended; ${refusal.remedy}`,
     command: tsctl("net inspect", serviceName(service)),
     covers: (call) => call.protocol === protocol && call.port === port && byPeer.has(call.address),
   };

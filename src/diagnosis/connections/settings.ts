@@ -46,7 +46,7 @@ export function isProxied(service: Service, host: string): boolean {
 }
 
 export function proxyAdvice(host: string): string {
-  return `HTTP_PROXY is set and NO_PROXY lacks ${host}, so most HTTP clients ask the proxy, which does not know that name`;
+  return `HTTP_PROXY is set and NO_PROXY does not list ${host}, so most HTTP clients ask the proxy, which cannot resolve that name`;
 }
 
 function variablesOf(service: Service): ReadonlyMap<string, string> {

@@ -40,7 +40,7 @@ export function unknownNames(serviceCase: ServiceCase, neighbours: readonly Serv
     const ofList = completionRefusal(snapshot, service, miss.name, portsBeside(service, name));
     const listNote = ofList ? `${ofList.found}; ${ofList.remedy}` : "";
     if (near) {
-      const otherwise = ofList?.command ? ` Otherwise, ${listNote}` : "";
+      const otherwise = ofList?.command ? `; otherwise, ${listNote}` : "";
       return fault(`no service on its networks has that name; did you mean ${near}?${otherwise}`);
     }
     if (name === "host.docker.internal") {
@@ -51,10 +51,10 @@ export function unknownNames(serviceCase: ServiceCase, neighbours: readonly Serv
     // A crawler or a mail server looks up many names that do not exist.
     if (name.includes(".")) {
       const refusal = nameRefusal(snapshot, service, miss.name, portsBeside(service, name));
-      const cause = refusal ? `${refusal.found}; ${refusal.remedy}` : "its name servers do not know it";
-      return wordsOf(service).has(name) ? fault(`its settings have that name, but ${cause}`) : [];
+      const cause = refusal ? `${refusal.found}; ${refusal.remedy}` : "its name servers cannot resolve it";
+      return wordsOf(service).has(name) ? fault(`its settings contain that name, but ${cause}`) : [];
     }
-    const others = shortest.length > 0 ? `; they have ${nameList(shortest)}` : "";
-    return fault(`no service on its networks has that name${others}${listNote && `. The list ${listNote}`}`);
+    const others = shortest.length > 0 ? `; the names on its networks are ${nameList(shortest)}` : "";
+    return fault(`no service on its networks has that name${others}${listNote && `; the list ${listNote}`}`);
   });
 }

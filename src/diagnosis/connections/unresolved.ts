@@ -36,7 +36,7 @@ export function nameRefusal(
   const isNameEnough = listedNames(list).length > 0 && isListable(name) && !whyNamesOpenNothing(snapshot, owner);
   if (!ofServer || !isNameEnough) return ofServer;
   return {
-    found: `${ALLOW_TO_LABEL} of ${serviceName(owner)} lists neither ${name} nor the name server ${nameservers[0]}. An entry for the name is enough, since the node looks up listed names`,
+    found: `${ALLOW_TO_LABEL} of ${serviceName(owner)} lists neither ${name} nor the name server ${nameservers[0]}; an entry for the name is enough, since the node looks up listed names`,
     ...allowing(ALLOW_TO_LABEL, owner, nameEntries(name, ports)),
   };
 }
@@ -62,7 +62,7 @@ export function completionRefusal(
     .map((domain) => `${name}.${domain.toLowerCase().replace(/\.$/, "")}`)
     .filter((full) => isListable(full) && patternsFor(list, full).length === 0)
     .filter((full) => refusesOtherNames(list) || nameRefusal(snapshot, caller, full));
-  const found = `${ALLOW_TO_LABEL} of ${serviceName(owner)} lets a search domain complete ${name} only to a listed name`;
+  const found = `${ALLOW_TO_LABEL} of ${serviceName(owner)} allows a search domain to be appended to ${name} only if the full name is listed`;
   if (refused.length > 0) {
     const { remedy, ...parts } = allowing(ALLOW_TO_LABEL, owner, nameEntries(refused[0]!, ports));
     return {

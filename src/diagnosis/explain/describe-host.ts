@@ -142,12 +142,18 @@ function unrouted(snapshot: ClusterSnapshot, { host, path }: Site, others: reado
   const why =
     others.length > 0
       ? {
-          cause: `the host's routes are only for ${nameList(others.map((route) => route.path))}; the label ${HTTP_PATH_LABEL} names a service's paths${off}`,
+          cause: `the host's routes are only for ${nameList(others.map((route) => route.path))}; the label ${HTTP_PATH_LABEL} sets the paths that a service serves${off}`,
           command: tsctl("service inspect", serviceName(servicesOf(others)[0]!)),
         }
       : {
-          cause: `no service has this name in its label ${HTTP_HOST_LABEL}; in a Compose file that belongs below deploy.labels${off}`,
+          cause: `no service has this name in its label ${HTTP_HOST_LABEL}; in a Compose file, that label belongs below deploy.labels${off}`,
           command: updateService("SERVICE", "--http-port", "PORT", "--http-host-add", host),
         };
-  return { ...about, kind: "route-missing", severity: "error", summary: "no service routes it", ...why };
+  return {
+    ...about,
+    kind: "route-missing",
+    severity: "error",
+    summary: "no service has a route for this address",
+    ...why,
+  };
 }

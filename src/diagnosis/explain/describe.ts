@@ -100,7 +100,7 @@ function describeService(rules: RuleRunner, service: Service): Description {
   const { slots, isComplete } = diagnosis;
   // The managers do not know what runs of a service that is held.
   const { summary, problems } = isHeld(snapshot, id)
-    ? { summary: "it is held since the cluster was recovered", problems: [] }
+    ? { summary: "it is held since the cluster was recovered, so the managers do not change its tasks", problems: [] }
     : diagnosis;
   const { byService, certificates } = routesOf(snapshot);
   const routes = byService.get(id) ?? [];
@@ -143,7 +143,7 @@ function asEntrance(problem: Problem): Problem {
     ...problem,
     severity: "warning",
     summary: `${problem.summary}, so published ports may not answer there`,
-    cause: `${problem.cause}. Until the node is back, it learns of no new task and no change of an allow list`,
+    cause: `${problem.cause}; until the node is back, it is not told of new tasks or of changes to allow lists`,
   };
 }
 

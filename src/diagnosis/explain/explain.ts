@@ -194,7 +194,7 @@ function unreadTasks(snapshot: ClusterSnapshot, survey: Survey | undefined): rea
     ([reason, some]) => `connections of ${nameList(some.map(({ task }) => shownTaskName(snapshot, task)))}: ${reason}`,
   );
   const older = (survey?.withoutRefusals ?? []).map((nodeId) => hostOf(snapshot, nodeId));
-  if (older.length > 0) reasons.push(`connections that were refused earlier: no history from ${nameList(older)}`);
+  if (older.length > 0) reasons.push(`no history of refused connections from ${nameList(older)}`);
   return reasons.map((reason) => ({ source: "agent", reason }));
 }
 

@@ -43,8 +43,8 @@ export function bypassedRoutes({ service }: ServiceCase, own: readonly HttpRoute
   const { targetPort } = found[0]!.port;
   return {
     severity: "warning",
-    summary: `a published port leads past the access rules of ${nameList(found.map(({ name }) => name))}`,
-    cause: `port ${targetPort} of its tasks is also published on all addresses; remove that, or publish it on a private address`,
+    summary: `a published port bypasses the access rules of ${nameList(found.map(({ name }) => name))}`,
+    cause: `port ${targetPort} of its tasks is also published on all addresses; remove the published port, or publish it only on a private address`,
     command: updateService(serviceName(service), "--publish-rm", String(targetPort)),
   };
 }
@@ -68,7 +68,7 @@ export function withoutLogin({ snapshot, service }: ServiceCase, own: readonly H
   const login = serviceName(refused[0]!.login);
   return {
     severity: "error",
-    summary: `nobody is let in to ${nameList(refused.map(({ name }) => name))}`,
+    summary: `nobody can log in to ${nameList(refused.map(({ name }) => name))}`,
     cause: `its login service ${login} has no active task`,
     command: tsctl("why", login),
     dependsOn: refused.map((one) => one.login.id),
@@ -92,7 +92,7 @@ export function lostMiddlewares({ snapshot, service }: ServiceCase): RouteFault 
   return {
     severity: "warning",
     summary: "the HTTPS proxy does not apply its Traefik middlewares",
-    cause: `${readable(snapshot, text)}; add the labels for that, or remove Traefik's if you do not need it`,
+    cause: `${readable(snapshot, text)}; add the equivalent tswarm labels, or remove Traefik's labels if you do not need the middleware`,
     command: tsctl("ingress convert", serviceName(service)),
   };
 }

@@ -38,8 +38,11 @@ export function certificateFault(
   const help = problem
     ? { cause: readable(snapshot, causeText(certificate, nowMs)), command: commandOf(problem.cause, host) }
     : secret === undefined
-      ? { cause: "the leader is obtaining a new one", command: LIST_INGRESS }
-      : { cause: `it comes from secret ${secret}, which nothing renews: put a new one in a secret`, command: replace };
+      ? { cause: "the leader is obtaining a new certificate", command: LIST_INGRESS }
+      : {
+          cause: `the certificate comes from secret ${secret}, and is not renewed automatically; put a new certificate in a secret`,
+          command: replace,
+        };
   return {
     likeness: `${state === "valid" ? "due" : "missing"}/${problem?.cause ?? secret ?? ""}`,
     problem: {

@@ -59,7 +59,7 @@ export function checkProblems(
     isServed && !result.hasPassed && `another task serves the ${isHostless(result) ? "clients" : "visitors"}`,
     isRejection(result.status) && HOST_HINT,
     isQuiet && looksLikeStart(result) && "the program may still be starting",
-    rollBack && mayMigrateSchema && "before a rollback, see in its log that it is not migrating its data",
+    rollBack && mayMigrateSchema && "before a rollback, check in the log that the program is not migrating its data",
     (isLostPage(result.status, result.goodStatus) || !result.hasPassed) && !isQuiet && labelNote(result),
   ];
   const text = notes.filter(Boolean).join("; ") + sidecarNote(serviceCase);
@@ -107,7 +107,7 @@ export function doubtfulAnswers(serviceCase: ServiceCase, slots: readonly Slot[]
     fault(
       passing.filter(({ result }) => isUnknownPath(result)),
       "the path of its route check is not found",
-      "that counts as a pass, but the path may be misspelled",
+      "the check counts that as a pass, but the path may be misspelled",
     )
   );
 }
@@ -132,7 +132,7 @@ function uncheckedTasks(serviceCase: ServiceCase, slots: readonly Slot[], summar
     ...about(serviceCase),
     severity: "warning",
     summary: `${summary}, and a new task has yet to pass its route check`,
-    cause: `the last result of the task before it was: ${answersText(snapshot, failed)}`,
+    cause: `the previous task's last result was that ${answersText(snapshot, failed)}`,
     command: tsctl("service ps", serviceName(service)),
     pastTaskId: failed[0]!.task.id,
     isQuiet: true,
@@ -161,13 +161,13 @@ function holdsUpdate({ service }: ServiceCase, { task, result, hasWorked }: Chec
 
 function rotationNote({ result, isInRotation, isServed }: CheckAnswer): string {
   if (!isInRotation)
-    return result.hasPassed ? ", and is out of rotation" : "; as a new task, it gets no requests until it passes";
-  if (isHostless(result)) return ", and stays in rotation because the service has no route";
-  return `, and stays in rotation because ${isServed ? "most tasks fail" : "no task passes"}`;
+    return result.hasPassed ? ", and gets no requests" : "; as a new task, it gets no requests until it passes";
+  if (isHostless(result)) return ", and still gets requests because the service has no route";
+  return `, and still gets requests because ${isServed ? "most tasks fail" : "no task passes"}`;
 }
 
 function labelNote(result: CheckResult): string {
-  return `the label ${checkLabel(result)} sets another path for the check, or "none"`;
+  return `the label ${checkLabel(result)} sets another path for the check, and the value "none" turns the check off`;
 }
 
 function checkLabel({ route }: CheckResult): string {

@@ -114,7 +114,7 @@ export function byLastMinute(backend: BackendStatus): FailingRequests | undefine
   const { successes = 0, frontPageUnanswered: unanswered = 0 } = backend.lastMinuteOutcomes ?? {};
   const failed = errors + unanswered;
   if (requests === 0 || failed < MANY.perMinute || failed <= MANY.part * requests) return undefined;
-  const ofErrors = say`${errors} of ${requests} responses in the last minute had a status of 500 or more, from its tasks or from the HTTPS proxy when it got no answer from them`;
+  const ofErrors = say`${errors} of ${requests} responses in the last minute had a status of 500 or more; they came from its tasks, or from the HTTPS proxy when no task answered`;
   const ofUnanswered = say`${unanswered} of ${requests} requests in the last minute got no answer before the client gave up`;
   return {
     ...REQUESTS,
@@ -134,7 +134,7 @@ function afterRestart({ snapshot, service, nowMs }: ServiceCase, text: string): 
   const upMs = nowMs - running.reduce((first, task) => Math.min(first, changedMs(task)), nowMs);
   if (running.length === 0 || upMs >= COUNTED_MS) return undefined;
   return {
-    text: `${text}; the failures have stopped: its tasks started ${humanDuration(upMs)} ago, and the HTTPS proxy answers 503 while there is none`,
+    text: `${text}; the failures have stopped; its tasks started ${humanDuration(upMs)} ago, and the HTTPS proxy answers 503 while a service has no task`,
     command: tsctl("service ps", serviceName(service)),
   };
 }

@@ -46,7 +46,7 @@ export function ingressProblems(
   const why =
     proxies.size === 0
       ? { cause: readable(snapshot, `no node satisfies its constraints: ${constraints}`), command: tsctl("node ls") }
-      : { cause: "each node that is chosen for it is down", command: LIST_INGRESS };
+      : { cause: "every node that should run the HTTPS proxy is down", command: LIST_INGRESS };
   const summary = "the HTTPS proxy is enabled, but no node runs it";
   return [
     {

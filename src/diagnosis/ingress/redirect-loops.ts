@@ -20,8 +20,8 @@ export function redirectLoops(snapshot: ClusterSnapshot, routes: readonly HttpRo
   const { trustedProxies = [], proxyProtocol } = snapshot.ingress?.settings ?? {};
   // Any client can send that header, so no address is offered for trust.
   const advice = [
-    "a proxy in front ends TLS and passes the requests on by HTTP, but is not trusted, so its X-Forwarded-Proto is ignored",
-    ...(trustedProxies.length > 0 ? ["give its address together with the present trusted proxies"] : []),
+    "a proxy in front of the cluster terminates TLS and forwards the requests by HTTP; that proxy is not trusted, so its X-Forwarded-Proto header is ignored",
+    ...(trustedProxies.length > 0 ? ["list its address together with the proxies that are already trusted"] : []),
     ...(proxyProtocol ? ["if it sends the PROXY protocol, let it connect to port 443 instead"] : []),
   ];
   return [

@@ -39,7 +39,7 @@ export function clusterRefusalLines(snapshot: ClusterSnapshot): readonly string[
   const names = nameList(lacking.map(({ nodeId }) => hostOf(snapshot, nodeId)));
   return [
     ...refusalFindings(all, "").map((finding) => `The HTTPS proxy ${wordedFinding(finding).text}.`),
-    ...(lacking.length > 0 ? [`The access log is incomplete on ${names}: see "tsctl why NODE".`] : []),
+    ...(lacking.length > 0 ? [`The access log is incomplete on ${names}. To see why, run "tsctl why NODE".`] : []),
   ];
 }
 

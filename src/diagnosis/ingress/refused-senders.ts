@@ -44,13 +44,13 @@ function addressesOf(senders: readonly RefusedSender[]): readonly string[] {
 
 function unexpectedHeader(senders: readonly RefusedSender[], listed: readonly string[]): Advice {
   const start = senders.some(({ fault }) => fault === Fault.UNEXPECTED_HEADER)
-    ? "they begin with a header of the PROXY protocol"
-    : "on port 443 they begin with something other than TLS, probably a header of the PROXY protocol";
+    ? "the connections begin with a header of the PROXY protocol"
+    : "on port 443 the connections begin with something other than TLS, probably a header of the PROXY protocol";
   const [first, ...others] = addressesOf(senders);
   // Anybody can send the header, and a pasted command must not make the cluster believe a stranger.
   const added = others.length > 0 || isPublicAddress(first!) ? "ADDRESS" : first!;
   return {
-    cause: `${start}, but their sender is not listed. List it only if it is your load balancer, because it can then claim any client address`,
+    cause: `${start}, but their sender is not listed in --proxy-protocol-from; list the sender only if it is your load balancer, because it can then claim any client address`,
     command: tsctl(SET_SENDERS, [...listed, added].join(",")),
   };
 }
@@ -62,7 +62,7 @@ function missingHeader(senders: readonly RefusedSender[], listed: readonly strin
   const isInPrefix = addresses.some((address) => isListed(address, rest));
   return {
     cause:
-      "their sender is listed in --proxy-protocol-from, but sends no valid header. Switch the PROXY protocol on in " +
+      "their sender is listed in --proxy-protocol-from, but sends no valid header; enable the PROXY protocol in " +
       "the load balancer, for both ports and its health check, or take the address off the list",
     command: isInPrefix ? tsctl("ingress inspect") : tsctl(SET_SENDERS, rest.join(",")),
   };

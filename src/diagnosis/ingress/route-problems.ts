@@ -128,7 +128,7 @@ function unmetClaims({ snapshot, service }: ServiceCase, own: readonly HttpRoute
   const { hasRemedy } = readUnmetClaim(first);
   const remedy = hasRemedy
     ? ""
-    : `; change the labels of one of the services; with ${HTTP_WEIGHT_LABEL} on both they share a route`;
+    : `; change the labels of one of the services; with ${HTTP_WEIGHT_LABEL} on both services, they share the route`;
   return {
     severity: own.length === 0 ? "error" : "warning",
     summary: own.length === 0 ? "none of its routes is served" : "its routes are not served as its labels say",

@@ -52,7 +52,7 @@ export interface Routes {
 }
 
 export const INGRESS_UNKNOWN =
-  "no leader that knows the HTTPS proxy has answered: there is none, or it runs Docker or an earlier release";
+  "the leader has not reported on the HTTPS proxy; there may be no leader, or it runs Docker or an earlier release";
 
 const ROUTES = new WeakMap<ClusterSnapshot, Routes>();
 

@@ -35,7 +35,7 @@ export function unconvertedProblems(snapshot: ClusterSnapshot): readonly Problem
       severity: "warning",
       subject: serviceSubject(service),
       summary: "it has a Traefik router, but no route",
-      cause: `no service runs Traefik, and the HTTPS proxy ignores its ${names}: add the labels of a route, or set traefik.enable=false`,
+      cause: `no service runs Traefik, and the HTTPS proxy ignores its ${names}; add the labels of a route, or set traefik.enable=false`,
       command: tsctl("ingress convert", serviceName(service)),
     };
   });

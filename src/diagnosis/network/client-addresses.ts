@@ -28,7 +28,7 @@ export function clientAddressFindings(snapshot: ClusterSnapshot, service: Servic
   const names = (some: readonly Node[]) => nameList(some.map(({ id }) => hostOf(snapshot, id)).sort(byName));
   const finding = (clients: string, ports: readonly string[], reason: string): readonly SourceFinding[] => {
     const unique = [...new Set(ports)];
-    const text = `${clients} of ${unique.length === 1 ? "port" : "ports"} ${nameList(unique)} look like neighbours to its tasks, ${reason}`;
+    const text = `${clients} of ${unique.length === 1 ? "port" : "ports"} ${nameList(unique)} appear to its tasks with an internal address instead of their own, ${reason}`;
     return unique.length === 0 ? [] : [findingOf("data plane", "client-address", readable(snapshot, text), true)];
   };
 

@@ -45,7 +45,7 @@ function problemOf(snapshot: ClusterSnapshot, node: Node, closed: ClosedPort, ef
     subject: nodeSubject(node),
     affected: effect.services.map(serviceSubject),
     summary: `its firewall closes port ${portName(closed)}`,
-    cause: `${effect.text}: blocked by ${readable(snapshot, closed.blockedBy)}`,
+    cause: `${effect.text}; the port is blocked by ${readable(snapshot, closed.blockedBy)}`,
     command: tsctl("doctor --node", nodeArgument(snapshot, node)),
   };
 }

@@ -122,7 +122,7 @@ export function withDrift(
     if (!firewall) return problem;
     return {
       ...problem,
-      cause: `${problem.cause}; its firewall confirms that for ${firewall.cause}`,
+      cause: `${problem.cause}; its firewall has a rule against ${firewall.cause}`,
       command: firewall.command,
     };
   });

@@ -32,7 +32,9 @@ export function routeFaultProblems(snapshot: ClusterSnapshot): readonly Problem[
       const hurt = [...served.map(serviceSubject), ...(isTotal && !isIpv6 ? local : [])];
       if (!isTotal && hurt.length === 0) return [];
       const command = routeCommand(fault);
-      const advice = command ? "the command lasts until the host restarts" : routeRemedy(fault);
+      const advice = command
+        ? "the effect of the suggested command lasts only until the host restarts"
+        : routeRemedy(fault);
       const effect = isTotal
         ? "published ports and its tasks' outbound traffic"
         : "published ports for outside clients";

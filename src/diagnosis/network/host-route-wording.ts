@@ -42,7 +42,8 @@ export function routeCommand(fault: RouteFault): string | undefined {
 
 export function routeRemedy(fault: RouteFault): string {
   const { kind, address, wantedLink, link } = fault;
-  if (link === "") return routeCommand(fault) ?? 'look for the route that rejects them in "ip route show table all"';
+  if (link === "")
+    return routeCommand(fault) ?? 'look for the route that rejects the packets in "ip route show table all"';
   const words =
     kind === Kind.TO_TASKS
       ? `remove the route that "ip route show table all" has for that subnet, or ${CHOOSE_GATEWAY}`

@@ -53,7 +53,7 @@ function blackHoles(snapshot: ClusterSnapshot): readonly WordedProblem[] {
     severity: services.length > 0 ? "error" : "warning",
     affected: [...about.affected, ...services],
     summary: `large packets are lost ${between}`,
-    cause: `network ${networkName(network)} has an MTU of ${mtu}, but packets above ${passingBytes} bytes vanish, so connections open and then hang; the path between the hosts carries only ${pathMtu} bytes: repair it, or ${remedy}`,
+    cause: `network ${networkName(network)} has an MTU of ${mtu}, but packets above ${passingBytes} bytes are lost, so connections open and then hang; the path between the hosts carries only ${pathMtu} bytes; repair the path, or ${remedy}`,
     command: (!needsOption && lowerMtuCommand(node, pair)) || CHECK,
   };
   return [problem];

@@ -30,7 +30,7 @@ export function lostTcpProblems(snapshot: ClusterSnapshot): readonly Problem[] {
       affected,
       severity: affected.length > 0 ? "error" : "warning",
       summary: "its tunnels lose TCP",
-      cause: `ICMP reaches ${peers}, but TCP gets no answer: ${remedy}`,
+      cause: `ICMP reaches ${peers}, but TCP gets no answer; ${remedy}`,
       command: offload ? onHost(node, offload) : "tsctl net check",
     };
   });

@@ -115,11 +115,11 @@ function problemOf(
   const ofList = least > 0 ? completionRefusal(snapshot, service, miss.name) : undefined;
   if (!ofList) return problem;
   const listNote = `${ofList.found}; ${ofList.remedy}`;
-  if (least < UNRELATED) return ofList.command ? { ...problem, cause: `${problem.cause}. Also, ${listNote}` } : problem;
+  if (least < UNRELATED) return ofList.command ? { ...problem, cause: `${problem.cause}; also, ${listNote}` } : problem;
   return {
     ...problem,
     summary: `the name ${miss.name} is not found`,
-    cause: `${listNote}. In another stack, ${ofHolder}`,
+    cause: `${listNote}; in another stack, ${ofHolder}`,
     command: tsctl("service inspect --pretty", serviceName(service)),
   };
 }
@@ -174,7 +174,7 @@ function peersAdvice({ snapshot, service }: ServiceCase, { name }: MissedName): 
   const isAnyRunning = snapshot.tasksByService.get(service.id)?.some((task) => stateOf(task) === TaskState.RUNNING);
   if (!name.startsWith("tasks.") || isAnyRunning || publishesStartingTasks(service.spec)) return undefined;
   return {
-    cause: `lists only running tasks there, and has none. The label ${DNS_STARTING_TASKS_LABEL}=true lists them from their start`,
+    cause: `lists only running tasks under that name, and none is running; the label ${DNS_STARTING_TASKS_LABEL}=true also lists tasks that are starting`,
     command: updateService(serviceName(service), "--dns-starting-tasks"),
   };
 }
@@ -187,7 +187,7 @@ function scaleAdvice({ service }: Holder): Advice | undefined {
 function networkAdvice({ snapshot, service: asker }: ServiceCase, { service, name, network }: Holder): Advice {
   const attach = (one: Service, to: string) => updateService(serviceName(one), "--network-add", to);
   if (network && nodeLocalDriver(network)) {
-    const cause = `is on its node's network ${networkName(network)}, which has no names: use the node's address`;
+    const cause = `is on its node's network ${networkName(network)}, where service names do not resolve; use the node's address`;
     return { cause, command: tsctl("service ps", serviceName(service)) };
   }
   const note = stackOf(network ? asker : service) === undefined ? "" : " (add it in the Compose file too)";
@@ -199,7 +199,7 @@ function networkAdvice({ snapshot, service: asker }: ServiceCase, { service, nam
   const own = ofAsker.find((one) => stackOf(one) === stackOf(asker)) ?? ofAsker[0];
   const shared = own ? networkName(own) : `${serviceName(service)}-net`;
   const exists = [...snapshot.networks.values()].some((one) => networkName(one) === shared);
-  const cause = `has no network, and names resolve only on a shared one${note}`;
+  const cause = `has no network, and names resolve only on a shared network${note}`;
   const first = attach(service, name === serviceName(service) ? shared : `${shared},alias=${name}`);
   const command = own || asker === service ? first : { ...attach(asker, shared), after: [first] };
   return { cause, command: exists ? command : `${tsctl("network create", shared)} && ${commandLine(command)}` };

@@ -74,7 +74,7 @@ function problemOf(snapshot: ClusterSnapshot, all: readonly Reported[], nowMs: n
   const check = removal && isOutage && !refusal ? serverCheck(snapshot, node, address) : undefined;
   const inFile = configured && stackOf(configured) !== undefined ? " (also change dns in the Compose file)" : "";
   const advice = check
-    ? `. Check first that this server runs and can be reached. If it is gone for good: ${commandLine(removal!)}${inFile}`
+    ? `; check first that this server runs and can be reached; if it is gone for good: ${commandLine(removal!)}${inFile}`
     : "";
   // The list is at fault then, not the server. That page shows the names that were not found.
   const inspection = refusal && tsctl("net inspect", serviceName(owner!));

@@ -32,7 +32,7 @@ export function heldOnDownNodesText(snapshot: ClusterSnapshot, network: Network)
   const count = size === 1 ? "an address" : `${size} addresses`;
   const hosts = [...new Set(lost.map(({ nodeId }) => hostOf(snapshot, nodeId)))].sort();
   const which = hosts.length === 1 ? "which is down, until that node is" : "which are down, until those nodes are";
-  return `the cluster keeps ${count} for tasks on ${nameList(hosts)}, ${which} back or removed`;
+  return `the cluster reserves ${count} for tasks on ${nameList(hosts)}, ${which} back or removed`;
 }
 
 /** Whether a network has addresses that nothing holds. If a task still gets none, they are in quarantine. */

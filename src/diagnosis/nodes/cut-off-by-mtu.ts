@@ -13,7 +13,7 @@ export function cutOffCause(snapshot: ClusterSnapshot, { id }: Node): Partial<Pr
   for (const [node, { network }] of reportsOf(snapshot)) {
     const hole = network?.blackHoles.find(({ peerId, networkId }) => peerId === id && networkId === "");
     if (!hole || !node.managerStatus) continue;
-    const cause = `its agent runs, but packets above ${hole.pathMtu} bytes vanish between it and the manager ${hostOf(snapshot, node.id)}: repair the path, or lower the MTU of either host's interface`;
+    const cause = `its agent runs, but packets above ${hole.pathMtu} bytes are lost between the node and the manager ${hostOf(snapshot, node.id)}; repair the path, or lower the MTU of either host's interface`;
     return { cause, command: lowerMtuCommand(node, hole) ?? onHost(node, "ip link") };
   }
   return {};

@@ -15,20 +15,21 @@ export function expiryNote(node: Node, nowMs: number): string {
   const pem = node.certificate?.certificate.toString();
   const endMs = pem ? attempt(() => Date.parse(new X509Certificate(pem).validTo)) : undefined;
   if (endMs === undefined || endMs > nowMs) return "";
-  const expired = `. Its certificate expired at ${utcText(endMs)}`;
-  const first = node.managerStatus ? "demote it here, " : "";
-  const rejoin = (leave: string) => `${first}run "${leave}" there, join again with a token, and remove the old node`;
+  const expired = `; its certificate expired at ${utcText(endMs)}`;
+  const first = node.managerStatus ? "demote the node, " : "";
+  const rejoin = (leave: string) =>
+    `${first}run "${leave}" on its host, join again with a token, and remove the old node`;
   if (isDockerNode(node.description))
-    return `${expired}, and Docker cannot renew it: ${rejoin("docker swarm leave --force")}`;
-  return `${expired}. A running node renews it within the cluster's --cert-grace-period, or logs why not. If it cannot, ${rejoin("tsctl leave --force")}`;
+    return `${expired}, and Docker cannot renew it; ${rejoin("docker swarm leave --force")}`;
+  return `${expired}; a running node renews its certificate within the cluster's --cert-grace-period, or logs why it cannot; if it cannot, ${rejoin("tsctl leave --force")}`;
 }
 
 /** @returns the way out for managers that cannot elect a leader; undefined unless a certificate is seen to have expired */
 export function expiredManagersText(snapshot: ClusterSnapshot, view: Leaderless): string | undefined {
   if (view.expiredManagerIds.length === 0) return undefined;
   const hosts = nameList(view.expiredManagerIds.map((id) => hostOf(snapshot, id)).sort(byName));
-  const expired = `The manager certificate has expired on ${hosts}, unless a clock is wrong`;
+  const expired = `the manager certificate has expired on ${hosts}, unless a clock is wrong`;
   return view.lacksRootKey
-    ? `${expired}, and only a leader can ask the external CA for a new one. If too few managers with a valid one are left, stop all but one, and run "tsctl init --force-new-cluster" on it. The CA must accept its request despite the expiry. Workers then come back by themselves; the other managers must leave and join again`
-    : `${expired}. A manager renews its own, or logs why not: another manager may run an earlier release, which has to be upgraded, or know that it was removed`;
+    ? `${expired}, and only a leader can ask the external CA for a new certificate; if too few managers have a valid certificate, stop all managers but one, and run "tsctl init --force-new-cluster" on that manager; the CA must accept its request despite the expiry; the workers then come back by themselves; the other managers must leave and join again`
+    : `${expired}; a manager renews its own certificate, or logs why it cannot; the renewal fails if another manager runs an earlier release and needs an upgrade, or has recorded that this manager was removed`;
 }

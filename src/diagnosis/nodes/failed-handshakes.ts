@@ -7,7 +7,7 @@ import type { Problem } from "../problem.js";
 import { hostOf, onHost } from "../wording.js";
 import { expiryNote } from "./expired-nodes.js";
 
-const WAY_BACK = 'See "A root that fails handshakes" in docs/reference/security.md';
+const WAY_BACK = 'see "A root that fails handshakes" in docs/reference/security.md';
 
 /** @returns what replaces the usual cause and command of a node that is away; nothing unless its handshakes fail */
 export function handshakeCause(node: Node, nowMs: number): Partial<Problem> {
@@ -16,14 +16,14 @@ export function handshakeCause(node: Node, nowMs: number): Partial<Problem> {
   const expiry = expiryNote(node, nowMs);
   if (expiry) return { cause: failure + expiry };
   if (readNodeNotes(node.status).kind !== "rotation-handshake") {
-    return { cause: `${failure}. ${WAY_BACK}`, command: onHost(node, "tsctl info") };
+    return { cause: `${failure}; ${WAY_BACK}`, command: onHost(node, "tsctl info") };
   }
-  const cause = `${failure}. The root CA is being rotated, and the new root is the likely cause. Another rotation replaces it, and the nodes then renew their certificates. Those of tswarm 0.6.0 or earlier must be upgraded for that`;
+  const cause = `${failure}; the root CA is being rotated, and the new root is the likely cause; another rotation replaces that root, and the nodes then renew their certificates; nodes with tswarm 0.6.0 or earlier must be upgraded first`;
   return { cause, command: "tsctl ca --rotate" };
 }
 
 /** @returns the way out for managers that cannot elect a leader; undefined unless this manager's certificate fails */
 export function rejectedManagerText(snapshot: ClusterSnapshot, view: Leaderless): string | undefined {
   if (view.handshakeFault === undefined) return undefined;
-  return `The manager certificate on ${hostOf(snapshot, view.nodeId)} fails TLS handshakes (${view.handshakeFault}), and the manager has no key of a root CA that works. ${WAY_BACK}`;
+  return `the manager certificate on ${hostOf(snapshot, view.nodeId)} fails TLS handshakes (${view.handshakeFault}), and the manager has no key of a root CA that works; ${WAY_BACK}`;
 }

@@ -131,7 +131,7 @@ function neighbourProblem({ snapshot, node, host, usages, nowMs }: HostCase): Pr
     severity: "warning",
     affected: [serviceSubject(service), ...victims],
     summary: `service ${name} takes most of its CPU time`,
-    cause: `the host is saturated: ${name} uses ${cpus.toFixed(1)} of ${counted(host.cpus, "CPU")}, and tasks of ${nameList(victims.map((one) => one.name))} have to wait`,
+    cause: `the host's CPUs are fully used; the service ${name} uses ${cpus.toFixed(1)} of ${counted(host.cpus, "CPU")}, and tasks of ${nameList(victims.map((one) => one.name))} have to wait`,
     // An update would run a job again.
     command: isJob(service.spec)
       ? tsctl("top --type node", nodeArgument(snapshot, node))

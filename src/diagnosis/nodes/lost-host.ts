@@ -27,7 +27,7 @@ export function lostHostAdvice(snapshot: ClusterSnapshot, node: Node): LostHostA
   // After a recovery of the state, another node may have a copy that is newer than any backup.
   const mayBeElsewhere = snapshot.pins?.pins.some(({ nodeId, recoveryDoubt }) => nodeId === node.id && recoveryDoubt);
   return {
-    text: `; if the host is lost for good, "${command}" shows what has a backup, and restores that on other nodes`,
+    text: `; if the host is lost for good, "${command}" shows which volumes have a backup, and restores them on other nodes`,
     command: isHostSilent(node) && !mayBeElsewhere && snapshot.backups?.targets.length ? command : undefined,
   };
 }

@@ -98,7 +98,7 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     }
     const paths = pathNotesOf(node);
     if (paths.length > 0) {
-      const cause = `${paths.join("; ")}: a firewall probably blocks the tunnel, unless the host has just failed${natAdvice([...snapshot.nodes.values()])}`;
+      const cause = `${paths.join("; ")}; a firewall probably blocks the tunnel, unless the host has just failed${natAdvice([...snapshot.nodes.values()])}`;
       // The tunnels of a manager that reboots fail before it counts as down.
       const severity = isDrained && isUnreachable ? "warning" : "error";
       const more = { severity, affected: networkedServices(snapshot, node) } as const;
@@ -106,7 +106,7 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     }
     const family = tunnelFamily(node);
     if (family !== undefined && family !== clusterFamily) {
-      const cause = `its tunnels use IPv${family} and those of other nodes IPv${clusterFamily}, so their tasks cannot reach each other: start tswarmd there with an IPv${clusterFamily} address as --data-path-addr`;
+      const cause = `its tunnels use IPv${family} and those of other nodes IPv${clusterFamily}, so their tasks cannot reach each other; start tswarmd on this node with an IPv${clusterFamily} address as --data-path-addr`;
       const more = { severity: "error", affected: networkedServices(snapshot, node) } as const;
       add("family", "its tunnels use another address family", cause, onHost(node, "ip -brief address"), more);
     }
@@ -118,7 +118,8 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     }
     // COMPAT(0.3.0): such a node reports only that the disk of its state is full. Later ones name each disk.
     const disk = faultyDisksOf(node.description).length === 0 && diskProblem(node);
-    if (disk) add("disk", "the node lacks disk space", disk, tsctl("image prune --node", nodeArgument(snapshot, node)));
+    if (disk)
+      add("disk", "the node is short of disk space", disk, tsctl("image prune --node", nodeArgument(snapshot, node)));
     const balancer = nodeLabel(node, LOAD_BALANCER_PROBLEM_LABEL);
     if (balancer)
       add("balancer", "the node does not use the cluster's load balancer", balancer, onHost(node, "tsctl doctor"));
@@ -150,7 +151,7 @@ function natAdvice(nodes: readonly Node[]): string {
   const known = nodes.filter((node) => !isDown(node) && tunnelFamily(node) === 4);
   const inside = known.filter((node) => !isPublicAddress(dataPathAddress(node)));
   if (inside.length === 0 || inside.length === known.length) return "";
-  return `; or NAT hides ${nameList(inside.map(nodeName))}: give tswarmd there the public address as --data-path-addr`;
+  return `; another possible cause is NAT in front of ${nameList(inside.map(nodeName))}; if so, give tswarmd there the public address as --data-path-addr`;
 }
 
 function tunnelFamily(node: Node): 4 | 6 | undefined {

@@ -33,14 +33,14 @@ export function clockProblems(snapshot: ClusterSnapshot): readonly Problem[] {
     const skewMs = aheadMs - median.aheadMs;
     const effects = [
       "its logs have wrong times",
-      ...(node.managerStatus ? ["schedules run at wrong times while it leads"] : []),
-      ...(Math.abs(skewMs) > CERTIFICATE_SKEW_MS ? ["certificates may be refused when it connects again"] : []),
+      ...(node.managerStatus ? ["scheduled jobs run at wrong times while the node is the leader"] : []),
+      ...(Math.abs(skewMs) > CERTIFICATE_SKEW_MS ? ["certificates may be refused when the node connects again"] : []),
     ];
     return {
       ...problemAbout("clock", nodeSubject(node), "clock"),
       severity: "warning",
       summary: "its clock is wrong",
-      cause: readable(snapshot, `it is ${skewText(skewMs)} ${reference}: ${effects.join(", and ")}`),
+      cause: readable(snapshot, `it is ${skewText(skewMs)} ${reference}; ${effects.join(", and ")}`),
       command: onHost(node, "timedatectl set-ntp true"),
     };
   });
@@ -49,7 +49,7 @@ export function clockProblems(snapshot: ClusterSnapshot): readonly Problem[] {
     ...problemAbout("clock", CLUSTER, "clock"),
     severity: "warning",
     summary: "this computer and the cluster disagree about the time",
-    cause: `this computer is ${skewText(-median.aheadMs)} the cluster, so the ages that it shows are wrong; if its clock is right, set those of the nodes`,
+    cause: `this computer is ${skewText(-median.aheadMs)} the cluster, so the ages that it shows are wrong; if this computer's clock is right, correct the clocks of the nodes`,
     command: "date -u",
   });
 }
@@ -81,7 +81,7 @@ export function pauseProblems(snapshot: ClusterSnapshot): readonly Problem[] {
       severity: "warning",
       summary: `the host was paused ${count > 1 ? `${count} times, last ` : ""}for ${humanDuration(durationMs)}, ${humanDuration(ageMs)} ago`,
       cause:
-        "its agent stood still, as during a snapshot or migration of a virtual machine, a suspend or heavy swapping; it runs again, but its tasks may have been replaced",
+        "its agent was frozen, as happens during a snapshot or migration of a virtual machine, a suspend or heavy swapping; the agent runs again, but the node's tasks may have been replaced",
       command: tsctl(`events --since ${minutes}m --until 0s`),
     };
   });

@@ -44,7 +44,7 @@ export function unprovenMs(snapshot: ClusterSnapshot, { subject, awaitedSuccesse
 export function trafficEnding(snapshot: ClusterSnapshot, sent: SentProblem): string {
   if (!getsRequests(snapshot, sent.subject.id)) return UNROUTED;
   return unprovenMs(snapshot, sent) > 0
-    ? "hardly any request has failed for an hour, but it has too few visitors to show a repair"
+    ? "hardly any request has failed for an hour, but there are too few requests to be sure that the service works again"
     : "its requests no longer fail";
 }
 

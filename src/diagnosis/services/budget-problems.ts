@@ -20,7 +20,7 @@ export function budgetProblems({ snapshot, service }: ServiceCase): readonly Pro
     return {
       ...problemAbout("budget-wait", serviceSubject(service), `budget/${id}`),
       severity: "warning",
-      summary: `${shownTaskName(snapshot, budgetMember.task)} still runs on the drained node ${host}, so do not shut that down`,
+      summary: `${shownTaskName(snapshot, budgetMember.task)} still runs on the drained node ${host}, so do not shut that node down`,
       cause: budgetMember.wait!,
       command: tsctl("service ps", serviceName(service)),
     };

@@ -70,10 +70,10 @@ function pinnedTogether(serviceCase: ServiceCase, tasks: readonly Task[]): Crowd
   const host = hostOf(snapshot, last.nodeId);
   const target = nodeArgument(snapshot, free);
   const directory = volumeUses(last).find(({ name }) => directoryOf(name) !== undefined)?.name;
-  const how = directory ? `; a directory of a host is not moved: ${movingByRestore(directory, target)}` : "";
+  const how = directory ? `; a directory of a host cannot be moved; ${movingByRestore(directory, target)}` : "";
   return {
-    summary: `its members ${nameList(crowded.map((task) => shownTaskName(snapshot, task)))} share node ${host}`,
-    cause: `their volumes are on ${host}, so they stop together when it fails or is drained, and ${hostOf(snapshot, free.id)} has no member${how}`,
+    summary: `its replicas ${nameList(crowded.map((task) => shownTaskName(snapshot, task)))} share node ${host}`,
+    cause: `their volumes are on ${host}, so they stop together when it fails or is drained, and ${hostOf(snapshot, free.id)} runs none of these replicas${how}`,
     command: directory ? tsctl("volume inspect", directory) : tsctl("volume move --to", target, pin.name),
   };
 }

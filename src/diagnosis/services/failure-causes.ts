@@ -61,7 +61,7 @@ export function failureCause(serviceCase: ServiceCase, task: Task): Cause {
   const program = image ? `image ${shortReference(image)}` : "its command";
   const command = serviceLogs(name);
   if (stateOf(task) === TaskState.COMPLETE) {
-    const text = `${program} exits with status 0 and is started again: a server has to stay in the foreground, and a program that finishes needs the mode replicated-job`;
+    const text = `${program} exits with status 0 and is started again; a server has to stay in the foreground, and a program that finishes needs the mode replicated-job`;
     return { text, command: rollBackCommand(serviceCase) ?? command };
   }
   const { kind, reason, exitStatus: status, detail, output } = error;
@@ -73,7 +73,7 @@ export function failureCause(serviceCase: ServiceCase, task: Task): Cause {
   const meaning = detail ?? STATUS_MEANINGS[status];
   const exit = `${program} exits with status ${status}${meaning ? ` (${meaning})` : ""}`;
   const when = ranMs(task) < EARLY_MS ? "right after the start" : `after ${humanDuration(ranMs(task))}`;
-  const text = `${isJob(service.spec) || task.jobIteration ? "" : "it crashes: "}${exit} ${when}`;
+  const text = `${isJob(service.spec) || task.jobIteration ? "" : "it crashes, because "}${exit} ${when}`;
   return withCallees(serviceCase, { text, output, command }, rollBackCommand(serviceCase));
 }
 
@@ -114,7 +114,7 @@ function memoryCause({ snapshot, service }: ServiceCase, task: Task, isGuess: bo
   const limitBytes = task.spec?.resources?.limits?.memoryBytes ?? 0;
   const killed = `it ${isGuess ? "probably " : ""}runs out of memory and is killed`;
   if (limitBytes === 0) {
-    const text = `${killed}: it has no memory limit, and ${hostOf(snapshot, task.nodeId)} has no memory left`;
+    const text = `${killed}; it has no memory limit, and ${hostOf(snapshot, task.nodeId)} has no memory left`;
     return { text, command: hostKillCommand(snapshot, service, task) };
   }
   return {
@@ -164,7 +164,7 @@ export function exitedCause(serviceCase: ServiceCase, task: Task): Cause {
 /** Explains a slot whose last task is not replaced. */
 export function givenUpCause(serviceCase: ServiceCase, task: Task): Cause {
   const said = whyNotRestarted(task);
-  const why = task.annotations?.labels[NOT_RESTARTED_LABEL] ?? said ?? "its restart policy does not allow that";
+  const why = task.annotations?.labels[NOT_RESTARTED_LABEL] ?? said ?? "its restart policy does not allow a restart";
   const restart = updateService(serviceName(serviceCase.service), "--force");
   const state = stateOf(task);
   const isOwn = state >= TaskState.COMPLETE && state <= TaskState.REJECTED && state !== TaskState.SHUTDOWN;
@@ -201,7 +201,7 @@ export function silentPortCause({ snapshot, service }: ServiceCase, task: Task):
   const name = serviceName(service);
   if (silent.every((port) => port.endsWith(IPV6_MARK))) {
     const targets = silent.map((port) => port.slice(0, -IPV6_MARK.length)).join(", ");
-    const text = `IPv6 clients are refused: its ports are native, but its tasks listen on ${targets} over IPv4 only. Let the program listen on [::] too, or return to the relay`;
+    const text = `IPv6 clients are refused, because its tasks listen on ${targets} over IPv4 only; its label tswarm.ports.ipv6=native sends IPv6 straight to the tasks; let the program listen on [::] too, or remove that label so that the node relays IPv6 to IPv4`;
     return { text, command: updateService(name, "--label-rm", NATIVE_IPV6_LABEL), isTotal: false };
   }
   const ports = (task.endpoint?.ports ?? service.endpoint?.ports ?? []).map((port) => {
@@ -225,15 +225,15 @@ export function silentPortCause({ snapshot, service }: ServiceCase, task: Task):
   const start = `nothing listens on port ${silent.join(", ")} in its tasks${leads}`;
   const logs = serviceLogs(name);
   if (loopback.length > 0) {
-    const text = `${start}: the program has bound ${loopback.join(", ")} to localhost only, and has to listen on 0.0.0.0`;
+    const text = `${start}; the program has bound ${loopback.join(", ")} to localhost only, and has to listen on 0.0.0.0`;
     return { text, command: tsctl("service inspect", name), isTotal };
   }
-  if (listening.length === 0) return { text: `${start}: they listen on no port at all`, command: logs, isTotal };
+  if (listening.length === 0) return { text: `${start}; the tasks listen on no port at all`, command: logs, isTotal };
   if (silent.some((port) => listening.includes(port))) {
-    const text = `clients do not reach port ${silent.join(", ")} in its tasks${leads}: the program has bound only one address, such as that of "hostname -i", or only IPv6, and has to listen on 0.0.0.0`;
+    const text = `clients do not reach port ${silent.join(", ")} in its tasks${leads}; the program has bound only one address, such as that of "hostname -i", or only IPv6, and has to listen on 0.0.0.0`;
     return { text, command: tsctl("service inspect", name), isTotal };
   }
-  const text = `${start}: they listen on ${listening.join(", ")}`;
+  const text = `${start}; the tasks listen on ${listening.join(", ")}`;
   const [port] = dead;
   const spare = listening.filter(
     (one) => one.endsWith(isRouteDead ? "/tcp" : `/${port?.protocol}`) && ports.every((p) => p.target !== one),

@@ -77,8 +77,8 @@ export function memoryKillProblem(serviceCase: ServiceCase, { problems }: Servic
     severity: "warning",
     summary:
       kills.length > 1
-        ? "its tasks are killed for memory again and again"
-        : "a task was killed for memory, and replaced",
+        ? "its tasks run out of memory and are killed again and again"
+        : "a task ran out of memory, and was killed and replaced",
     cause: `${text}; that happened ${often}to ${shownTaskName(snapshot, last)}, ${humanDuration(ageMs)} ago`,
     command,
     sinceMs: changedMs(first),

@@ -86,7 +86,7 @@ function closedCause(
   const which =
     allowed.length === 1
       ? `it can only run on ${host}, which`
-      : `none of the ${allowed.length} nodes that may run it takes it: ${host}`;
+      : `none of the ${allowed.length} nodes that may run it is available; for example, ${host}`;
   if (isSetAside(node)) {
     const text = `${which} is ${node.spec?.availability === Availability.DRAIN ? "drained" : "paused"}`;
     return { text, command: tsctl("node update --availability active", nodeArgument(snapshot, node)) };
@@ -119,8 +119,12 @@ function refusalCause(serviceCase: ServiceCase, task: Task, usable: readonly Nod
   }
   if (filters.has("host ports")) return hostPortCause(serviceCase, task, usable);
   if (filters.has("ingress proxy")) {
-    const text = "it publishes port 80 or 443 in host mode, which the HTTPS proxy has on every node that may run it";
-    return { text: `${text}: give it a route instead, or keep the two apart by constraints`, command: LIST_INGRESS };
+    const text =
+      "it publishes port 80 or 443 in host mode, which the HTTPS proxy uses on every node that may run the service";
+    return {
+      text: `${text}; give the service a route instead, or use constraints to keep it off the nodes of the HTTPS proxy`,
+      command: LIST_INGRESS,
+    };
   }
   if (filters.has("platform")) {
     const wanted = (task.spec?.placement?.platforms ?? []).map(({ os, architecture }) => `${os}/${architecture}`);

@@ -62,13 +62,13 @@ function obstacleText(snapshot: ClusterSnapshot, { image, reason, nodeIds }: Blo
   const registry = parseImage(image)?.domain;
   switch (reason) {
     case Reason.IMAGE_MISSING:
-      return `its registry no longer has ${shortReference(image)}: push it again, or deploy another`;
+      return `its registry no longer has ${shortReference(image)}; push the image again, or deploy another image`;
     case Reason.HELPER_FAILED:
-      return `the credential helper of ${hosts(snapshot, nodeIds)} gives no login that ${registry} accepts: repair it, or send a login`;
+      return `the credential helper of ${hosts(snapshot, nodeIds)} gives no login that ${registry} accepts; repair the helper, or send a login with --with-registry-auth`;
     case Reason.NO_LOGIN:
-      return `only other nodes have a login for ${registry}: start tswarmd with --credential-helper there too, or send a login`;
+      return `only other nodes have a login for ${registry}; start tswarmd with --credential-helper on every node, or send a login with --with-registry-auth`;
     default:
-      return `${registry} refuses the stored login: run "docker login ${registry}", and send the new one, or deploy a stack with --keep-images`;
+      return `${registry} refuses the stored login; run "docker login ${registry}" and send the new login with --with-registry-auth, or deploy a stack with --keep-images`;
   }
 }
 

@@ -54,8 +54,8 @@ export function primaryProblem(serviceCase: ServiceCase, slots: readonly Slot[],
     severity: "error",
     summary: `${summary}, but none is the primary`,
     cause: faulty
-      ? `no task gets its traffic: in ${placedTaskName(snapshot, faulty)}, ${error?.text}`
-      : "no task gets its traffic, because no running one passes its primary check",
+      ? `no task gets its traffic; in ${placedTaskName(snapshot, faulty)}, ${error?.text}`
+      : "no task gets its traffic, because no running task passes its primary check",
     output: error?.output,
     command: faulty ? tsctl("service inspect --pretty", name) : serviceLogs(name),
     sinceMs,
@@ -68,7 +68,7 @@ function lostNewPrimary({ snapshot }: ServiceCase, superseded: readonly Task[]):
   return {
     cause:
       `the primary check passes only in ${names}, whose successor is lost or has not been a standby for ` +
-      `${RESIGN_MS / 1000}s. Bring the successor back, or give up the writes that only it has`,
+      `${RESIGN_MS / 1000}s; bring the successor back, or give up the writes that only the successor has`,
     output: undefined,
     command: tsctl("task promote", superseded[0]!.id),
   };

@@ -55,14 +55,14 @@ export function withRepeatedFailures(
   // Prefer a task that ran for a while: those that fail right after it often fail only on its stale files or locks.
   const last = failed.find(hasLasted) ?? failed[0];
   const { text, output, command } = causeOf(serviceCase, last);
-  const which = last ? `, last to ${shownTaskName(snapshot, last)}` : "";
+  const which = last ? `, most recently ${shownTaskName(snapshot, last)}` : "";
   const problem: Problem = {
     ...problemAbout("repeated-failures", serviceSubject(service), "repeated-failures"),
     // The message about the first of these failures is the one about all.
     formerKey: `service/${service.id}/memory-kills`,
     severity: isDown ? "error" : "warning",
     summary: `its tasks fail again and again${isDown ? `, and ${summary}` : ""}`,
-    cause: `${text}; failures happened at least ${times.length} times${which}, ${humanDuration(nowMs - lastMs)} ago`,
+    cause: `${text}; tasks have failed at least ${times.length} times${which}, ${humanDuration(nowMs - lastMs)} ago`,
     output,
     command,
     sinceMs: times.at(-1),
@@ -97,7 +97,7 @@ function causeOf(serviceCase: ServiceCase, failed: Task | undefined): Cause {
   const name = serviceName(serviceCase.service);
   if (!failed) {
     const command = tsctl("events --since 48h --until 0s --filter", `service=${name}`);
-    return { text: "the tasks that failed have left the task history", command };
+    return { text: "the failed tasks are no longer in the task history", command };
   }
   const cause = failureCause(serviceCase, failed);
   // The service's log ends with the lines of the task that runs now.

@@ -37,7 +37,7 @@ export function restoredScheduleProblem({ schedules, services }: ClusterSnapshot
     severity: "warning",
     affected,
     summary: `the schedules of jobs are paused: ${nameList(affected.map(({ name }) => name))}`,
-    cause: "the cluster was restored from a backup; resume them when their data is back",
+    cause: "the cluster was restored from a backup; resume the jobs when their data is back",
     command: "tsctl job resume --restored",
   };
 }
@@ -77,7 +77,7 @@ export function scheduleProblems(serviceCase: ServiceCase): readonly Problem[] {
     problems.push({
       ...about("run", last.ended),
       summary: "its last run did not finish",
-      cause: `run ${last.number} was stopped for the next one, by the overlap setting replace`,
+      cause: `run ${last.number} was stopped when the next run was due, because the job's overlap setting is "replace"`,
       command: tsctl("job logs", name, String(last.number)),
     });
   }

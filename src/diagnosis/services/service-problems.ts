@@ -279,7 +279,7 @@ function pausedCause(serviceCase: ServiceCase): Pick<Problem, "cause" | "output"
   const awaited = report.cause?.blocker?.kind === "check" && snapshot.tasks.get(report.cause.blocker.taskId);
   if (awaited && checkResults(awaited).length > 0 && checkResults(awaited).every(passes))
     return {
-      cause: `${cause}; the task passes by now, so the update can go on`,
+      cause: `${cause}; the task now passes its route check, so the update can be resumed`,
       command: updateService(name),
     };
   return { cause: cause || "no reason is known", output: output && shown(output), command };

@@ -15,7 +15,7 @@ const AMPLE_MS = 600_000;
 /** Nothing tells a slow program from a wrong check, so the cause names both. @param ranMs for how long the task ran */
 export function withStartPeriod({ service }: ServiceCase, task: Task, ranMs: number, cause: Cause): Cause {
   if (task.annotations?.labels[NEVER_HEALTHY_LABEL] === undefined) return cause;
-  const text = `${cause.text}; it was killed before it was ever healthy: if the check is right and the program starts slowly, it needs a longer start_period (--health-start-period)`;
+  const text = `${cause.text}; it was killed before it was ever healthy; if the check is right and the program starts slowly, it needs a longer start_period (--health-start-period)`;
   const periodMs = durationMs(readWorkload(task.spec).settings.healthcheck?.startPeriod, 0);
   if (periodMs >= AMPLE_MS) return { ...cause, text };
   const minutes = Math.max(LEAST_MINUTES, Math.ceil((2 * ranMs) / 60_000));

@@ -82,8 +82,8 @@ const LIMITS: readonly Limit[] = [
       [
         zombiesNote(task),
         needsInit(task)
-          ? "its first process does not reap them, as an init would"
-          : "their parent has to wait for them",
+          ? "its first process does not reap them, which an init process would do"
+          : "their parent process has to reap them with wait()",
         ...(task.forksRefused ? [forksNote(task)] : []),
       ].join("; "),
     flags: (task) => (needsInit(task) ? ["--init"] : undefined),

@@ -35,7 +35,10 @@ function problemOf(snapshot: ClusterSnapshot, tasks: readonly Task[]): Problem {
   const effect = isReplaced ? ", and runs beside its replacement" : isAwaited ? ", and its replacement waits" : "";
   const { text, output } = hasFault(task)
     ? taskError(snapshot, task)
-    : { text: "it outlasts its grace period, as a process does that is frozen or waits for a disk", output: undefined };
+    : {
+        text: "it still runs after its stop grace period; the process may be frozen, or waiting for a disk",
+        output: undefined,
+      };
   const more = tasks.length > 1 ? ` (and ${tasks.length - 1} more)` : "";
   return {
     kind: "task-unstopped",

@@ -21,7 +21,7 @@ export const BACKUPS: Source<BackupOverview> = {
     !snapshot.backups &&
     (!target || concernedServices(snapshot, target).some(hasVolume)) && {
       source: "backups",
-      reason: "no leader that knows backups has answered, or this certificate may not list them",
+      reason: "the leader has not reported on backups, or your client certificate may not list them",
     },
   outdatedBy: () => ["service", "tswarm.volume-pin", ...RECORDS],
   // Backups become overdue without a write.

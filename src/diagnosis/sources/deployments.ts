@@ -22,7 +22,7 @@ export const DEPLOYMENTS: Source<ListDeploymentsResponse> = {
     target?.kind === "stack" &&
     !deployments && {
       source: "deployments",
-      reason: "no leader that carries out deployments has answered, or this certificate may not list them",
+      reason: "the leader has not reported on deployments, or your client certificate may not list them",
     },
   // Watches do not show the records, and a deployment may write a thousand services.
   outdatedBy: (last) => (last?.stacks.length ? [] : ["service"]),

@@ -12,7 +12,7 @@ export const IMAGES: Source<readonly ClusterImage[]> = {
     !snapshot.images &&
     concernedServices(snapshot, target).some(({ spec }) => clusterImagesOf(spec).length > 0) && {
       source: "images",
-      reason: "no leader that keeps images has answered",
+      reason: "the leader has not reported on the cluster's images",
     },
   outdatedBy: () => [],
   // Copies come and go without a write.

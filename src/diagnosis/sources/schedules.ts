@@ -12,7 +12,7 @@ export const SCHEDULES: Source<readonly ScheduleStatus[]> = {
   gap: (snapshot, target) =>
     concernedServices(snapshot, target).some((one) => asksForRuns(one) && !snapshot.schedules.has(one.id)) && {
       source: "schedules",
-      reason: "no leader that knows schedules has answered",
+      reason: "the leader has not reported on schedules",
     },
   outdatedBy: () => ["service", "tswarm.schedule", "tswarm.schedule-settings"],
   // The problem of a schedule also depends on the managers and the time, which its record does not show.

@@ -16,7 +16,7 @@ export function handoverProblem({ snapshot, service }: ServiceCase): Problem | u
   return {
     ...problemAbout("handover-unfinished", serviceSubject(service), "handover"),
     severity: "warning",
-    summary: "a deployment has stopped it for its successor, and has not finished",
+    summary: "an unfinished deployment has stopped it, so that another service can take its place",
     cause: [advice, ...wayBackNotes(wayBack)].join("; "),
     command: tsctl(wayBack?.services.length ? "stack rollback" : "stack history", stack),
     sinceMs: timestampMs(service.meta?.updatedAt),

@@ -15,8 +15,8 @@ export function pendingVariables(snapshot: ClusterSnapshot): readonly Problem[] 
     return {
       ...problemAbout("variables-pending", namedSubject("stack", project), "variables"),
       severity: "warning",
-      summary: `the change of ${pending.length === 1 ? "variable" : "variables"} ${names} waits for the next up`,
-      cause: `a stored value replaces no task by itself; to deploy it, run "${tsctl("up -p", project)}" in the project's folder`,
+      summary: `the change of ${pending.length === 1 ? "variable" : "variables"} ${names} has not been deployed yet`,
+      cause: `storing a value does not restart any task; to deploy the change, run "${tsctl("up -p", project)}" in the project's folder`,
       command: tsctl("env ls -p", project),
       sinceMs: Math.min(...pending.map(({ time }) => timestampMs(time))),
     };

@@ -32,8 +32,8 @@ export function releaseProblems(snapshot: ClusterSnapshot, nowMs: number): reado
     const lacking = new Set(behind);
     const canGoBack = !!wayBack?.services.length;
     const cause = [
-      `its deployment${author ? ` by ${authorText(author)}` : ""} ${ENDS[state] ?? "has not been finished by its client"}`,
-      `it has reached ${nameList(ahead)}, but not ${nameList(behind)}`,
+      `its deployment${author ? ` by ${authorText(author)}` : ""} ${ENDS[state] ?? "was not finished by the tsctl that started it"}`,
+      `the release was applied to ${nameList(ahead)}, but not to ${nameList(behind)}`,
       `deploy a version that works${canGoBack ? `, or return to release ${wayBack.release}` : ""}`,
       ...wayBackNotes(wayBack),
     ];
@@ -67,7 +67,7 @@ export function missingServices(snapshot: ClusterSnapshot): readonly Problem[] {
     return {
       ...problemAbout("service-missing", namedSubject("stack", stack), "missing"),
       severity: isNeeded ? "error" : "warning",
-      summary: `it lacks ${nameList(names)} of release ${release}`,
+      summary: `it is missing ${nameList(names)} of release ${release}`,
       cause: cause.join("; "),
       command: isRestorable ? tsctl(`stack rollback --to ${release}`, stack) : deployCommand(snapshot, stack),
       sinceMs: timestampMs(time),

@@ -81,7 +81,7 @@ function stackAdvice(snapshot: ClusterSnapshot, stack: string, step: ServiceComm
   const edit = LABEL_EDITS[flag]?.(value);
   if (edit) return { notes: [`${edit} deploy.labels ${place}`], command: deployCommand(snapshot, stack) };
   const key = COMPOSE_KEYS[flag] ?? "that setting";
-  return { notes: [`also change ${key} ${place}, or the next deployment of ${stack} undoes the command`] };
+  return { notes: [`also change ${key} ${place}, or the next deployment of ${stack} undoes the suggested command`] };
 }
 
 /** The service's own rollback stays where the stack has no release to restore, or that would not change the service. */

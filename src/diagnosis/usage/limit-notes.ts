@@ -28,7 +28,7 @@ export function measuredTasks(
 export function killsNote({ task, oomKills }: MeasuredTask): string {
   const { memoryBytes } = resourceLimits(task.spec);
   const limit = memoryBytes > 0 ? `its limit is ${formatBytes(memoryBytes)}` : "it has no limit";
-  return `the kernel has killed ${oomKills} of its processes for memory; ${limit}`;
+  return `the kernel has killed ${oomKills} of its processes for lack of memory; ${limit}`;
 }
 
 export function throttlingNote({ task, throttledPercent }: MeasuredTask): string {

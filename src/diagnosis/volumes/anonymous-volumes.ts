@@ -14,12 +14,12 @@ export function anonymousProblem({ snapshot, service }: ServiceCase): Problem | 
     const targets = anonymousData(task, snapshot.nodes.get(task.nodeId), service);
     if (targets.length === 0 || task.status?.state !== TaskState.RUNNING) continue;
     const fact = readable(snapshot, `task ${shownTaskName(snapshot, task)} has files in ${anonymousText(targets)}`);
-    const remedy = `copy them out, then mount a named volume there; if they are only a cache, give the mount the label ${VOLUME_SCOPE_LABEL}=${PER_NODE}`;
+    const remedy = `copy the files out, then mount a named volume there; if they are only a cache, give the mount the label ${VOLUME_SCOPE_LABEL}=${PER_NODE}`;
     return {
       ...problemAbout("anonymous-data", serviceSubject(service), "anonymous"),
       severity: "warning",
       summary: "it keeps files that are lost when a task is replaced",
-      cause: `${fact}, which no backup covers and an update, a crash or a move discards: ${remedy}`,
+      cause: `${fact}; no backup covers these files, and an update, a crash or a move discards them; ${remedy}`,
       command: tsctl("exec", task.id, "ls", "-l", targets[0]!),
     };
   }

@@ -49,7 +49,7 @@ export function backupProblems(snapshot: ClusterSnapshot, nowMs: number): readon
     if (problems.length <= MAX_ALIKE) return problems;
     const { subject, summary, cause } = problems[0]!;
     const joined = joinProblems(problems, key, "volumes have problems with their backups");
-    return { ...joined, dependsOn: [], cause: `${subject.name}: ${summary}: ${cause}` };
+    return { ...joined, dependsOn: [], cause: `${subject.name}: ${summary}; ${cause}` };
   });
   return [...ofStatuses, ...missingBackups(snapshot)];
 }
@@ -87,7 +87,9 @@ function problemOf(snapshot: ClusterSnapshot, status: BackupStatus, nowMs: numbe
       severity: "error",
       summary: "its backup keeps its services stopped",
       cause:
-        run.phase === Phase.STOPPING ? "a task that uses it does not stop" : "the last changes are still being read",
+        run.phase === Phase.STOPPING
+          ? "a task that uses the volume does not stop"
+          : "the last changes are still being read",
       command: `${backupCommand(status)} --cancel`,
       sinceMs: timestampMs(run.since),
     };

@@ -49,7 +49,7 @@ export function keptVolumeProblem({ snapshot, service, nowMs }: ServiceCase): Pr
       "a VOLUME of its image is empty in each new task",
       ...texts,
       ...more,
-      `kept volumes are deleted after a week, and the command brings ${which} back for good`,
+      `kept volumes are deleted after a week, and the suggested command brings ${which} back for good`,
     ].join("; "),
     command: { verb: "update", service: name, flags },
   };

@@ -45,7 +45,7 @@ function faultOf(
     return { kind: "move-failed", severity: "warning", summary, cause: error, command };
   }
   if (phase === Phase.SWITCHED && error !== "") {
-    const summary = `it has moved to ${toNodeName}, but its old copy still has its name`;
+    const summary = `it has moved to ${toNodeName}, but the clean-up after the move has failed`;
     return { kind: "move-stuck", severity: "warning", summary, cause: error, command: inspect };
   }
   if ((phase !== Phase.STOPPING && phase !== Phase.FINISHING) || ageMs < MAX_PAUSE_MS) return undefined;
@@ -53,7 +53,10 @@ function faultOf(
     kind: "move-stuck",
     severity: "error",
     summary: `its move to ${toNodeName} keeps its services stopped`,
-    cause: phase === Phase.STOPPING ? "a task that uses it does not stop" : "the last changes are still being copied",
+    cause:
+      phase === Phase.STOPPING
+        ? "a task that uses the volume does not stop"
+        : "the last changes are still being copied",
     command: tsctl("volume move --cancel", name),
   };
 }

@@ -28,7 +28,7 @@ export function secondServerProblems(snapshot: ClusterSnapshot): readonly Proble
         ...about,
         severity: "warning",
         summary: `a second server has run on ${data}`,
-        cause: `${container} could write the task's files until a moment ago: check the data`,
+        cause: `${container} could write the task's files until a moment ago; check the data`,
         command: tsctl("service logs", serviceName(service)),
       };
     }
@@ -36,7 +36,7 @@ export function secondServerProblems(snapshot: ClusterSnapshot): readonly Proble
       ...about,
       severity: "error",
       summary: `a second server runs on ${data}`,
-      cause: `${container} is no task, and writes the task's files, which corrupts a database: stop the container and whatever starts it, and check the data; if both may write, label the service ${AT_MOST_ONE_LABEL}=false`,
+      cause: `${container} is not a task of the cluster, but writes the same files as the task, which corrupts a database; stop the container and whatever starts it, and check the data; if both may write, label the service ${AT_MOST_ONE_LABEL}=false`,
       command: onHost(node, `docker stop ${quote(first.container)}`),
     };
   });

@@ -35,7 +35,7 @@ export function writerProblem({ snapshot, service }: ServiceCase): Problem | und
         ...problemAbout("two-writers", serviceSubject(service), "writers"),
         severity: "error",
         summary: `two servers write volume ${directoryOf(volume.name) ?? volume.name}`,
-        cause: `${names.join(" and ")} have the same files open, which corrupts a database: take a dump, stop one, and check the data; if one is no server, label its service ${AT_MOST_ONE_LABEL}=false`,
+        cause: `${names.join(" and ")} have the same files open, which corrupts a database; take a dump, stop one of the two tasks, and check the data; if one of them is not a database server and may share the files, give its service the label ${AT_MOST_ONE_LABEL}=false`,
         command: later.spec?.mode?.$case === "replicated" ? scale : tsctl("service ps", serviceName(later)),
       };
     }

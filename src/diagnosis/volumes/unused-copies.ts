@@ -104,9 +104,12 @@ function leftByReplicas(volume: VolumeCase, services: readonly Service[], arePin
   if (!running.some(hasTask)) {
     // The volume of a service that is stopped waits for it.
     if (running.length < services.length) return undefined;
-    return { services, cause: `service ${names} was scaled down, and uses it again when its replica returns` };
+    return { services, cause: `service ${names} was scaled down, and uses the volume again when its replica returns` };
   }
-  return { services, cause: `replicas of ${names} have a separate copy on each node, and have left there: ${stray}` };
+  return {
+    services,
+    cause: `replicas of ${names} have a separate copy on each node, and no longer run where these files are; ${stray}`,
+  };
 }
 
 /** Whether all replicas have their nodes, so that no task is about to return to a copy. */
@@ -128,7 +131,7 @@ function unnamedVolume(volume: VolumeCase, nowMs: number): UnusedData | undefine
   if (former.length > 0)
     return {
       services: former,
-      cause: `service ${nameList(former.map(serviceName))} no longer mounts it: mount it again to use its files`,
+      cause: `service ${nameList(former.map(serviceName))} no longer mounts the volume; to use its files, mount the volume again`,
     };
   const { stack } = copies[0]!;
   const wasUsed = !pin || pin.serviceIds.length + pin.spreadServices.length > 0;
@@ -139,12 +142,12 @@ function unnamedVolume(volume: VolumeCase, nowMs: number): UnusedData | undefine
   );
   if (all.some((service) => stackOf(service) === stack)) {
     const services = recent.filter((service) => stackOf(service) === stack);
-    const cause = `no service of stack ${stack} mounts it any more, so one that was renamed lacks its data: ${mountingAgain(name)}`;
+    const cause = `no service of stack ${stack} mounts the volume any more; if a service was renamed, it now runs without this data; ${mountingAgain(name)}`;
     return services.length > 0 ? { services, cause } : undefined;
   }
   const services = recent.filter((service) => isRenamed(service, stack, volume));
   if (services.length === 0) return undefined;
-  const cause = `stack ${stack} was removed, and if stack ${stackOf(services[0]!)} is the same under a new name, it lacks the data of ${name}: ${mountingAgain(name)}`;
+  const cause = `stack ${stack} was removed; if stack ${stackOf(services[0]!)} is the same stack under a new name, it runs without the data of ${name}; ${mountingAgain(name)}`;
   return { services, cause };
 }
 

@@ -100,7 +100,7 @@ test("an action that does not fit its service is refused in its plan", async (t)
   const wrong: readonly (readonly [Action, string])[] = [
     [
       { kind: "scale", serviceId, replicas: 2 },
-      "service agent is not replicated: its mode determines the number of tasks",
+      "service agent cannot be scaled, because it is not replicated; its mode determines the number of tasks",
     ],
     [{ kind: "update-image", serviceId, image: "app" }, "service agent runs no container, so it has no image"],
     [{ kind: "roll-back", serviceId }, "service agent does not have a previous spec"],
@@ -119,7 +119,7 @@ test("a node is drained and activated again", async (t) => {
     command: `tsctl node update --availability drain ${host}`,
     changes: [{ field: "availability", before: "active", after: "drain" }],
     effects: ["1 task of web moves to another node.", "The node gets no new tasks."],
-    warnings: ["no other node runs a task of web: requests fail until the new tasks have started"],
+    warnings: ["no other node runs a task of web, so requests fail until the new tasks have started"],
   });
   t.is(availability(), Availability.DRAIN);
   await perform({ kind: "activate", nodeId: task!.nodeId });

@@ -15,7 +15,7 @@ import { snapshotOf } from "../../../src/operations/snapshot/cluster-snapshot.js
 type PartialSpec = Parameters<typeof ServiceSpec.fromPartial>[0];
 type PartialPlan = Parameters<typeof PlanUpdateResponse.fromPartial>[0];
 
-const STOP_FIRST = "An old task stops before its successor starts.";
+const STOP_FIRST = "An old task stops before its replacement starts.";
 const CAREFUL = {
   parallelism: 2,
   delay: { seconds: 10 },
@@ -45,7 +45,7 @@ const UPDATES: readonly (readonly [
     { replaced: 2 },
     [
       "2 tasks are replaced, 2 at a time, 10 seconds apart.",
-      "An old task stops once its successor runs.",
+      "An old task stops once its replacement runs.",
       "If new tasks fail, the update is rolled back.",
     ],
     [],
@@ -117,15 +117,15 @@ test("a drain moves, strands or stops each task, and interrupts a single replica
     effects: [
       "3 tasks of api, cache and web move to other nodes.",
       "1 task of db stops and waits for this node, which has its volume.",
-      "1 task of logs stops and is not replaced: its service is global.",
+      "1 task of logs stops and is not replaced, because its service is global.",
       "The node gets no new tasks.",
     ],
-    warnings: ["no other node runs a task of cache: requests fail until the new tasks have started"],
+    warnings: ["no other node runs a task of cache, so requests fail until the new tasks have started"],
   });
 });
 
 test("a drain of the last available node stops everything", (t) => {
   t.deepEqual(drain(NodeState.DOWN).warnings, [
-    "no other node is ready and active: api, cache and web will stop and wait for one",
+    "no other node is ready and active, so api, cache and web will stop and wait for a node",
   ]);
 });

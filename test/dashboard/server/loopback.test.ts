@@ -128,7 +128,7 @@ test("a part that fails does not affect the others, and a view can change nothin
   t.deepEqual(await Promise.all(["names", "expected", "writing", "lines"].map((name) => tab.first(name))), [
     ["web"],
     "no such task: x",
-    "internal error: see the log of the dashboard's server",
+    "internal error; see the log of the dashboard's server",
     ["one", "two"],
   ]);
   t.regex(logged.join(), /views may not call \/docker.swarmkit.v1.Control\/RemoveService/);

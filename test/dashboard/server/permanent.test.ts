@@ -72,7 +72,7 @@ test("tokens open the dashboard in their roles, until they are revoked or expire
   const expired = await viewer.open();
   t.is(await outputOf(token("rm", "ann")), "ann");
   await until("the revoked token's stream ends", () => revoked.hasEnded);
-  t.regex((await operator.post("plan", action)).body.message, /^this token is wrong or was revoked: /);
+  t.regex((await operator.post("plan", action)).body.message, /^this token is wrong or was revoked; /);
   t.false(expired.hasEnded);
   await changeCluster(connection, (spec) => {
     const labels = withToken(

@@ -14,12 +14,13 @@ import { IngressStatus } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { ItemState, NodeObservation, type ObservedItem } from "../../../src/api/generated/tswarm/v1/link.js";
 import { NotificationsService } from "../../../src/api/generated/tswarm/v1/notifications.js";
 import { ScheduleStatus } from "../../../src/api/generated/tswarm/v1/schedules.js";
-import { clusterPage, explanationPage } from "../../../src/cli/why/page.js";
+import { clusterPage, explanationJson, explanationPage } from "../../../src/cli/why/page.js";
 import { describe } from "../../../src/diagnosis/explain/describe.js";
 import { chooseEvents, explain } from "../../../src/diagnosis/explain/explain.js";
 import type { Explanation, Target } from "../../../src/diagnosis/explain/explanation.js";
 import { findTarget } from "../../../src/diagnosis/explain/find-target.js";
 import { driftProblems } from "../../../src/diagnosis/network/drift-problems.js";
+import type { WordedProblem } from "../../../src/diagnosis/problem.js";
 import { leaderGaps } from "../../../src/diagnosis/sources/sources.js";
 import { takeSnapshot } from "../../../src/diagnosis/take-snapshot.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
@@ -254,6 +255,86 @@ test("sources that never answer are named, and their streams are closed", async 
   );
 });
 
+const CRASH: WordedProblem = {
+  kind: "tasks-failing",
+  key: "k",
+  severity: "error",
+  subject: { kind: "service", id: "s", name: "web" },
+  summary: "0 of 1 replicas run",
+  cause: "it crashes, because image web:1 exits with status 1; the service connects to db",
+  command: "tsctl service logs web",
+  sinceMs: NOW_MS - 14_000,
+  taskId: "t",
+};
+
+test("a problem says what failed in its first line, and has a line for each clause and command", (t) => {
+  const problem: WordedProblem = {
+    ...CRASH,
+    severity: "warning",
+    subject: { kind: "volume", id: "db", name: "db" },
+    summary: "its backup has failed",
+    cause: 'the dump command exited with status 1; the last backup is old; to list the backups, run "tsctl backup ls"',
+    output: "no role; try again",
+    command: "tsctl backup create db",
+  };
+  t.is(
+    clusterPage(snapshotOf({}), [problem], NOW_MS).split("\n\n")[0]!.trimEnd(),
+    `Warning about volume db: its backup has failed
+  Cause: the dump command exited with status 1.
+         The last backup is old.
+         To list the backups:
+           tsctl backup ls
+  Output: no role; try again
+  Since: 14 seconds ago
+  Next:  tsctl backup create db`,
+  );
+});
+
+test("a rule of a firewall keeps its semicolons", (t) => {
+  const cause = "blocked by nft chain in { policy drop; }";
+  t.true(clusterPage(snapshotOf({}), [{ ...CRASH, cause }], NOW_MS).includes(`  Cause: ${cause}.\n`));
+});
+
+test("the error in the log stands with its problem, and is no new key of the JSON", (t) => {
+  const output = { taskId: "t", task: "web.1", node: "h1", lines: ["    at main (app.js:1)"] };
+  const logs = { ...output, excerpt: ["Error: SECRET_KEY is empty"] };
+  const explanation: Explanation = {
+    subject: { kind: "service", id: "s", name: "web" },
+    verdict: "error",
+    summary: CRASH.summary,
+    problems: [CRASH],
+    findings: [{ source: "scheduler", isWrong: false, text: "its tasks are on h1" }],
+    history: [],
+    logs,
+    firstFailure: { ...logs, timeMs: NOW_MS - 14_000, exitCode: 1 },
+    unanswered: [],
+    command: CRASH.command,
+  };
+  t.is(
+    explanationPage(explanation, NOW_MS),
+    `Service web: 0 of 1 replicas run.
+
+Error: it crashes, because image web:1 exits with status 1.
+  The service connects to db.
+  The log of web.1 on h1 says:
+    | Error: SECRET_KEY is empty
+  Since: 14 seconds ago
+
+What the cluster knows:
+  scheduler  its tasks are on h1
+
+The first failure, 14 seconds ago on h1 with status 1, had the same output.
+
+Last output of web.1 on h1:
+  |     at main (app.js:1)
+
+Next step:
+  tsctl service logs web
+`,
+  );
+  t.deepEqual(explanationJson(explanation).logs, output);
+});
+
 test("a page fits 80 columns, controls no terminal, and ends with a command that can be pasted", (t) => {
   const long = `${"x".repeat(200)} \u001b[2J ${"word ".repeat(40)}`;
   const command = `tsctl service update --constraint-rm 'node.labels.zone==a b' --publish-add 8080:80 ${"s".repeat(40)}`;
@@ -276,7 +357,7 @@ test("a page fits 80 columns, controls no terminal, and ends with a command that
     ],
     findings: [{ source: "data plane", isWrong: true, text: long }],
     history: [{ timeMs: NOW_MS, message: long, author: "root on h1", warning: false }],
-    logs: { taskId: "t", task: "web.1", node: "h1", lines: [long] },
+    logs: { taskId: "t", task: "web.1", node: "h1", lines: [long, "end"], excerpt: [long] },
     unanswered: [{ source: "logs", reason: long }],
     command,
   };

@@ -77,7 +77,7 @@ const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> =
   ],
   "a certificate of a secret near its end": [
     having(certificate(8, { source: "secret:tls" })),
-    /^warning .* expires in 8 days \| it comes from secret tls.* \| tsctl service update --http-certificate secret:NEW web$/,
+    /^warning .* expires in 8 days \| the certificate comes from secret tls.* \| tsctl service update --http-certificate secret:NEW web$/,
   ],
   "many hosts with one cause": [
     serving([routed("web", { host: MANY.join() })], {
@@ -99,7 +99,7 @@ const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> =
   ],
   "a route to the wrong port": [
     serving([WEB], { tasks: [task(WEB, { message: silent })], lastMinute: [90, 90] }),
-    /^error web .* port 8000\/tcp in its tasks, the target of its HTTP routes: they listen on 3000\/tcp \| tsctl service update --http-port 3000 web$/,
+    /^error web .* port 8000\/tcp in its tasks, the target of its HTTP routes; the tasks listen on 3000\/tcp \| tsctl service update --http-port 3000 web$/,
   ],
   "many server errors": [
     serving([WEB], { lastMinute: [200, 30] }),
@@ -186,9 +186,9 @@ test("a URL is explained by the route that takes it", (t) => {
     [`${SHOP}/apiary`]: "routed to web, with 1 active task",
     "eu.example.com/api": "routed to any, with 1 active task",
     "docs.example.com/v2": "routed to any, with 1 active task",
-    "docs.example.org/v2": "no service routes it",
-    "a.b.example.com": "no service routes it",
-    "example.com": "no service routes it",
+    "docs.example.org/v2": "no service has a route for this address",
+    "a.b.example.com": "no service has a route for this address",
+    "example.com": "no service has a route for this address",
   };
   for (const [site, summary] of Object.entries(cases)) t.is(ofHost(objects, site).summary, summary, site);
 });

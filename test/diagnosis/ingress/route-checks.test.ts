@@ -71,7 +71,7 @@ const CASES: Readonly<Record<string, readonly [ClusterObjects, ...RegExp[]]>> = 
   "all pass, one with 404": [site([WELL, { ...WELL, status: 404 }])],
   "one of two fails": [
     site([WELL, BROKEN]),
-    /^sent error route-check: 2 of 2 replicas run, but 1 task fails its route check \| web.2 on h1 answers 500 at \S+ and is out of rotation \| tsctl service logs/,
+    /^sent error route-check: 2 of 2 replicas run, but 1 task fails its route check \| web.2 on h1 answers 500 at \S+ and gets no requests \| tsctl service logs/,
   ],
   "most fail, and so do requests": [
     site([BROKEN, WELL, BROKEN], ERRORS),
@@ -127,7 +127,7 @@ const CASES: Readonly<Record<string, readonly [ClusterObjects, ...RegExp[]]>> = 
   ],
   "the task has passed since the pause": [
     update(UpdateState.PAUSED, false, WELL),
-    /^sent warning update-stalled.* passes by now.* tsctl service update web$/,
+    /^sent warning update-stalled.* now passes its route check.* tsctl service update web$/,
   ],
   "an update was rolled back": [
     update(UpdateState.ROLLBACK_COMPLETED, true),

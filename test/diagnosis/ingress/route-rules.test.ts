@@ -72,7 +72,7 @@ test("a login service without tasks is a problem of the routes that ask it", (t)
   const objects = serving([WEB, login], { rules: { admin: { forwardAuth: { serviceId: login.id } } } });
   t.true(
     lines(objects).includes(
-      `error web | nobody is let in to ${SHOP}/admin | its login service sso has no active task | tsctl why sso`,
+      `error web | nobody can log in to ${SHOP}/admin | its login service sso has no active task | tsctl why sso`,
     ),
   );
   t.true(statuses(objects).includes(`${SHOP}/admin No login service`));

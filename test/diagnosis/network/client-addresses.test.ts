@@ -13,8 +13,10 @@ const many = (count: number) => Array.from({ length: count }, (_, index) => curr
 const BRIDGE = Network.fromPartial({
   spec: { annotations: { name: "bridge", labels: { [PREDEFINED_LABEL]: "true" } } },
 });
-const NAT = "all clients of port 25 look like neighbours to its tasks, since the routing mesh needs source NAT";
-const ENGINE = "IPv6 clients of port 26 look like neighbours to its tasks, where Docker's own proxy accepts them: h1";
+const NAT =
+  "all clients of port 25 appear to its tasks with an internal address instead of their own, since the routing mesh needs source NAT";
+const ENGINE =
+  "IPv6 clients of port 26 appear to its tasks with an internal address instead of their own, where Docker's own proxy accepts them: h1";
 
 const CASES: readonly (readonly [
   title: string,
@@ -30,7 +32,9 @@ const CASES: readonly (readonly [
   [
     "an earlier release",
     [current("h1"), node("h2", {}, EARLIER), node("h3", {}, { ...EARLIER, "tswarm.addresses": "eth0=fe80::1,lo=::1" })],
-    ["IPv6 clients of ports 25, 26 look like neighbours to its tasks, until you upgrade h2"],
+    [
+      "IPv6 clients of ports 25, 26 appear to its tasks with an internal address instead of their own, until you upgrade h2",
+    ],
   ],
 ];
 

@@ -212,7 +212,10 @@ for (const [name, measured] of [
 ] as const) {
   test(`no init is advised for zombies ${name}`, (t) => {
     const [problem] = findProblems(cluster({}, [measured]), NOW_MS);
-    t.regex(`${problem?.cause} | ${problem?.command}`, /their parent has to wait for them \| tsctl task top \w+$/);
+    t.regex(
+      `${problem?.cause} | ${problem?.command}`,
+      /their parent process has to reap them with wait\(\) \| tsctl task top \w+$/,
+    );
   });
 }
 
@@ -247,7 +250,7 @@ test("the page of a service shows kills and throttling that are no problem", (t)
   t.deepEqual(
     findings.flatMap(({ source, text }) => (source === "agent" ? text : [])),
     [
-      "web.1: the kernel has killed 19 of its processes for memory; its limit is 64 MiB",
+      "web.1: the kernel has killed 19 of its processes for lack of memory; its limit is 64 MiB",
       "web.1: it is throttled 31% of the time at its limit of 0.25 CPUs",
     ],
   );

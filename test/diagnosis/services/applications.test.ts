@@ -153,7 +153,7 @@ const CASES: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> = {
   ],
   "a container outlasts its kill": [
     stopping({ changed: 100 }, { state: State.READY, desired: State.READY }),
-    /\nerror web \| .* its replacement waits \| .* outlasts its grace period/,
+    /\nerror web \| .* its replacement waits \| .* still runs after its stop grace period/,
   ],
   "a task of a removed service does not stop": [
     { tasks: [...stopping({}).tasks!].slice(0, 1) },

@@ -79,7 +79,7 @@ test("a service without a primary is named, also when that was on a lost node", 
 for (const how of ["exited with status 127", "took longer than 3s"]) {
   test(`a primary check that ${how} is quoted, but its output is not sent`, (t) => {
     const { problems, sent } = examine({ ...STANDBY, err: `task: the primary check ${how}: sh: curl: not found` });
-    const cause = `no task gets its traffic: in db.1 on h1, the primary check ${how}`;
+    const cause = `no task gets its traffic; in db.1 on h1, the primary check ${how}`;
     t.like(problems, [{ cause, output: "sh: curl: not found" }]);
     t.deepEqual(sent, [cause]);
   });

@@ -112,7 +112,7 @@ test("the problem names the last failure, and is an error only while a replica i
     severity: "warning",
     summary: "its tasks fail again and again",
     cause:
-      "it crashes: image web:1 exits with status 1 after 10 minutes; failures happened at least 3 times, last to web.1, 5 minutes ago",
+      "it crashes, because image web:1 exits with status 1 after 10 minutes; tasks have failed at least 3 times, most recently web.1, 5 minutes ago",
     command: `tsctl service logs --tail 50 ${problem?.pastTaskId}`,
     sinceMs: NOW_MS + 11 * 60_000,
   });

@@ -43,7 +43,7 @@ test("members that share a node are named, with the move that separates them", (
   t.like(spread({ on: ["h1", "h2", "h1"], spec: MEMBERS }), [
     {
       severity: "warning",
-      summary: "its members db.1, db.3 share node h1",
+      summary: "its replicas db.1, db.3 share node h1",
       command: "tsctl volume move --to h3 data3",
     },
   ]);
@@ -65,7 +65,7 @@ test("services of a group that share a node are named once", (t) => {
   });
   t.deepEqual(
     findProblems(snapshot, NOW_MS).map(({ summary, command }) => [summary, command]),
-    [["its members e1.1, e3.1 share node h1", "tsctl volume move --to h3 e3"]],
+    [["its replicas e1.1, e3.1 share node h1", "tsctl volume move --to h3 e3"]],
   );
 });
 

@@ -49,7 +49,7 @@ test("a second drain waits until the first node's member is back, and why says s
   t.like(
     findProblems(snapshot, world.clock.now()).find(({ key }) => key.includes("/budget/")),
     {
-      summary: `db.2 still runs on the drained node ${second.nodeId}, so do not shut that down`,
+      summary: `db.2 still runs on the drained node ${second.nodeId}, so do not shut that node down`,
       cause: `db.1 has left ${first.nodeId}, which is drained, ${ONLY_ONE}`,
     },
   );

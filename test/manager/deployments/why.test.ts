@@ -86,7 +86,7 @@ for (const [title, repair] of [
     await shop.run("service scale -d shop_api=2");
     t.regex(
       await shop.why(""),
-      /stack shop: it has only a part of release 2 .* shop_db, but not shop_api.* tsctl stack rollback shop/,
+      /stack shop: it has only a part of release 2 .* shop_db, but not to shop_api.* tsctl stack rollback shop/,
     );
     await shop.run(typeof repair === "string" ? repair : shop.deploy(repair));
     t.deepEqual(await shop.halves(), []);

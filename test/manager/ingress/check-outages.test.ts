@@ -15,9 +15,7 @@ async function start(t: ExecutionContext, visitorsEvery: number, ...pages: reado
 test("one of two replicas hangs at eight requests a minute, and later the other", async (t) => {
   const site = await start(t, 7, "well", "well");
   site.replicas[1]!.page = "hung";
-  t.deepEqual(await site.play(120), [
-    `error: web.2 on h1 gives no answer within 10 s at ${URL}, and is out of rotation`,
-  ]);
+  t.deepEqual(await site.play(120), [`error: web.2 on h1 gives no answer within 10 s at ${URL}, and gets no requests`]);
   site.replicas[0]!.page = "hung";
   t.regex((await site.play(600)).join("\n"), /^error: each of web.1 on h1, web.2 on h1 .* because no task passes$/);
 });

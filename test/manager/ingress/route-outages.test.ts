@@ -200,7 +200,7 @@ test("an unchecked front page that fails beside /health is not resolved when its
 
   t.deepEqual(play(150, 5, health, ...times(9, [500, "/"])), ["error"]);
   t.deepEqual(play(3600, 5, health), []);
-  t.regex(play(200, 5, health).join(), /^hardly any request has failed for an hour, but it has too few visitors/);
+  t.regex(play(200, 5, health).join(), /^hardly any request has failed for an hour, but there are too few requests/);
 });
 
 test("100 deployments that each fail some requests send nothing", async (t) => {

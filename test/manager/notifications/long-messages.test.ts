@@ -136,7 +136,7 @@ const ERROR = "Error: service web: 0 of 1 replicas run";
 const AGAIN = "Still an error: service web: 0 of 1 replicas run";
 const RESOLVED = "Resolved: service web: 1 of 1 replicas run";
 const ROLLED_BACK = "Warning: service web: its update has failed, and was rolled back";
-const KILLED = "Warning: service web: a task was killed for memory, and replaced";
+const KILLED = "Warning: service web: a task ran out of memory, and was killed and replaced";
 const REPEATED = "Warning: service web: its tasks fail again and again";
 const CALM = "Resolved: service web: its tasks no longer fail";
 const CRASH = "task: non-zero exit (1)";
@@ -149,7 +149,7 @@ const CASES: readonly (readonly [string, readonly Stretch[], readonly string[], 
   ["each automatic rollback is sent, even if the next update follows at once", [[0.5, rolledBack(0)], [0.5, well], [9, rolledBack(60)]], [`0 ${ROLLED_BACK}`, `1 ${ROLLED_BACK}`]],
   ["a rollback that was asked for is none", [[10, rolledBack(0, true)]], []],
   ["a kill for memory every 11 minutes is one message", [[300, killedEvery(11)], [10, well]], [`12 ${KILLED}`]],
-  ["a kill every three hours is not sent each time", [[DAY, killedEvery(180)]], [`181 ${KILLED}`, "361 Warning: service web: its tasks are killed for memory again and again"]],
+  ["a kill every three hours is not sent each time", [[DAY, killedEvery(180)]], [`181 ${KILLED}`, "361 Warning: service web: its tasks run out of memory and are killed again and again"]],
   ["a crash every 11 minutes is one message, and a new version ends it", [[300, killedEvery(11, web, CRASH)], [10, well]], [`22 ${REPEATED}`, `301 ${CALM}`]],
   ["a failed health check every 5 hours is one message", [[DAY, killedEvery(300, web, UNHEALTHY)]], [`600 ${REPEATED}`]],
   ["crashes end after an hour without one", [[34, killedEvery(11, web, CRASH)], [70, killedEvery(11, web, CRASH)(34 * 60)]], [`22 ${REPEATED}`, `94 ${CALM}`]],
@@ -174,7 +174,7 @@ const CASES: readonly (readonly [string, readonly Stretch[], readonly string[], 
   ["the end of what was sent is not silenced", [[5, broken], [5, silenced(broken, SHOP)], [30, silenced(well, SHOP)]], [`0 ${ERROR}`, `11 ${RESOLVED}`]],
   ["a silence of another stack hides nothing", [[5, silenced(broken, { ...SHOP, objectName: "blog" })]], [`0 ${ERROR}`]],
   ["a silence of a stack covers its volumes", [[5, silenced({ ...well, ...failedBackup }, SHOP)]], []],
-  ["a silence of a stack covers no node", [[5, silenced({ ...well, ...down("h1") }, SHOP)]], [`0 ${NODE_DOWN}, and web lacks replicas`]],
+  ["a silence of a stack covers no node", [[5, silenced({ ...well, ...down("h1") }, SHOP)]], [`0 ${NODE_DOWN}, and web is missing replicas`]],
   ["a silence of a node covers what follows from its outage", [[5, silenced({ ...well, ...down("h1") }, H1)]], []],
   ["a silence of another kind hides nothing", [[5, silenced(down("h1"), { ...H1, problem: "clock" })]], [`0 ${NODE_DOWN}`]],
   ["a silence of a problem's id covers it whatever its cause", [[5, silenced(broken, { problem: `service/${web.id}/tasks` })]], []],

@@ -30,7 +30,7 @@ const FAULTS: readonly Fault[] = [
   {
     name: "a published port with the wrong target",
     cause: create("api", "-p 8081:80", listen("3000")),
-    problem: /^service api: .*nothing listens on port 80\/tcp.*they listen on 3000/,
+    problem: /^service api: .*nothing listens on port 80\/tcp.*the tasks listen on 3000/,
     command: /--publish-add 8081:3000 api$/,
     helps: "ends",
   },
@@ -100,7 +100,7 @@ const FAULTS: readonly Fault[] = [
       cluster.control(["network", "create", "--subnet", "10.77.0.0/29", "tiny"]);
       await create("crowded", "--replicas 8 --network tiny", SLEEP)(cluster);
     },
-    problem: /^network tiny: the network has no free addresses, and crowded lacks replicas/,
+    problem: /^network tiny: the network has no free addresses, and crowded is missing replicas/,
     command: /inspect tiny$/,
     helps: /10\.77\.0\.0\/29/,
   },

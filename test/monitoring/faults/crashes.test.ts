@@ -52,7 +52,7 @@ const FAULTS: readonly Fault[] = [
       await cluster.stopDaemon(firstFailure.node);
       await cluster.startDaemon(firstFailure.node);
       await cluster.untilReady();
-      t.regex(await untilPruned(cluster), /The first failure, .* ago on host\d with status 2:\n {2}\| panic/);
+      t.regex(await untilPruned(cluster), /The first failure, .* ago on host\d with status 2, logged:\n {4}\| panic/);
       await cluster.until("the problem counts from the first failure", () => {
         const [problem] = JSON.parse(why(cluster, "--format", "json")).problems;
         return Math.abs(Date.parse(problem?.since) - Date.parse(firstFailure.time)) < 1000;
@@ -93,7 +93,11 @@ const FAULTS: readonly Fault[] = [
       t.is(stderr.match(/task app\.1 \(\w+\): its log is gone: its container was removed/g)?.length, 3, stderr);
       const page = why(cluster);
       t.log(page);
-      t.true(page.includes(`with status 2:\n  | ${FIRST}\n\nLast output of app.1 on host1:\n  | ${LATER}\n`));
+      t.true(
+        page.includes(
+          `with status 2, logged:\n    | ${FIRST}\n  The latest log of app.1 on host1 says:\n    | ${LATER}\n`,
+        ),
+      );
     },
   },
   {

@@ -32,7 +32,7 @@ const FAULTS: readonly Fault[] = [
       const script = `test -e ${mark} || exec sleep 1000000; rm ${mark}; exec dd if=/dev/zero of=/dev/null bs=40M count=1`;
       cluster.control([...words("service create -d --name leak --user root --limit-memory 32M -- sh -c"), script]);
     },
-    problem: /^service leak: a task was killed for memory, and replaced: .*at its limit of 32/,
+    problem: /^service leak: a task ran out of memory, and was killed and replaced: .*at its limit of 32/,
     command: /--limit-memory 64M leak$/,
     helps: "ends",
   },

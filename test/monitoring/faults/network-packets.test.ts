@@ -59,7 +59,7 @@ const FAULTS: readonly Fault[] = [
       });
       return repair;
     },
-    problem: /^node host2: the node is down.*: its agent runs, but packets above 1300 bytes vanish/,
+    problem: /^node host2: the node is down.*: its agent runs, but packets above 1300 bytes are lost/,
     command: /^ssh \S+ ip link set dev eth0 mtu 1300$/,
     async helps(command, cluster, t) {
       t.is(runSuggested(cluster, command).status, 0);

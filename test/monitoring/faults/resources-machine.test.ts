@@ -52,7 +52,7 @@ const FAULTS: readonly Fault[] = [
       /^node vm: the host has run out of memory: the kernel has killed processes of leak that had reached no limit/,
     command: /^tsctl service update --limit-memory \d+M leak$/,
     async helps(command, cluster, t) {
-      const note = /leak\.1: the kernel has killed 1 of its processes for memory; it has no limit/;
+      const note = /leak\.1: the kernel has killed 1 of its processes for lack of memory; it has no limit/;
       t.regex(runSuggested(cluster, "tsctl top --sort memory --type node vm").output, note);
       t.is(runSuggested(cluster, command).status, 0);
     },

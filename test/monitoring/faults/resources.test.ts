@@ -23,7 +23,7 @@ function faultsOf(runtime: string, runtimeFlags: readonly string[]): readonly Fa
         "for i in 1 2 3; do dd if=/dev/zero of=/dev/null bs=40M count=1; done",
       ),
       problem:
-        /^service app: .*app\.1 runs on host1, but the kernel has killed 3 of its processes for memory; its limit is 32 MiB/,
+        /^service app: .*app\.1 runs on host1, but the kernel has killed 3 of its processes for lack of memory; its limit is 32 MiB/,
       command: /^tsctl service update --limit-memory 64M app$/,
       helps: freesNextTask,
     },

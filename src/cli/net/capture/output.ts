@@ -12,7 +12,7 @@ export interface CaptureFile {
 }
 
 export const NOT_TO_A_TERMINAL =
-  "a capture is binary: write it to a file with -o FILE, or pipe it to wireshark -k -i -";
+  "a capture is binary, and cannot be shown on a terminal; write it to a file with -o FILE, or pipe it to wireshark -k -i -";
 const PRIVATE = 0o600;
 
 /** tsctl exits when the reader of standard output closes it. */

@@ -22,7 +22,7 @@ export async function peerAddresses(invocation: Invocation, peers: readonly stri
     for (const address of isIP(peer) ? [peer] : await serviceAddresses(invocation, peer, task)) addresses.add(address);
   if (addresses.size <= CAPTURE_LIMITS.peers) return [...addresses];
   throw new CommandError(
-    `--peer: ${addresses.size} addresses are more than the ${CAPTURE_LIMITS.peers} that a capture takes: use --port`,
+    `--peer: ${addresses.size} addresses are more than the ${CAPTURE_LIMITS.peers} that a capture can filter by; use --port instead`,
   );
 }
 

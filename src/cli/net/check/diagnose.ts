@@ -239,7 +239,7 @@ class Diagnosis {
       case "port":
         return this.#port(one, subject);
       case "same-port": {
-        const advice = "load balancing needs the nf_tables packet filter: tswarmd --packet-filter auto";
+        const advice = "load balancing needs the nf_tables packet filter, so start tswarmd with --packet-filter auto";
         return this.#behindTunnel(one) ?? cause("port-clash", "no answer on one of two connections", advice);
       }
       case "name":
@@ -280,7 +280,7 @@ class Diagnosis {
     if (blocked) return blocked;
     const open = this.#openTunnelBeside(one);
     const found = open
-      ? say`no packets pass the tunnel, though that of ${describeSubject(open)} works: ${packets} is dropped on the way`
+      ? say`no packets pass the tunnel, though the tunnel of ${describeSubject(open)} works; so ${packets} is dropped on the way`
       : "no packets pass the tunnel";
     const allow = say`allow ${packets} between the hosts, in both directions${advice}`;
     return this.#lost(one, { ...cause("tunnel-closed", found, allow), fault: `tunnel ${packets}` });
@@ -382,7 +382,7 @@ class Diagnosis {
         other !== one && other.toNodeId === one.toNodeId && other.nodeId === one.toNodeId && isSamePort(other, port),
     );
     if (localProbe && probeSucceeded(localProbe) && one.nodeId !== one.toNodeId) {
-      const advice = say`allow TCP port ${port.split("/")[0]!} between the hosts; "tsctl net check CLIENT ${one.to}:${one.probe.port}" names a rule of the host itself`;
+      const advice = say`allow TCP port ${port.split("/")[0]!} between the hosts; "tsctl net check CLIENT ${one.to}:${one.probe.port}" shows whether a rule on the host itself blocks the port`;
       return cause("port-closed", "no answer, though the port works from the host itself", advice);
     }
     return this.#lost(one);

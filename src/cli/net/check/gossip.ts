@@ -27,8 +27,8 @@ export interface GossipWarning extends Finding {
 
 const ADVICE = {
   [Cause.DISABLED]: "restart tswarmd there without --no-gossip, if the port is free",
-  [Cause.PORT_RESERVED]: say`none, for as long as that needs port ${GOSSIP_PORT}`,
-  [Cause.FAILED]: 'run "tsctl doctor" there: it names a program that holds the port',
+  [Cause.PORT_RESERVED]: say`none is possible while port ${GOSSIP_PORT} is needed for that other use`,
+  [Cause.FAILED]: 'to see which program holds the port, run "tsctl doctor" on that node',
 };
 
 const PROTOCOLS = [

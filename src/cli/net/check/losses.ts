@@ -20,7 +20,7 @@ const TUNNELS: Readonly<Record<PathKind, string>> = {
   [PathKind.PATH_IPSEC]: "IPsec tunnel",
   [PathKind.PATH_WIREGUARD]: "WireGuard tunnel",
 };
-const REMEDY = 'look for a faulty or overloaded link: "tsctl why" names the node';
+const REMEDY = 'look for a faulty or overloaded link; to see which node has it, run "tsctl why"';
 
 export function measuredLosses(nodes: readonly Node[], reports: NodeReports): readonly MeasuredLoss[] {
   const names = new Map(nodes.map((node) => [node.id, nodeName(node)]));

@@ -58,7 +58,7 @@ export function onwardSteps(onward: Onward): readonly Finding[] {
   if (task) return [...kernelSteps(onward, [task.id], undefined), ...listenerSteps(onward, [task.id], undefined)];
   const ingress = [...snapshot.networks.values()].find(({ spec }) => spec?.ingress);
   if (!answer.mesh || !ingress)
-    return [PATH.unknown("unread", say`${nodeName(node)} does not say where it sends the connections`)];
+    return [PATH.unknown("unread", say`${nodeName(node)} did not report where it forwards the connections`)];
   const { backends } = answer.mesh;
   const used = backends.filter(({ getsConnections }) => getsConnections);
   const name = serviceName(service);

@@ -70,7 +70,7 @@ export function parseClientQuestion(from: string, to: string): ClientQuestion {
   }
   const { host, port } = isBare ? { host: "", port: Number(place) } : parseDestination(place);
   if (canonicalIp(host) !== "" && host.includes(":") !== client.includes(":")) {
-    throw new UsageError(`${client} cannot call ${host}, which is of the other address family`);
+    throw new UsageError(`${client} cannot call ${host}, because one address is IPv4 and the other IPv6`);
   }
   return { client, host, port: { protocol: protocol as TransportPort["protocol"], port } };
 }
@@ -92,16 +92,18 @@ export function entrancesOf(snapshot: ClusterSnapshot, { host, port: asked }: Cl
     const meant = ports.find(
       (one) => one.publishedPort > 0 && [one.publishedPort, one.targetPort].includes(asked.port),
     );
-    const advice = meant ? `did you mean ${portKey(meant)}?` : 'see "tsctl service ls"';
-    throw new CommandError(`no service publishes port ${asked.port}/${asked.protocol}: ${advice}`);
+    const advice = meant ? `did you mean ${portKey(meant)}?` : 'to list the published ports, run "tsctl service ls"';
+    throw new CommandError(`no service publishes port ${asked.port}/${asked.protocol}; ${advice}`);
   }
   const address = canonicalIp(host);
   const has = (node: Node) => callingAddresses(node, address.includes(":")).includes(address);
   const nodes = [...snapshot.nodes.values()].filter((one) => ["", one.id, nodeName(one)].includes(host) || has(one));
   if (nodes.length === 0) {
     const isService = all.some(({ service }) => serviceName(service) === host);
-    const advice = isService ? `a client calls a node, so write only ${asked.port}` : 'see "tsctl node ls"';
-    throw new CommandError(`no node has the name or address ${host}: ${advice}`);
+    const advice = isService
+      ? `an outside client connects to a node and not to a service, so write only ${asked.port}`
+      : 'to list the nodes, run "tsctl node ls"';
+    throw new CommandError(`no node has the name or address ${host}; ${advice}`);
   }
   return nodes
     .sort((a, b) => byName(nodeName(a), nodeName(b)))
@@ -115,14 +117,14 @@ export function entrancesOf(snapshot: ClusterSnapshot, { host, port: asked }: Cl
 export function withoutPort({ node, service, config, task }: Entrance): string | undefined {
   const name = serviceName(service);
   if (config.publishMode === PublishMode.HOST && config.publishedPort === 0)
-    return `${name} publishes it in host mode without a number, and none was chosen here`;
+    return `${name} publishes the port in host mode without a fixed number, and this node has assigned it none`;
   if (config.publishMode === PublishMode.HOST && !task)
-    return `${name} publishes it in host mode, and has no task here`;
+    return `${name} publishes the port in host mode, and has no task on this node`;
   const { addressesOf, problem } = restrictionOf(service.spec);
   if (problem) return `all ports of ${name} are closed: ${problem}`;
   const only = addressesOf(config);
   const isClosed = only && openAddresses(node, only)?.length === 0;
-  return isClosed ? `${name} publishes it only on ${nameList(only)}, which the node does not have` : undefined;
+  return isClosed ? `${name} publishes the port only on ${nameList(only)}, which the node does not have` : undefined;
 }
 
 /** Behind NAT, a packet for the node's public address arrives with the host's own. */

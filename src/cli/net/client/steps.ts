@@ -131,11 +131,11 @@ function waySteps(
     ? say`on ${host}, run ${remedy}`
     : isByRule
       ? liftingAdvice(host)
-      : say`change that on ${host}; for a default policy, see ${doctor}`;
+      : say`change the firewall on ${host}; if its default policy is the cause, see ${doctor}`;
   const firewall = blockedBy
     ? FIREWALL.error("blocked", say`blocked by ${blockedBy}`, advice)
     : unclearRules.length > 0
-      ? FIREWALL.unknown("unclear", say`only a real packet shows what this does: ${unclearRules[0]!}`)
+      ? FIREWALL.unknown("unclear", say`the effect of this rule cannot be predicted: ${unclearRules[0]!}`)
       : FIREWALL.ok("open", "no rule stops it");
   return [
     ADDRESS.ok("reached", say`${address}, by ${link}`),
@@ -154,7 +154,7 @@ function listSteps(
   const refusal = clientRefusal(service, port, client);
   if (isUnread) {
     const wanted = refusal?.found ?? say`${ALLOW_FROM_LABEL} allows ${client}`;
-    const found = say`${nodeName(node)} enforces the list that it had last, which may be an earlier one. Now ${wanted}`;
+    const found = say`${nodeName(node)} enforces the last allow list that it received, which may be out of date; in the current list, ${wanted}`;
     return [LIST.unknown("unread", found)];
   }
   if (isAnyClient && !refusal) return [LIST.ok("restricted", say`only for the clients in ${ALLOW_FROM_LABEL}`)];

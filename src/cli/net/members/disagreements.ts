@@ -84,8 +84,10 @@ export function missingFrom({ id, view }: AnsweredView, gossiping: readonly Node
 /** @param node the node of that name, if there is one */
 function unusualState({ state }: GossipMember, node: NodeView | undefined): string | undefined {
   if (state === "alive") {
-    if (!node) return "{is|are} alive for % in gossip, but not in the cluster";
-    return node.status === "down" ? "{is|are} alive for % in gossip, but down for the managers" : undefined;
+    if (!node) return "{is|are} alive according to the gossip of %, but not in the cluster";
+    return node.status === "down"
+      ? "{is|are} alive according to the gossip of %, but down according to the managers"
+      : undefined;
   }
   // Gossip is right about a node that was removed or is down.
   if (!node || node.status === "down") return undefined;

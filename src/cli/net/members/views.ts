@@ -53,9 +53,12 @@ export async function askForViews(
       return error instanceof UnknownCallError
         ? ({
             status: "older manager",
-            reason: "a manager runs an older tswarm that cannot ask nodes: upgrade it",
+            reason: "a manager runs an older tswarm that cannot ask nodes; upgrade that manager",
           } as const)
-        : ({ status: "older agent", reason: `node ${name} runs an older tswarm without gossip: upgrade it` } as const);
+        : ({
+            status: "older agent",
+            reason: `node ${name} runs an older tswarm without gossip; upgrade that node`,
+          } as const);
     }
   });
   const down = new Set(nodes.filter(({ status }) => status?.state === NodeState.DOWN).map(({ id }) => id));

@@ -20,7 +20,7 @@ export function callerStep({ snapshot, task, to, results }: Evidence, address: s
     return CONNECTION.error("no-source-port", say`${name} has no free source port for ${where}`, SOURCE_PORT_REMEDY);
   }
   if (NO_MEMORY.includes(errorCode)) {
-    const remedy = "look for a full neighbour table or a lack of memory on its node: tsctl why";
+    const remedy = 'to look for a full neighbour table or a lack of memory on its node, run "tsctl why"';
     return CONNECTION.error("no-memory", say`the kernel has no room for a connection of ${name} to ${where}`, remedy);
   }
   const remedy = say`look at the routes and the packet filter in the network namespace of ${name}`;

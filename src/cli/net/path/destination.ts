@@ -19,7 +19,7 @@ export function parseDestination(text: string): Destination {
   if (text.includes("://")) {
     const url = URL.canParse(text) ? new URL(text) : undefined;
     const plain = url?.hostname ? `${url.hostname}:${url.port || DEFAULT_PORTS[url.protocol] || "PORT"}` : "HOST:PORT";
-    throw new UsageError(`the destination is a URL: write ${plain}`);
+    throw new UsageError(`the destination cannot be a URL; write ${plain}`);
   }
   const refuse = (problem: string) => new UsageError(`invalid destination ${JSON.stringify(text)}: ${problem}`);
   const [, bracketed, name, port, protocol = "tcp"] = /^(?:\[(.*)\]|([^:]*)):([^:/]+)(?:\/(\w+))?$/.exec(text) ?? [];

@@ -12,7 +12,7 @@ import { LISTENER } from "./hops.js";
 import { isLoopback } from "./plan.js";
 
 const TOO_SLOW =
-  "the program accepts connections too slowly: add workers or replicas, or raise its backlog and net.core.somaxconn";
+  "the program accepts connections too slowly; add workers or replicas, or raise its backlog and net.core.somaxconn";
 
 /** @returns undefined where the task's sockets are not known */
 export function listenerStep(evidence: Evidence, task: Task, address: string): Finding | undefined {
@@ -82,7 +82,7 @@ export function publishedPort({ snapshot, to, samples }: Evidence, task: Task): 
 function wrongPort({ snapshot, to, results }: Evidence, task: Task, tcp: readonly TaskListener[]): Finding {
   const name = shownTaskName(snapshot, task);
   const open = [...new Set(tcp.filter((one) => !isOnLoopback(one)).map(({ port }) => port))];
-  const logs = say`see why its program does not listen: ${tsctl("service logs", task.id)}`;
+  const logs = say`to see why its program does not listen, run "${tsctl("service logs", task.id)}"`;
   if (tcp.length === 0) return LISTENER.error("no-port", say`${name} listens on no TCP port`, logs);
   const all = nameList([...new Set(tcp.map(({ address, port }) => endText(address, port)))]);
   const found = say`${name} does not listen on port ${to.port}, only on ${all}`;

@@ -96,7 +96,7 @@ export function missedName(evidence: Evidence): readonly Finding[] {
   if (meant) return withCompletion(evidence, meant, [], mistaken(evidence, meant));
   const refusal = !isShort && nameRefusal(evidence.snapshot, service, name, [to.port]);
   if (refusal) return [LIST.error("not-allowed", say`${to.host} is not resolved: ${refusal.found}`, refusal.remedy)];
-  const listing = 'compare it with the names in "tsctl service ls"';
+  const listing = 'compare the name with those in "tsctl service ls"';
   const ofList = completionOf(evidence);
   if (ofList) {
     const found = say`no service is called ${asked}, and ${ofList.found}`;
@@ -111,7 +111,8 @@ export function missedName(evidence: Evidence): readonly Finding[] {
   if (closed) return [closed];
   if (isUnanswered) return [fullTable(evidence, NAME) ?? unanswered(evidence)];
   const found = resolved.outcome === Outcome.NO_ADDRESS ? "has no address" : "does not exist";
-  const remedy = "check its spelling and its DNS records; if only other name servers know it, give one with --dns";
+  const remedy =
+    "check its spelling and its DNS records; if only another name server resolves the name, set that server with --dns";
   return [NAME.error("outside-unknown", say`the name servers say that ${asked} ${found}`, remedy)];
 }
 
@@ -153,8 +154,8 @@ export function notShared(question: Question, { service, name, network }: Servic
   const ofNode = local([network]) ?? local(own);
   if (ofNode) {
     const whom = ofNode === network ? callee : caller;
-    const found = say`${whom} is on its node's network ${networkName(ofNode)}, where services have no names`;
-    const advice = say`use a node's address and a port that ${callee} has there, or an overlay for both`;
+    const found = say`${whom} is on its node's network ${networkName(ofNode)}, where service names do not resolve`;
+    const advice = say`use a node's address and a port that ${callee} publishes there, or attach both services to an overlay network`;
     return NETWORK.error("node-local", found, advice);
   }
   const theirs = serviceNetworks(service.spec).flatMap(({ target }) => question.snapshot.networks.get(target) ?? []);
@@ -166,8 +167,8 @@ export function notShared(question: Question, { service, name, network }: Servic
   const isOnIngress = own.some(({ id, spec }) => spec?.ingress && hasVirtualIp(service, id));
   const list = (networks: readonly Network[]) => nameList(networks.filter(hasNames).map(networkName)) || "none";
   const found = isOnIngress
-    ? say`${caller} and ${callee} share only the ingress network, which carries published ports and has no names`
-    : say`${caller} and ${callee} share no network: ${caller} is on ${list(own)}, and ${callee} on ${list(theirs)}`;
+    ? say`${caller} and ${callee} share only the ingress network, which carries only published ports and resolves no service names`
+    : say`${caller} and ${callee} share no network; the service ${caller} is on ${list(own)}, and ${callee} is on ${list(theirs)}`;
   const mine = own.find(hasNames);
   const fresh = `${callee}-net`;
   const commands = hasNames(network)

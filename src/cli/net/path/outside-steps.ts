@@ -76,7 +76,7 @@ function listStep(evidence: Evidence, address: string): Finding | undefined {
   });
   if (refusal) return LIST.error("not-allowed", refusal.found, refusal.remedy);
   if (!record || !task) return undefined;
-  const found = say`${hostOf(snapshot, task.nodeId)} has refused ${endText(address, to.port)}, although ${ALLOW_TO_LABEL} allows it. The node may still have an earlier list`;
+  const found = say`${hostOf(snapshot, task.nodeId)} has refused ${endText(address, to.port)}, although ${ALLOW_TO_LABEL} allows it; the node may still have an earlier list`;
   return LIST.error("earlier-list", found, run("net inspect", callerName(evidence)));
 }
 
@@ -110,7 +110,7 @@ function misdirected(evidence: Evidence, address: string): Finding | undefined {
   if (service) return notShared(evidence, { service, name: address, network });
   const inside = subnetsWith(evidence, address);
   if (inside.length === 0 || evidence.results.get(address)?.outcome === Outcome.REFUSED) return undefined;
-  const found = say`${address} lies in the subnet ${inside[0]!}, so it is looked for there, and no running task has it`;
+  const found = say`${address} lies in the subnet ${inside[0]!}, so packets for it stay in that network, where no running task has that address`;
   const remedy =
     "for an outside host, create the network again with another --subnet; for a task, use its service's name";
   return NETWORK.error("in-subnet", found, remedy);
@@ -158,7 +158,7 @@ function wayOut(evidence: Evidence, address: string, result: ConnectResult): Fin
   if (outcome === Outcome.NO_ROUTE && errorCode === "ENETUNREACH") {
     const remedy = isIPv4(address)
       ? ownRules
-      : "use IPv4, or give the service outbound IPv6: see the networking reference";
+      : "use IPv4, or give the service outbound IPv6 as the networking reference describes";
     const unrouted = NETWORK.error("no-route", say`${caller} has no IPv${isIP(address)} route to ${address}`, remedy);
     return internalOnly(evidence, NETWORK, "no way out") ?? unrouted;
   }
@@ -189,25 +189,25 @@ function wayOut(evidence: Evidence, address: string, result: ConnectResult): Fin
     return CONNECTION.error("forwarding-blocked", found, advice);
   }
   if (isRefused) {
-    const found = say`${where} refuses: nothing listens there, or a firewall rejects it`;
-    return CONNECTION.error("refused", found, "check the port, and the server");
+    const found = say`${where} refuses the connection; either nothing listens there, or a firewall rejects it`;
+    return CONNECTION.error("refused", found, "check that the port is right, and that the server runs");
   }
   if (isOnLink && !answersEcho && callerNetworks(evidence).every((one) => nodeLocalDriver(one) === undefined)) {
-    const found = say`${address} lies in the subnet of the bridge tswarm0 on ${host}, so it is looked for there`;
+    const found = say`${address} lies in the subnet of the bridge tswarm0 on ${host}, so packets for it stay on that bridge`;
     const advice = say`for an outside host, run "tsctl net gateway SUBNET" on ${host} with another subnet`;
     return NETWORK.error("in-gateway-subnet", found, advice);
   }
   const isCleared = firewall !== undefined && firewallDoubt(evidence, address) === undefined;
   const places = say`${administersNetwork(task) ? "in the task, " : ""}${isCleared ? "on the server" : say`on ${host}`} or on the way`;
   const remedy = isCleared
-    ? say`allow TCP from ${host} to ${where} there; no rule of ${host} stops it`
-    : say`allow TCP from ${host} to ${where}, also in its chain FORWARD; if ${host} itself can connect, the rule is there`;
+    ? say`allow TCP from ${host} to ${where} in that firewall; no rule of ${host} stops the connection`
+    : say`allow TCP from ${host} to ${where}, also in the host's FORWARD chain; if ${host} itself can connect, the blocking rule is in that chain`;
   if (answersEcho) {
-    const found = say`${address} answers ping, but not port ${to.port}: a firewall ${places} blocks it, or the server's backlog is full`;
+    const found = say`${address} answers ping, but not port ${to.port}; a firewall ${places} blocks it, or the server's backlog is full`;
     return CONNECTION.error("port-blocked", found, remedy);
   }
   const symptom = outcome === Outcome.SILENT ? "does not answer" : "is reported unreachable";
-  const found = say`${where} ${symptom}: a firewall ${places} blocks it, or that host is down`;
+  const found = say`${where} ${symptom}; a firewall ${places} blocks it, or that host is down`;
   return CONNECTION.error("no-answer", found, remedy);
 }
 
@@ -239,7 +239,7 @@ function nodeStep(evidence: Evidence, address: string, isRefused: boolean): Find
     if (diverted) return diverted;
     const blockedBy = reportOf(evidence, node.id)?.forwardingBlockedBy;
     if (blockedBy) {
-      const cause = say`the firewall of ${host} closes its published ports: blocked by ${readable(snapshot, blockedBy)}`;
+      const cause = say`the firewall of ${host} closes its published ports; they are blocked by ${readable(snapshot, blockedBy)}`;
       return CONNECTION.error("ports-closed", cause, say`on ${host}, run tsctl doctor`);
     }
     const only = restrictionOf(service.spec).addressesOf(port);
@@ -248,7 +248,7 @@ function nodeStep(evidence: Evidence, address: string, isRefused: boolean): Find
     return CONNECTION.error("published", found, say`use the service's name and its target port: ${direct}`);
   }
   if (isRefused) {
-    const found = say`nothing on ${host} accepts ${endText(address, to.port)}; a program that listens on the host's 127.0.0.1 is out of a task's reach`;
+    const found = say`nothing on ${host} accepts ${endText(address, to.port)}; a task cannot connect to a program that listens only on the host's 127.0.0.1`;
     const advice = say`make the program listen on ${address}, or publish the port if it is a service's`;
     return LISTENER.error("nothing-listens", found, advice);
   }
@@ -261,7 +261,7 @@ function nodeStep(evidence: Evidence, address: string, isRefused: boolean): Find
       say`on ${host}, look at the program's backlog, and at the output chain`,
     );
   }
-  const found = say`the task's own node ${host} does not answer on port ${to.port}: its firewall blocks it, or the program's backlog is full`;
+  const found = say`the task's own node ${host} does not answer on port ${to.port}; either its firewall blocks the port, or the program's backlog is full`;
   const advice = say`on ${host}, allow incoming TCP port ${to.port} from the interface tswarm0`;
   return CONNECTION.error("own-node", found, advice);
 }

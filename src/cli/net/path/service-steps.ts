@@ -180,13 +180,13 @@ function backendListener(evidence: Evidence, { task, address, network }: Backend
   }
   const subject = { kind: "virtual", network: networkName(network), name } as const;
   const { code, message, advice } = silenceCause(evidence, subject, evidence.task!.nodeId, task.nodeId);
-  return LISTENER.error(code, say`${name} is silent on other ports too: ${message}`, advice || rules);
+  return LISTENER.error(code, say`${name} does not answer on other ports either; ${message}`, advice || rules);
 }
 
 function balancerStep(evidence: Evidence, { address, network }: Place): Finding {
   const name = serviceName(evidence.target.services[0]!);
   const { nodeId } = evidence.task!;
   const { advice } = silenceCause(evidence, { kind: "virtual", network: networkName(network), name }, nodeId, nodeId);
-  const found = say`the tasks of ${name} answer, but the load balancer on ${hostOf(evidence.snapshot, nodeId)} does not lead ${address} to them`;
+  const found = say`the tasks of ${name} answer, but the load balancer on ${hostOf(evidence.snapshot, nodeId)} does not forward ${address} to them`;
   return fullTable(evidence, VIRTUAL_IP) ?? VIRTUAL_IP.error("not-balanced", found, advice || run("net inspect", name));
 }

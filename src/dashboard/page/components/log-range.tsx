@@ -79,7 +79,7 @@ async function readLog(route: Route, signal: AbortSignal): Promise<Blob> {
       parts.push((message.items as readonly LogLine[]).map(fileLine).join(""));
     }
   }
-  throw new Error("the download was interrupted: try again");
+  throw new Error("the download was interrupted; try again");
 }
 
 function fileLine({ timeMs, task, text }: LogLine): string {

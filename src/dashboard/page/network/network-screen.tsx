@@ -109,7 +109,7 @@ function Nothing({ drawing: { name, tunnel, services } }: { readonly drawing: Ne
   return (
     <Card>
       {tunnel === "" ? (
-        <Empty icon="networks" title="Each node has this network by itself">
+        <Empty icon="networks" title="This network is local to each node">
           It has no load balancers and no tunnels, so there are no paths to draw.
         </Empty>
       ) : service ? (

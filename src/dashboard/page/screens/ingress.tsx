@@ -225,8 +225,8 @@ function Routes({ title }: { readonly title?: string }) {
           />
           {!title && (
             <p class="card-footer muted optional">
-              Requests are those of a service by all its routes: rates over the last minute, totals since the proxies
-              started.
+              Requests are counted for all routes of a service together. Rates are over the last minute, and totals
+              since the proxies started.
             </p>
           )}
         </>

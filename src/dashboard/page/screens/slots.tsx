@@ -27,7 +27,9 @@ export function TaskLink({ id, name }: TaskRow) {
 
 export function Slots({ wanted, isScheduled }: { readonly wanted: number; readonly isScheduled: boolean }) {
   const { q } = useRoute();
-  const idle = isScheduled ? "The tasks of its next run appear here." : "The service wants no tasks at present.";
+  const idle = isScheduled
+    ? "The tasks of its next run appear here."
+    : "The service is not meant to run any task at present.";
   const none = (
     <Empty icon="services" title="No tasks">
       {wanted === 0 ? idle : "The cluster has not created them yet."}

@@ -175,7 +175,7 @@ function Releases({ stack }: { readonly stack: string }) {
           rows.length > 0 ? (
             <ol class="revisions">{rows.map(release)}</ol>
           ) : (
-            <Empty title="No releases yet">Each deployment by tsctl makes one.</Empty>
+            <Empty title="No releases yet">Each deployment by tsctl makes a release.</Empty>
           )
         }
       </Loaded>

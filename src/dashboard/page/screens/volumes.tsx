@@ -107,7 +107,7 @@ function Volumes({ page, gaps, isAsking }: VolumesData) {
   const { q } = useRoute();
   const asking = (
     <Empty icon="volumes" title="No volumes so far">
-      The nodes are being asked for theirs.
+      The nodes are being asked for their volumes.
     </Empty>
   );
   const none = (

@@ -62,7 +62,7 @@ export function ServiceTraffic() {
     <Loaded<TrafficData> part="traffic">
       {(data) => (
         <Overview data={data}>
-          <Card title="Networks" aside="Each leads to a drawing of the paths">
+          <Card title="Networks" aside="Open a network to see a drawing of its paths">
             <Rows title="Network" data={data} to={({ id }) => ({ view: "network", id, service })} />
           </Card>
         </Overview>
