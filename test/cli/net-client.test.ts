@@ -162,7 +162,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "any client, and a list that allows none": [{ isAnyClient: true, ...list("none") }, /^list warning: .* allows no outside client \| $/],
   "any client, and a port on the loopback": [{ isAnyClient: true, labels: { "tswarm.publish-on": "127.0.0.1:8080" }, ways: [] }, /^$/],
   "any client, and a VPN without routes": [{ isAnyClient: true, labels: { "tswarm.publish-on": "wg0:8080" }, ways: [] }, /^address warning: no other machine can call wg0/],
-  "any client, and a bad list": [{ isAnyClient: true, ...list("office") }, /^list failed: the list of web allows nothing/],
+  "any client, and a bad list": [{ isAnyClient: true, ...list("office") }, /^list failed: the allow list of web is invalid, and allows nothing/],
   "no task": [{ on: "" }, /^backend failed: .* \| tsctl why web$/],
   "SCTP over IPv6": [{ ...SIX, to: "8080/sctp", port: { protocol: 2 } }, /^port failed: the relay/],
 };
@@ -207,7 +207,7 @@ test("the first node that fails is shown, and the others are summed up", (t) => 
   const checks = Object.entries(incidents).map(([name, one]) => ({ task: "", node: name, steps: check(one).steps }));
   t.is(
     renderClientChecks("203.0.113.7", "8080/tcp", checks, ["h4"]),
-    `From 203.0.113.7 to port 8080/tcp of h3:
+    `Connections from 203.0.113.7 to port 8080/tcp of h3 fail at step "firewall":
 STEP         RESULT        FOUND
 port         ok            web, in the routing mesh
 address      ok            192.0.2.1, by eth0
@@ -221,7 +221,8 @@ The port is not published on h4.
 Nothing was sent, so firewalls in front of the nodes are not tested.
 
 What to do:
-  change the firewall on h1; if its default policy is the cause, see tsctl doctor --node h1
+  change the firewall on h1
+  if its default policy is the cause, see tsctl doctor --node h1
 `,
   );
 });

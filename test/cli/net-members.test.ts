@@ -94,7 +94,7 @@ test("net members names broken paths, nodes without a view, and what the views d
       "host6: no gossip: UDP port 7946 is in use",
       "host7: not connected to the managers",
       "host3 is suspect for host1 in gossip",
-      "host4 is alive according to the gossip of host2, but down according to the managers",
+      "host4 is alive according to the gossip of host2, but down for the managers",
       "host3 is unknown to host2 in gossip",
     ),
   });

@@ -403,7 +403,7 @@ test("refused names come with the command that allows them, and stay text", (t) 
     "  To allow it: tsctl service update --allow-to-add api.example:80 web",
     "",
     'web asked for "\\u001b[2J.example", which tswarm.allow-to does not list.',
-    "  That is no host name, so look at the program's settings.",
+    "  That is not a valid host name, so look at the program's settings.",
   ]);
 });
 

@@ -256,7 +256,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   ],
   "a silent server, and no rule on the host": [
     outside({ ...SILENT, firewall: verdict({}) }),
-    /a firewall on the server or on the way blocks it.* no rule of h1 stops it$/,
+    /a firewall on the server or on the way blocks it.* no rule of h1 stops the connection$/,
   ],
   "a silent server, and rules that were not read": [
     outside({ ...SILENT, firewall: verdict({ error: "no nft" }) }),
@@ -343,7 +343,7 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
       dns: "192.168.7.53",
       report: { nameServers: [{ ownerId: WEB.id, address: "192.168.7.53", failed: 9, queries: 9 }] },
     },
-    /Check first that this server runs .* --dns-rm 192.168.7.53 web \| ssh 192.0.2.11 dig @192.168.7.53$/,
+    /check first that this server runs .* --dns-rm 192.168.7.53 web \| ssh 192.0.2.11 dig @192.168.7.53$/,
   ],
   "a listed name whose server refuses": [{ ...outside(REFUSED), ...allowTo("api.test:443") }, /nothing listens there/],
   "a listed name at another port": [
@@ -402,7 +402,7 @@ test("the first failing caller is shown, within the screen's width", (t) => {
   ];
   t.is(
     renderChecks("web", "db:5432", checks, 80),
-    `From web.1 on h1 to db:5432:
+    `Connections from web.1 on h1 to db:5432 fail at step "listener":
 STEP         RESULT        FOUND
 name         ok            db is 10.0.1.2
 network      ok            both are on shop

@@ -163,7 +163,7 @@ const WITH_NAMES: readonly Case[] = [
       { missed: "pay.example", env: ["PAY=pay.example:80"], container: { dnsConfig: { nameservers: [OUTSIDE] } } },
       "api.example,10.9.0.0/16",
     ),
-    /An entry for the name is enough.* --allow-to-add pay.example:80 web:/,
+    /an entry for the name is enough.* --allow-to-add pay.example:80 web:/,
   ],
   [
     "refused queries to the service's name server",
@@ -179,7 +179,7 @@ const WITH_NAMES: readonly Case[] = [
   [
     "one look-up of a name that is not listed",
     named({ refused: [refusedName("api.other.example")] }),
-    /: web asked for api.other.example, which tswarm.allow-to does not list\. .* --allow-to-add api.other.example web:/,
+    /: web asked for api.other.example, which tswarm.allow-to does not list; .* --allow-to-add api.other.example web:/,
   ],
   [
     "a refused name that begins like a service's, and has a port in the settings",
@@ -210,14 +210,14 @@ const WITH_NAMES: readonly Case[] = [
   [
     "Docker Desktop's refused name",
     named({ refused: [refusedName("host.docker.internal")] }),
-    /list host-gateway:PORT/,
+    /add host-gateway:PORT to the list/,
   ],
   ["a refused name that is listed by now", named({ refused: [refusedName("eu.mirror.example")] }), undefined],
   ["a name that was refused long ago", named({ refused: [refusedName("a.example", 2, 900)] }), undefined],
   [
     "a listed name at another port",
     named(refusedAt(OUTSIDE, 80, "api.example")),
-    /calls to api.example:80 keep .* only at port 443, not for port 80\/tcp\. .* --allow-to-add api.example:80 web/,
+    /calls to api.example:80 keep .* only at port 443, not for port 80\/tcp; .* --allow-to-add api.example:80 web/,
   ],
   ["a name whose port is listed by now", named(refusedAt(OUTSIDE, 443, "api.example")), undefined],
   [
@@ -233,7 +233,7 @@ const WITH_NAMES: readonly Case[] = [
   [
     "a call of a task whose names the node has forgotten",
     named({ ...refusedAt(OUTSIDE, 80), web: undefined }),
-    /does not allow 203.0.113.9:80\. The list has refused/,
+    /does not allow 203.0.113.9:80; the list has refused/,
   ],
   [
     "a refused host and its SRV record",
@@ -348,11 +348,11 @@ const INCIDENTS: readonly Case[] = [
     { web: calling(DB_VIP, 5432, { refused: 1 }), db: on("127.0.0.1") },
     /only on 127.0.0.1:5432/,
   ],
-  ["a server without IPv6", { web: calling(DB_VIP6, 5432, { refused: 1 }), db: DB }, /called by IPv6; .* \[::\] too/],
+  ["a server without IPv6", { web: calling(DB_VIP6, 5432, { refused: 1 }), db: DB }, /called over IPv6; .* \[::\] too/],
   [
     "a server without IPv4",
     { web: calling(DB_VIP, 5432, { refused: 1 }), db: on("::", { isIpv6Only: true }) },
-    /only on \[::\]:5432, and is called over IPv4/,
+    /only on \[::\]:5432, but is called over IPv4/,
   ],
   [
     "a server for UDP",
@@ -448,7 +448,7 @@ const INCIDENTS: readonly Case[] = [
   [
     "a server whose listeners were not read",
     { web: calling(DB_VIP, 5432, { refused: 1 }), db: DB, isUnread: true },
-    /the listeners of db were not read/,
+    /the listening sockets of db could not be read/,
   ],
   ["the stack after the name", { web: {}, missed: "db.shop2", env: ["DB=db.shop2"] }, /did you mean db\?/],
   ["a typo", { web: {}, db: DB, missed: "dbb" }, /^unknown-name: the name dbb is not found: .* did you mean db\?/],
@@ -654,9 +654,10 @@ test("the traffic of a service fits 80 columns, with names for addresses", (t) =
       "",
       "Since its tasks started: 30 failed attempts to connect.",
       "",
-      "Connections to db:5433 are refused: nothing listens on port 5433 of db; it",
-      "  listens on 0.0.0.0:5432.",
-      "  next: tsctl net check web 10.0.1.3:5433",
+      "Connections to db:5433 are refused.",
+      "  Cause: nothing listens on port 5433 of db.",
+      "         It listens on 0.0.0.0:5432.",
+      "  Next:  tsctl net check web 10.0.1.3:5433",
       "",
     ].join("\n"),
   );

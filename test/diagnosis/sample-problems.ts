@@ -321,7 +321,7 @@ export const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegE
   "two managers": [{ nodes: [manager("h1"), manager("h2"), node("h3")] }, /either manager fails.* node promote h3$/],
   "a blocked tunnel": [
     { nodes: [H1, node("h2", { status: { message: pathNote("h2", ["h1"], "UDP 4789") } })] },
-    /^error h2 \| a tunnel to the node is blocked \| h2 cannot be reached from h1 by UDP 4789: .* \| tsctl net check$/,
+    /^error h2 \| a tunnel to the node is blocked \| h2 cannot be reached from h1 by UDP 4789; .* \| tsctl net check$/,
   ],
   "a blocked tunnel to a private address among public ones": [
     {

@@ -27,7 +27,7 @@ function causeWith(holders: readonly Task[]): string {
 }
 
 test("why names the node that is down, and whose task keeps an address", (t) => {
-  t.regex(causeWith([holder("h2")]), /keeps an address for tasks on h2, which is down, until that node is back/);
+  t.regex(causeWith([holder("h2")]), /reserves an address for tasks on h2, which is down, until that node is back/);
 });
 
 test("an address that a task on a ready node uses needs no explanation", (t) => {

@@ -64,7 +64,7 @@ test("the missing leader comes first, with the way out, and then what is lost", 
       "h2 cannot be reached from h1, and api, db are missing replicas",
     ],
   );
-  t.regex(problems[0]!.cause, /on h2, h3\..*recovers by itself.*--force-new-cluster.* are lost/);
+  t.regex(problems[0]!.cause, /on h2, h3;.*recovers by itself.*--force-new-cluster.* are then lost/);
   t.notRegex(clusterPage(snapshot, problems, NOW_MS), /^.{81}/m);
 });
 

@@ -52,7 +52,10 @@ for (const [title, [target, expected]] of Object.entries(PAGES)) {
 }
 
 test("the cluster's page has the sums, which are no problem", (t) => {
-  t.regex(clusterRefusalLines(SNAPSHOT).join(" "), /^The HTTPS proxy refused 948 requests .* is incomplete on h1: /);
+  t.regex(
+    clusterRefusalLines(SNAPSHOT).join(" "),
+    /^The HTTPS proxy refused 948 requests .* is incomplete on h1\. To see why/,
+  );
   t.deepEqual(findProblems(SNAPSHOT, NOW_MS), []);
 });
 

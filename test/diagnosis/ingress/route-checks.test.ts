@@ -105,7 +105,7 @@ const CASES: Readonly<Record<string, readonly [ClusterObjects, ...RegExp[]]>> = 
   "without a route, all pass": [hostless([WELL])],
   "without a route, a failing task stays behind the virtual IP": [
     hostless([WELL, BROKEN]),
-    /^sent error route-check.* api.2 on h1 answers 500 at http:..localhost:8000.up, and stays/,
+    /^sent error route-check.* api.2 on h1 answers 500 at http:..localhost:8000.up, and still gets requests/,
   ],
   "without a route, a replica starts": [hostless([WELL, STARTING]), /^shown warning route-check.* until it passes/],
   "without a route, it has never passed": [hostless([NEVER]), /^shown warning route-answer.* never passed/],

@@ -67,7 +67,7 @@ for (const [title, reported, objects, expected] of [
 test("the page of a site names the closed port, its rule, and the node to ask", (t) => {
   const { problems } = describe(clusterOf([closed(443)], SITE), { kind: "host", id: SHOP }, NOW_MS);
   t.like(problems[0], {
-    cause: `no client reaches ${SHOP} at this node: blocked by nft inet filter: policy of chain input`,
+    cause: `no client reaches ${SHOP} at this node; the port is blocked by nft inet filter: policy of chain input`,
     command: "tsctl doctor --node h1",
   });
 });

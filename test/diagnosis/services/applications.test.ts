@@ -190,7 +190,7 @@ const CASES: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> = {
   "requests fail while a task is replaced": [failingRequests(305, 9, 5), /\| tsctl service logs/],
   "requests have failed during a reboot": [
     failingRequests(305, 0, 20),
-    /the failures have stopped: .* 503 .* \| tsctl service ps web$/,
+    /the failures have stopped; .* 503 .* \| tsctl service ps web$/,
   ],
 };
 

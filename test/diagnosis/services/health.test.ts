@@ -31,7 +31,7 @@ for (const [result, expected] of RESULTS) {
   });
 }
 
-const HINT = "; it was killed before it was ever healthy: .* start_period \\(--health-start-period\\)";
+const HINT = "; it was killed before it was ever healthy; .* start_period \\(--health-start-period\\)";
 
 for (const [name, result, periodS, ranS, expected] of [
   ["without a start period", "1", 0, 90, `${HINT} \\| tsctl service update --health-start-period 5m web$`],

@@ -31,7 +31,7 @@ for (const [what, report, mounts, state, isNamed] of [
       nowMs: 0,
     });
     t.is(
-      problem && `${problem.severity}: ${problem.cause.split(",")[0]}`,
+      problem && `${problem.severity}: ${problem.cause.split(";")[0]}`,
       isNamed ? "warning: task db.1 has files in an anonymous volume at /data" : undefined,
     );
   });

@@ -143,7 +143,7 @@ test("the cluster's state has a problem of its own, and many volumes on one targ
   const snapshot = cluster(["", "a", "b", "c", "d"].map((volume) => status({ ...FAILED, volume })).concat(status()));
   t.deepEqual(lines(snapshot), [
     `warning cluster | the backup of the cluster's state has failed (target s3) | the repository is full; ${LAST} | tsctl backup create --cluster --target s3`,
-    `warning cluster | 4 volumes have problems with their backups: a, b, c and 1 more | a: its backup has failed: the repository is full; ${LAST} | tsctl backup create a`,
+    `warning cluster | 4 volumes have problems with their backups: a, b, c and 1 more | a: its backup has failed; the repository is full; ${LAST} | tsctl backup create a`,
   ]);
   t.deepEqual(overviewData(assess(snapshot), { view: "overview" }).backups, { good: 1, all: 6 });
 });

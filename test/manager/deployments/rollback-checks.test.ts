@@ -35,7 +35,7 @@ test("a rollback whose task would wait for its volume is refused, and is not adv
   t.deepEqual(images(), ["db:bad", "web:1"]);
   t.regex((await run(`${ROLLBACK} --dry-run --allow-pending`)).stderr, wait);
   const refused = await why();
-  t.regex(refused, /a rollback to release 1 would be refused: service shop_db: a new task would wait/);
+  t.regex(refused, /A rollback to release 1 would be refused: service shop_db: a new task would wait/);
   t.notRegex(refused, /tsctl (stack|service) rollback/);
   await run("node update --availability active host1");
   t.regex(await why(), /tsctl stack rollback shop/);

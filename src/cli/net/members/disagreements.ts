@@ -86,7 +86,7 @@ function unusualState({ state }: GossipMember, node: NodeView | undefined): stri
   if (state === "alive") {
     if (!node) return "{is|are} alive according to the gossip of %, but not in the cluster";
     return node.status === "down"
-      ? "{is|are} alive according to the gossip of %, but down according to the managers"
+      ? "{is|are} alive according to the gossip of %, but down for the managers"
       : undefined;
   }
   // Gossip is right about a node that was removed or is down.

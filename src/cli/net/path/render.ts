@@ -81,9 +81,7 @@ function render(
   const rows = shown.steps.map(stepRow);
   const remedies = remedyLines(rows).map((line) => `  ${visible(line)}`);
   const failed = shown.steps.find(isFailed);
-  const title = failed
-    ? `The connection from ${way(shown)} fails at the step "${failed.subject}":`
-    : `From ${way(shown)}:`;
+  const title = failed ? `Connections from ${way(shown)} fail at step "${failed.subject}":` : `From ${way(shown)}:`;
   const sentence = (start: string, some: readonly CallerSteps[]) =>
     some.length > 0 ? ["", visible(`${start} ${where(some)}.`)] : [];
   return [
