@@ -6,6 +6,7 @@ import { signOut } from "./api.js";
 import { Icon, type IconName, Logo } from "./components/icon.js";
 import { Card, Empty, Notice, PageHeader } from "./components/layout.js";
 import { Link } from "./components/link.js";
+import { Message } from "./components/message.js";
 import { StatusIcon } from "./components/status.js";
 import { Ago } from "./components/time.js";
 import { capital, counted } from "./format.js";
@@ -54,7 +55,8 @@ export function Shell({ onSignedOut }: { onSignedOut(reason: string, hadSession:
         {live.stale && (
           <div class="stale">
             <Notice tone="warning">
-              <strong>This data may be out of date.</strong> {capital(live.stale)}.{" "}
+              <strong>This data may be out of date.</strong>
+              <Message text={live.stale} />
               {live.liveAtMs !== undefined && (
                 <span aria-hidden="true">
                   Last updated <Ago ms={live.liveAtMs} />.
