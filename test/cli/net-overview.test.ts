@@ -403,7 +403,7 @@ test("refused names come with the command that allows them, and stay text", (t) 
     "  To allow it: tsctl service update --allow-to-add api.example:80 web",
     "",
     'web asked for "\\u001b[2J.example", which tswarm.allow-to does not list.',
-    "  That is no host name, so look at the program's settings.",
+    "  That is not a valid host name, so look at the program's settings.",
   ]);
 });
 
@@ -430,7 +430,7 @@ test("the verdict on a node that is down leaves out the other services that suff
     tasks: [...tasks.values(), task(db, { on: "n4" })],
     reports,
   });
-  t.regex(findProblems(snapshot, NOW_MS)[0]!.summary, /db lacks replicas/);
+  t.regex(findProblems(snapshot, NOW_MS)[0]!.summary, /db is missing replicas/);
   const [fault] = overviewOf({ ...evidence, snapshot }).faults;
   t.is(fault!.message, "the node is down");
   t.notRegex(String(fault!.cause), /db/);
