@@ -1,5 +1,7 @@
 /** Bundles each program and worker thread into one file of build/bundles, with a source map. See docs/design/startup.md. */
+
 import { rmSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import { build, type Plugin } from "esbuild";
 import { BUILD, BUNDLES, type BundleName, DAEMON_NODE_OPTIONS } from "../src/host/installation.js";
@@ -66,11 +68,17 @@ await build({
   logLevel: "warning",
 });
 
+const checkNode: (program: string) => void = createRequire(import.meta.url)(
+  join(PROJECT, "scripts/setup/check-node.cjs"),
+);
+
 for (const [path, name, options] of STARTERS) {
   // Without the two hyphens Node would take tsctl's --env-file for its own option, and run the code that NODE_OPTIONS in that file names.
   const firstLine = options ? `#!/usr/bin/env -S ${["node", ...options].join(" ")} --\n` : "";
   const prelude = 'import { createRequire } from "node:module";\nconst require = createRequire(import.meta.url);\n';
-  const text = `${firstLine}${path.endsWith(".cjs") ? "" : prelude}require("../../bundles/start.cjs").runBundle("${name}");\n`;
+  // A command may be started with any Node, on which the bundle would fail with a stack trace.
+  const check = options ? `(${checkNode})("${name}");\n` : "";
+  const text = `${firstLine}${path.endsWith(".cjs") ? "" : prelude}${check}require("../../bundles/start.cjs").runBundle("${name}");\n`;
   for (const old of [path, `${path}.map`]) rmSync(join(BUILD, old), { force: true });
   writeFileSync(join(BUILD, path), text, { mode: firstLine ? 0o755 : 0o644 });
 }

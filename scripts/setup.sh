@@ -31,9 +31,7 @@ case $mode in build | run | demo | migrate | ipvs | test | promises | soak | rep
   fail "must run as root to create namespaces and install packages: use sudo, or \"npm run test:unit\""
 command -v node >/dev/null || fail "node not found in PATH; install Node 20.19 or later"
 command -v npm >/dev/null || fail "npm not found in PATH; it comes with Node"
-node -e 'const [major, minor] = process.versions.node.split(".").map(Number);
-process.exit(major > 20 || (major === 20 && minor >= 19) ? 0 : 1)' ||
-  fail "Node $(node -p process.versions.node) is too old: 20.19 or later is needed"
+node scripts/setup/check-node.cjs
 
 # A lock serializes concurrent runs; the later ones then find nothing to do.
 mkdir -p build

@@ -4,6 +4,9 @@
 #   the secret TSWARM_CERTIFICATE   the content of the file from "tsctl cluster client-certificate --stack NAME ci"
 #   the variable TSWARM_HOST        the managers, such as host1:2377,host2:2377,host3:2377
 #   the variable TSWARM_PACKAGE     what npm installs tsctl from, such as git+URL#COMMIT
+#
+# If the nodes have another architecture than the runner, such as arm64, Docker needs its buildx plugin, which GitHub's
+# runners have, and QEMU. Without QEMU a build fails with "exec format error". To get QEMU, enable the step below.
 name: deploy
 on:
   push:
@@ -23,6 +26,7 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: 22
+      # - uses: docker/setup-qemu-action@v3
       - name: Install tsctl
         env:
           TSWARM_PACKAGE: ${{ vars.TSWARM_PACKAGE }}

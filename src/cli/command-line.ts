@@ -85,6 +85,7 @@ async function perform(
   );
   let isTargetNamed = !changesCluster(command);
   const nameTarget = (): void => {
+    if (settings.contextError) throw settings.contextError;
     const notice = isTargetNamed ? undefined : contextNotice(settings, terminal.env);
     isTargetNamed = true;
     if (notice) printMessage(terminal, notice);

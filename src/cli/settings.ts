@@ -1,10 +1,19 @@
 import { Command, type Option } from "commander";
 import type { TlsSettings } from "../client/rpc/channel.js";
-import { formatSocketAddress, type SocketAddress } from "../client/socket-address.js";
-import { sshDestination } from "../client/ssh/host.js";
+import { formatSocketAddress, type SocketAddress, sshAddress } from "../client/socket-address.js";
+import { sshCommand } from "../client/ssh/host.js";
 import { DEFAULT_CONTROL_SOCKET, localSockets } from "../model/nodes/local-sockets.js";
 import { clientTls } from "./client-certificate.js";
-import { addressesOf, type Context, contextNamed, DEFAULT_CONTEXT, readContexts } from "./context/contexts.js";
+import {
+  addressesOf,
+  type Context,
+  type Contexts,
+  contextNamed,
+  DEFAULT_CONTEXT,
+  readContexts,
+  UnusableContextsError,
+} from "./context/contexts.js";
+import { withIdentityFiles } from "./context/identity-files.js";
 import { canLearn, learnedOf } from "./context/learned.js";
 import { CommandError, UsageError } from "./failure.js";
 import { LeafCommand } from "./leaf-command.js";
@@ -22,6 +31,8 @@ export interface Settings {
   readonly context?: string;
   /** The context in use, if it learns the addresses of its cluster's managers. */
   readonly learner?: Context;
+  /** Why the current context is not known. Only a command that needs no cluster can work then. */
+  readonly contextError?: UsageError;
   /** The flags as they were typed. */
   readonly given: { readonly socket?: string | undefined; readonly certificate?: string | undefined };
   /** Whether names are shown instead of the ids of other objects. */
@@ -127,7 +138,7 @@ interface Target {
 function readTarget(
   { context, ...given }: Target,
   env: Readonly<Record<string, string | undefined>>,
-): Pick<Settings, "socket" | "tls" | "given" | "context" | "learner"> {
+): Pick<Settings, "socket" | "tls" | "given" | "context" | "learner" | "contextError"> {
   if (context !== undefined && given.socket !== undefined) {
     throw new UsageError("--context cannot be combined with --socket");
   }
@@ -144,14 +155,22 @@ function readTarget(
     return { socket, tls, given };
   }
   if (given.certificate !== undefined) throw new UsageError("--certificate requires --socket HOST:PORT");
-  const contexts = readContexts(env);
+  const local = { socket: parseSocketAddress(DEFAULT_CONTROL_SOCKET, "--socket"), tls: undefined, given };
+  if ((context ?? env.TSWARM_CONTEXT) === DEFAULT_CONTEXT) return { ...local, context: DEFAULT_CONTEXT };
+  let contexts: Contexts;
+  try {
+    contexts = readContexts(env);
+  } catch (error) {
+    if (error instanceof UnusableContextsError) return { ...local, contextError: error };
+    throw error;
+  }
   const name = context ?? (env.TSWARM_CONTEXT || contexts.current || DEFAULT_CONTEXT);
   const where = context === undefined ? (env.TSWARM_CONTEXT ? "TSWARM_CONTEXT" : "the current context") : "--context";
   const found = contextNamed(contexts, name, where);
-  if (!found)
-    return { socket: parseSocketAddress(DEFAULT_CONTROL_SOCKET, "--socket"), tls: undefined, given, context: name };
+  if (!found) return { ...local, context: name };
   const tls = found.certificate === undefined ? undefined : clientTls(found.certificate, `context ${name}`);
-  const socket = parseSocketAddress([...addressesOf(found), ...learnedOf(found)].join(","), `context ${name}`);
+  const saved = parseSocketAddress([...addressesOf(found), ...learnedOf(found)].join(","), `context ${name}`);
+  const socket = saved.kind === "ssh" ? sshAddress(saved.hosts.map((one) => withIdentityFiles(one, [found]))) : saved;
   return { socket, tls, given, context: name, ...(canLearn(found) && { learner: found }) };
 }
 
@@ -184,7 +203,7 @@ export function isThisNode(control: SocketAddress): boolean {
 export function requireThisNode(control: SocketAddress): asserts control is SocketAddress & { readonly kind: "unix" } {
   if (isThisNode(control)) return;
   if (control.kind === "ssh") {
-    const login = ["ssh", ...sshDestination(control.hosts[0]!)].join(" ");
+    const login = sshCommand(control.hosts[0]!);
     throw new UsageError(`this command must be run on the host itself: log in with "${login}", and run it there`);
   }
   if (process.platform !== "linux") throw new CommandError("this command needs a Linux node: run it on the host");

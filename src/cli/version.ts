@@ -12,8 +12,10 @@ import { renderSections, type Section } from "./render/sections.js";
 /** Implements `tsctl version`, which also succeeds when no server answers, and then says why. */
 export const version: Action = async (invocation) => {
   const client = { version: clientVersion(), build: buildVersion(), node: process.version };
-  const connection = await invocation.connect();
-  const server = await serverVersion(connection);
+  const { contextError } = invocation.settings;
+  const server = contextError
+    ? { socket: "", error: contextError.message }
+    : await serverVersion(await invocation.connect());
   if (invocation.settings.format === "json") {
     printJson(invocation, { client, server });
     return;

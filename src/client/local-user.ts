@@ -6,7 +6,7 @@ export function localUser(): AuthorName {
   return { kind: "user", name: process.env.SUDO_USER || ownName() };
 }
 
-function ownName(): string {
+export function ownName(): string {
   try {
     return userInfo().username;
   } catch {

@@ -2,6 +2,7 @@
  * Makes packages of this build, and keeps them in the user's cache. Each has a folder whose name has the digest of the build's files as they are now, so
  * a package of another build is never found. A package without the right checksum beside it is made again.
  */
+
 import {
   existsSync,
   mkdirSync,
@@ -15,6 +16,8 @@ import {
 } from "node:fs";
 import { homedir } from "node:os";
 import { isAbsolute, join } from "node:path";
+import { attempt } from "../async/attempt.js";
+import { ClientError } from "../operations/failure.js";
 import { CHECKSUMS_FILE, checksumLine, readChecksums, sha256 } from "./checksums.js";
 import { type Download, getDependencies } from "./dependencies.js";
 import { describe, type FoundPackage } from "./given.js";
@@ -27,7 +30,11 @@ const KEEP_MS = 24 * 3_600_000;
 const REVISION = "1";
 
 export function cacheFolder({ XDG_CACHE_HOME: given = "", HOME }: NodeJS.ProcessEnv): string {
-  return join(isAbsolute(given) ? given : join(HOME || homedir(), ".cache"), "tswarm/packages");
+  if (isAbsolute(given)) return join(given, "tswarm/packages");
+  // A user without an entry in the user database, as in many containers, has no home folder.
+  const home = HOME || attempt(homedir);
+  if (!home) throw new ClientError("cannot locate a folder for the package; set HOME or XDG_CACHE_HOME");
+  return join(home, ".cache/tswarm/packages");
 }
 
 export async function cachedPackage(

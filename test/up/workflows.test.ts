@@ -104,10 +104,11 @@ slowTest("the workflow for GitHub deploys a push", async (t) => {
 });
 
 slowTest("the pipeline for GitLab deploys a push", async (t) => {
-  await commit("v3", "New prices");
+  const title = "New prices".padEnd(201, "!");
+  await commit("v3", title);
   const run = runner(t, "gitlab");
   const job: Readonly<Record<string, readonly string[]>> = parse(sourceText(GITLAB)).deploy;
   for (const script of [...job.before_script!, ...job.script!])
-    await run(script, { ...settings, CI_COMMIT_TITLE: "New prices" });
-  await checkRelease(t, "v3", "New prices");
+    await run(script, { ...settings, CI_COMMIT_TITLE: title });
+  await checkRelease(t, "v3", title.slice(0, 100));
 });

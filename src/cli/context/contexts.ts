@@ -2,7 +2,7 @@
  * Stores the clusters that a person works with, by names that the person chooses. They are in one file, which holds keys and is accessible only to
  * its owner.
  */
-import { readFileSync } from "node:fs";
+import { accessSync, constants, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../failure.js";
 
@@ -18,6 +18,8 @@ export interface Context {
   readonly learned?: readonly string[];
   /** The SSH addresses of the cluster's hosts, workers too, by the IDs of their nodes. `tsctl upgrade` logs in there. */
   readonly nodes?: Readonly<Record<string, string>>;
+  /** The paths of the private keys for SSH, by the hosts' SSH addresses. Releases up to 0.6.0 ignore them. */
+  readonly identityFiles?: Readonly<Record<string, readonly string[]>>;
   /** A key, its certificate and the root certificates of the managers, as PEM; absent for sockets of this host. */
   readonly certificate?: string;
 }
@@ -34,6 +36,9 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 export const DEFAULT_CONTEXT = "default";
 const NONE: Contexts = { current: "", contexts: {} };
 
+/** Reports that the file may have contexts, but cannot be used. */
+export class UnusableContextsError extends UsageError {}
+
 /** Returns the path of the file. @returns undefined when the environment defines no home folder */
 export function contextsFile({ TSWARM_CONFIG, XDG_CONFIG_HOME, HOME }: Environment): string | undefined {
   const folder = TSWARM_CONFIG || (XDG_CONFIG_HOME ? join(XDG_CONFIG_HOME, "tswarm") : undefined);
@@ -41,7 +46,7 @@ export function contextsFile({ TSWARM_CONFIG, XDG_CONFIG_HOME, HOME }: Environme
   return HOME ? join(HOME, ".config", "tswarm", "contexts.json") : undefined;
 }
 
-/** Reads the file. @throws UsageError when it contains something else */
+/** Reads the file. @throws UnusableContextsError */
 export function readContexts(env: Environment): Contexts {
   const file = contextsFile(env);
   if (file === undefined) return NONE;
@@ -49,8 +54,12 @@ export function readContexts(env: Environment): Contexts {
   try {
     text = readFileSync(file, "utf8");
   } catch (error) {
-    if (["ENOENT", "ENOTDIR"].includes((error as NodeJS.ErrnoException).code ?? "")) return NONE;
-    throw new UsageError(`${file}: ${(error as Error).message}`);
+    const { code = "" } = error as NodeJS.ErrnoException;
+    if (["ENOENT", "ENOTDIR"].includes(code) || hasForeignHome(env)) return NONE;
+    const advice = code === "EACCES" ? "make the file readable for your user" : "correct that";
+    throw new UnusableContextsError(
+      `cannot read the contexts file ${file} (${code}); ${advice}, or set TSWARM_CONFIG to another folder`,
+    );
   }
   try {
     const { current = "", contexts } = JSON.parse(text) as Partial<Contexts>;
@@ -63,7 +72,19 @@ export function readContexts(env: Environment): Contexts {
   } catch {
     // The error is thrown below.
   }
-  throw new UsageError(`${file} is not a valid contexts file: fix or remove it`);
+  throw new UnusableContextsError(`${file} is not a valid contexts file; fix or remove the file`);
+}
+
+/** After `su` or `sudo -u`, the variables may still name the folder of another user, whose contexts do not count. */
+function hasForeignHome({ TSWARM_CONFIG, XDG_CONFIG_HOME, HOME }: Environment): boolean {
+  const home = XDG_CONFIG_HOME || HOME;
+  if (TSWARM_CONFIG || !home) return false;
+  try {
+    accessSync(home, constants.X_OK);
+    return false;
+  } catch {
+    return true;
+  }
 }
 
 /** Returns the addresses of a context's managers that a person has typed. */

@@ -1,15 +1,17 @@
 /** Implements `tsctl docker-context`, which has the docker command speak to tswarm on this node, or over SSH on a manager. */
+
 import { spawnSync } from "node:child_process";
 import { accessSync, constants, existsSync } from "node:fs";
-import { userInfo } from "node:os";
+import { ownName } from "../../client/local-user.js";
 import { formatSocketAddress, type SshSocket, sshAddress } from "../../client/socket-address.js";
 import { lastLine } from "../../client/ssh/failure.js";
 import { sshUrl } from "../../client/ssh/host.js";
 import { socketGroup } from "../../host/socket-group.js";
 import { DEFAULT_CONTROL_SOCKET, localSockets } from "../../model/nodes/local-sockets.js";
+import { quote } from "../../model/text/shell-quote.js";
 import { listNodes } from "../../operations/objects.js";
 import type { CommandDefinition } from "../command-maker.js";
-import { CommandError } from "../failure.js";
+import { CommandError, DetailedError } from "../failure.js";
 import type { Action, Invocation } from "../invocation.js";
 import { LIST_WORDS } from "../list-words.js";
 import { printWarnings } from "../render/warnings.js";
@@ -29,7 +31,8 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
 const dockerContext: Action = async (invocation) => {
   const { args, settings, terminal } = invocation;
   const [name] = args;
-  const { socket } = settings;
+  const { socket, contextError } = settings;
+  if (contextError) throw contextError;
   const host = socket.kind === "ssh" ? await remoteHost(invocation, socket.hosts) : localHost(invocation);
   if (name === undefined) {
     terminal.write(`export DOCKER_HOST=${/^[\w@:/.-]+$/.test(host) ? host : `'${host.replaceAll("'", `'\\''`)}'`}\n`);
@@ -66,7 +69,7 @@ function localHost({ settings }: Invocation): string {
     // With such a context, every docker command of this user would fail.
     const group = socketGroup(path)?.name;
     const remedy = group
-      ? `as root, run "usermod --append --groups ${group} ${userInfo().username}", then log in again`
+      ? `as root, run "usermod --append --groups ${group} ${quote(ownName())}", then log in again`
       : "run this as root";
     throw new CommandError(`permission denied for ${path}: ${remedy}`);
   }
@@ -81,8 +84,24 @@ async function remoteHost(invocation: Invocation, managers: readonly SshSocket[]
   const host = sshUrl(manager) + localSockets(manager.path ?? DEFAULT_CONTROL_SOCKET).docker;
   const failure = docker(invocation, "--host", host, "node", "ls");
   if (!failure) return host;
+  if (manager.identityFiles && /Permission denied \(|Too many authentication failures/.test(failure))
+    throw lacksKey(manager, manager.identityFiles);
   const remedy = REMEDIES.find(([pattern]) => pattern.test(failure))?.[1];
   throw new CommandError(`docker cannot use ${host}: ${remedy ?? lastLine(failure)}`);
+}
+
+/** Docker's contexts have no setting for a key, so its ssh finds one only in the agent or in ssh's configuration. */
+function lacksKey({ host }: SshSocket, files: readonly string[]): DetailedError {
+  return new DetailedError(
+    `docker cannot log in to ${host}`,
+    [
+      "Docker runs ssh itself, and cannot be given the key file of tsctl's context.",
+      "Add these lines to ~/.ssh/config, then run this command again:",
+      `  Host ${host}`,
+      ...files.map((file) => `    IdentityFile "${file}"`),
+    ],
+    [["Or, until your ssh-agent ends", `ssh-add ${files.map(quote).join(" ")}`]],
+  );
 }
 
 /** @returns the error; "" after a success, and undefined when docker is not installed */

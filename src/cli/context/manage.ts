@@ -1,6 +1,8 @@
 /** Implements `tsctl context …`. */
+import { parseSshHost } from "../../client/ssh/host.js";
 import { clientTls } from "../client-certificate.js";
 import type { CommandDefinition } from "../command-maker.js";
+import { repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
@@ -8,6 +10,7 @@ import { addListFlags, printList } from "../render/list.js";
 import { parseSocketAddress } from "../socket-address.js";
 import { readPem } from "../values/bounded-file.js";
 import { addressesOf, type Context, contextNamed, DEFAULT_CONTEXT, readContexts } from "./contexts.js";
+import { IDENTITY_FLAG, IDENTITY_HELP, identityEntry, readIdentityFiles } from "./identity-files.js";
 import { canLearn, learnedOf } from "./learned.js";
 import { changeContexts, checkContextName, sshContext } from "./save.js";
 
@@ -33,11 +36,27 @@ function contextFor(text: string, certificate: string | undefined): Context {
   return { socket, ...(fallbacks.length > 0 && { fallbacks }), ...(certificate !== undefined && { certificate }) };
 }
 
-const createContext: Action = async ({ args: [name = ""], settings: { given }, terminal }) => {
+/** Gives all hosts of a context the key files, if there are any. @throws UsageError */
+function withKeyFiles(context: Context, identityFiles: readonly string[]): Context {
+  if (identityFiles.length === 0) return context;
+  const address = parseSocketAddress(addressesOf(context).join(","), "--socket");
+  if (address.kind !== "ssh") throw new UsageError("--identity-file is only for a context with ssh:// addresses");
+  const hosts = [...address.hosts, ...Object.values(context.nodes ?? {}).map(parseSshHost)];
+  return {
+    ...context,
+    ...identityEntry(
+      context,
+      hosts.map((host) => ({ ...host, identityFiles })),
+    ),
+  };
+}
+
+const createContext: Action = async ({ args: [name = ""], flags, settings: { given }, terminal }) => {
   checkContextName(name);
   if (given.socket === undefined)
     throw new UsageError("--socket is required: specify ssh://USER@HOST, the manager's HOST:PORT or a local socket");
-  const context = contextFor(given.socket, readCertificate(given.certificate));
+  const identityFiles = readIdentityFiles(new FlagReader(flags));
+  const context = withKeyFiles(contextFor(given.socket, readCertificate(given.certificate)), identityFiles);
   changeContexts(terminal.env, (known) => {
     if (Object.hasOwn(known.contexts, name))
       throw new UsageError(`context ${name} already exists: remove it first, or change it with "tsctl context update"`);
@@ -50,6 +69,7 @@ const createContext: Action = async ({ args: [name = ""], settings: { given }, t
 /** Defines `tsctl context create`. */
 export const CONTEXT_CREATE_COMMAND: CommandDefinition = {
   configure(command) {
+    command.option(IDENTITY_FLAG, IDENTITY_HELP, repeated);
     command.addHelpText(
       "after",
       `
@@ -63,9 +83,10 @@ Examples:
   run: createContext,
 };
 
-const updateContext: Action = async ({ args: [name = ""], settings: { given }, terminal }) => {
-  if (given.socket === undefined && given.certificate === undefined)
-    throw new UsageError("nothing to change: specify --socket, --certificate or both");
+const updateContext: Action = async ({ args: [name = ""], flags, settings: { given }, terminal }) => {
+  const identityFiles = readIdentityFiles(new FlagReader(flags));
+  if (given.socket === undefined && given.certificate === undefined && identityFiles.length === 0)
+    throw new UsageError("nothing to change: specify --socket, --certificate or --identity-file");
   const certificate = readCertificate(given.certificate);
   changeContexts(terminal.env, (known) => {
     const old = contextNamed(known, name, "context update");
@@ -80,7 +101,7 @@ const updateContext: Action = async ({ args: [name = ""], settings: { given }, t
     const { socket, fallbacks, learned, ...rest } = old;
     // New addresses may be those of a restored copy of the cluster, whose CA would verify the former managers too.
     const kept = given.socket === undefined ? old : rest;
-    const context = { ...kept, ...contextFor(text, certificate ?? old.certificate) };
+    const context = withKeyFiles({ ...kept, ...contextFor(text, certificate ?? old.certificate) }, identityFiles);
     return { ...known, contexts: { ...known.contexts, [name]: context } };
   });
   terminal.write(`${name}\n`);
@@ -88,6 +109,9 @@ const updateContext: Action = async ({ args: [name = ""], settings: { given }, t
 
 /** Defines `tsctl context update`. */
 export const CONTEXT_UPDATE_COMMAND: CommandDefinition = {
+  configure(command) {
+    command.option(IDENTITY_FLAG, IDENTITY_HELP, repeated);
+  },
   helpText: `
 --socket replaces all addresses, also the learned ones. --certificate replaces the certificate. The rest of the context stays.
 

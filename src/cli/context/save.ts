@@ -1,5 +1,6 @@
 /** Changes the file of contexts. */
-import { mkdirSync } from "node:fs";
+
+import { accessSync, constants, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { formatSocketAddress, type SshSocket, sshAddress } from "../../client/socket-address.js";
 import { type SshHost, sshUrl } from "../../client/ssh/host.js";
@@ -13,6 +14,7 @@ import {
   type Environment,
   readContexts,
 } from "./contexts.js";
+import { identityEntry } from "./identity-files.js";
 import { takeLock } from "./lock.js";
 
 const NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.+-]{0,62}$/;
@@ -24,7 +26,7 @@ export function checkContextName(name: string): void {
 
 export function sshContext(managers: readonly SshSocket[]): Context {
   const [socket = "", ...fallbacks] = managers.map((manager) => formatSocketAddress(sshAddress([manager])));
-  return { socket, fallbacks };
+  return { socket, fallbacks, ...identityEntry(undefined, managers) };
 }
 
 /** Creates or replaces the context for these managers, and makes it the current one. @throws CommandError */
@@ -32,7 +34,8 @@ export function saveSshContext(env: Environment, name: string, managers: readonl
   checkContextName(name);
   changeContexts(env, ({ contexts }) => {
     const nodes = contexts[name]?.nodes;
-    return { current: name, contexts: { ...contexts, [name]: { ...sshContext(managers), ...(nodes && { nodes }) } } };
+    const context = { ...sshContext(managers), ...(nodes && { nodes }), ...identityEntry(contexts[name], managers) };
+    return { current: name, contexts: { ...contexts, [name]: context } };
   });
 }
 
@@ -42,7 +45,11 @@ export function saveNodeHosts(env: Environment, name: string, hosts: readonly (r
     const context = known.contexts[name];
     if (!context) return known;
     const nodes = { ...context.nodes, ...Object.fromEntries(hosts.map(([id, host]) => [id, sshUrl(host)])) };
-    return { ...known, contexts: { ...known.contexts, [name]: { ...context, nodes } } };
+    const keys = identityEntry(
+      context,
+      hosts.map(([, host]) => host),
+    );
+    return { ...known, contexts: { ...known.contexts, [name]: { ...context, nodes, ...keys } } };
   });
 }
 
@@ -62,13 +69,22 @@ export function writeContexts(env: Environment, contexts: Contexts): void {
   withFile(env, (file) => replaceFileSync(file, text, { temporary: `${file}.${process.pid}` }));
 }
 
+/** Lets a command fail before its work, if it could not save a context afterwards. @throws CommandError */
+export function checkContextsWritable(env: Environment): void {
+  withFile(env, (file) => accessSync(dirname(file), constants.W_OK | constants.X_OK));
+}
+
 function withFile<T>(env: Environment, write: (file: string) => T): T {
   const file = contextsFile(env);
-  if (file === undefined) throw new CommandError("cannot locate the contexts file: set HOME or TSWARM_CONFIG");
+  if (file === undefined) throw new CommandError("cannot locate the contexts file; set HOME or TSWARM_CONFIG");
   try {
     mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
     return write(file);
   } catch (error) {
-    throw new CommandError(`cannot write the contexts file: ${(error as Error).message}`);
+    const { code, message } = error as NodeJS.ErrnoException;
+    if (code === undefined) throw new CommandError(`cannot write the contexts file; ${message}`);
+    throw new CommandError(
+      `cannot write the contexts file ${file} (${code}); set TSWARM_CONFIG to a folder to which you can write`,
+    );
   }
 }

@@ -1,4 +1,5 @@
 /** Pushes images from the user's Docker to the cluster, and shows how far that is. */
+
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterImage } from "../../api/generated/tswarm/v1/cluster_images.js";
 import { counted } from "../../model/text/format.js";
@@ -12,6 +13,7 @@ import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
 import { formatRoughSize } from "../values/amount.js";
 import { LocalImage } from "./push/local-image.js";
+import { OtherPlatformError } from "./push/other-platform.js";
 import { type SendOptions, type Sent, sendImage, untilCopied } from "./push/send-image.js";
 
 export interface PushRequest {
@@ -77,7 +79,7 @@ function refuseOtherPlatform(
   present: readonly string[],
 ): void {
   const refusal = (reason: string, wanted: string) =>
-    new CommandError(`image ${source} is for ${found}, ${reason}: build or pull it with "--platform ${wanted}"`);
+    new OtherPlatformError(`image ${source} is for ${found}, ${reason}`, wanted);
   if (asked !== undefined && found !== asked) throw refusal(`not for ${asked}`, asked);
   if (present.length > 0 && !present.includes(found))
     throw refusal(`but the nodes have ${present.join(" and ")}`, present[0]!);

@@ -7,6 +7,7 @@ import { addSwitch, type CommandDefinition, repeated } from "../command-maker.js
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty, withoutUndefined } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
+import { printMessage } from "../render/message.js";
 import { printWarnings } from "../render/warnings.js";
 import { readPem } from "../values/bounded-file.js";
 import { parseConstraint } from "../values/text.js";
@@ -18,6 +19,10 @@ import { laggards, printLaggards, waitForProxies } from "./wait.js";
 /** A node reports these about itself, so a compromised one can claim any value. */
 const SELF_REPORTED = /^\s*(node\.hostname|engine\.labels\.)/i;
 
+const WITHOUT_ACME =
+  "without an email address, certificates come only from the private CA and from secrets; " +
+  `to use Let's Encrypt too, run "tsctl ingress enable --email ADDRESS"`;
+
 /** Implements `tsctl ingress enable`. */
 const enableIngress: Action = async (invocation) => {
   const { terminal } = invocation;
@@ -27,8 +32,8 @@ const enableIngress: Action = async (invocation) => {
   const connection = await invocation.connect();
   const change = await changeIngress(connection, (stored) => {
     const settings = { ...stored, ...named, dns: changedDns(stored.dns, namedDns), isEnabled: true };
-    if (settings.email !== "") return settings;
-    throw new UsageError("--email is required the first time: it is the contact of the cluster's ACME account");
+    if (settings.email !== "" || !(settings.acmeDirectory || settings.dns?.provider)) return settings;
+    throw new UsageError("--email is required for certificates by ACME; it is the contact of the cluster's account");
   });
   if (change.after.dns?.provider && !change.before.dns && !(await requireIngress(connection)).settings?.dns) {
     throw new CommandError(
@@ -38,7 +43,9 @@ const enableIngress: Action = async (invocation) => {
   printWarnings(terminal, warningsOf(change, named));
   if (named.proxyProtocol?.senders.length) await checkSenders(invocation, connection);
   if (named.logsAccess) await checkAccessLog(invocation, connection);
-  if (!flags.isSet("--quiet") && isNewAuthority(change)) {
+  if (!flags.isSet("--quiet") && change.after.email === "") {
+    if (!change.before.isEnabled) printMessage(terminal, WITHOUT_ACME);
+  } else if (!flags.isSet("--quiet") && isNewAuthority(change)) {
     const authority = change.after.acmeDirectory ? new URL(change.after.acmeDirectory).host : "Let's Encrypt";
     terminal.writeError(`Enabling accepts the terms of service of ${authority}.\n`);
   }
@@ -124,7 +131,7 @@ function readCertificates(path: string, flag: string): string {
 }
 
 function isNewAuthority({ before, after }: SettingsChange): boolean {
-  return !before.isEnabled || before.acmeDirectory !== after.acmeDirectory;
+  return !before.isEnabled || before.email === "" || before.acmeDirectory !== after.acmeDirectory;
 }
 
 function warningsOf({ before, after }: SettingsChange, named: Partial<IngressSettings>): readonly string[] {
@@ -161,7 +168,7 @@ function warningsOf({ before, after }: SettingsChange, named: Partial<IngressSet
 export const INGRESS_ENABLE_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--email <address>", "Contact of the ACME account; required the first time")
+      .option("--email <address>", "Contact of the ACME account; the private CA needs none")
       .option("--constraint <constraint>", "Run the HTTPS proxy only on nodes that match (repeatable)", repeated)
       .option("--acme-directory <url>", "ACME directory, whose terms of service you accept (default: Let's Encrypt)")
       .option("--acme-roots <path>", "PEM file with the roots to trust for the directory's own TLS")

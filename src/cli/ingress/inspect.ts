@@ -84,7 +84,7 @@ function describe(status: IngressStatus, columns: number | undefined): string {
   const settings = renderSections([
     ["Ingress", isEnabled ? "enabled" : "disabled"],
     ["Email", email],
-    ["ACME directory", acmeDirectory || "Let's Encrypt"],
+    ["ACME directory", acmeDirectory || (email && "Let's Encrypt")],
     ["URL test", skipsUrlTest ? "skipped" : "on"],
     ["ACME roots", subjectsOf(acmeRoots)],
     ["DNS provider", dns.provider],

@@ -111,7 +111,8 @@ export function remarkLines(status: IngressStatus, nowMs: number): readonly stri
   const ofProxies = problemLines([...proxies, ...stopping]).map((line) => `HTTPS proxy on ${line}`);
   const ofServices = unmet.map(({ serviceName, text }) => `service ${serviceName}: ${text}`);
   if (!settings?.isEnabled) {
-    const email = settings?.email ? "" : " --email ADDRESS";
+    const isWithoutAcme = certificates.length > 0 && certificates.every(({ source }) => source !== "acme");
+    const email = settings?.email || isWithoutAcme ? "" : " --email ADDRESS";
     return [`the HTTPS proxy is disabled: run "tsctl ingress enable${email}"`, ...ofProxies, ...ofServices];
   }
   const noNode = proxies.length === 0 ? ['no node matches the constraints: see "tsctl ingress inspect"'] : [];

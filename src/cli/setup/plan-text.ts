@@ -14,6 +14,8 @@ const COLUMNS: readonly Column<HostPlan>[] = [
   { title: "INSTALL", value: (host) => missing(host).join(", ") || "nothing" },
 ];
 
+const WITHOUT_PROXY = `Leave the HTTPS proxy off. For Let's Encrypt, add --email ADDRESS. For the private CA, run "tsctl ingress enable" afterwards.`;
+
 function missing({ installsTswarm, programs }: HostPlan): string[] {
   return [...(installsTswarm ? ["tswarm"] : []), ...programs.map((program) => PROGRAM_NAMES[program]!)];
 }
@@ -52,5 +54,5 @@ function* stepsOf(plan: SetupPlan, options: SetupOptions): Iterable<string> {
   if (plan.addresses.length > 1) yield "Check the network between the nodes.";
   if (options.email !== undefined)
     yield `Enable the HTTPS proxy for ${options.email}. This accepts the terms of service of the CA, by default Let's Encrypt.`;
-  else yield plan.hasProxy ? "Wait for the HTTPS proxy." : "Leave the HTTPS proxy off: --email ADDRESS enables it.";
+  else yield plan.hasProxy ? "Wait for the HTTPS proxy." : WITHOUT_PROXY;
 }

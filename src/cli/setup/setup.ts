@@ -12,7 +12,8 @@ import { counted } from "../../model/text/format.js";
 import type { Architecture } from "../../packages/version.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { readContexts } from "../context/contexts.js";
-import { checkContextName, saveNodeHosts, saveSshContext } from "../context/save.js";
+import { IDENTITY_FLAG, IDENTITY_HELP, readIdentityFiles, withIdentityFiles } from "../context/identity-files.js";
+import { checkContextName, checkContextsWritable, saveNodeHosts, saveSshContext } from "../context/save.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import { readHosts, targetFlag } from "../hosts/arguments.js";
@@ -41,6 +42,7 @@ type Request = ReturnType<typeof readRequest>;
 
 const setup: Action = async (invocation) => {
   const request = readRequest(invocation);
+  if (!request.isDryRun) checkContextsWritable(invocation.terminal.env);
   const attempts = await logInAll(invocation.terminal, request.hosts);
   const logins = attempts.filter((one): one is RootLogin => !(one instanceof SshError));
   try {
@@ -163,10 +165,11 @@ function readRequest({ args, flags: values, typed, terminal }: Invocation) {
     throw new UsageError(`${target}: the first host says which cluster is meant, and --name names the context`);
   if (args.length > MAX_HOSTS)
     throw new UsageError(`name at most ${MAX_HOSTS} hosts, and add the others in a further run`);
-  const hosts = readHosts(args);
+  const identityFiles = readIdentityFiles(flags);
+  const contexts = Object.values(readContexts(terminal.env).contexts);
+  const hosts = readHosts(args).map((host) => withIdentityFiles(host, contexts, identityFiles));
   const name = flags.value("--name", nonEmpty);
   if (name !== undefined) checkContextName(name);
-  readContexts(terminal.env);
   return {
     hosts,
     name,
@@ -202,6 +205,7 @@ export const SETUP_COMMAND: CommandDefinition = {
   configure(command) {
     command
       .option("--email <address>", "Enable the HTTPS proxy, with this contact for its ACME account")
+      .option(IDENTITY_FLAG, IDENTITY_HELP, repeated)
       .option("--managers <number>", "Number of managers (default: 3, or 1 with fewer than three hosts)")
       .option(
         "--advertise-addr <network>",

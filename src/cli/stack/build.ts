@@ -1,4 +1,5 @@
 /** Implements --build: builds the images of a stack with the user's Docker, and pushes them to the cluster. */
+
 import { readFileSync, statSync } from "node:fs";
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
@@ -12,10 +13,12 @@ import { checkConflicts } from "../../stacks/deploy/preconditions.js";
 import { buildContextWarning } from "../exposed-key.js";
 import { CommandError, UsageError } from "../failure.js";
 import { DockerError, runDocker } from "../image/push/docker-command.js";
+import { OtherPlatformError } from "../image/push/other-platform.js";
 import { pushImage } from "../image/push-images.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
 import type { Terminal } from "../terminal.js";
+import { type Builder, failedBuildAdvice, wrongPlatformAdvice } from "./cross-build.js";
 import { type LoadedStack, readLiveStack, refuseUnset } from "./load.js";
 
 export const STANDARD_ERROR = 2;
@@ -38,7 +41,7 @@ export async function buildStack(
   ]);
   refuseUnset(stack, live);
   if (!stack.services.some(({ build }) => build)) {
-    printWarnings(invocation.terminal, ["--build has no effect: no service has build:"]);
+    printWarnings(invocation.terminal, ["--build has no effect, because no service has a build section"]);
     return new Map();
   }
   // Conflicts are checked before the builds, which may take long.
@@ -71,16 +74,22 @@ export async function buildImages(
   await connection.call(ClusterImagesService.list, { names: namesOf(builds[0]!) }).catch(explainOlderLeader);
   const help = await runDocker(["build", "--help"], { env: terminal.env });
   const hasBuildx = help.includes("--load");
+  const builder = { hasBuildx, buildkit: terminal.env.DOCKER_BUILDKIT };
   const more = [...args];
   if (hasBuildx && progress !== "auto" && progress !== "quiet")
     more.push(`--progress=${progress === "json" ? "rawjson" : progress}`);
   else if (progress === "tty" || progress === "json")
     printWarnings(terminal, [`--progress ${progress} has no effect without Docker's buildx plugin`]);
-  for (const build of builds) await runBuild(invocation, build, hasBuildx, more);
+  for (const build of builds) await runBuild(invocation, build, builder, more);
   const images = new Map<string, ClusterImage>();
   for (const build of builds) {
     const names = namesOf(build);
-    const { image } = await pushImage(invocation, connection, nodes, { source: build.tags[0]!, names });
+    const { image } = await pushImage(invocation, connection, nodes, { source: build.tags[0]!, names }).catch(
+      (error: unknown) => {
+        if (!(error instanceof OtherPlatformError)) throw error;
+        throw new CommandError([error.fact, ...wrongPlatformAdvice(build.platform, builder)].join("; "));
+      },
+    );
     for (const name of names) images.set(name, image);
   }
   return images;
@@ -116,7 +125,7 @@ function checkContext({ services, build: { context } }: PlannedBuild): void {
 async function runBuild(
   { terminal, flags }: Invocation,
   { services, tags, localTags, platform, build }: PlannedBuild,
-  hasBuildx: boolean,
+  builder: Builder,
   more: readonly string[],
 ): Promise<void> {
   const isQuiet = flags.quiet === true;
@@ -124,7 +133,7 @@ async function runBuild(
   const args = [
     "build",
     // Without --load, a builder in a container would leave the previous image under the tag.
-    hasBuildx ? "--load" : "--force-rm",
+    builder.hasBuildx ? "--load" : "--force-rm",
     ...(isQuiet ? ["--quiet"] : []),
     `--platform=${platform}`,
     ...[...tags, ...localTags].map((tag) => `--tag=${tag}`),
@@ -143,6 +152,8 @@ async function runBuild(
     });
   } catch (error) {
     if (!(error instanceof DockerError)) throw error;
-    throw new CommandError(`the build of ${services.join(", ")} failed, see above; nothing was changed`);
+    const own = await runDocker(["version", "--format={{.Server.Os}}/{{.Server.Arch}}"], { env }).catch(() => "");
+    const failure = `the build of ${services.join(", ")} failed, see above; nothing was changed`;
+    throw new CommandError([failure, ...failedBuildAdvice(platform, own.trim(), builder)].join("; "));
   }
 }

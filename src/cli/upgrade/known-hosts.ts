@@ -1,7 +1,9 @@
 /** Finds the SSH addresses of a cluster's nodes in the contexts, and keeps new ones there. */
+
 import { formatSocketAddress, type SocketAddress } from "../../client/socket-address.js";
-import { parseSshHost, type SshHost } from "../../client/ssh/host.js";
+import { parseSshHost, type SshHost, sshUrl } from "../../client/ssh/host.js";
 import { addressesOf, type Environment, readContexts } from "../context/contexts.js";
+import { withIdentityFiles } from "../context/identity-files.js";
 import { saveNodeHosts } from "../context/save.js";
 import type { Host } from "./hosts.js";
 import type { UpgradeStep } from "./plan.js";
@@ -10,6 +12,13 @@ import type { UpgradeStep } from "./plan.js";
 export function knownHost(env: Environment, nodeId: string): SshHost | undefined {
   const url = Object.values(readContexts(env).contexts).find(({ nodes }) => nodes?.[nodeId])?.nodes?.[nodeId];
   return url === undefined ? undefined : parseSshHost(url);
+}
+
+/** @param given the key files of the command line, which replace all others @throws ClientError */
+export function withKnownKeys(env: Environment, hosts: readonly SshHost[], given: readonly string[]): SshHost[] {
+  const contexts = Object.values(readContexts(env).contexts);
+  // The managers of the current context come with its keys, and another context may have others for them.
+  return hosts.map((host) => withIdentityFiles(host, host.identityFiles ? [] : contexts, given));
 }
 
 /**
@@ -28,6 +37,9 @@ export function rememberHosts(
       (socket && addressesOf(context).join() === formatSocketAddress(socket)) ||
       addressesOf(context).some((address) => addresses.includes(address)) ||
       steps.some(({ node }) => context.nodes?.[node.id]);
-    if (isOwn && hosts.some(([id], at) => context.nodes?.[id] !== addresses[at])) saveNodeHosts(env, name, hosts);
+    const hasOtherKeys = (host: SshHost) =>
+      host.identityFiles !== undefined && String(host.identityFiles) !== String(context.identityFiles?.[sshUrl(host)]);
+    const isChanged = hosts.some(([id, host], at) => context.nodes?.[id] !== addresses[at] || hasOtherKeys(host));
+    if (isOwn && isChanged) saveNodeHosts(env, name, hosts);
   }
 }

@@ -1,7 +1,8 @@
 /** Implements `tsctl upgrade`: observes the hosts and the cluster, shows the plan, and applies it host by host. */
+
 import { sshAddress } from "../../client/socket-address.js";
 import { SshError } from "../../client/ssh/failure.js";
-import { formatSshHost } from "../../client/ssh/host.js";
+import { formatSshHost, type SshHost } from "../../client/ssh/host.js";
 import { about, type Finding } from "../../model/findings/finding.js";
 import { counted } from "../../model/text/format.js";
 import type { Connection } from "../../operations/connection.js";
@@ -11,6 +12,8 @@ import { poll } from "../../operations/poll.js";
 import { architectureOf, releaseOf } from "../../packages/version.js";
 import { hasAutolock } from "../cluster/list.js";
 import type { CommandDefinition } from "../command-maker.js";
+import { repeated } from "../command-maker.js";
+import { IDENTITY_FLAG, IDENTITY_HELP, readIdentityFiles } from "../context/identity-files.js";
 import { CommandError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import { readHosts, targetFlag } from "../hosts/arguments.js";
@@ -26,7 +29,7 @@ import { upgradeHost } from "./apply.js";
 import { type NodeFacts, readNodes } from "./cluster.js";
 import { checkDowngrade } from "./downgrade.js";
 import { type Host, type HostFacts, observeHosts } from "./hosts.js";
-import { knownHost, rememberHosts } from "./known-hosts.js";
+import { knownHost, rememberHosts, withKnownKeys } from "./known-hosts.js";
 import { planUpgrade, type UpgradeStep } from "./plan.js";
 import { leftOut, planText } from "./plan-text.js";
 
@@ -36,7 +39,7 @@ const upgrade: Action = async (invocation) => {
   const areNamed = named.length > 0;
   const source = new FlagReader(invocation.flags).value("--package", nonEmpty);
   const managers = !areNamed && settings.socket.kind === "ssh" ? settings.socket.hosts : [];
-  const hosts: (Host & { expectedId?: string })[] = await observeHosts(terminal, [...named, ...managers]);
+  const hosts: (Host & { expectedId?: string })[] = await observe(invocation, [...named, ...managers]);
   // A named manager says which cluster is meant, unless a flag does.
   const entries = areNamed && targetFlag(invocation.typed) ? [] : hosts.filter(({ facts }) => facts?.isManager);
   const socket = sshAddress(entries.map(({ address }) => address));
@@ -121,6 +124,11 @@ const upgrade: Action = async (invocation) => {
   }
 };
 
+/** Logs in with the key files of the command line, or else with those of the contexts. */
+function observe({ terminal, flags }: Invocation, addresses: readonly SshHost[]): Promise<Host[]> {
+  return observeHosts(terminal, withKnownKeys(terminal.env, addresses, readIdentityFiles(new FlagReader(flags))));
+}
+
 function refuse({ terminal }: Invocation, problems: readonly Finding[]): never {
   terminal.writeError(problemsText(problems));
   throw new CommandError("the upgrade cannot begin; nothing was changed");
@@ -147,18 +155,19 @@ async function nodesOf(
 
 /** Logs in to the nodes that are not among the hosts yet, and whose addresses a context has. */
 async function addKnownHosts(
-  { terminal }: Invocation,
+  invocation: Invocation,
   hosts: (Host & { expectedId?: string })[],
   nodes: readonly NodeFacts[],
 ): Promise<void> {
+  const { terminal } = invocation;
   const missing = nodes.flatMap(({ id }) => {
     const address = hosts.some(({ facts }) => facts?.nodeId === id) ? undefined : knownHost(terminal.env, id);
     const tried = address && hosts.find(({ label }) => label === formatSshHost(address));
     if (tried) tried.expectedId = id;
     return address && !tried ? [{ id, address }] : [];
   });
-  const more = await observeHosts(
-    terminal,
+  const more = await observe(
+    invocation,
     missing.map(({ address }) => address),
   );
   hosts.push(...more.map((host, at) => ({ ...host, expectedId: missing[at]!.id })));
@@ -193,6 +202,7 @@ function report(invocation: Invocation, steps: readonly UpgradeStep[], version: 
 export const UPGRADE_COMMAND: CommandDefinition = {
   configure(command) {
     command
+      .option(IDENTITY_FLAG, IDENTITY_HELP, repeated)
       .option("--package <path>", "Package to install, or a folder of packages (default: that of this tsctl)")
       .option("--allow-downgrade", "Also install the version on hosts that have a newer one")
       .option("--dry-run", "Check the hosts and show the plan, but change nothing")

@@ -1,6 +1,7 @@
 /** Turns what ssh and sudo print into one line. */
+import { quote } from "../../model/text/shell-quote.js";
 import { ClientError } from "../../operations/failure.js";
-import { formatSshHost, type SshHost, sshDestination } from "./host.js";
+import { formatSshHost, type SshHost, sshCommand } from "./host.js";
 
 /** Reports that a script could not be started on a host, or that the connection was lost. */
 export class SshError extends ClientError {
@@ -31,10 +32,6 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
     'the host key has changed; if you have installed the host anew, "SSH" shows how to remove the old key',
   ],
   [/Host key verification failed/, 'the host key is not known: run "SSH" once to check and accept it'],
-  [
-    /Permission denied \(|Too many authentication failures/,
-    'the login was refused: check the user name and your key with "SSH"',
-  ],
   [/Password change required/, 'the password has expired: run "SSH" once to change it'],
   [/account is currently not available/, "this user has no login shell: log in as another"],
   [/stdio forwarding failed/, "the jump host cannot reach this host: check its name and port"],
@@ -44,6 +41,9 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
   [/No route to host|Network is unreachable/, "no route to the host: check the address, and that the host is up"],
   [/exec: ssh: not found/, "ssh was not found on this machine: install the OpenSSH client"],
 ];
+
+const REFUSED = /Permission denied \(|Too many authentication failures/;
+const KEY_COMMANDS = "setup, upgrade or context update";
 
 const SUDO_PROBLEMS: readonly (readonly [RegExp, string])[] = [
   [/sudo.*(password|authentication) is required/, "sudo asks for a password"],
@@ -70,11 +70,29 @@ export function sshError(host: SshHost, printed: string): SshError {
     return new SshError(host, `this user may not log in: use ${other} instead`);
   }
   const known = REASONS.find(([pattern]) => pattern.test(printed))?.[1];
-  const reason = known?.replace(/\bSSH\b/, () => ["ssh", ...sshDestination(host)].join(" "));
+  if (known === undefined && REFUSED.test(printed)) return new SshError(host, refusalOf(host, printed));
+  const reason = known?.replace('"SSH"', () => `"${sshCommand(host)}"`);
   return new SshError(
     host,
     reason ?? (lastLine(printed.replace(NOTICES, "")) || "ssh ended without running the command"),
   );
+}
+
+/** ssh skips a key file that it cannot use, and says why before the server refuses the login. */
+function refusalOf(host: SshHost, printed: string): string {
+  const exposed = /Permissions \d+ for '(.*)' are too open/.exec(printed)?.[1];
+  if (exposed !== undefined) {
+    return `ssh ignores the key file ${exposed}, because other users can read it; to protect the file, run "chmod 600 ${quote(exposed)}"`;
+  }
+  const missing = /Identity file (.*) not accessible/.exec(printed)?.[1];
+  const other = `name another with --identity-file of ${KEY_COMMANDS}`;
+  if (missing !== undefined) return `ssh cannot open the key file ${missing}; put the file back, or ${other}`;
+  const invalid = /Load key "(.*)": (?:invalid format|error in libcrypto)/.exec(printed)?.[1];
+  if (invalid !== undefined) return `the file ${invalid} is not a private key that ssh can read; ${other}`;
+  const advice = host.identityFiles
+    ? "check the user name, and that the key file belongs to this host"
+    : `check the user name; if your key is in a file, such as AWS's .pem file, name it with --identity-file of ${KEY_COMMANDS}`;
+  return `the SSH login was refused; ${advice}; to try the login, run "${sshCommand(host)}"`;
 }
 
 /** Returns the last line that is not empty, which is where programs say why they failed. */

@@ -1,4 +1,5 @@
 import { isIPv6 } from "node:net";
+import { quote } from "../../model/text/shell-quote.js";
 import { ClientError } from "../../operations/failure.js";
 
 /** A host as the user's ssh knows it. What is absent comes from ssh's own configuration. */
@@ -7,6 +8,8 @@ export interface SshHost {
   /** A name, an alias of ssh_config(5), or an address without brackets. */
   readonly host: string;
   readonly port?: number;
+  /** The absolute paths of private keys, as `ssh -i` takes them. They are no part of the address. */
+  readonly identityFiles?: readonly string[];
 }
 
 /** No part begins with "-" or has a character that is special to the shell, since ssh may put them into a ProxyCommand. */
@@ -36,6 +39,12 @@ export function sshUrl(host: SshHost): string {
 }
 
 /** Returns the arguments that name the host to ssh. */
-export function sshDestination({ user, host, port }: SshHost): string[] {
-  return [...(port ? ["-p", String(port)] : []), user ? `${user}@${host}` : host];
+export function sshDestination({ user, host, port, identityFiles = [] }: SshHost): string[] {
+  const keys = identityFiles.flatMap((file) => ["-i", file]);
+  return [...keys, ...(port ? ["-p", String(port)] : []), user ? `${user}@${host}` : host];
+}
+
+/** Returns the command with which a person logs in to the host. */
+export function sshCommand(host: SshHost): string {
+  return ["ssh", ...sshDestination(host)].map(quote).join(" ");
 }

@@ -1,6 +1,7 @@
 /** Finds the problems of the ingress as a whole, and those that concern certain routes. This module is pure. */
 
 import { CertificateCause } from "../../api/generated/tswarm/v1/ingress.js";
+import { usesAcme } from "../../model/ingress/http-routes.js";
 import { nameList } from "../../operations/name-list.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
 import { isDown } from "../facts.js";
@@ -25,8 +26,9 @@ export function ingressProblems(
   const { state, proxies, certificates } = routesOf(snapshot);
   const about = { subject: CLUSTER, affected: servicesOf(routes).map(serviceSubject) };
   if (state === "off" && routes.length > 0) {
+    const command = servicesOf(routes).some(({ spec }) => usesAcme(spec)) ? ENABLE_INGRESS : tsctl("ingress enable");
     const summary = `nothing serves ${nameList(routes.map(siteName))}`;
-    const texts = { summary, cause: "the HTTPS proxy is not enabled", command: ENABLE_INGRESS };
+    const texts = { summary, cause: "the HTTPS proxy is not enabled", command };
     return [{ ...about, kind: "ingress-off", key: "ingress/off", severity: "warning", ...texts }];
   }
   if (state !== "on") return [];

@@ -427,3 +427,8 @@ function parseCertificateSource(text: string): CertificateSource {
 function badValue(label: string, text: string, expected: string): HttpLabelError {
   return new HttpLabelError(`label ${label}: ${quoted(text)} is not ${expected}`);
 }
+
+/** Whether a route of the service gets its certificate by ACME, for which the cluster needs an email address. */
+export function usesAcme(spec: Parameters<typeof serviceRouting>[0]): boolean {
+  return serviceRouting(spec)?.routes.some(({ certificate }) => certificate.kind === "acme") ?? false;
+}

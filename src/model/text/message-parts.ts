@@ -20,7 +20,7 @@ export interface MessageParts {
 /** Quotes, parentheses and brackets keep a semicolon from ending a clause. */
 const CLAUSE = /(?:"[^"]*"|\([^()]*\)|\[[^\][]*\]|[^;]|;(?! ))+/g;
 const ENDS_WITH_COMMAND =
-  /^((?:.* )?(?:run|see)) "((?:sudo |tsctl|tswarmd|docker|systemctl|journalctl|ssh|git|apt)[^"]*)"$/i;
+  /^((?:.* )?(?:run|see)) "((?:sudo |tsctl|tswarmd|docker|systemctl|journalctl|ssh|git|apt|chmod )[^"]*)"$/i;
 
 /** A clause may begin with the name of a service, a file or a program, which must keep its case. These are no names. */
 const OPENING_WORDS = new Set(

@@ -1,4 +1,5 @@
 /** An image in the user's Docker, which is exported when its content is needed. */
+
 import { randomUUID } from "node:crypto";
 import { constants, unlinkSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
@@ -9,6 +10,7 @@ import { dockerPlatform } from "../../../operations/image/node-platforms.js";
 import { DockerError, type Environment, runDocker } from "./docker-command.js";
 import { ImageArchive, type ImageDescription } from "./image-archive.js";
 import { knownImages, rememberImage } from "./known-images.js";
+import { OtherPlatformError } from "./other-platform.js";
 
 export interface LocalOptions {
   readonly env: Environment;
@@ -100,7 +102,10 @@ export class LocalImage {
       if (failure === undefined) return ImageArchive.read(this.#spool!).catch((error) => this.#refuse(error));
       failures.push(failure);
     }
-    throw new ClientError(`cannot export image ${this.name}: ${exportFailure(failures, this.platforms[0]!)}`);
+    const wanted = this.platforms[0]!;
+    if (failures[0]!.includes("no suitable export target"))
+      throw new OtherPlatformError(`your Docker does not have image ${this.name} for ${wanted}`, wanted);
+    throw new ClientError(`cannot export image ${this.name}: ${exportFailure(failures)}`);
   }
 
   /**
@@ -131,11 +136,9 @@ export class LocalImage {
 }
 
 /** @param failures Docker's messages, the last from the attempt without a platform */
-function exportFailure(failures: readonly string[], platform: string): string {
+function exportFailure(failures: readonly string[]): string {
   const first = failures[0]!;
   const last = failures.at(-1)!;
-  if (first.includes("no suitable export target"))
-    return `your Docker does not have it for ${platform}: build or pull it with "--platform ${platform}"`;
   if (!NO_PLATFORM_FLAG.test(first)) return first;
   return /content digest .*not found/.test(last)
     ? "only some of its platforms have been pulled: update your Docker to version 28 or later"

@@ -1,6 +1,6 @@
 /** Says what a write does to routes that its author may not expect. The module is pure. */
 import type { ProxyRoute } from "../../../api/generated/tswarm/v1/ingress.js";
-import { hasHostlessCheck, serviceRouting } from "../../../model/ingress/http-routes.js";
+import { hasHostlessCheck, serviceRouting, usesAcme } from "../../../model/ingress/http-routes.js";
 import { bypassOf } from "../../../model/ingress/route-bypass.js";
 import { lackingMiddlewares, middlewareLookUp } from "../../../model/traefik/counterparts.js";
 import type { StoreReader } from "../../../store/tables.js";
@@ -28,7 +28,9 @@ export function routeWarnings(read: StoreReader, serviceIds: readonly string[]):
   const table = routeTable(read, undefined, routed);
   const found = [...lostMiddlewares(read, [...routed]), ...table.unmet, ...bypasses(read, table.routes)];
   const unmet = found.filter(({ serviceId }) => routed.has(serviceId));
-  return [...(ingressSettings(read).isEnabled ? [] : [INGRESS_OFF]), ...linesOf(read, unmet)];
+  const needsEmail = [...routed].some((id) => usesAcme(read.get("service", id)?.spec));
+  const off = needsEmail ? INGRESS_OFF : INGRESS_OFF.replace(" --email ADDRESS", "");
+  return [...(ingressSettings(read).isEnabled ? [] : [off]), ...linesOf(read, unmet)];
 }
 
 /** Names the routes that a write opens. @param before the routes before it */

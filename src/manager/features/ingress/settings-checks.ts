@@ -29,7 +29,6 @@ const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE---
 /** Returns the settings as they are stored. @throws StatusError (INVALID_ARGUMENT) */
 export function checkedSettings(settings: IngressSettings): IngressSettings {
   const { isEnabled, email, constraints, acmeDirectory, acmeRoots, skipsUrlTest, trustedProxies } = settings;
-  if (isEnabled && email === "") throw invalidArgument("the HTTPS proxy needs an email address for its ACME account");
   if (email !== "" && !isEmailAddress(email)) {
     throw invalidArgument(`email ${quoted(email)} is not an address such as NAME@DOMAIN`);
   }

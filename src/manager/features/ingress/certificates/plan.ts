@@ -75,6 +75,11 @@ const TEST_VALID_MS = 5 * MINUTE_MS;
 const MAX_UNUSED_RECORDS = 2000;
 const OFF = problemOf(Cause.CERTIFICATE_NO_PROXY, "the HTTPS proxy is off", "run 'tsctl ingress enable'");
 const OWN_ADDRESS = "give your own with 'tsctl ingress enable --email'";
+const NO_CONTACT = problemOf(
+  Cause.CERTIFICATE_OTHER,
+  "the cluster has no email address for an ACME account",
+  "to give one and accept the CA's terms of service, run 'tsctl ingress enable --email ADDRESS'",
+);
 const REHEARSED = problemOf(
   Cause.CERTIFICATE_OTHER,
   "a rehearsal orders no certificates",
@@ -91,6 +96,8 @@ export function planHost(facts: HostFacts, cluster: ClusterFacts): HostPlan {
   if (cluster.isRehearsal && authority !== PRIVATE)
     return (obtained?.notAfterMs ?? 0) > nowMs ? {} : { problem: REHEARSED };
   if (isLetsEncrypt(authority) && !isPublicName(host)) return { problem: notPublic(host) };
+  // Only whoever gives an address has accepted the CA's terms of service.
+  if (authority !== PRIVATE && settings.email === "") return renewMs > nowMs ? {} : { problem: NO_CONTACT };
   const needsDns = authority !== PRIVATE && wildcardProblem(host, settings);
   if (needsDns) return { problem: needsDns };
   if (renewMs > nowMs) {
@@ -137,6 +144,7 @@ export function renewalMs({ notBeforeMs, notAfterMs, obtainedMs }: ObtainedCerti
 /** Returns when to tell the CA of another email address; undefined when it has the present one. */
 export function contactDueMs({ settings, account, isRehearsal }: ClusterFacts): number | undefined {
   if (!settings.isEnabled || isRehearsal || !account?.url || account.email === settings.email) return undefined;
+  if (settings.email === "") return undefined;
   return accountFailure(account, settings)?.retryMs ?? 0;
 }
 
