@@ -32,12 +32,13 @@ export function packageFinder(options: FinderOptions): FindPackage {
     }
     build ??= await explained(
       () => readBuild(readRecipe()),
-      (reason) => `this installation of tsctl is incomplete (${reason}): install it again, or use --package`,
+      (reason) =>
+        `this installation of tsctl is incomplete (${reason}); install tsctl again, or name a package with --package`,
     );
     return explained(
       () => cachedPackage(build!, kind, options),
       (reason) =>
-        `cannot keep a package in ${cacheFolder(options.env)} (${reason}): set XDG_CACHE_HOME to another folder`,
+        `cannot keep a package in ${cacheFolder(options.env)} (${reason}); set XDG_CACHE_HOME to another folder`,
     );
   };
   return ({ architecture, format }) => {
@@ -54,7 +55,9 @@ async function explained<T>(work: () => T | Promise<T>, message: (reason: string
     return await work();
   } catch (error) {
     if (error instanceof DownloadError) {
-      throw new ClientError(`${error.message}; fix that, or give --package the folder of "npm run release"`);
+      throw new ClientError(
+        `${error.message}; fix that, or build the packages with "npm run release" and name their folder with --package`,
+      );
     }
     if (!(error instanceof Error && "syscall" in error)) throw error;
     throw new ClientError(message(error.message.replace(/^\w+: /, "")), { cause: error });

@@ -25,15 +25,17 @@ export async function givenPackage(source: string, kind: PackageKind, own: strin
   const file = fileStat.isFile() && fileStat.size <= MAX_PACKAGE_BYTES ? readFileSync(path) : Buffer.alloc(0);
   const checksum = sha256(file);
   if (checksum !== (readChecksums(dirname(path))?.get(basename(path)) ?? checksum)) {
-    throw refusal(`its checksum is not the one in ${CHECKSUMS_FILE}; download or build both again`);
+    throw refusal(
+      `its checksum is not the one in ${CHECKSUMS_FILE}; download or build the package and ${CHECKSUMS_FILE} again`,
+    );
   }
   const found = await identify(file, basename(path));
   if (!found)
     throw refusal(
-      "not a complete deb, rpm or tar.gz package of tswarm; download it again. A deb before 0.3.0 must keep its name",
+      "not a complete deb, rpm or tar.gz package of tswarm; download the package again; a deb of a release before 0.3.0 must keep its file name",
     );
   if (found.architecture !== kind.architecture || found.format !== kind.format) {
-    const advice = 'name the folder of "npm run release", or leave out --package';
+    const advice = 'name the folder that "npm run release" writes, or leave out --package';
     throw refusal(`this is the ${describe(found)}, but a host needs the ${describe(kind)}; ${advice}`);
   }
   const isOwn = compareVersions(found.version, own) === 0;
@@ -45,7 +47,9 @@ function chooseName(folder: string, kind: PackageKind): string {
   const refusal = (reason: string): ClientError => new ClientError(`--package ${folder}: ${reason}`);
   const checksums = readChecksums(folder);
   if (!checksums) {
-    throw refusal(`the folder has no ${CHECKSUMS_FILE}; name the folder of "npm run release", or a package's file`);
+    throw refusal(
+      `the folder has no ${CHECKSUMS_FILE}; name a package's file, or the folder that "npm run release" writes`,
+    );
   }
   const [start = "", end = ""] = packageName(kind, "*", "*").split("*-*");
   const [name, other] = [...checksums.keys()].filter((one) => one.startsWith(start) && one.endsWith(end));

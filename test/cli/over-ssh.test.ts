@@ -55,7 +55,7 @@ test("a host without a manager is passed over, and a write that may have arrived
   t.deepEqual(second.calls, []);
   t.like(await create(), {
     status: 0,
-    stderr: 'tsctl: using b instead of a: no manager runs on this host: see "tsctl info" there\n',
+    stderr: 'tsctl: using b instead of a: no manager runs on this host; on the host, run "tsctl info"\n',
   });
   t.is(second.requests("createNetwork").length, 1);
 });

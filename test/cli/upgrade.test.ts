@@ -115,7 +115,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
   "a ready node must accept the login": {
     hosts: { w1: "refused" },
-    problem: /^w1: refused; if its address has changed/,
+    problem: /^w1: refused; if the host's address has changed/,
   },
   "a node without an address": { hosts: { w1: null }, work: "m2 m3 m1", left: /^w1: its SSH address is not known/ },
   "another build counts, also on a node that was not named": {
@@ -175,7 +175,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "a host under two names": {
     hosts: { w1: { nodeId: "m2" } },
     options: NAMED,
-    problem: /^w1: it is the same node as m2/,
+    problem: /^w1: this is the same node as m2/,
   },
   "another machine at a saved address is not changed": {
     hosts: { w1: { nodeId: "other" } },
@@ -253,7 +253,7 @@ test("a task that stops counts, unless something else explains it", (t) => {
   const failed = (agoMs: number) => task(TaskState.FAILED, TaskState.SHUTDOWN, agoMs);
   t.is(stopped([running], [running]), undefined);
   for (const after of [[], [failed(0)], [task(TaskState.RUNNING, TaskState.SHUTDOWN)]]) {
-    t.is(stopped([running, failed(3_600_000)], after), 'task web.1 has stopped: see "tsctl why web"');
+    t.is(stopped([running, failed(3_600_000)], after), 'task web.1 has stopped; for the cause, run "tsctl why web"');
   }
   t.is(stopped([running, failed(60_000)], []), undefined, "it has failed before");
   t.is(stopped([task(TaskState.RUNNING, TaskState.COMPLETE)], []), undefined, "a job");

@@ -57,7 +57,7 @@ async function setUp(day: Day): Promise<void> {
   const { t, hosts, type } = day;
   for (const { bed } of hosts) await bed.run("ip -6 route add default via 2001:db8::100");
   if (!HAS_WIREGUARD) {
-    await refuses(day, LOGINS, /^root@\[2001:db8::1\], .*: its kernel has no WireGuard, .*--no-encryption$/m);
+    await refuses(day, LOGINS, /^root@\[2001:db8::1\], .*: the host's kernel has no WireGuard, .*--no-encryption$/m);
     for (const { bed } of hosts) await bed.run("[ ! -e /usr/lib/tswarm ]");
   }
   const output = await type(`${SETUP} ${LOGINS} ${HAS_WIREGUARD ? "" : "--no-encryption"}`);

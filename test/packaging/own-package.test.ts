@@ -120,7 +120,7 @@ test.serial("a tsctl from a package makes that package again without npm, also w
   t.deepEqual(find(HOST, OWN, NO_PROGRAMS), { ...first, progress: first.progress.slice(1) });
   t.is(
     find(HOST, OTHER, NO_PROGRAMS).error,
-    `cannot download Node.js and the modules for ${OTHER.architecture}: npm is not installed; fix that, or give --package the folder of "npm run release"`,
+    `cannot download Node.js and the modules for ${OTHER.architecture}: npm is not installed; fix that, or build the packages with "npm run release" and name their folder with --package`,
   );
 });
 

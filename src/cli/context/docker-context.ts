@@ -19,12 +19,15 @@ import { dockerSocket } from "../settings.js";
 
 /** What docker prints when it cannot use a socket over SSH, and what helps. */
 const REMEDIES: readonly (readonly [RegExp, string])[] = [
-  [/extra path after the host/, "that needs version 24 or later of the Docker CLI on this machine"],
-  [/status 127/, "install the docker command on the host"],
-  [/malformed HTTP/, "the login shell must print nothing for docker"],
+  [/extra path after the host/, "the Docker CLI on this machine is too old; install version 24 or later"],
+  [/status 127/, "the host has no docker command; install the Docker CLI on the host"],
+  [
+    /malformed HTTP/,
+    "the user's login shell on the host prints text, which Docker cannot skip; remove that output from the shell's startup files",
+  ],
   [
     /connect: permission denied|Cannot connect to the Docker daemon/,
-    "docker uses no sudo, so add the user to the group tswarm-manager; tswarmd must run without --no-docker-api",
+    "the SSH user cannot open that socket, and Docker uses no sudo; add the user to the group tswarm-manager; check that tswarmd runs without --no-docker-api",
   ],
 ];
 
@@ -50,18 +53,22 @@ const dockerContext: Action = async (invocation) => {
     `host=${host}`,
   );
   if (failure === undefined)
-    throw new CommandError("docker command not found: install the Docker CLI to create a context");
+    throw new CommandError("docker command not found; install the Docker CLI to create a context");
   if (failure !== "") throw new CommandError(failure);
   terminal.write(`${name}\n`);
   terminal.writeError(`Run "docker context use ${name}" to make it the current context.\n`);
   if (!LIST_WORDS.includes(name)) return;
-  printWarnings(terminal, [`a context named "${name}" was created: "docker context ls" lists the contexts`]);
+  printWarnings(terminal, [
+    `a context named "${name}" was created; to list the contexts instead, run "docker context ls"`,
+  ]);
 };
 
 function localHost({ settings }: Invocation): string {
   const path = dockerSocket(settings.socket);
   if (!existsSync(path)) {
-    throw new CommandError(`cannot connect to ${path}: tswarmd is not running, or was started with --no-docker-api`);
+    throw new CommandError(
+      `cannot connect to ${path}; either tswarmd is not running, or it was started with --no-docker-api`,
+    );
   }
   try {
     accessSync(path, constants.W_OK);
@@ -71,7 +78,7 @@ function localHost({ settings }: Invocation): string {
     const remedy = group
       ? `as root, run "usermod --append --groups ${group} ${quote(ownName())}", then log in again`
       : "run this as root";
-    throw new CommandError(`permission denied for ${path}: ${remedy}`);
+    throw new CommandError(`permission denied for ${path}; ${remedy}`);
   }
   return `unix://${path}`;
 }
@@ -87,7 +94,7 @@ async function remoteHost(invocation: Invocation, managers: readonly SshSocket[]
   if (manager.identityFiles && /Permission denied \(|Too many authentication failures/.test(failure))
     throw lacksKey(manager, manager.identityFiles);
   const remedy = REMEDIES.find(([pattern]) => pattern.test(failure))?.[1];
-  throw new CommandError(`docker cannot use ${host}: ${remedy ?? lastLine(failure)}`);
+  throw new CommandError(`docker cannot use ${host}; ${remedy ?? lastLine(failure)}`);
 }
 
 /** Docker's contexts have no setting for a key, so its ssh finds one only in the agent or in ssh's configuration. */

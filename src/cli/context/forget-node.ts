@@ -14,7 +14,7 @@ export function forgetNode(env: Environment, nodeId: string): string[] {
     return [];
   } catch (error) {
     if (!(error instanceof CommandError || error instanceof UsageError)) throw error;
-    return [`the node stays in its context: ${error.message}`];
+    return [`cannot remove the node's SSH address from the context; ${error.message}`];
   }
 }
 

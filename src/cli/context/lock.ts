@@ -20,5 +20,5 @@ export function takeLock(path: string): () => void {
     if (held && Date.now() - held.mtimeMs > ABANDONED_MS) release();
     else Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, RETRY_MS);
   }
-  throw new Error(`${path} stays locked: remove it if no other tsctl runs`);
+  throw new Error(`the lock ${path} was not released; if no other tsctl is running, remove that file`);
 }

@@ -28,7 +28,7 @@ function contextFor(text: string, certificate: string | undefined): Context {
   if (address.kind === "ssh") return sshContext(address.hosts);
   if (address.kind === "tcp" && certificate === undefined) {
     throw new UsageError(
-      '--certificate is required for a remote manager: run "tsctl cluster client-certificate NAME" there to create one',
+      '--certificate is required for a remote manager; to create a certificate, log in to a manager and run "tsctl cluster client-certificate NAME"',
     );
   }
   // Earlier releases read only the first address of a context, and fail at a list there.
@@ -54,12 +54,14 @@ function withKeyFiles(context: Context, identityFiles: readonly string[]): Conte
 const createContext: Action = async ({ args: [name = ""], flags, settings: { given }, terminal }) => {
   checkContextName(name);
   if (given.socket === undefined)
-    throw new UsageError("--socket is required: specify ssh://USER@HOST, the manager's HOST:PORT or a local socket");
+    throw new UsageError("--socket is required; specify ssh://USER@HOST, the manager's HOST:PORT or a local socket");
   const identityFiles = readIdentityFiles(new FlagReader(flags));
   const context = withKeyFiles(contextFor(given.socket, readCertificate(given.certificate)), identityFiles);
   changeContexts(terminal.env, (known) => {
     if (Object.hasOwn(known.contexts, name))
-      throw new UsageError(`context ${name} already exists: remove it first, or change it with "tsctl context update"`);
+      throw new UsageError(
+        `context ${name} already exists; to change its address, run "tsctl context update ${name} -s ADDRESS"`,
+      );
     return { ...known, contexts: { ...known.contexts, [name]: context } };
   });
   terminal.write(`${name}\n`);
@@ -86,7 +88,7 @@ Examples:
 const updateContext: Action = async ({ args: [name = ""], flags, settings: { given }, terminal }) => {
   const identityFiles = readIdentityFiles(new FlagReader(flags));
   if (given.socket === undefined && given.certificate === undefined && identityFiles.length === 0)
-    throw new UsageError("nothing to change: specify --socket, --certificate or --identity-file");
+    throw new UsageError("nothing to change; specify --socket, --certificate or --identity-file");
   const certificate = readCertificate(given.certificate);
   changeContexts(terminal.env, (known) => {
     const old = contextNamed(known, name, "context update");
@@ -97,7 +99,9 @@ const updateContext: Action = async ({ args: [name = ""], flags, settings: { giv
       throw new UsageError(`--certificate is only for HOST:PORT, and the address of ${name} is ${text}`);
     // The context may hold the only copy of the key.
     if (kind !== "tcp" && canLearn(old))
-      throw new UsageError(`context ${name} would lose its certificate: create another context for ${text}`);
+      throw new UsageError(
+        `context ${name} would lose its certificate; the address ${text} takes no certificate, and the context may hold the only copy; create another context for that address`,
+      );
     const { socket, fallbacks, learned, ...rest } = old;
     // New addresses may be those of a restored copy of the cluster, whose CA would verify the former managers too.
     const kept = given.socket === undefined ? old : rest;
@@ -179,7 +183,7 @@ const removeContexts: Action = async (invocation: Invocation) => {
       if (name === DEFAULT_CONTEXT) throw new UsageError("the default context cannot be removed");
       contextNamed(known, name, "context rm");
       if (name === known.current && !isForced) {
-        throw new UsageError(`context ${name} is in use: run "tsctl context use default" first, or use --force`);
+        throw new UsageError(`context ${name} is in use; add --force, or first run "tsctl context use default"`);
       }
     }
     const contexts = Object.fromEntries(Object.entries(known.contexts).filter(([name]) => !args.includes(name)));

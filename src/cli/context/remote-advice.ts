@@ -12,7 +12,7 @@ const ISSUE = "tsctl cluster client-certificate NAME";
 export function certificateAdvice({ tls, context }: Pick<Settings, "tls" | "context">): string {
   const cause = tls ? "the manager has not accepted the client certificate" : "HOST:PORT needs a client certificate";
   const use = context === undefined ? "pass its file with --certificate" : `"${renewal(context)}" here`;
-  return `; ${cause}: run "${ISSUE}" on a manager, then ${use}`;
+  return `; ${cause}; run "${ISSUE}" on a manager, then ${use}`;
 }
 
 /** Returns the error of a command, with advice if no manager has ever answered it. */

@@ -48,7 +48,7 @@ function buildProblem({ version, options }: ResticBuild, overview: BackupOvervie
   if (problem) return problem;
   // Each back end has options.
   const target = overview?.targets.find(({ repository }) => !options.includes(` ${backendOf(repository)}.`));
-  return target && `has no ${backendOf(target.repository)} back end, which target ${target.name} needs`;
+  return target && `has no ${backendOf(target.repository)} back end, which the backup target ${target.name} needs`;
 }
 
 /**
@@ -68,7 +68,7 @@ export function assessBackups(
     const fault = backupFault(status);
     if (!fault) return [];
     const advice = fault.kind === "invalid" ? "" : say`remove the cause, and run "${fault.command}"`;
-    return BACKUPS.warning(fault.kind, say`${subjectText(status)}: ${fault.summary}: ${fault.cause}`, advice);
+    return BACKUPS.warning(fault.kind, say`${subjectText(status)}: ${fault.summary}; ${fault.cause}`, advice);
   });
   const findings = [program, ...problems.slice(0, MAX_LISTED)];
   const more = problems.length - MAX_LISTED;

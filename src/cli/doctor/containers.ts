@@ -35,7 +35,7 @@ export interface HostEngines extends InstalledEngines {
 const ENGINE = about("engine");
 const SETUP = "tswarmd engine-setup";
 const HUNG_REMEDY =
-  'read "journalctl -u docker", then run "systemctl restart docker", which stops the containers unless live restore is on';
+  'read "journalctl -u docker", then run "systemctl restart docker"; the restart stops the containers unless live restore is on';
 /** The oldest Docker Engine whose API the agent accepts. */
 const MIN_ENGINE_VERSION: readonly [major: number, minor: number] = [20, 10];
 /** The timeout for the engine's answer, which is short because the socket is local and a hung engine must not block the report. */
@@ -99,8 +99,8 @@ function absent(
   if (other && (code === "ENOENT" || code === "ECONNREFUSED")) return unsupported(other);
   if (code === "ENOENT") {
     const advice = hasDockerd
-      ? say`${start}, or give tswarmd its socket with --engine-socket`
-      : say`apt install docker.io, then ${SETUP}`;
+      ? say`run "${start}"; if Docker Engine has another socket, start tswarmd with --engine-socket PATH`
+      : say`run "apt install docker.io", then "${SETUP}"`;
     return ENGINE.warning("missing", say`no Docker Engine at ${socketPath}`, advice);
   }
   if (code === "EACCES")
@@ -122,7 +122,9 @@ function version(socketPath: string, { ServerVersion = "" }: EngineFacts): Findi
 function runtime({ Runtimes }: EngineFacts): Finding {
   const { ok, warning } = about("OCI runtime");
   if (Object.hasOwn(Runtimes ?? {}, OCI_RUNTIME)) return ok("registered", say`${OCI_RUNTIME} is registered`);
-  return warning("unregistered", say`${OCI_RUNTIME} is not registered with Docker Engine`, { command: SETUP });
+  return warning("unregistered", say`the runtime ${OCI_RUNTIME} is not registered with Docker Engine`, {
+    command: SETUP,
+  });
 }
 
 function containers({ engineProblem }: NodeEngine): Finding {
@@ -136,7 +138,7 @@ function liveRestore(facts: EngineFacts, { configFile = DEFAULT_ENGINE_CONFIG }:
   if (facts.LiveRestoreEnabled) return ok("on", "on: containers keep running when Docker Engine restarts");
   if (isInSwarm({ facts })) return ok("swarm", "off, as Docker's Swarm mode requires");
   const advice = say`set "live-restore": true in ${configFile}, then run "systemctl reload docker"`;
-  return note("off", "off: restarting Docker Engine stops containers", advice);
+  return note("off", "off, so restarting Docker Engine stops containers", advice);
 }
 
 function cgroups({ CgroupDriver = "", CgroupVersion = "1" }: EngineFacts): Finding {

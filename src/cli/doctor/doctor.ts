@@ -146,7 +146,8 @@ function requireHost(socket: SocketAddress): void {
   try {
     requireThisNode(socket);
   } catch (error) {
-    if (socket.kind !== "unix") (error as Error).message += "; or ask a node with --node NAME";
+    if (socket.kind !== "unix")
+      (error as Error).message += '; to check a node from here, run "tsctl doctor --node NAME"';
     throw error;
   }
 }
@@ -156,7 +157,7 @@ function parseNodeAddress(text: string, flag: string): string {
   throw new UsageError(`${flag}: "${text}" is not an address such as 192.0.2.1 or 2001:db8::1`);
 }
 
-const NO_MANAGER = `not running or locked, so the cluster's volumes, backups and settings were not checked; see "tsctl info"`;
+const NO_MANAGER = `not running, or locked; the cluster's volumes, backups and settings were not checked; for the manager's state, run "tsctl info"`;
 
 const NOT_INSTALLED = {
   info: undefined,
@@ -181,7 +182,9 @@ export function checkHost(
   return [
     about("kernel").ok("version", host.kernel),
     about("Node.js").ok("version", host.node),
-    host.user === 0 ? user.ok("root", "root") : user.note("not-root", say`${host.user}: most checks need root`),
+    host.user === 0
+      ? user.ok("root", "root")
+      : user.note("not-root", say`${host.user} is not root, and most checks need root`),
     checkConntrack(host.connections),
     ...(daemon ? [checkDaemon(daemon)] : []),
     ...(lacksManager ? [about("manager").warning("not-serving", NO_MANAGER)] : []),
@@ -222,7 +225,7 @@ async function probe({ terminal }: Invocation): Promise<Check[]> {
   try {
     ({ runChecks } = await import("../../host/checks.js"));
   } catch (error) {
-    throw new CommandError(`cannot check this host: failed to load the native bindings: ${(error as Error).message}`);
+    throw new CommandError(`cannot check this host; the native bindings failed to load: ${(error as Error).message}`);
   }
   return runChecks(terminal.env.PATH ?? "");
 }

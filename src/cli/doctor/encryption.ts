@@ -38,11 +38,17 @@ export function assessEncryption(
 ): readonly Finding[] {
   const setting = encryptionDefaultOf(cluster);
   if (setting === "pending")
-    return [warning("pending", "setup has not chosen the encryption of networks yet", 'run "tsctl setup" again')];
+    return [
+      warning(
+        "pending",
+        "setup was interrupted before it chose the encryption of networks",
+        'run the same "tsctl setup" again',
+      ),
+    ];
   const exposed = nodes.filter((node) => isPublicAddress(dataPathAddress(node)));
   if (exposed.length === 0) return [];
   const where = say`the public address${exposed.length > 1 ? "es" : ""} of ${nameList(exposed.map(nodeName))}`;
-  const risk = say`packets can be read and forged at ${where}`;
+  const risk = say`the packets between nodes can be read and forged, since they use ${where}`;
   const clear = networks.filter(
     (network) => nodeLocalDriver(network) === undefined && !encryptionOf(network.spec?.driverConfig?.options),
   );
@@ -53,18 +59,18 @@ export function assessEncryption(
     const isOnIpv6 = exposed.some((node) => dataPathAddress(node).includes(":"));
     const kind = isOnIpv6 || nodes.every((node) => canEncrypt(node, ["wireguard"])) ? "wireguard" : "ipsec";
     const command = say`tsctl update --network-encryption ${kind}`;
-    findings.push(warning("no-default", say`new networks are not encrypted: ${risk}`, { command }));
+    findings.push(warning("no-default", say`new networks are not encrypted; ${risk}`, { command }));
   }
-  const then = setting === "none" ? "set that default, " : "";
+  const then = setting === "none" ? "first turn on encryption for new networks, as above; then " : "";
   if (ingress) {
     const name = networkName(ingress);
-    const found = say`the ingress network, which carries the requests of published ports and of the HTTPS proxy, is not encrypted: ${risk}`;
-    const advice = say`${then}remove all published ports and routes, run "tsctl network rm ${name}" and "tsctl network create --ingress ${name}", and add them again`;
+    const found = say`the ingress network is not encrypted; that network carries the requests of published ports and of the HTTPS proxy; ${risk}`;
+    const advice = say`${then}remove all published ports and routes; run "tsctl network rm ${name}" and "tsctl network create --ingress ${name}"; add the ports and routes again`;
     findings.push(warning("ingress", found, advice));
   }
   if (others.length > 0) {
     const [subject, them] = others.length > 1 ? ["networks are", "them"] : ["network is", "it"];
-    const found = say`${others.length} ${subject} not encrypted (${nameList(others)}): ${risk}`;
+    const found = say`${others.length} ${subject} not encrypted (${nameList(others)}); ${risk}`;
     const advice = say`${then}remove ${them} and create ${them} again, without an option that turns encryption off`;
     findings.push(warning("networks", found, advice));
   }

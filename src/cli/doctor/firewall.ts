@@ -59,7 +59,7 @@ export function checkClosedPorts(info: NodeInfoResponse | undefined): readonly D
   const closed = ports.length === 0 ? [] : (attempt(() => findClosedPorts(ports)) ?? []);
   return closed.map(({ protocol, port, blockedBy }) => {
     const { warning } = about(`published port ${port}/${protocol}`, { describe: "clients of a published port" });
-    const advice = "admit its clients in that chain, or do not publish the port";
+    const advice = "allow the port's clients in that firewall chain, or do not publish the port";
     return warning("blocked", say`blocked by ${blockedBy}`, advice);
   });
 }
@@ -98,9 +98,9 @@ export function checkRouting(root = "/"): DoctorFinding {
   if (file !== undefined) return ok("router", say`configured as a router in ${file}`);
   return warning(
     "undeclared",
-    say`the host routes from ${route.from} to ${route.to}: an earlier tswarm release may have enabled forwarding`,
-    "sysctl -w net.ipv4.ip_forward=0, and tswarmd re-enables it for tasks and containers only; " +
-      "on a router or VPN gateway, echo net.ipv4.ip_forward=1 >/etc/sysctl.d/90-router.conf instead",
+    say`the host routes from ${route.from} to ${route.to}; an earlier tswarm release may have enabled forwarding`,
+    'run "sysctl -w net.ipv4.ip_forward=0"; then tswarmd enables forwarding for tasks and containers only; ' +
+      'if this host is a router or VPN gateway, run "echo net.ipv4.ip_forward=1 >/etc/sysctl.d/90-router.conf" instead',
   );
 }
 

@@ -15,7 +15,8 @@ export async function checkGateway(invocation: Invocation): Promise<readonly Fin
     const status = await unlessStatus(Status.UNIMPLEMENTED, daemon.call(LocalNodeService.getGateway, {}));
     if (!status) return [];
     const { subnet, clashes } = status;
-    if (subnet === "") return [warning("none", "none is free for tswarm0, so this host cannot join", CHOOSE_GATEWAY)];
+    if (subnet === "")
+      return [warning("none", "no subnet is free for the bridge tswarm0, so this host cannot join", CHOOSE_GATEWAY)];
     return [clashes.length > 0 ? warning("clash", describeGatewayClashes(status), CHOOSE_GATEWAY) : ok("free", subnet)];
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;

@@ -35,7 +35,7 @@ export async function checkGossip(
     findings.unshift(PORT.unknown("no-answer", error.message));
   }
   if (!findings.some(({ level }) => level === "warning")) return findings;
-  return [...findings, about("gossip").note("optional", say`the cluster works without it, but ${WITHOUT_GOSSIP}`)];
+  return [...findings, about("gossip").note("optional", say`the cluster works without gossip, but ${WITHOUT_GOSSIP}`)];
 }
 
 async function checkPort(invocation: Invocation, info: NodeInfoResponse | undefined): Promise<Finding> {
@@ -50,7 +50,7 @@ async function checkPort(invocation: Invocation, info: NodeInfoResponse | undefi
   const others = portHolders(GOSSIP_PORT).filter(({ process }) => !process || process.pid !== own?.pid);
   // Without root and without an answer from the daemon, its own sockets look like anybody's.
   if (!info && others.some(({ process }) => !process) && process.getuid?.() !== 0) {
-    return PORT.unknown("unseen", "cannot see which program holds it", "run tsctl as root");
+    return PORT.unknown("unseen", "cannot see which program uses the port", "run tsctl as root");
   }
   return judgePort(problem, others);
 }
@@ -66,6 +66,6 @@ function judgePort(problem: string, others: readonly PortHolder[]): Finding {
   });
   const advice = others.some(({ process }) => process?.name === "dockerd")
     ? 'take this Docker Engine out of its swarm with "docker swarm leave", then restart tswarmd'
-    : say`stop that program, or give it another port; ss -ltunp sport = :${GOSSIP_PORT} shows it`;
+    : say`stop that program, or give it another port; to find the program, run "ss -ltunp sport = :${GOSSIP_PORT}"`;
   return PORT.warning("in-use", [...new Set(uses)].join(", "), advice);
 }

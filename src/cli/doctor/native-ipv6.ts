@@ -50,12 +50,12 @@ async function checkNativePorts(ports: readonly NativePort[]): Promise<DoctorFin
   const host = observeIpv6Host(GATEWAY_BRIDGE);
   const changes = await nativePortChanges(host, ports);
   const open = ports.filter((_, at) => changes[at]!.bypassedRule !== "");
-  if (open.length === 0) return ok("filtered", "they bypass no rule of the input chain");
+  if (open.length === 0) return ok("filtered", "no IPv6 port bypasses a rule of the input chain");
   const rules = [...new Set(changes.flatMap(({ bypassedRule }) => bypassedRule || []))];
-  const found = say`IPv6 clients reach ${nativePortsText(open)} through the forward chain, past ${rules.join("; ")}`;
-  const choices = say`If that is intended, allow them in the input chain too. The label ${ALLOW_FROM_LABEL} admits some clients, and the fix stops all IPv6 clients`;
+  const found = say`IPv6 clients reach ${nativePortsText(open)} through the forward chain; they bypass ${rules.join(" and ")}`;
+  const choices = say`if that is intended, allow these clients in the input chain too; to allow only some clients, list them in the label ${ALLOW_FROM_LABEL}; the command below blocks all IPv6 clients`;
   const commands = portRanges(open).map((port) => closeCommand(host, port));
-  return warning("bypassed", say`${found}. ${choices}`, { command: commands.join(" && ") });
+  return warning("bypassed", say`${found}; ${choices}`, { command: commands.join(" && ") });
 }
 
 /** A drop in one firewall is enough. An engine moves its own chain to the front again, so the rule goes there. */

@@ -10,7 +10,7 @@ import { nativePortsText } from "../../model/ports/native-ports.js";
 import { nameList } from "../../operations/name-list.js";
 import type { DoctorFinding } from "./json.js";
 
-const RULES = about("published ports", { describe: "whether the host's rules do to published ports what they say" });
+const RULES = about("published ports", { describe: "whether the host's firewall rules apply to published ports" });
 
 /** @returns nothing where the rules cannot be read, which another check reports */
 export function checkPortRules(services: readonly PublishedService[] = []): readonly DoctorFinding[] {
@@ -38,19 +38,19 @@ function ruleFinding(finding: ServiceFinding, what: string): DoctorFinding {
       return RULES.warning(
         finding.code,
         say`clients reach ${what}, although this rule denies them: ${finding.rule}`,
-        say`list the allowed clients in ${label}, or write none there; if these clients may connect, remove the rule`,
+        say`list the allowed clients in ${label}, or set that label to "none"; if these clients may connect, remove the rule`,
       );
     case "cancelled":
       return RULES.warning(
         finding.code,
         say`everybody reaches ${what}, because "${finding.by}" cancels ${finding.rule}`,
-        say`remove the rule that accepts all of ${GATEWAY_BRIDGE} and admit each port by itself, or list the allowed clients in ${label}`,
+        say`remove the rule that accepts all traffic to ${GATEWAY_BRIDGE}, and allow each port separately; or list the allowed clients in ${label}`,
       );
     case "dropped":
       return RULES.note(
         finding.code,
-        say`most clients do not reach ${what}: dropped by ${finding.rule}`,
-        say`if others need access, admit them to port ${finding.port.targetPort} before that rule; a rule for all of ${GATEWAY_BRIDGE} would open every port`,
+        say`most clients do not reach ${what}; their packets are dropped by ${finding.rule}`,
+        say`if other clients need access, allow them to port ${finding.port.targetPort} before that rule; a rule for all traffic to ${GATEWAY_BRIDGE} would open every port`,
       );
   }
 }

@@ -19,13 +19,13 @@ export async function preflightChecks(isSwarmHost = false): Promise<readonly Sec
     {
       name: "manager's port",
       describe: `TCP port ${MANAGER_PORT}, on which managers listen`,
-      remedy: `ss -ltnp sport = :${MANAGER_PORT} shows the process that uses it; if that is Docker Swarm, run this check as root`,
+      remedy: `to find the program that uses the port, run "ss -ltnp sport = :${MANAGER_PORT}"; if that program is Docker Swarm, run this check as root`,
       ...(await portIsFree(`TCP port ${MANAGER_PORT}`, listenTcp, isSwarmHost)),
     },
     {
       name: "tunnels' port",
       describe: `UDP port ${DEFAULT_DATA_PATH_PORT}, for overlay network traffic`,
-      remedy: `ss -lunp sport = :${DEFAULT_DATA_PATH_PORT} shows the process that uses it; "tsctl init --data-path-port" selects another port`,
+      remedy: `to find the program that uses the port, run "ss -lunp sport = :${DEFAULT_DATA_PATH_PORT}"; to use another port, create the cluster with "tsctl init --data-path-port PORT"`,
       ...(await portIsFree(`UDP port ${DEFAULT_DATA_PATH_PORT}`, listenUdp, isSwarmHost)),
     },
     {
@@ -37,7 +37,7 @@ export async function preflightChecks(isSwarmHost = false): Promise<readonly Sec
     {
       name: "systemd",
       describe: "starts tswarmd and keeps tasks running when it restarts",
-      remedy: "start tswarmd manually as root: see tswarmd --help",
+      remedy: 'start tswarmd manually as root; see "tswarmd --help"',
       ...(existsSync("/run/systemd/system") ? pass("running") : warn("not running")),
     },
   ];

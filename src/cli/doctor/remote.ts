@@ -23,7 +23,9 @@ export async function remoteDoctor(invocation: Invocation, name: string, nodeAdd
   const answer = await unlessStatus(Status.UNIMPLEMENTED, call);
   if (!answer) {
     const command = onHost(node, "tsctl doctor");
-    throw new CommandError(`${nodeName(node)} or a manager runs a release without --node: use "${command}"`);
+    throw new CommandError(
+      `cannot check ${nodeName(node)} from here; that node or a manager runs a tswarm that is too old for --node; to check on the host, run "${command}"`,
+    );
   }
   // A node must not control the terminal.
   const lines = answer.output.split("\n").map((line) => visible(line));

@@ -1,6 +1,8 @@
 /** Formats the result of `tsctl doctor`: problems first, then the verdict, and with --verbose every check. These functions are pure. */
+
 import { assessHost, type Check, obstacles } from "../../host/assessment.js";
 import { about, type Finding, type Level, say, wordsOf } from "../../model/findings/finding.js";
+import { asSentence, clausesOf } from "../../model/text/message-parts.js";
 import { visible } from "../render/table.js";
 import { wrap } from "../render/wrap.js";
 import { findingJson } from "./json.js";
@@ -63,10 +65,20 @@ function countProblems(findings: readonly Finding[]): string {
 
 function problemLines(label: string, finding: Finding, width: number): readonly string[] {
   const { text, advice, isCommand } = wordsOf(finding);
-  const problem = hang(`${label}  `, `${finding.subject}: ${text}`, width);
+  const [headline = "", ...causes] = clausesOf(text);
+  const problem = [
+    ...hang(`${label}  `, `${finding.subject}: ${headline}`, width),
+    ...causes.flatMap((cause) => hang(INDENT, asSentence(cause), width)),
+  ];
   if (advice === "") return problem;
   const margin = `${INDENT}Fix: `;
-  if (!isCommand) return [...problem, ...hang(margin, advice, width)];
+  if (!isCommand) {
+    const steps = clausesOf(advice);
+    return [
+      ...problem,
+      ...steps.flatMap((step, at) => hang(at === 0 ? margin : " ".repeat(margin.length), step, width)),
+    ];
+  }
   // A command that is continued with backslashes can still be pasted into a shell.
   const command = hang(margin, advice, width - " \\".length);
   return [...problem, ...command.map((line, at) => (at < command.length - 1 ? `${line} \\` : line))];

@@ -68,21 +68,22 @@ function kindOf(unit: string, members: readonly UnitProcess[]): UnitKind | undef
   if (unit === "tswarmd.service") return { subject: "tswarmd", advice: { command: "systemctl restart tswarmd" } };
   if (unit === "tswarm-manager.service") {
     const advice =
-      'run "systemctl restart tswarm-manager" on one manager at a time; with autolock, then "tsctl unlock"';
+      'run "systemctl restart tswarm-manager" on one manager at a time; with autolock, run "tsctl unlock" after each restart';
     return { subject: "manager", advice };
   }
   if (unit.startsWith("tswarmd-resolvers-")) {
     // It reads no input, and keeps the earlier Node after each upgrade of tswarm.
-    const advice = say`run "systemctl stop ${unit}"; tswarmd then starts another`;
+    const advice = say`run "systemctl stop ${unit}"; then tswarmd starts a new unit by itself`;
     return { subject: "keeper of DNS sockets", advice, isHarmless: true };
   }
   if (PROXY_UNIT.test(unit)) {
-    const advice = 'tswarmd reloads it within seconds; if this stays, "journalctl -u tswarmd" says why';
+    const advice =
+      'wait a few seconds, in which tswarmd reloads the proxy; if this warning stays, see "journalctl -u tswarmd"';
     return { subject: "HTTPS proxy", advice };
   }
   const service = members.map(supervisedService).find(Boolean);
   if (service === undefined) return undefined;
-  const advice = say`run "tsctl service update --force ${service}" on a manager, unless it is a job, which would run again`;
+  const advice = say`run "tsctl service update --force ${service}" on a manager; do not do that for a job, which would run again`;
   return { subject: `service ${service}`, advice };
 }
 

@@ -61,7 +61,7 @@ function checkPins({ volumes, nodes, pins }: KnownListing, nowMs: number): reado
   const all = [
     ...volumeFindings(volumes, nowMs),
     ...stranded.map(({ name, node }) => {
-      const advice = say`"tsctl volume move ${name} --to NODE", or "tsctl node update --availability active ${node}"`;
+      const advice = say`to move the volume, run "tsctl volume move ${name} --to NODE"; to use the node again, run "tsctl node update --availability active ${node}"`;
       return PINS.warning("drained", say`volume ${name} is on node ${node}, which is drained`, advice);
     }),
   ];
@@ -78,14 +78,14 @@ function checkManagers({ outdatedManagers }: Pins): readonly DoctorFinding[] {
   if (outdatedManagers.length === 0) return [];
   const names = outdatedManagers.join(", ");
   const { warning } = about("managers", { describe: "every manager runs this release" });
-  const found = say`running an older release, which as the leader ignores pins, schedules, backups, routes and the addresses of ports: ${names}`;
+  const found = say`an older tswarm runs on ${names}; while such a manager is the leader, the cluster ignores pinned volumes, schedules, backups, routes and the addresses of published ports`;
   return [warning("outdated", found, say`upgrade tswarm on ${names}`)];
 }
 
 function checkStartFirst({ startFirstServices }: Pins): readonly DoctorFinding[] {
   const { warning } = about("start-first", { describe: "no update runs two tasks on one writable volume" });
   return startFirstServices.map((service) => {
-    const advice = say`"tsctl service update --update-order stop-first ${service}", or allow it with "--label-add ${AT_MOST_ONE_LABEL}=false"; in a stack, set deploy.update_config.order or deploy.labels in the Compose file`;
+    const advice = say`run "tsctl service update --update-order stop-first ${service}"; if two tasks may share the volume, use "--label-add ${AT_MOST_ONE_LABEL}=false" instead; in a stack, set deploy.update_config.order or deploy.labels in the Compose file`;
     return warning("two-writers", say`an update of ${service} runs two tasks on one volume`, advice);
   });
 }

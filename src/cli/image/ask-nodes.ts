@@ -48,13 +48,16 @@ export async function askNodes(
 /** Calls one node. @throws ClientError, also when the node or a manager is too old */
 async function ask(node: Node, name: string, call: (nodeId: string) => Promise<Answer>): Promise<Answer> {
   if (!node.description) throw new ClientError(`node ${name} has not reported yet`);
-  if (isDockerNode(node.description)) throw new ClientError(`node ${name} runs Docker: use docker on that host`);
+  if (isDockerNode(node.description))
+    throw new ClientError(`node ${name} runs Docker instead of tswarm; use the docker command on that host`);
   if (!hasFeature(node.description, "image-access"))
-    throw new ClientError(`node ${name} runs an older tswarm: upgrade it`);
+    throw new ClientError(`node ${name} runs an older tswarm; to upgrade the cluster, run "tsctl upgrade"`);
   try {
     return await call(node.id);
   } catch (error) {
     if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
-    throw new ClientError(`cannot query node ${name} through a manager with an older tswarm: upgrade the managers`);
+    throw new ClientError(
+      `cannot query node ${name} through a manager with an older tswarm; to upgrade the managers, run "tsctl upgrade"`,
+    );
   }
 }

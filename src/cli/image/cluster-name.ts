@@ -6,6 +6,6 @@ import { UsageError } from "../failure.js";
 export function parseClusterName(text: string): string {
   const name = pushedName(text);
   if (name !== undefined) return name;
-  const problem = text.includes("@") ? "has a digest" : "cannot be a name in the cluster";
-  throw new UsageError(`IMAGE: "${text}" ${imageProblem(text) ?? `${problem}: use a name and a tag, such as app:1`}`);
+  const problem = text.includes("@") ? "has a digest" : "is not a valid name for an image in the cluster";
+  throw new UsageError(`IMAGE: "${text}" ${imageProblem(text) ?? `${problem}; use a name and a tag, such as app:1`}`);
 }

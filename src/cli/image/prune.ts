@@ -34,7 +34,7 @@ const pruneImages: Action = async (invocation) => {
 };
 
 function summary(count: number, isDryRun: boolean): string {
-  if (count === 0) return 'no unused images: "tsctl image ls" shows why each image is kept';
+  if (count === 0) return 'no unused images; to see why each image is kept, run "tsctl image ls"';
   const images = count === 1 ? "1 image" : `${count} images`;
   return isDryRun ? `${images} would be removed` : `removed ${images}`;
 }

@@ -33,7 +33,7 @@ const pushImages: Action = async (invocation) => {
 
 function parsePlatform(text: string, flag: string): string {
   const platform = readPlatform(text);
-  if (!platform) throw new UsageError(`${flag}: "${text}" is not a platform: use OS/ARCHITECTURE such as linux/amd64`);
+  if (!platform) throw new UsageError(`${flag}: "${text}" is not a platform; use OS/ARCHITECTURE such as linux/amd64`);
   return dockerPlatform(platform);
 }
 

@@ -11,7 +11,9 @@ export const IMAGE_RM_COMMAND: CommandDefinition = {
     const [image] = await findByNames(connection, [name]);
     await connection.call(ClusterImagesService.remove, { name }).catch(explainOlderLeader);
     if (image?.services.length)
-      terminal.writeError(`the image stays as long as it is used by ${image.services.join(", ")}\n`);
+      terminal.writeError(
+        `the name was removed, but the cluster keeps the image as long as it is used by ${image.services.join(", ")}\n`,
+      );
     return { id: image?.digest ?? "", name };
   }),
 };

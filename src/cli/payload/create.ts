@@ -1,6 +1,7 @@
 import { ConfigSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { labelWarnings } from "../../model/labels/label-faults.js";
 import { utf16Order } from "../../model/text/decode.js";
+import { counted } from "../../model/text/format.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
@@ -34,7 +35,9 @@ export function createPayload(kind: PayloadKind): Action {
   return async (invocation) => {
     const [name = "", path = "", ...rest] = invocation.args;
     if (rest.length > 0)
-      throw new UsageError(`${kind.name} create takes a name and a file, but got ${rest.length} more`);
+      throw new UsageError(
+        `${kind.name} create takes a name and a file, but got ${counted(rest.length, "more argument")}`,
+      );
     checkName(name);
     const flags = new FlagReader(invocation.flags);
     const labels = parseLabels(flags.texts("--label"), "--label");
@@ -65,7 +68,7 @@ function encodingWarning(data: Buffer): string | undefined {
 function checkName(name: string): void {
   if (name.length > MAX_NAME_LENGTH || !/^[a-zA-Z0-9]+(?:[a-zA-Z0-9\-_.]*[a-zA-Z0-9])?$/.test(name)) {
     throw new UsageError(
-      `NAME: "${name}" is not a valid name: use up to ${MAX_NAME_LENGTH} letters, digits, -, _ and dots, with a letter or digit at both ends`,
+      `NAME: "${name}" is not a valid name; use up to ${MAX_NAME_LENGTH} letters, digits, -, _ and dots, with a letter or digit at both ends`,
     );
   }
 }

@@ -24,7 +24,7 @@ const LOCAL_DEVICE = /^(docker|br-[0-9a-f]{12}$|tswarm|tsw-|virbr|lx[cd]br|incus
 const VPN_DEVICE = /^(tailscale|wg|tun|tap|zt|nebula|wt)/;
 /** A VPN's device may have any other name. */
 const NETWORK_CARD = /^(eth|en|em\d|bond|venet)/;
-const NAME_NAT = "name the public address of each host behind 1:1 NAT with --advertise-addr HOST=ADDRESS";
+const NAME_NAT = "if a host is behind 1:1 NAT, name its public address with --advertise-addr HOST=ADDRESS";
 const CHOOSE = "name an interface or a subnet that all hosts share with --advertise-addr";
 
 /** @param addresses the lines of `ip -o addr` @param routes those of `ip -o route`, each after its family */
@@ -123,12 +123,15 @@ function newFamily(hosts: readonly HostNetwork[], wanted: readonly string[]): Ip
 
 /** Says why a host has no address for tunnels of a family. @param others the other hosts of a new cluster */
 function familyProblem(family: IpFamily, isNamed: boolean, others: readonly HostNetwork[] | undefined): Phrase {
-  const lack = isNamed ? `--advertise-addr matches no IPv${family} address of it` : `it has no IPv${family} address`;
-  if (!others) return say`${lack}, and the cluster's tunnels use IPv${family}: ${isNamed ? "name" : "give it"} one`;
+  const lack = isNamed
+    ? `--advertise-addr matches no IPv${family} address of this host`
+    : `this host has no IPv${family} address`;
+  if (!others)
+    return say`${lack}; the cluster's tunnels use IPv${family}; ${isNamed ? "name" : "give the host"} an IPv${family} address`;
   const otherFamily = family === 4 ? 6 : 4;
   const limited = isNamed ? undefined : others.find((host) => inFamily(host, otherFamily).addresses.length === 0);
   const why = limited ? `${limited.label} has no IPv${otherFamily} address` : `another host has to use IPv${family}`;
-  return say`${lack}, and ${why}: all hosts need addresses of one family, from their provider or a VPN`;
+  return say`${lack}, and ${why}; all hosts need IPv4, or all need IPv6, from their provider or a VPN`;
 }
 
 /**
@@ -161,20 +164,21 @@ export function chooseAddresses(
     if (!own && hasOtherFamily) {
       refuse("other-family", familyProblem(family, wanted.length > 0, manager === undefined ? hosts : undefined));
     } else if (!own) {
-      if (wanted.length > 0) refuse("no-match", say`--advertise-addr matches none of its addresses: it has ${has}`);
-      else if (isFirst) refuse("no-address", say`no address was found that all hosts can reach: it has ${has}`);
-      else refuse("no-route", say`it has no route to ${target!}: ${CHOOSE}; it has ${has}`);
+      if (wanted.length > 0)
+        refuse("no-match", say`--advertise-addr matches none of this host's addresses; the host has ${has}`);
+      else if (isFirst) refuse("no-address", say`no address was found that all hosts can reach; this host has ${has}`);
+      else refuse("no-route", say`this host has no route to ${target!}; the host has ${has}; ${CHOOSE}`);
     } else if (!own.isNamed && namedAddress(host, [])) {
       refuse("other-family", familyProblem(family, true, manager === undefined ? hosts : undefined));
     } else if (twin !== undefined || own.address === manager) {
-      refuse("taken", say`${twin ?? "a manager"} has its address ${own.address} too: ${CHOOSE}`);
+      refuse("taken", say`${twin ?? "a manager"} has the same address ${own.address}; ${CHOOSE}`);
     } else if (own.isTranslated && target && isPublicAddress(own.address) && !isPublicAddress(target)) {
       const remedy = manager ? "connect the hosts by a VPN" : NAME_NAT;
-      const found = say`its address ${own.address} is public, and the cluster's tunnels use the private ${target}`;
-      refuse("public", say`${found}: ${remedy}`);
+      const found = say`the host's address ${own.address} is public, but the cluster's tunnels use the private address ${target}`;
+      refuse("public", say`${found}; ${remedy}`);
     } else if (wanted.length === 0 && target !== undefined && isBehindNat(host, own, target)) {
-      const found = say`${own.address} and ${target} are a private and a public address, so the way leads through NAT`;
-      refuse("behind-nat", say`${found}: ${NAME_NAT}, or connect the hosts by a VPN, or ${CHOOSE}`);
+      const found = say`the packets between ${own.address} and ${target} would pass through NAT; one address is private, and the other is public`;
+      refuse("behind-nat", say`${found}; ${NAME_NAT}; otherwise connect the hosts by a VPN, or ${CHOOSE}`);
     } else
       chosen.set(host.label, host.addresses.find((one) => one.device === own.device && one.address === own.address)!);
     if (isFirst) target = own?.address;

@@ -131,7 +131,8 @@ async function checkNetwork(invocation: Invocation): Promise<void> {
     return status === ExitCode.success || undefined;
   });
   terminal.writeError(report);
-  if (!hasPassed) throw new CommandError(`packets between the nodes are lost: correct that, and ${AGAIN}`);
+  if (!hasPassed)
+    throw new CommandError(`packets between the nodes are lost; correct the problems above, and ${AGAIN}`);
 }
 
 /** Runs another command of tsctl, whose output is part of the progress. */
@@ -164,7 +165,7 @@ async function onEach(
 function fail({ invocation, progress }: Setup, problems: readonly Finding[]): never {
   progress.end();
   invocation.terminal.writeError(`\n${problemsText(problems)}`);
-  throw new CommandError(`setup has not finished: ${AGAIN}`);
+  throw new CommandError(`setup has not finished; ${AGAIN}`);
 }
 
 /** @param hasRoles whether those that are to be managers have been promoted */

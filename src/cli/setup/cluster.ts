@@ -46,11 +46,11 @@ export async function readCluster(connection: Connection, askedId: string): Prom
 
 /** Returns why a node cannot run containers or be a manager yet; undefined when it can. */
 export function whyNotReady(node: Node | undefined, isManager: boolean): string | undefined {
-  if (node?.status?.state !== NodeState.READY) return 'the node is not ready: see "tsctl info" on the host';
+  if (node?.status?.state !== NodeState.READY) return 'the node is not ready; on the host, run "tsctl info"';
   const { engineProblem } = engineOf(node);
-  if (engineProblem !== "") return `the node runs no containers: ${engineProblem}`;
+  if (engineProblem !== "") return `the node cannot run containers; ${engineProblem}`;
   if (isManager && node.managerStatus?.reachability !== Reachability.REACHABLE) {
-    return 'its manager is not reachable: open TCP port 2377 to the other nodes, and see "tsctl info" on the host';
+    return 'the other managers cannot connect to this manager; open TCP port 2377 to the other nodes; on the host, run "tsctl info"';
   }
   return undefined;
 }

@@ -58,7 +58,7 @@ export async function settleEncryption(
   if (setting !== "pending") {
     if (options.giveUp) {
       throw new CommandError(
-        `the cluster encrypts its networks with ${ENCRYPTION_NAMES[setting]}, and setup does not change that: omit --no-encryption`,
+        `the cluster encrypts its networks with ${ENCRYPTION_NAMES[setting]}, and setup does not change that; omit --no-encryption`,
       );
     }
     await trial.check(setting);
@@ -126,8 +126,8 @@ class Trial {
       problems.push(`${ENCRYPTION_NAMES[kind]} ${problem}`);
     }
     throw new CommandError(
-      `the hosts have public addresses, and no encryption works between them. ${problems.join(". ")}. ` +
-        "Correct one of these and run setup again, or add --no-encryption to go on unencrypted",
+      `the hosts have public addresses, and no encryption works between them; ${problems.join("; ")}; ` +
+        "correct one of these problems and run setup again, or add --no-encryption to go on unencrypted",
     );
   }
 
@@ -139,10 +139,11 @@ class Trial {
     const name = ENCRYPTION_NAMES[kind];
     if (problem) {
       throw new CommandError(
-        `the cluster's networks use ${name}, which ${problem}. Correct that and run setup again, or run "tsctl leave" on that host`,
+        `the cluster's networks use ${name}, which ${problem}; correct that and run setup again; or take that host out of the cluster with "tsctl leave"`,
       );
     }
-    if (!canProbe) this.#options.say(`${name} was not tried between the hosts: the ingress network does not use it`);
+    if (!canProbe)
+      this.#options.say(`${name} was not tried between the hosts, because the ingress network does not use it`);
   }
 
   async replaceIngress(kind: Encryption | "none"): Promise<void> {
@@ -171,7 +172,8 @@ class Trial {
         late = nodes.filter((node) => !isReady(node)).map((node) => nodeName(node) || node.id);
         return late.length === 0 ? nodes : undefined;
       },
-      () => `encryption cannot be tried while ${nameList(late)} is not ready: start it, or use "tsctl node rm"`,
+      () =>
+        `encryption cannot be tried while ${nameList(late)} is not ready; start the node, or remove it with "tsctl node rm"`,
     );
   }
 
@@ -213,7 +215,7 @@ class Trial {
     if (unsent) return { isUntried: true, text: `${UNTRIED} on ${unsent.from}: ${unsent.found}` };
     const packets = kind === "ipsec" ? "IP protocol 50 (ESP)" : `UDP port ${wireguardPort(this.#dataPathPort)}`;
     const more = failed.length > 1 ? ` (${failed.length} of ${pairs.length} pairs fail)` : "";
-    const text = `does not pass between ${failed[0]!.from} and ${failed[0]!.to}${more}: firewalls must allow ${packets}`;
+    const text = `does not pass between ${failed[0]!.from} and ${failed[0]!.to}${more}; the firewalls must allow ${packets}`;
     return { isUntried: false, text };
   }
 

@@ -4,7 +4,8 @@ import { about, type Finding, say } from "../../model/findings/finding.js";
 import { familyOf, type HostNetwork, inFamily } from "./addresses.js";
 import type { HostFacts } from "./observe.js";
 
-const TO_WIREGUARD = 'run "tsctl update --network-encryption wireguard", and create its encrypted networks again';
+const TO_WIREGUARD =
+  'to switch to WireGuard, run "tsctl update --network-encryption wireguard"; then create the encrypted networks again';
 
 /** Any manager may become the leader, so a new node has to reach each. @param managers "ADDRESS:PORT" each */
 export function managerFamilyProblems(joining: readonly HostNetwork[], managers: readonly string[]): Finding[] {
@@ -12,8 +13,8 @@ export function managerFamilyProblems(joining: readonly HostNetwork[], managers:
     for (const manager of managers) {
       const family = manager.startsWith("[") ? 6 : familyOf(manager.split(":")[0]!);
       if (family === undefined || inFamily(host, family).addresses.length > 0) continue;
-      const found = say`it has no IPv${family} address to reach the manager at ${manager}`;
-      return about(host.label).error("manager-family", found, "give it one");
+      const found = say`this host has no IPv${family} address to connect to the manager at ${manager}`;
+      return about(host.label).error("manager-family", found, say`give the host an IPv${family} address`);
     }
     return [];
   });
@@ -27,7 +28,7 @@ export function encryptionProblems(
 ): Finding[] {
   const isOnIpv6 = hosts.some(({ address }) => familyOf(address) === 6);
   if (isOnIpv6 && encryption === "ipsec") {
-    const found = "the cluster encrypts with IPsec, which needs IPv4, and its tunnels use IPv6";
+    const found = "the cluster encrypts with IPsec, which needs IPv4, but its tunnels use IPv6";
     return [about(hosts[0]!.facts.label).error("ipsec-over-ipv6", found, TO_WIREGUARD)];
   }
   const translated = hosts.find(({ isTranslated }) => isTranslated);
@@ -38,15 +39,17 @@ export function encryptionProblems(
   if (encryption !== "wireguard" && !((isOnIpv6 || translated) && encryption === "pending")) return [];
   const [need, otherwise] =
     encryption === "pending"
-      ? [say`the only encryption ${isOnIpv6 ? "over IPv6" : "through NAT"}`, ", or add --no-encryption"]
+      ? [say`which is the only encryption ${isOnIpv6 ? "over IPv6" : "through NAT"}`, ", or add --no-encryption"]
       : ["with which the cluster encrypts", ""];
-  const advice = say`install a kernel that has it${otherwise}`;
+  const advice = say`install a kernel that has WireGuard${otherwise}`;
   const lacking = hosts
     .filter(({ facts }) => !facts.hasWireguard)
-    .map(({ facts }) => about(facts.label).error("no-wireguard", say`its kernel has no WireGuard, ${need}`, advice));
+    .map(({ facts }) =>
+      about(facts.label).error("no-wireguard", say`the host's kernel has no WireGuard, ${need}`, advice),
+    );
   if (lacking.length > 0 || !isOnIpv6) return lacking;
-  const found = "it cannot encrypt over IPv6, which needs WireGuard and tswarm 0.4.0 or later";
+  const found = "this node cannot encrypt over IPv6; that needs WireGuard and tswarm 0.4.0 or later";
   return nodes
     .filter(({ isReady, hasWireguard }) => isReady && hasWireguard === false)
-    .map(({ hostname }) => about(hostname).error("too-old", found, 'run "tsctl upgrade" first'));
+    .map(({ hostname }) => about(hostname).error("too-old", found, 'first run "tsctl upgrade"'));
 }

@@ -17,11 +17,11 @@ export function systemProblem({ label, system }: HostFacts): Finding | undefined
   const { error } = about(label);
   const { name, architecture, glibc, hasSystemd } = system;
   const hasGlibc = Number(glibc.split(".")[1]) >= MIN_GLIBC;
-  if (!hasGlibc) return error("old-glibc", say`${name} lacks glibc 2.${MIN_GLIBC}`, SUPPORTED);
+  if (!hasGlibc) return error("old-glibc", say`${name} does not have glibc 2.${MIN_GLIBC} or later`, SUPPORTED);
   if (!hasSystemd) return error("no-systemd", say`${name} does not run systemd`, SUPPORTED);
   if (architecture === "amd64" || architecture === "arm64") return undefined;
   const advice = /^(?:arm|i\d86)/.test(architecture) ? say`install the 64-bit edition of ${name}` : "";
-  return error("architecture", say`there are packages for amd64 and arm64, not for ${architecture}`, advice);
+  return error("architecture", say`tswarm has packages for amd64 and arm64, not for ${architecture}`, advice);
 }
 
 export interface HostWants {
@@ -40,21 +40,25 @@ export function* hostProblems(host: HostFacts, wants: HostWants): Iterable<Findi
   const unsupported = systemProblem(host);
   if (unsupported) return yield unsupported;
   if (host.isInDockerSwarm && !wants.isMember) {
-    const advice = 'move it with "tsctl migrate", which keeps the services; see docs/migrate.md';
-    return yield error("docker-swarm", "it is in a Docker swarm", advice);
+    const advice = 'move the host to tswarm with "tsctl migrate", which keeps the services; see docs/migrate.md';
+    return yield error("docker-swarm", "this host is in a Docker swarm", advice);
   }
   if (host.otherEngine === "snap") {
-    const advice = "replace it with the package docker.io, and copy its volumes before you remove it";
+    const advice = "copy the snap's volumes, then replace the snap with the package docker.io";
     yield error("snap", "tswarm cannot use Docker from the snap", advice);
   }
   if (host.otherEngine === "podman")
-    yield error("podman", "its docker is Podman, which tswarm cannot use", "remove the package podman-docker");
+    yield error(
+      "podman",
+      "the host's docker command is Podman, which tswarm cannot use",
+      "remove the package podman-docker",
+    );
   for (const program of ["dockerd", "haproxy"]) {
     if (programs.includes(program) || packageOf(host, program) !== undefined) continue;
     yield error(
       "no-package",
       say`setup cannot install ${PROGRAM_NAMES[program]!} on ${system.name}`,
-      "install it first",
+      say`install ${PROGRAM_NAMES[program]!} on the host first`,
     );
   }
   for (const port of wants.freePorts) {
@@ -65,15 +69,15 @@ export function* hostProblems(host: HostFacts, wants: HostWants): Iterable<Findi
   }
   if (wants.isMember) return;
   if (host.freeBytes < MIN_FREE_BYTES)
-    yield error("disk-full", say`/var/lib has ${formatBytes(host.freeBytes)} free, and needs 1 GiB`);
+    yield error("disk-full", say`/var/lib has ${formatBytes(host.freeBytes)} free, but tswarm needs 1 GiB`);
   if (version !== "" && compareVersions(version, wants.version) > 0) {
     const advice = "update tsctl, or remove tswarm from the host";
-    yield error("newer-version", say`its tswarm ${version} is newer than ${wants.version}`, advice);
+    yield error("newer-version", say`the host has tswarm ${version}, which is newer than ${wants.version}`, advice);
   }
   const differenceMs = Math.abs(host.clockAheadMs - wants.first.clockAheadMs);
   if (differenceMs > MAX_CLOCK_DIFFERENCE_MS) {
-    const found = say`its clock differs from that of ${wants.first.label} by ${Math.round(differenceMs / 60_000)} minutes`;
-    yield error("clock", found, 'run "timedatectl set-ntp true" on both');
+    const found = say`the host's clock differs from that of ${wants.first.label} by ${Math.round(differenceMs / 60_000)} minutes`;
+    yield error("clock", found, 'run "timedatectl set-ntp true" on both hosts');
   }
 }
 
@@ -81,18 +85,19 @@ export function* hostProblems(host: HostFacts, wants: HostWants): Iterable<Findi
 export function* hostWarnings(host: HostFacts): Iterable<Finding> {
   const { warning } = about(host.label);
   if (host.memoryBytes < MIN_MEMORY_BYTES) {
-    const found = say`it has ${formatBytes(host.memoryBytes)} of memory, and a manager with Docker takes about 330 MiB before the first task`;
+    const found = say`this host has only ${formatBytes(host.memoryBytes)} of memory; a manager with Docker takes about 330 MiB before the first task`;
     yield warning("little-memory", found, "use a host with 1 GB or more");
   }
   if (!host.hasMemoryCgroup)
-    yield warning("no-memory-cgroup", "its kernel cannot limit the memory of tasks", controllerRemedy("memory"));
+    yield warning("no-memory-cgroup", "the host's kernel cannot limit the memory of tasks", controllerRemedy("memory"));
   if (!["", "ufw"].includes(host.firewall)) {
-    const found = say`setup does not change its firewall (${host.firewall}), which has to admit the ports in docs/firewalls.md`;
+    const found = say`setup does not change the host's firewall (${host.firewall}); open the ports that docs/firewalls.md lists`;
     yield warning("own-firewall", found);
   }
   if (host.forwardRestriction !== undefined) {
-    const found = say`it restricts forwarding (${host.forwardRestriction}), so setup adds no rule for published ports`;
-    const advice = 'admit their clients with "ufw route allow proto tcp from CLIENT to any port PORT"';
+    const found = say`the host's firewall restricts forwarding (${host.forwardRestriction}); so setup adds no rule for published ports`;
+    const advice =
+      'allow the clients of each published port with "ufw route allow proto tcp from CLIENT to any port PORT"';
     yield warning("restricted", found, advice);
   }
 }

@@ -29,7 +29,7 @@ const PATH_NAME = /^(IPv6 )?((to|from) tasks|tunnels|IPsec|WireGuard|manager)$|\
 const START = `for unit in docker.service tswarm-manager.path tswarmd.service; do
   systemctl cat $unit >/dev/null 2>&1 || continue
   systemctl is-enabled --quiet $unit || systemctl enable --quiet $unit || :
-  systemctl start $unit || fail "$unit does not start: see \\"journalctl -u $unit\\" on the host"
+  systemctl start $unit || fail "$unit does not start; on the host, run \\"journalctl -u $unit\\""
 done`;
 
 /** Installs and starts what the host lacks, and makes sure that it can be a node. @throws SshError */
@@ -50,7 +50,7 @@ export async function prepareHost({ plan, login, file, show }: HostWork, all: Se
   if (plan.gatewaySubnet) await changeHost(login, 'tsctl net gateway "$1" >/dev/null', { args: [plan.gatewaySubnet] });
   show("checking the kernel");
   const { usable, verdict } = await askDoctor(login);
-  if (!usable) throw new SshError(login.host, `${verdict}; see "tsctl doctor" on the host`);
+  if (!usable) throw new SshError(login.host, `${verdict}; on the host, run "tsctl doctor"`);
 }
 
 function otherAddresses(plan: HostPlan, all: SetupPlan): string[] {
@@ -81,8 +81,8 @@ export async function joinCluster(work: HostWork, token: string, managers: reado
     (error: unknown) => {
       if (!(error instanceof SshError && NO_ANSWER.test(error.reason))) throw error;
       const remedy =
-        "let the hosts reach each other, also in your provider's firewall; docs/firewalls.md lists the ports";
-      throw new SshError(work.login.host, `it gets no answer from ${managers.join(", ")}: ${remedy}`);
+        "allow traffic between the hosts, also in your provider's firewall; the ports are listed in docs/firewalls.md";
+      throw new SshError(work.login.host, `this host gets no answer from ${managers.join(", ")}; ${remedy}`);
     },
   );
   return (jsonOf(output.slice(output.indexOf("{"))) as { nodeId: string }).nodeId;
@@ -98,7 +98,8 @@ export async function firewallAdvice({ plan, login }: HostWork, all: SetupPlan):
   const blocked = [...needed, ...ingress].filter(({ name, state }) => state === "warn" && PATH_NAME.test(name));
   const { warning } = about(plan.facts.label);
   const commands = [...new Set(blocked.flatMap(({ restrictedBy, remedy }) => (restrictedBy ? [] : remedy)))];
-  const text = "its firewall blocks some of the cluster's traffic: run this there, and make the rules permanent";
+  const text =
+    "the host's firewall blocks some of the cluster's traffic; run these commands on the host, and make the rules permanent:";
   return [
     ...(commands.length > 0 ? [warning("blocked", text, { command: commands.join("\n") })] : []),
     ...blocked.flatMap(({ restrictedBy, remedy }) =>
@@ -113,7 +114,7 @@ export async function resticWarnings({ plan, login }: HostWork): Promise<Finding
   const { status, stdout } = await login.run(script);
   const problem = status === 0 ? resticVersionProblem(stdout) : undefined;
   const advice = say`before you use backups, ${RESTIC_REMEDY}`;
-  return problem ? [about(plan.facts.label).warning("old-restic", say`its restic ${problem}`, advice)] : [];
+  return problem ? [about(plan.facts.label).warning("old-restic", say`the host's restic ${problem}`, advice)] : [];
 }
 
 interface DoctorReport {
@@ -127,6 +128,6 @@ interface DoctorReport {
 async function askDoctor(login: SshLogin, args: readonly string[] = []): Promise<DoctorReport> {
   const { stdout } = await login.run(`${SCRIPT_HEAD}tsctl doctor --format json "$@"`, { args, asRoot: true });
   const report = jsonOf(stdout) as DoctorReport | undefined;
-  if (!report) throw new SshError(login.host, '"tsctl doctor" failed: run it on the host');
+  if (!report) throw new SshError(login.host, 'the check of the host failed; on the host, run "tsctl doctor"');
   return report;
 }

@@ -24,22 +24,22 @@ export function planLoadBalancer(
 ): LoadBalancerPlan {
   const driver = current ?? asked ?? "auto";
   if (asked !== undefined && asked !== driver) {
-    const remedy = say`omit the flag, or first run "tsctl update --load-balancer ${asked}", which resets connections`;
+    const remedy = say`omit the flag, or switch the cluster first, which resets its connections; to switch, run "tsctl update --load-balancer ${asked}"`;
     const found = say`this cluster is set to ${driver}, and setup does not change that`;
     return { driver, problems: [about("--load-balancer").error("set-otherwise", found, remedy)], warnings: [] };
   }
-  const otherwise = asked ? "omit --load-balancer" : "the node uses the other one";
+  const otherwise = asked ? "or omit --load-balancer" : "otherwise the node uses the other load balancer";
   const found = hosts.flatMap((host) => {
     const lack = lackOf(host, driver);
     const report = about(host.label)[asked ? "error" : "warning"];
-    return lack ? report("lacks-driver", say`the load balancer ${driver} needs ${lack}, or ${otherwise}`) : [];
+    return lack ? report("lacks-driver", say`the load balancer ${driver} needs ${lack}; ${otherwise}`) : [];
   });
   return { driver, problems: asked ? found : [], warnings: asked ? [] : found };
 }
 
 function lackOf(host: HostFacts, driver: DriverChoice): string | undefined {
   if (driver === "auto") return undefined;
-  if (!host.loadBalancers.includes(driver)) return `the kernel module ${MODULES[driver]}: install or load it`;
+  if (!host.loadBalancers.includes(driver)) return `the kernel module ${MODULES[driver]}; install or load the module`;
   const getsIptables = host.programs.includes("iptables") || packageOf(host, "iptables") !== undefined;
-  return driver === "ipvs" && !getsIptables ? "iptables: install it" : undefined;
+  return driver === "ipvs" && !getsIptables ? "iptables; install iptables" : undefined;
 }

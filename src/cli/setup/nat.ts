@@ -25,9 +25,12 @@ export function translateHosts(observed: readonly HostFacts[], values: readonly 
     const device = host?.routes.find(({ range }) => range.family === 4 && range.length === 0)?.device;
     const refuse = (code: string, found: Phrase) => problems.push(error(code, say`${value}: ${found}`));
     if (name === value && (!host || own || !ipv4Of(value))) advertise.push(value);
-    else if (!host) refuse("no-host", say`${name} is none of the named hosts`);
+    else if (!host) refuse("no-host", say`${name} is not among the hosts on the command line`);
     else if (twin)
-      refuse("shared", say`${host.label} and ${twin.label} cannot share an address: each needs one of its own`);
+      refuse(
+        "shared",
+        say`${host.label} and ${twin.label} cannot share an address; each host needs its own public address`,
+      );
     else if (!hosts.includes(host)) refuse("twice", say`${host.label} was given another address already`);
     else if (!own && !device)
       refuse("no-route", say`${host.label} has no default route for IPv4, so it is not behind NAT`);

@@ -35,10 +35,10 @@ function* stepsOf(plan: SetupPlan, options: SetupOptions): Iterable<string> {
   if (stopped) yield `Start Docker on ${stopped}.`;
   const restricted = hosts(({ facts }) => facts.forwardRestriction !== undefined);
   if (restricted)
-    yield `Let ufw on ${restricted} admit the other nodes${plan.hasProxy ? ", and everybody to ports 80 and 443" : ""}.`;
+    yield `Let ufw on ${restricted} allow the other nodes${plan.hasProxy ? ", and allow everybody to ports 80 and 443" : ""}.`;
   const open = hosts(({ facts }) => facts.firewall === "ufw" && facts.forwardRestriction === undefined);
   if (open)
-    yield `Let ufw on ${open} admit the other nodes, and everybody to published ports${plan.hasProxy ? " and to ports 80 and 443" : ""}.`;
+    yield `Let ufw on ${open} allow the other nodes, and allow everybody to published ports${plan.hasProxy ? " and to ports 80 and 443" : ""}.`;
   const grouped = hosts(joinsGroup);
   if (grouped) yield `Add ${grouped} to the group tswarm-manager, which controls the cluster without sudo's password.`;
   const withSubnet = hosts(({ gatewaySubnet }) => gatewaySubnet !== undefined);
@@ -48,7 +48,7 @@ function* stepsOf(plan: SetupPlan, options: SetupOptions): Iterable<string> {
   if (added && !plan.isNew) yield `Add ${added} to the cluster.`;
   const promoted = hosts(({ isPromoted }) => isPromoted);
   if (promoted && !plan.isNew) yield `Promote ${promoted}, so that the cluster has ${plan.managers} managers.`;
-  if (plan.encrypts) yield "Encrypt its networks, because the hosts talk over public addresses.";
+  if (plan.encrypts) yield "Encrypt the cluster's networks, because the hosts talk over public addresses.";
   if (!options.mayEncrypt) yield "Leave the networks unencrypted.";
   if (plan.loadBalancer !== "auto") yield `Use the load balancer ${plan.loadBalancer}.`;
   if (plan.addresses.length > 1) yield "Check the network between the nodes.";

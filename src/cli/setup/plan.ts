@@ -132,14 +132,14 @@ export function planSetup(
     // The flag may be meant only for the new hosts.
     if (!node || named?.address === node.address || (!named && (joining.length > 0 || advertise.length === 0)))
       continue;
-    const remedy = 'to begin a new cluster, run "tsctl leave --force" on its nodes';
+    const remedy = 'to discard this cluster and begin a new one, run "tsctl leave --force" on all its nodes';
     const found = say`--advertise-addr cannot change this node's address ${node.address}`;
     problems.push(about(host.label).error("address-fixed", found, remedy));
   }
 
   const contact = { email: options.email ?? "", acmeDirectory: cluster?.contact?.acmeDirectory ?? "" };
   const ofEmail = contactRefusal(contact, cluster?.contact);
-  if (ofEmail) problems.push(about("--email").error("refused", ofEmail, "give your own"));
+  if (ofEmail) problems.push(about("--email").error("refused", ofEmail, "give your own email address"));
   const balancer = planLoadBalancer(hosts, cluster?.loadBalancer, options.loadBalancer);
   problems.push(...balancer.problems);
   const needed = Object.keys(PROGRAM_NAMES).filter((one) => one !== "iptables" || balancer.driver === "ipvs");
@@ -172,8 +172,10 @@ export function planSetup(
   }
   const warnings = [...plans.flatMap(warningsOf), ...balancer.warnings];
   for (const { label } of options.gatewaySubnet ? hosts.filter(nodeOf) : []) {
-    const advice = '"tsctl net gateway SUBNET" there changes that';
-    warnings.push(about(label).warning("gateway-kept", "it keeps its gateway subnet", advice));
+    const advice = 'to change the subnet, log in to the host and run "tsctl net gateway SUBNET"';
+    warnings.push(
+      about(label).warning("gateway-kept", "this host is a node already, and keeps its gateway subnet", advice),
+    );
   }
   if (cluster && !["none", "pending"].includes(cluster.encryption) && !options.mayEncrypt) {
     const found = "this cluster encrypts its networks, and setup does not change that";
@@ -181,7 +183,9 @@ export function planSetup(
   }
   if (isPublic && cluster?.encryption === "none" && options.mayEncrypt) {
     const found = "the nodes talk over public addresses, and setup does not encrypt an existing cluster";
-    warnings.push(about(hosts[0]!.label).warning("unencrypted", found, 'see "tsctl doctor" there'));
+    warnings.push(
+      about(hosts[0]!.label).warning("unencrypted", found, 'for the steps, log in to the host and run "tsctl doctor"'),
+    );
   }
   return {
     hosts: plans,
@@ -207,30 +211,32 @@ function identityProblem(
 ): Finding | undefined {
   const { error } = about(host.label);
   const twice = before.find(({ identity }) => identity === host.identity);
-  if (twice) return error("named-twice", say`it is the same machine as ${twice.label}`, "name it once");
+  if (twice) return error("named-twice", say`this is the same machine as ${twice.label}`, "name each host once");
   const original = before.find((one) => hasIdentity(one) && one.node!.nodeId === host.node?.nodeId);
   if (original) {
-    const advice = 'run "tsctl leave --force" on the one that is the copy';
-    return error("cloned", say`it has the same node ID as ${original.label}`, advice);
+    const advice = 'one host is a clone of the other; on the clone only, run "tsctl leave --force"';
+    return error("cloned", say`this host has the same node ID as ${original.label}`, advice);
   }
-  if (host.node?.state === "locked") return error("locked", "its manager is locked", 'run "tsctl unlock" there');
+  if (host.node?.state === "locked")
+    return error("locked", "the host's manager is locked", 'on the host, run "tsctl unlock"');
   if (isMember) return undefined;
   if (!host.node && host.hasState) {
-    const advice = 'run "systemctl start tswarmd" there, or "apt purge tswarm" to forget its cluster';
-    return error("no-answer", "it has been a node, but tswarmd does not answer", advice);
+    const advice =
+      'if its cluster is no longer needed, "apt purge tswarm" deletes the state of the node; otherwise, on the host, run "systemctl start tswarmd"';
+    return error("no-answer", "this host was a node of a cluster, but tswarmd does not answer", advice);
   }
   if (hasIdentity(host)) {
-    const leave = 'run "tsctl leave" there if that cluster does not need it';
-    const ofOther = say`it belongs to another cluster than ${first.label}, or was removed from this one`;
+    const leave = 'if that cluster does not need the host, log in to the host and run "tsctl leave"';
+    const ofOther = say`this host belongs to another cluster than ${first.label}, or was removed from the cluster`;
     if (nodes.length > 0) return error("other-cluster", ofOther, leave);
-    const reorder = say`name a manager of that cluster first to add the other hosts to it, or ${leave}`;
-    if (!hasIdentity(first)) return error("not-first", "it belongs to a cluster", reorder);
-    const found = "it belongs to a cluster of which no running manager was named";
-    return error("no-manager", found, say`name one first, or ${leave}`);
+    const reorder = say`to add the other hosts to that cluster, name one of its managers first; ${leave}`;
+    if (!hasIdentity(first)) return error("not-first", "this host belongs to a cluster already", reorder);
+    const found = "this host belongs to a cluster, but no running manager of that cluster was named";
+    return error("no-manager", found, say`name a running manager as the first host; ${leave}`);
   }
   const namesake = nodes.find(({ hostname }) => hostname === host.hostname);
   if (namesake && !namesake.isReady) {
-    const advice = say`if this host replaces it, first run ${lostNodeCommands(host.hostname, namesake.isManager)}`;
+    const advice = say`if this host replaces that node, first run ${lostNodeCommands(host.hostname, namesake.isManager)}`;
     return error("namesake-down", say`the cluster has a node ${host.hostname} that is down`, advice);
   }
   const twin =
@@ -253,8 +259,9 @@ function chooseManagers(
   const { error } = about("--managers");
   const most = present + candidates.length;
   const demoting = say`the cluster has ${present} managers, and setup demotes none`;
-  if (count < present) problems.push(error("too-few", demoting, 'use "tsctl node demote"'));
-  if (count > most) problems.push(error("too-many", say`the named hosts are enough for ${counted(most, "manager")}`));
+  if (count < present) problems.push(error("too-few", demoting, 'to demote a manager, run "tsctl node demote NODE"'));
+  if (count > most)
+    problems.push(error("too-many", say`the named hosts are enough for only ${counted(most, "manager")}`));
   return { count, promoted: candidates.slice(0, Math.max(0, count - present)), problems };
 }
 
@@ -263,8 +270,8 @@ function versionProblems(nodes: readonly ClusterNode[], version: string): Findin
   const other = nodes.find((node) => node.isReady && node.release !== release);
   if (!other) return [];
   const remedy = compareVersions(other.release, release) > 0 ? "update tsctl" : 'run "tsctl upgrade"';
-  const found = say`it runs ${other.release}, and new hosts would get ${release}`;
-  return [about(other.hostname).error("other-version", found, say`${remedy} first`)];
+  const found = say`this node runs tswarm ${other.release}, but new hosts would get ${release}`;
+  return [about(other.hostname).error("other-version", found, say`first ${remedy}`)];
 }
 
 function warningsOf({ facts, advertise, programs }: HostPlan): Finding[] {
@@ -272,7 +279,11 @@ function warningsOf({ facts, advertise, programs }: HostPlan): Finding[] {
   const lacks = (program: string) => ![...facts.programs, ...programs].includes(program);
   return [
     ...(advertise === undefined ? [] : hostWarnings(facts)),
-    ...(lacks("rsync") ? [warning("no-rsync", "install rsync there before you move volumes")] : []),
-    ...(lacks("restic") ? [warning("no-restic", "install restic there before you back up volumes")] : []),
+    ...(lacks("rsync")
+      ? [warning("no-rsync", "rsync is missing; install rsync on the host before you move volumes")]
+      : []),
+    ...(lacks("restic")
+      ? [warning("no-restic", "restic is missing; install restic on the host before you back up volumes")]
+      : []),
   ];
 }

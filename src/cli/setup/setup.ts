@@ -134,13 +134,15 @@ async function planAndApply(
       await applying.finally(() => {
         if (!former || readContexts(terminal.env).current !== context.name) return;
         printWarnings(terminal, [
-          `the current context is now ${context.name}: "tsctl context use ${former}" switches back`,
+          `the current context is now ${context.name}; to switch back, run "tsctl context use ${former}"`,
         ]);
       });
       const overriding = ["TSWARM_HOST", "SWARM_SOCKET", "TSWARM_CONTEXT"].filter((name) => terminal.env[name]);
       printWarnings(
         terminal,
-        overriding.map((name) => `${name} takes precedence over the current context: unset it`),
+        overriding.map(
+          (name) => `${name} takes precedence over the current context; to use the new cluster, unset ${name}`,
+        ),
       );
     }
     if (settings.format === "json") {
@@ -162,7 +164,9 @@ function readRequest({ args, flags: values, typed, terminal }: Invocation) {
   const flags = new FlagReader(values);
   const target = targetFlag(typed);
   if (target)
-    throw new UsageError(`${target}: the first host says which cluster is meant, and --name names the context`);
+    throw new UsageError(
+      `${target} cannot be used with setup; the first host says which cluster is meant; to name the context, use --name`,
+    );
   if (args.length > MAX_HOSTS)
     throw new UsageError(`name at most ${MAX_HOSTS} hosts, and add the others in a further run`);
   const identityFiles = readIdentityFiles(flags);
@@ -181,7 +185,7 @@ function readRequest({ args, flags: values, typed, terminal }: Invocation) {
       const count = parseWhole(text, flag, 1, MAX_MANAGERS);
       if (count % 2 === 1) return count;
       throw new UsageError(
-        `${flag}: choose an odd number; ${count} managers survive no more failures than ${count - 1}`,
+        `${flag}: choose an odd number; a cluster with ${count} managers survives no more failures than one with ${count - 1}`,
       );
     }),
     advertise: flags.values("--advertise-addr", (text, flag) => {

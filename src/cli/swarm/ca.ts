@@ -83,7 +83,7 @@ function readChange(flags: FlagReader): NewRoot {
   const externalCas = flags.valuesIfGiven("--external-ca", parseExternalCa);
   if (externalCas && certificate === "")
     throw new UsageError(
-      'rotating to an external CA requires the --ca-cert flag to specify its certificate; to add one for the current root, use "tsctl update"',
+      'rotating to an external CA requires the --ca-cert flag to specify its certificate; to add an external CA for the current root, use "tsctl update --external-ca"',
     );
   if (key !== "" && certificate === "") throw new UsageError("--ca-key requires --ca-cert");
   return { certificate, key, certExpiry: flags.value("--cert-expiry", parseCertExpiry), externalCas };

@@ -23,7 +23,7 @@ export async function readJoinToken(flags: FlagReader, terminal: Terminal): Prom
   if (text !== undefined) return checkedJoinToken(text);
   if (path === undefined)
     throw new UsageError(
-      '--token or --token-file is required: run "tsctl join-token worker" on a manager to get a token',
+      '--token or --token-file is required; to get a token, log in to a manager and run "tsctl join-token worker"',
     );
   return checkedJoinToken(path === "-" ? await terminal.readSecret("Enter join token: ") : readTokenFile(path));
 }

@@ -19,7 +19,7 @@ import { addAddressFlags, becomeMember, checkGatewayFlag, readAddressFlags } fro
 const POLL_INTERVAL_MS = 500;
 /** The delay before "joining" is printed, so that a quick join prints only its result. */
 const PROGRESS_DELAY_MS = 3000;
-const STILL_JOINING_HINT = 'the daemon may still be trying, "tsctl info" shows whether the node has joined';
+const STILL_JOINING_HINT = 'the daemon may still be trying; to see whether the node has joined, run "tsctl info"';
 const NO_VOTE_YET = `It does not vote yet: it is still catching up with the leader. Stop no other
 manager while "tsctl debug raft" lists this one as a learner.
 `;

@@ -40,7 +40,7 @@ export function readAddressFlags(flags: FlagReader) {
 /** @throws CommandError for a daemon that would ignore `--gateway-subnet` */
 export async function checkGatewayFlag(node: Connection, subnet: string | undefined): Promise<void> {
   if (!subnet || (await unlessStatus(Status.UNIMPLEMENTED, node.call(LocalNodeService.getGateway, {})))) return;
-  throw new CommandError("--gateway-subnet needs this release of tswarmd: upgrade it first");
+  throw new CommandError("--gateway-subnet needs a newer tswarmd; upgrade tswarm on this host first");
 }
 
 /** Makes the node a member of a swarm; when it is one already, reports that in Docker's words. @throws CommandError */

@@ -30,7 +30,7 @@ export async function announceRestart(
   const leader = (await listNodes(connection)).find(({ managerStatus }) => managerStatus?.leader);
   const { spec } = await currentCluster(connection);
   if (hasFeature(leader?.description, "restarts") || !withLongPeriod(spec)) return;
-  show("making the older leader wait for the restart");
+  show("lengthening the heartbeat period, so that the node is not marked down");
   await changeCluster(connection, (now) => withLongPeriod(now) ?? now);
   await sleep(ownPeriodMs(spec) * NEXT_HEARTBEAT_PERIODS);
 }

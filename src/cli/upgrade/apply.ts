@@ -102,7 +102,7 @@ async function install(
     const problem = stoppedTask(before, await readWorkload(connection, node), Date.now());
     if (problem !== undefined) throw new StoppedTaskError(problem);
     if (invocation.terminal.now() - since >= STEADY_MS) return undefined;
-    return { goal: "the reports of its tasks", problem: `it does not stay healthy: ${AGENT_LOG}` };
+    return { goal: "the reports of its tasks", problem: `the node does not stay healthy; ${AGENT_LOG}` };
   });
 }
 
@@ -132,7 +132,10 @@ async function passLeadership(
 async function pendingForOperation({ connection, node }: HostUpgrade): Promise<PendingCondition | undefined> {
   const [goal] = await operationsOn(connection, node.id);
   if (goal === undefined) return undefined;
-  return { goal, problem: `${goal} has not ended, and a restart would make it fail: wait for it, or cancel it` };
+  return {
+    goal,
+    problem: `${goal} has not ended, and a restart would make it fail; wait until it has ended, or cancel it`,
+  };
 }
 
 async function pendingForHealth(
@@ -146,7 +149,7 @@ async function pendingForHealth(
     if (pending) return pending;
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    return { goal: "its manager", problem: `its manager does not answer (${error.message}): ${MANAGER_LOG}` };
+    return { goal: "its manager", problem: `the host's manager does not answer (${error.message}); ${MANAGER_LOG}` };
   }
   const now = (await readNodes(local ?? connection)).find(({ id }) => id === node.id);
   return pendingForNode(node, now, version) ?? pendingForLinks(work, linked);
@@ -160,7 +163,7 @@ async function pendingForLinks(
   if (!node) return undefined;
   return {
     goal: `the agent of ${node.name}`,
-    problem: `the agent of ${node.name} is not connected to the leader: see "journalctl -u tswarmd" there`,
+    problem: `the agent of ${node.name} is not connected to the leader; on ${node.name}, run "journalctl -u tswarmd"`,
   };
 }
 

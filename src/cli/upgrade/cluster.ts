@@ -35,7 +35,8 @@ export interface NodeFacts {
 /** @throws ClientError, also while the managers have no leader */
 export async function readNodes(connection: Connection): Promise<NodeFacts[]> {
   const nodes = await listNodes(connection);
-  if (connection.staleMs > 0) throw new ClientError('the managers have no leader: see "tsctl debug raft"');
+  if (connection.staleMs > 0)
+    throw new ClientError('the managers have no leader; for their state, run "tsctl debug raft"');
   const proxies = (await getIngress(connection))?.proxies ?? [];
   return nodes
     .map((node) => ({

@@ -9,7 +9,7 @@ import type { UpgradeStep } from "./plan.js";
 import { featuresOf } from "./releases.js";
 
 const UNCHECKED =
-  "the leader is too old to check backup targets, notifications and the HTTPS proxy for a downgrade: see docs/reference/upgrade.md#downgrade";
+  "the leader is too old to check backup targets, notifications and the HTTPS proxy for a downgrade; check them yourself, as described in docs/reference/upgrade.md#downgrade";
 
 /** @throws ClientError */
 export async function checkDowngrade(

@@ -26,19 +26,25 @@ export interface Workload {
 /** A service with a failure in this time may have another that has nothing to do with the upgrade. */
 const RECENT_MS = 300_000;
 
-export const AGENT_LOG = 'see "journalctl -u tswarmd" on the host';
-export const MANAGER_LOG = 'see "journalctl -u tswarm-manager" on the host';
+export const AGENT_LOG = 'on the host, run "journalctl -u tswarmd"';
+export const MANAGER_LOG = 'on the host, run "journalctl -u tswarm-manager"';
 
 /** @param status the manager's own; undefined when it does not have the call */
 export function pendingForManager(status: ManagerStatusResponse | undefined): PendingCondition | undefined {
   if (!status) return undefined;
   if (status.state === ManagerState.MANAGER_LOCKED) {
-    return { goal: "its manager to be unlocked", problem: 'its manager is locked: run "tsctl unlock" on the host' };
+    return {
+      goal: "its manager to be unlocked",
+      problem: `the host's manager is locked; on the host, run "tsctl unlock"`,
+    };
   }
   const isRecovering = status.peers.some(({ self, recovering }) => self && recovering);
   const isMember = status.state === ManagerState.MANAGER_RUNNING && !status.lostQuorum && !isRecovering;
   if (isMember && status.applied >= status.commit) return undefined;
-  return { goal: "its manager to catch up", problem: `its manager has not caught up with the others: ${MANAGER_LOG}` };
+  return {
+    goal: "its manager to catch up",
+    problem: `the host's manager has not caught up with the other managers; ${MANAGER_LOG}`,
+  };
 }
 
 /** @param before the node before the upgrade */
@@ -47,23 +53,23 @@ export function pendingForNode(
   node: NodeFacts | undefined,
   version: string,
 ): PendingCondition | undefined {
-  if (!node?.isReady) return { goal: "the node to be ready", problem: `the node is not ready: ${AGENT_LOG}` };
+  if (!node?.isReady) return { goal: "the node to be ready", problem: `the node is not ready; ${AGENT_LOG}` };
   if (compareVersions(node.version, version) !== 0) {
     const restart = `systemctl try-restart tswarm-manager tswarmd`;
     return {
       goal: "the new agent",
-      problem: `the cluster still knows it with version ${node.version}: ${AGENT_LOG}, and if it has not restarted, run "${restart}" there`,
+      problem: `the node still reports version ${node.version}; ${AGENT_LOG}; if tswarmd has not restarted there, run "${restart}"`,
     };
   }
   if (node.manager === "unreachable") {
-    return { goal: "its manager", problem: `the leader does not reach its manager: ${MANAGER_LOG}` };
+    return { goal: "its manager", problem: `the leader cannot connect to the host's manager; ${MANAGER_LOG}` };
   }
   if (node.engineProblem !== "" && before.engineProblem === "") {
-    return { goal: "its engine", problem: `the node runs no containers: ${node.engineProblem}` };
+    return { goal: "its engine", problem: `the node cannot run containers; ${node.engineProblem}` };
   }
   if (node.proxy && !node.proxy.isCurrent) {
     const problem = node.proxy.problem || 'see "tsctl ingress inspect"';
-    return { goal: "its HTTPS proxy", problem: `its HTTPS proxy does not serve the current routes: ${problem}` };
+    return { goal: "its HTTPS proxy", problem: `the node's HTTPS proxy does not serve the current routes; ${problem}` };
   }
   return undefined;
 }
@@ -81,7 +87,7 @@ export function stoppedTask(before: Workload, after: Workload, nowMs: number): s
     const isChanged = service?.meta?.version?.index !== serviceOf(after, task)?.meta?.version?.index;
     const now = after.tasks.find(({ id }) => id === task.id);
     if (!service || isChanged || isUpdating(service) || unsteady.has(task.serviceId) || (now && runs(now))) continue;
-    return `task ${taskName(task)} has stopped: see "tsctl why ${service.spec?.annotations?.name}"`;
+    return `task ${taskName(task)} has stopped; for the cause, run "tsctl why ${service.spec?.annotations?.name}"`;
   }
   return undefined;
 }

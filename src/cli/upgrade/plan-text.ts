@@ -33,12 +33,13 @@ export function planText(steps: readonly UpgradeStep[], version: string, hasAuto
     installs.some(isDowngrade) && 'This is a downgrade: read "Downgrade" in docs/upgrade.md first.',
     restartsManager &&
       steps.filter(({ node }) => node.manager).length < 3 &&
-      "With fewer than three managers, the cluster accepts no change and replaces no task for the seconds of a manager's restart.",
+      "With fewer than three managers, the cluster accepts no change and replaces no task while a manager restarts, which takes seconds.",
     restartsManager && hasAutolock && "Unlock each manager after its restart, with the cluster's current key.",
     // The proxy of an earlier release may lack only the upgrade.
     ...installs.map(
       ({ node: { name, proxy } }) =>
-        proxy?.problem && `The upgrade stops after ${name} unless its HTTPS proxy works then. Now: ${proxy.problem}.`,
+        proxy?.problem &&
+        `The HTTPS proxy on ${name} has a problem (${proxy.problem}). If the problem remains after that host's upgrade, the upgrade stops there.`,
     ),
   ];
   const list = notes.flatMap((note) => (note ? wrap(`- ${visible(note)}`, WIDTH) : []));

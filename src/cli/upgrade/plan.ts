@@ -57,7 +57,11 @@ export function planUpgrade<H extends PlannedHost>(
   const steps = own
     .map((step): UpgradeStep<H> => {
       if (!oldManager || step.node.manager || step.action !== "install") return step;
-      return { ...step, action: "leave", reason: `the managers come first: upgrade ${oldManager.node.name}` };
+      return {
+        ...step,
+        action: "leave",
+        reason: `managers must be upgraded before workers; upgrade ${oldManager.node.name} first`,
+      };
     })
     .sort(inOrder);
   const problems = [
@@ -88,13 +92,18 @@ function actionFor(
 ): Pick<UpgradeStep, "action" | "reason"> {
   const leave = (reason: string) => ({ action: "leave" as const, reason });
   const isTarget = (version: string) => compareVersions(version, options.version) === 0;
-  if (node.isDocker) return leave('it runs Docker: move it with "tsctl migrate host"; see docs/migrate.md');
+  if (node.isDocker)
+    return leave('this node runs Docker Swarm; move the node to tswarm with "tsctl migrate host"; see docs/migrate.md');
   const again = `tsctl upgrade ${host ? "" : "USER@"}HOST`;
-  const down = `it is down: start it and run "${again}", or remove it with "tsctl node rm"`;
+  const down = `this node is down; if the host is gone, remove the node with "tsctl node rm"; otherwise start the host, and run "${again}"`;
   if (!host) {
     if (isTarget(node.version)) return { action: "none" };
     if (!node.isReady) return leave(down);
-    return leave(options.areNamed ? "it was not named" : `its SSH address is not known: run "${again}" once`);
+    return leave(
+      options.areNamed
+        ? "this node's host was not named"
+        : `this node's SSH address is not known; to name it once, run "${again}"`,
+    );
   }
   const obstacle = obstacleOn(host);
   if (obstacle !== undefined) return isTarget(node.version) ? { action: "none" } : leave(obstacle);
@@ -104,13 +113,13 @@ function actionFor(
 }
 
 function obstacleOn({ system, installedFormat, isStarted }: HostFacts): string | undefined {
-  const byHand = "upgrade it in the way it was installed, and restart tswarmd";
-  if (installedFormat === "") return `its tswarm is not from a package: ${byHand}`;
+  const byHand = "upgrade tswarm in the way it was installed, and restart tswarmd";
+  if (installedFormat === "") return `tswarm was not installed from a package on this host; ${byHand}`;
   if (installedFormat !== system.format || !architectureOf(system.architecture)) {
-    return `tsctl cannot install its package on ${system.name}: ${byHand}`;
+    return `tsctl cannot install its package on ${system.name}; ${byHand}`;
   }
-  if (!system.hasSystemd) return `it does not run systemd: ${byHand}`;
-  return isStarted ? undefined : 'its unit is stopped: run "systemctl start tswarmd" there';
+  if (!system.hasSystemd) return `this host does not run systemd; ${byHand}`;
+  return isStarted ? undefined : 'tswarmd is stopped; on the host, run "systemctl start tswarmd"';
 }
 
 /** A context may still have hosts that are switched off or have left, so only named ones must be members. */
@@ -123,13 +132,13 @@ function loginProblem(
   if (!host.facts) {
     if (areNamed) return host.failure;
     const isNeeded = step?.node.isReady && step.action === "leave" && !step.host;
-    return isNeeded ? `${host.failure}; if its address has changed, run "tsctl upgrade USER@HOST"` : undefined;
+    return isNeeded ? `${host.failure}; if the host's address has changed, run "tsctl upgrade USER@HOST"` : undefined;
   }
   if (!areNamed) return undefined;
   if (host.facts.nodeId === "")
-    return 'it is in no cluster: "tsctl setup" adds a host, and "tsctl migrate" moves one of Docker';
-  if (!step) return "it is a node of another cluster, or was removed from this one";
-  return step.host === host ? undefined : `it is the same node as ${step.host?.label}`;
+    return 'this host is in no cluster; add a new host with "tsctl setup"; move a host of a Docker swarm with "tsctl migrate"';
+  if (!step) return "this host is a node of another cluster, or was removed from the cluster";
+  return step.host === host ? undefined : `this is the same node as ${step.host?.label}`;
 }
 
 function stepProblem(
@@ -145,7 +154,7 @@ function stepProblem(
   }
   const { installed, freeBytes } = host!.facts!;
   if (freeBytes < MIN_FREE_BYTES) {
-    return `/usr or /var has ${formatBytes(freeBytes)} free, and needs ${formatBytes(MIN_FREE_BYTES)}: free some space`;
+    return `/usr or /var has ${formatBytes(freeBytes)} free, but the upgrade needs ${formatBytes(MIN_FREE_BYTES)}; free some space`;
   }
   // Each step ends only when its manager is reachable.
   const earlier = steps.slice(0, steps.indexOf(step)).map((one) => one.node);
@@ -157,7 +166,7 @@ function stepProblem(
 
 function newerProblem(has: string, { version, mayDowngrade }: UpgradeOptions): string | undefined {
   if (mayDowngrade || compareVersions(has, version) <= 0) return undefined;
-  return `its tswarm ${has} is newer than ${version}: update tsctl, or use --allow-downgrade`;
+  return `the host has tswarm ${has}, which is newer than ${version}; update tsctl, or use --allow-downgrade`;
 }
 
 /** Says why the node's manager must not restart now. One or two managers lose their quorum in every restart, so nothing is gained by waiting. */
@@ -167,7 +176,7 @@ export function quorumProblem(node: NodeFacts, nodes: readonly NodeFacts[]): str
   if (!node.manager || away.length === 0 || (managers.length - away.length - 1) * 2 > managers.length) return undefined;
   const names = away.map(({ name }) => name).join(", ");
   return (
-    `a restart would cost the quorum of the ${counted(managers.length, "manager")}, because ${names} ` +
-    `${away.length === 1 ? "is" : "are"} unreachable: start, unlock or demote ${away.length === 1 ? "it" : "them"} first`
+    `the ${counted(managers.length, "manager")} would lose their quorum in a restart, because ${names} ` +
+    `${away.length === 1 ? "is" : "are"} unreachable; start, unlock or demote ${names} first`
   );
 }

@@ -108,10 +108,10 @@ const upgrade: Action = async (invocation) => {
           terminal.writeError(`\n${problemsText([about(node.name).error("failed", text)])}`);
           await restorePeriod().catch(({ message }: Error) =>
             printWarnings(terminal, [
-              `the heartbeat period may still be 40 s, so dead hosts are noticed late: ${message}`,
+              `cannot reset the heartbeat period, which may still be 40 s; ${message}; until the upgrade is run again, failed hosts are noticed late`,
             ]),
           );
-          throw new CommandError("the upgrade has stopped: run the same command again to continue");
+          throw new CommandError("the upgrade has stopped; run the same command again to continue");
         }
       }
       if (work.length > 0) terminal.writeError("\n");

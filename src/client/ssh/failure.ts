@@ -21,7 +21,7 @@ export class SudoError extends SshError {
     host: SshHost,
     readonly problem: string,
   ) {
-    super(host, `${problem}: log in as root, or allow sudo without a password`);
+    super(host, `${problem}; log in as root, or allow sudo without a password`);
   }
 }
 
@@ -29,17 +29,17 @@ export class SudoError extends SshError {
 const REASONS: readonly (readonly [RegExp, string])[] = [
   [
     /REMOTE HOST IDENTIFICATION HAS CHANGED/,
-    'the host key has changed; if you have installed the host anew, "SSH" shows how to remove the old key',
+    'the host key has changed; if you have reinstalled the host, remove the old key; to see how, run "SSH"',
   ],
-  [/Host key verification failed/, 'the host key is not known: run "SSH" once to check and accept it'],
-  [/Password change required/, 'the password has expired: run "SSH" once to change it'],
-  [/account is currently not available/, "this user has no login shell: log in as another"],
-  [/stdio forwarding failed/, "the jump host cannot reach this host: check its name and port"],
-  [/Could not resolve hostname/, "the host name was not found: check it, or use the address"],
-  [/connect to host .*Connection refused/, "connection refused: check the port, and that sshd runs"],
-  [/connect to host .*timed out|timed out during banner/, "no answer: check the address, and that the host is up"],
-  [/No route to host|Network is unreachable/, "no route to the host: check the address, and that the host is up"],
-  [/exec: ssh: not found/, "ssh was not found on this machine: install the OpenSSH client"],
+  [/Host key verification failed/, 'the host key is not known; to check and accept the key, run "SSH"'],
+  [/Password change required/, 'the password has expired; to change the password, run "SSH"'],
+  [/account is currently not available/, "this user has no login shell; log in as another user"],
+  [/stdio forwarding failed/, "the jump host cannot connect to this host; check the host's name and port"],
+  [/Could not resolve hostname/, "the host name was not found; check the name, or use the address"],
+  [/connect to host .*Connection refused/, "connection refused; check the port, and that sshd runs"],
+  [/connect to host .*timed out|timed out during banner/, "no answer; check the address, and that the host is up"],
+  [/No route to host|Network is unreachable/, "no route to the host; check the address, and that the host is up"],
+  [/exec: ssh: not found/, "ssh was not found on this machine; install the OpenSSH client"],
 ];
 
 const REFUSED = /Permission denied \(|Too many authentication failures/;
@@ -67,7 +67,7 @@ export function sshError(host: SshHost, printed: string): SshError {
   if (user) {
     // cloud-init writes NONE for an image without a default user.
     const other = user === "NONE" ? "a user who may use sudo" : formatSshHost({ ...host, user });
-    return new SshError(host, `this user may not log in: use ${other} instead`);
+    return new SshError(host, `this user may not log in; use ${other} instead`);
   }
   const known = REASONS.find(([pattern]) => pattern.test(printed))?.[1];
   if (known === undefined && REFUSED.test(printed)) return new SshError(host, refusalOf(host, printed));

@@ -23,7 +23,7 @@ export function parseSshHost(text: string): SshHost {
   if ((name === undefined && !isIPv6(address)) || port < 1 || port > 65_535) {
     // A password must not be repeated.
     const shown = text.replace(/^((?:ssh:\/\/)?[^:/@]*):(?!\/\/).*@/, "$1:…@");
-    throw new ClientError(`"${shown}" is not an SSH address: write ssh://[USER@]HOST[:PORT]`);
+    throw new ClientError(`"${shown}" is not an SSH address; write ssh://[USER@]HOST[:PORT]`);
   }
   return { ...(user ? { user } : {}), host: name ?? address, ...(digits ? { port } : {}) };
 }

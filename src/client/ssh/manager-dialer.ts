@@ -142,8 +142,8 @@ export class ManagerDialer {
     } catch (error) {
       if (!(error instanceof SudoError)) throw error;
       this.#passwords.delete(host);
-      const remedy = `run "usermod -aG tswarm-manager ${host.user ?? "USER"}" there as root`;
-      throw new SshError(host, `no permission for the manager's socket, and ${error.problem}: ${remedy}`);
+      const remedy = `as root on the host, run "usermod -aG tswarm-manager ${host.user ?? "USER"}"`;
+      throw new SshError(host, `no permission for the manager's socket, and ${error.problem}; ${remedy}`);
     }
   }
 }
@@ -153,5 +153,5 @@ function whyNoManager(host: SshSocket, printed: string): string {
   if (!["", "ENOENT", "ECONNREFUSED", "ECONNRESET", "EPIPE"].includes(printed)) {
     return `cannot open ${host.path ?? DEFAULT_CONTROL_SOCKET}: ${printed}`;
   }
-  return 'no manager runs on this host: see "tsctl info" there';
+  return 'no manager runs on this host; on the host, run "tsctl info"';
 }

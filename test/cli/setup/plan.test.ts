@@ -112,7 +112,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "only a worker": [[member("b", "a"), c], undefined, /^b: .* no running manager was named/],
   "a node whose daemon is stopped": [[fresh("a", { hasState: true })], undefined, /systemctl start tswarmd/],
   "a locked manager": [[{ ...leader, node: { ...leader.node!, state: "locked" } }], undefined, /tsctl unlock/],
-  "a copy of a node": [[leader, { ...b, node: leader.node }], cluster("A"), /^b: it has the same node ID as a/],
+  "a copy of a node": [[leader, { ...b, node: leader.node }], cluster("A"), /^b: this host has the same node ID as a/],
   "one machine under two names": [
     [a, { ...a, label: "alias" }],
     undefined,
@@ -127,7 +127,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "a reinstalled host with the name of a dead manager": [
     [leader, fresh("b")],
     { ...cluster("AB"), nodes: cluster("AB").nodes.map((node) => ({ ...node, isReady: node.id === "a" })) },
-    /^b: .* node b that is down: if this host replaces it, first run "tsctl node demote b" and "tsctl node rm --force b"$/,
+    /^b: .* node b that is down: if this host replaces that node, first run "tsctl node demote b" and "tsctl node rm --force b"$/,
   ],
   "a Docker swarm": [
     [fresh("a", { isInDockerSwarm: true, listeners: leader.listeners })],
@@ -161,7 +161,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "but in a cluster that uses it": [
     [leader, { ...b, hasWireguard: false }],
     cluster("A", { encryption: "wireguard" }),
-    /^b: its kernel has no WireGuard, with which the cluster encrypts/,
+    /^b: the host's kernel has no WireGuard, with which the cluster encrypts/,
   ],
   "a further host without IPv4": [[onIpv6(leader), onIpv6(b)], clusterOnIpv6("wireguard"), "A b+!"],
   "IPsec over IPv6": [[onIpv6(leader), onIpv6(b)], clusterOnIpv6("ipsec"), /^a: .* IPsec, which needs IPv4/],
@@ -257,7 +257,7 @@ test("a system with 32-bit programs is refused, whatever its kernel is", (t) => 
     t.is(
       problem && problemWords(problem).text,
       architecture &&
-        `there are packages for amd64 and arm64, not for ${architecture}: install the 64-bit edition of Pi OS`,
+        `tswarm has packages for amd64 and arm64, not for ${architecture}: install the 64-bit edition of Pi OS`,
     );
   }
 });

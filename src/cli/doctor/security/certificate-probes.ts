@@ -42,14 +42,15 @@ export const agentFiles: SecurityProbe = {
   name: "agent certificate files",
   describe: "only root can read the agent's key",
   remedy:
-    "chown root and chmod 600 the key, chmod 644 the certificates; if others could read the key: leave and join again",
+    "give the files to root, with mode 600 for the key and 644 for the certificates; if other users could read the key, let the node leave and join again",
   probe: async (context) => filesIn(agentCertificates(context), context.agent?.uid ?? 0),
 };
 
 export const managerFiles: SecurityProbe = {
   name: "manager certificate files",
   describe: "only the manager's user can read the manager's key",
-  remedy: "chown them to the manager's user, chmod 600 the key; if others could read it: demote and promote the node",
+  remedy:
+    "give the files to the manager's user, with mode 600 for the key; if other users could read the key, demote and promote the node",
   probe: async (context) => {
     const folder = managerCertificates(context);
     const owner = folder === undefined ? undefined : statOf(dirname(folder))?.uid;
@@ -80,7 +81,7 @@ export const agentExpiry: SecurityProbe = {
   name: "agent certificate",
   describe: "the agent's certificate is valid and is renewed in time",
   remedy:
-    "check that a manager is reachable and that the clocks are in sync; if an expired certificate is not renewed, leave and join again",
+    "check that a manager is reachable and that the clocks are in sync; if an expired certificate is not renewed, let the node leave and join again",
   probe: async (context) => expiryIn(agentCertificates(context), context.nowMs),
 };
 
@@ -107,5 +108,5 @@ export function judgeValidity(notBeforeMs: number, notAfterMs: number, nowMs: nu
   if (nowMs < notBeforeMs) return fail(`it is not valid before ${new Date(notBeforeMs).toISOString()}`);
   const passed = (nowMs - notBeforeMs) / lifetimeMs;
   const text = `expires in ${humanDuration(notAfterMs - nowMs)}, ${Math.floor(passed * 100)} % of its lifetime used`;
-  return passed > RENEWED_BY + RENEWAL_GRACE ? warn(`${text}: it should have been renewed`) : pass(text);
+  return passed > RENEWED_BY + RENEWAL_GRACE ? warn(`${text}; it should have been renewed`) : pass(text);
 }

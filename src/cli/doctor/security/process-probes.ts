@@ -2,7 +2,7 @@
 import { fail, pass, type SecurityProbe, unknown, warn } from "./probe.js";
 
 const NOT_SEEN =
-  "cannot identify the processes that own the sockets: run tsctl as root, in the daemon's network namespace";
+  "cannot identify the processes that own the sockets; run tsctl as root, in the daemon's network namespace";
 
 export const separateUsers: SecurityProbe = {
   name: "separate users",
@@ -24,7 +24,7 @@ export const noCapabilities: SecurityProbe = {
     if (!manager) return info?.controlAvailable ? unknown(NOT_SEEN) : undefined;
     const { capabilities, noNewPrivileges, pid } = manager;
     if (capabilities !== 0n) return fail(`process ${pid} has capabilities ${capabilities.toString(16)}`);
-    if (!noNewPrivileges) return warn(`process ${pid} has none, but NoNewPrivs is not set`);
-    return pass(`process ${pid} has none, and NoNewPrivs is set`);
+    if (!noNewPrivileges) return warn(`process ${pid} has no capabilities, but NoNewPrivs is not set`);
+    return pass(`process ${pid} has no capabilities, and NoNewPrivs is set`);
   },
 };

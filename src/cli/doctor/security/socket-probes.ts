@@ -8,7 +8,7 @@ export const socketModes: SecurityProbe = {
   name: "local sockets",
   describe: "other users cannot open the sockets that control the node and the cluster",
   remedy:
-    "chmod 600 tswarmd.sock, chmod 660 swarmd.sock, agent.sock and docker.sock, chmod 750 the manager's directory, or restart tswarmd to reset them",
+    "restart tswarmd, which resets the modes; or set mode 600 on tswarmd.sock, 660 on swarmd.sock, agent.sock and docker.sock, and 750 on the manager's directory",
   probe: async ({ sockets }) => {
     const rules = [
       { path: sockets.node, others: 0o077 },
@@ -38,7 +38,7 @@ export const listeners: SecurityProbe = {
   remedy: "start tswarmd and the manager without additional listeners, or block their ports in the host's firewall",
   probe: async ({ info, agent, manager }) => {
     if (!info || (!agent && !manager))
-      return info ? unknown("cannot inspect the processes: run tsctl as root") : undefined;
+      return info ? unknown("cannot inspect the processes; run tsctl as root") : undefined;
     const exposed = (agent?.listeners ?? []).filter(isExposed);
     const gossip = exposed.filter((address) => address.endsWith(`:${GOSSIP_PORT}`));
     const isRelay = (address: string) => info.forwardedIpv6?.relayedPorts.some((port) => address.endsWith(`]:${port}`));

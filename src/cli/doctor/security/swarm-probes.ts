@@ -11,7 +11,7 @@ export const logFiles: SecurityProbe = {
   name: "log and key files",
   describe: "only the manager's user can read the Raft log, its snapshots and their keys",
   remedy:
-    "chown -R them to the manager's user, chmod -R go= the directory; rotate the unlock key if others could read them",
+    "give the files to the manager's user, and remove all access of group and others; if other users could read the files, rotate the unlock key",
   probe: async ({ info, manager }) => {
     const folder = info?.stateDir ? join(info.stateDir, "manager") : "";
     const stats = folder === "" ? undefined : statOf(folder);
@@ -26,12 +26,12 @@ export const logFiles: SecurityProbe = {
 export const autolock: SecurityProbe = {
   name: "autolock",
   describe: "a manager's disk cannot be decrypted without the unlock key",
-  remedy: 'run "tsctl update --autolock"; managers then need "tsctl unlock" after each restart',
+  remedy: 'run "tsctl update --autolock"; then managers need "tsctl unlock" after each restart',
   probe: async ({ swarm, swarmError }) => {
     if (!swarm) return swarmError === "" ? undefined : unknown(swarmError);
     return hasAutolock(swarm.cluster)
       ? pass("on")
-      : warn("off: anyone with a manager's disk can decrypt the Raft log, including the root CA key");
+      : warn("off, so anyone with a manager's disk can decrypt the Raft log, including the root CA key");
   },
 };
 
@@ -45,7 +45,7 @@ export const rootRotation: SecurityProbe = {
     const { certified, total, waitingFor } = assessRotation(swarm.cluster, swarm.nodes);
     const names = waitingFor.map((node) => node.description?.hostname || node.id);
     return warn(
-      `in progress: ${certified} of ${total} nodes done${names.length > 0 ? `, waiting for ${listed(names)}` : ""}`,
+      `in progress, with ${certified} of ${total} nodes done${names.length > 0 ? `, waiting for ${listed(names)}` : ""}`,
     );
   },
 };

@@ -24,7 +24,7 @@ export async function thisNode(
   info: NodeInfoResponse | undefined,
 ): Promise<SecurityProbeContext> {
   const { socket } = invocation.settings;
-  if (socket.kind !== "unix") throw new UsageError("cannot check a remote manager: omit --socket");
+  if (socket.kind !== "unix") throw new UsageError("cannot check a remote manager; omit --socket");
   const sockets = localSockets(info?.controlSocket || socket.path);
   const context: SecurityProbeContext = {
     nowMs: invocation.terminal.now(),

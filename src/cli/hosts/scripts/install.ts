@@ -55,8 +55,8 @@ const RECEIVE = `${UNLOCK}sum=$1 folder=/var/cache/tswarm-install file= stale=
 rm -rf $folder; mkdir -p $folder; trap 'rm -rf $folder; unlock' EXIT
 if [ -n "$sum" ]; then
   step sending the package; file=$folder/$2
-  cat >$file || fail "cannot write $file: is the disk full?"
-  [ "$(sha256sum <$file)" = "$sum  -" ] || fail "the package did not arrive whole: try again"
+  cat >$file || fail "cannot write $file; check whether the disk is full"
+  [ "$(sha256sum <$file)" = "$sum  -" ] || fail "the package was damaged on its way to the host; try again"
   : >${UNFINISHED}
 fi
 shift 2; : >${LOG}

@@ -32,7 +32,7 @@ export function runDocker(args: readonly string[], { env, input, stdout, stderr 
   child.stdin?.on("error", () => {}).end(input);
   return new Promise<string>((resolve, reject) => {
     child.on("error", ({ code, message }: NodeJS.ErrnoException) => {
-      const reason = code === "ENOENT" ? "it is not in PATH: install Docker on this machine" : message;
+      const reason = code === "ENOENT" ? "it is not in PATH; install Docker on this machine" : message;
       reject(new ClientError(`cannot run docker: ${reason}`));
     });
     child.on("close", (status, signal) => {

@@ -72,7 +72,7 @@ export class ImageArchive {
   async describe(sizes: ReadonlyMap<string, number>): Promise<ImageDescription> {
     const { os, architecture, variant, config, rootfs } = this.configuration;
     const platform = readPlatform(`${os}/${architecture}${architecture === "arm" && variant ? `/${variant}` : ""}`);
-    if (!os || !architecture || !platform) throw new Error("it names no platform that a node can have");
+    if (!os || !architecture || !platform) throw new Error("the image names no platform that a node can have");
     const layers: Blob[] = [];
     for (const digest of rootfs?.diff_ids ?? []) {
       let sizeBytes = sizes.get(digest) ?? 0;
@@ -109,6 +109,7 @@ function decoderFor(magic: string): Transform | undefined {
   if (magic.startsWith(GZIP)) return zlib.createGunzip({ chunkSize: CHUNK_BYTES });
   if (magic !== ZSTD) return undefined;
   const { createZstdDecompress } = zlib as { createZstdDecompress?: () => Transform };
-  if (!createZstdDecompress) throw new Error("it has a layer with zstd, for which tsctl needs Node.js 22.15 or later");
+  if (!createZstdDecompress)
+    throw new Error("a layer is compressed with zstd, for which tsctl needs Node.js 22.15 or later");
   return createZstdDecompress();
 }

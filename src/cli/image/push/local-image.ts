@@ -43,7 +43,7 @@ export class LocalImage {
     const answer = await runDocker(["image", "inspect", format, name], options).catch((error: unknown) => {
       if (!(error instanceof DockerError)) throw error;
       if (!/no such image/i.test(error.message)) throw new ClientError(`docker: ${error.message}`);
-      throw new ClientError(`your Docker has no image ${name}: build or pull it first`);
+      throw new ClientError(`your Docker has no image ${name}; build or pull it first`);
     });
     const [id = "", own = ""] = answer.trim().split(" ");
     const { platforms } = options;
@@ -124,7 +124,7 @@ export class LocalImage {
       const { message } = error as Error;
       if (error instanceof ClientError && !message.startsWith("write /dev/stdout")) return message;
       const advice = `set TMPDIR to a folder with more room than ${folder}`;
-      throw new ClientError(`cannot export image ${this.name}: ${message}: ${advice}`);
+      throw new ClientError(`cannot export image ${this.name}: ${message}; ${advice}`);
     }
   }
 
@@ -141,7 +141,7 @@ function exportFailure(failures: readonly string[]): string {
   const last = failures.at(-1)!;
   if (!NO_PLATFORM_FLAG.test(first)) return first;
   return /content digest .*not found/.test(last)
-    ? "only some of its platforms have been pulled: update your Docker to version 28 or later"
+    ? "only some of the image's platforms have been pulled; update your Docker to version 28 or later"
     : last;
 }
 

@@ -116,7 +116,7 @@ async function upload(
   };
   try {
     const done = new Promise<void>((resolve, reject) => {
-      const stalled = `the cluster has taken no data for ${STALL_MS / 60_000} minutes: push again to continue`;
+      const stalled = `the cluster has taken no data for ${STALL_MS / 60_000} minutes; push again to continue`;
       stall = setTimeout(() => reject(new ClientError(stalled)), STALL_MS);
       stored().then(resolve, reject);
       send().catch(reject);
@@ -151,7 +151,7 @@ export async function untilCopied(
       Status.UNAVAILABLE,
       connection.call(ClusterImagesService.list, { names: [image.digest] }),
     );
-    if (answer?.images.length === 0) throw new ClientError("the image was removed during its push: push it again");
+    if (answer?.images.length === 0) throw new ClientError("the image was removed during its push; push it again");
     image = answer?.images[0] ?? image;
   }
   return image;
