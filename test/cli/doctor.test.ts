@@ -79,7 +79,8 @@ test("the report begins with the worst problem, and a wrapped command can be pas
   ];
   t.is(
     renderReport({ checks: without("vxlan"), groups: [{ title: "FIREWALL", findings }] }, 80, false),
-    String.raw`FAIL  vxlan: vxlan refused; needed for all nodes
+    String.raw`FAIL  vxlan: vxlan refused
+      This is needed for all nodes.
       Fix: get vxlan
 WARN  to tasks: blocked\x1b
       Fix: firewall-cmd --permanent --zone=trusted --add-interface=tswarm0 && \

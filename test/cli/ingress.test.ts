@@ -130,7 +130,7 @@ test("the senders of the PROXY protocol reach the nodes, and outlast a client th
 test("enable keeps what it does not name, waits for the nodes, and is recorded with its author", async (t) => {
   const { nodes, tsctl, output, host } = await twoNodes(t);
   t.is(await output("ingress", "inspect"), "Ingress:  disabled\n");
-  t.like(await tsctl("ingress", "enable"), { status: 2, stdout: "" });
+  t.like(await tsctl("ingress", "enable", "--acme-directory", "https://ca.invalid/dir"), { status: 2, stdout: "" });
   t.regex((await tsctl("ingress", "ca")).stderr, /^tsctl: there is no private CA yet/);
   const roots = join(temporaryDirectory(t), "roots.pem");
   const { certificatePem, keyPem } = selfSignedCertificate(
@@ -257,6 +257,15 @@ test("the DNS provider's secret is checked, stays on the managers, and is kept f
   t.is((await stored()).dns, undefined);
   const wildcard = routed("any", 0, { "tswarm.http.host": "*.shop.test", "tswarm.http.certificate": "acme" });
   await t.throwsAsync(host.call(ControlService.createService, wildcard), { message: /needs DNS-01/ });
+});
+
+test("enable needs no email address, and accepts terms of service only with one", async (t) => {
+  const { tsctl, output } = await twoNodes(t);
+  const without = await tsctl("ingress", "enable");
+  t.like(without, { status: 0, stdout: "HTTPS proxy enabled on host1, host2.\n" });
+  t.regex(without.stderr, /only from the private CA and from secrets/);
+  t.notRegex(without.stderr + (await output("ingress", "inspect")), /terms of service|ACME directory/);
+  t.regex((await tsctl(...ENABLE)).stderr, /^Enabling accepts the terms of service/);
 });
 
 test("enable fails when no node matches, or with the problem of a node that does not serve", async (t) => {

@@ -256,7 +256,10 @@ test("join reports what it waits for, and Ctrl-C only stops the waiting", async 
   const running = start(["join", "--token", TOKEN, "10.0.0.1"], { TSWARM_HOST: daemon.control });
   const { status: code, stdout, stderr } = await interrupted(running, "joining: no manager answers at 10.0.0.1:2377\n");
   t.deepEqual([code, stdout], [130, ""]);
-  t.regex(stderr, /stopped waiting: the daemon may still be trying, "tsctl info" shows/);
+  t.regex(
+    stderr,
+    /stopped waiting: the daemon may still be trying; to see whether the node has joined, run "tsctl info"/,
+  );
 });
 
 test("a join that takes too long", async (t) => {

@@ -53,6 +53,8 @@ test("the list of commands is loaded without the wire types and the native bindi
       "src/model/text/amount.js",
       "src/model/text/decode.js",
       "src/model/text/duration.js",
+      "src/model/text/message-parts.js",
+      "src/model/text/shell-quote.js",
       "src/operations/failure.js",
       "src/security/pki/pem.js",
     ],

@@ -104,9 +104,9 @@ const CASES: Readonly<Record<string, Case>> = {
     nodes: { m5: AWAY },
     hosts: { m5: "no route" },
     work: "m2 m3 m4 m1 w1",
-    left: /^m5: it is down/,
+    left: /^m5: this node is down/,
   },
-  "a worker that is down is left out": { nodes: { w1: DOWN }, work: "m2 m3 m1", left: /^w1: it is down/ },
+  "a worker that is down is left out": { nodes: { w1: DOWN }, work: "m2 m3 m1", left: /^w1: this node is down/ },
   "unless it is named": { nodes: { w1: DOWN }, options: NAMED, work: "m2 m3 m1 w1" },
   "a node that is down may have the version": {
     nodes: { w1: { ...DOWN, version: NEW } },
@@ -117,28 +117,32 @@ const CASES: Readonly<Record<string, Case>> = {
     hosts: { w1: "refused" },
     problem: /^w1: refused; if the host's address has changed/,
   },
-  "a node without an address": { hosts: { w1: null }, work: "m2 m3 m1", left: /^w1: its SSH address is not known/ },
+  "a node without an address": {
+    hosts: { w1: null },
+    work: "m2 m3 m1",
+    left: /^w1: this node's SSH address is not known/,
+  },
   "another build counts, also on a node that was not named": {
     nodes: { w1: { version: EARLIER_BUILD } },
     hosts: { w1: null },
     options: NAMED,
     work: "m2 m3 m1",
-    left: /^w1: it was not named$/,
+    left: /^w1: this node's host was not named$/,
   },
   "workers wait for a manager that is left out": {
     hosts: { m3: null },
     work: "m2 m1",
-    left: /\nw1: the managers come first: upgrade m3/,
+    left: /\nw1: managers must be upgraded before workers; upgrade m3/,
   },
   "Docker's manager keeps no worker waiting": {
     nodes: { m3: { isDocker: true, version: "28.5.2" } },
     work: "m2 m1 w1",
-    left: /^m3: it runs Docker/,
+    left: /^m3: this node runs Docker/,
   },
   "an installation by npm": {
     hosts: { w1: { installedFormat: "" } },
     work: "m2 m3 m1",
-    left: /^w1: .*not from a package/,
+    left: /^w1: .*not installed from a package/,
   },
   "an installation from the archive": {
     hosts: { w1: { installedFormat: "tar", system: { ...factsOf("").system, format: "tar" } } },
@@ -152,7 +156,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "a stopped unit stays stopped": {
     hosts: { w1: { isStarted: false } },
     work: "m2 m3 m1",
-    left: /^w1: its unit is stopped/,
+    left: /^w1: tswarmd is stopped/,
   },
   "a newer build": { hosts: { w1: { installed: LATER_BUILD } }, problem: /^w1: .* is newer .*--allow-downgrade$/ },
   "a newer release on a node without an address": {
@@ -171,7 +175,11 @@ const CASES: Readonly<Record<string, Case>> = {
     options: NAMED,
     problem: /^w1: .*another cluster/,
   },
-  "a named host in no cluster": { hosts: { w1: { nodeId: "" } }, options: NAMED, problem: /^w1: it is in no cluster/ },
+  "a named host in no cluster": {
+    hosts: { w1: { nodeId: "" } },
+    options: NAMED,
+    problem: /^w1: this host is in no cluster/,
+  },
   "a host under two names": {
     hosts: { w1: { nodeId: "m2" } },
     options: NAMED,

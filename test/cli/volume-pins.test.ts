@@ -147,7 +147,7 @@ test("doctor lists the volumes and services that need the operator", async (t) =
       "warn: volume gone is missing on node host1",
       "warn: volume lost is on node host4, which was removed",
       "warn: volume rows is on node host2, which is drained",
-      "warn: running an older release, which as the leader ignores pins, schedules, backups, routes and the addresses of ports: host2",
+      "warn: an older tswarm runs on host2; while such a manager is the leader, the cluster ignores pinned volumes, schedules, backups, routes and the addresses of published ports",
       "warn: an update of web runs two tasks on one volume",
     ],
   );

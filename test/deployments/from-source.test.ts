@@ -1,9 +1,11 @@
 /** Tests `tsctl image push` and `stack deploy --build` from a machine that is no node. The tests build on each other. */
+
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import test, { type ExecutionContext } from "ava";
 import { DeveloperCluster } from "../../scripts/fabric/developer-cluster.js";
 import { makeImage } from "../../scripts/fabric/image.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { seededContent } from "../chance.js";
 import { running, STEADY_LEADER } from "../cluster/with-cluster.js";
 import { slowTest } from "../slow-test.js";
@@ -31,7 +33,7 @@ test.after.always(() => bed?.cluster.remove());
 async function fails(t: ExecutionContext, command: string, message: RegExp): Promise<void> {
   const { status, stderr } = await bed.run(command);
   t.not(status, 0, command);
-  t.regex(stderr.trimEnd().split("\n").at(-1)!, message);
+  t.regex(oneLine(stderr).trimEnd().split("\n").at(-1)!, message);
 }
 
 function taskIds(...services: readonly string[]): readonly string[] {
@@ -126,7 +128,10 @@ slowTest("a short name stands for the pushed image until that is removed", async
     "name digest platform size pushedAt holderIds wantedCopies problem services limited".split(" "),
   );
   t.regex((await bed.succeed("tsctl image ls --cluster")).stdout, /^app:1 +\w{12} .* 2\/2/m);
-  t.regex((await bed.succeed("tsctl image rm shop_web")).stderr, /stays as long as it is used by app, shop_worker/);
+  t.regex(
+    (await bed.succeed("tsctl image rm shop_web")).stderr,
+    /keeps the image as long as it is used by app, shop_worker/,
+  );
   await fails(t, "tsctl image rm shop_web", /the cluster has no image tswarm.internal\/shop_web:latest/);
   await fails(t, "tsctl service update --image tswarm.internal/other app", /the cluster has no image/);
   t.regex((await bed.succeed(DEPLOY)).stderr, /nothing to change/);
@@ -167,15 +172,15 @@ slowTest("an image that has a layer twice is pushed", async (t) => {
 });
 
 slowTest("what cannot be pushed is refused in one line", async (t) => {
-  await fails(t, "tsctl image push nothing", /your Docker has no image nothing:latest: build or pull it first$/);
-  await fails(t, `tsctl image push app@sha256:${"0".repeat(64)}`, /has a digest: use a name and a tag/);
+  await fails(t, "tsctl image push nothing", /your Docker has no image nothing:latest; build or pull it first$/);
+  await fails(t, `tsctl image push app@sha256:${"0".repeat(64)}`, /has a digest; use a name and a tag/);
   await bed.engine.load(makeImage({ tags: ["foreign:1"], architecture: "s390x" }));
   await fails(
     t,
     "tsctl image push foreign:1",
-    /is for linux\/s390x, but the nodes have linux\/\w+: build or pull it with/,
+    /is for linux\/s390x, but the nodes have linux\/\w+; build or pull the image with/,
   );
-  await fails(t, "tsctl image push --platform linux/s390x app:1", /is for linux\/\w+, not for linux\/s390x: build/);
+  await fails(t, "tsctl image push --platform linux/s390x app:1", /is for linux\/\w+, not for linux\/s390x; build/);
   await fails(t, "tsctl image ls --cluster --node host1", /cannot be combined/);
 });
 

@@ -49,16 +49,17 @@ slowTest("the nodes' platform is pushed, whether or not the engine's own has bee
 slowTest("an image that lacks the platform is refused", async (t) => {
   await bed.engine.load(makeMultiPlatformImage("own:1", { [OWN]: true, s390x: false }));
   await bed.engine.load(makeMultiPlatformImage("third:1", { [OWN]: false, s390x: false, ppc64le: true }));
-  const pull = ': build or pull it with "--platform linux/s390x"';
+  const pull =
+    '; build or pull the image with "--platform linux/s390x"; to build for another platform, Docker needs its buildx plugin';
   t.is(
     await refusal("tsctl image push own:1"),
     `1 tsctl: image own:1 is for linux/${OWN}, but the nodes have linux/s390x${pull}`,
   );
   t.is(
     await refusal("tsctl image push third:1"),
-    `1 tsctl: cannot export image third:1: your Docker does not have it for linux/s390x${pull}`,
+    `1 tsctl: your Docker does not have image third:1 for linux/s390x${pull}`,
   );
-  t.regex(await refusal("tsctl image push --platform linux/ppc64le both:1"), /^1 .*, not for linux\/ppc64le: /);
+  t.regex(await refusal("tsctl image push --platform linux/ppc64le both:1"), /^1 .*, not for linux\/ppc64le; /);
 });
 
 slowTest("Debian's client, which cannot name a platform, pushes what it can export", async (t) => {

@@ -58,7 +58,7 @@ test("a Debian package of an earlier release, whose control file has xz, is know
   file.write("control.tar.xz", file.indexOf("control.tar.gz"));
   const folder = folderWith(t, { "tswarm_0.2.0-1_amd64.deb": file, "renamed.deb": file });
   t.like(await find(join(folder, "tswarm_0.2.0-1_amd64.deb")), { version: "0.2.0" });
-  await t.throwsAsync(find(join(folder, "renamed.deb")), { message: /must keep its name$/ });
+  await t.throwsAsync(find(join(folder, "renamed.deb")), { message: /must keep its file name$/ });
 });
 
 test("what does not fit is refused in one line", async (t) => {

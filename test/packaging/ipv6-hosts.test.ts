@@ -43,7 +43,7 @@ async function boot(t: ExecutionContext, count: number): Promise<Day> {
 
 async function refuses({ t, laptop }: Day, logins: string, expected: RegExp): Promise<void> {
   const { status, stderr } = await laptop.attempt(`${SETUP} ${logins}`);
-  t.regex(stderr.replaceAll("\n  ", " "), expected);
+  t.regex(stderr.replace(/\n+ {2,}/g, " "), expected);
   t.regex(stderr, /nothing was changed\n$/);
   t.is(status, 1);
 }
@@ -57,7 +57,7 @@ async function setUp(day: Day): Promise<void> {
   const { t, hosts, type } = day;
   for (const { bed } of hosts) await bed.run("ip -6 route add default via 2001:db8::100");
   if (!HAS_WIREGUARD) {
-    await refuses(day, LOGINS, /^root@\[2001:db8::1\], .*: the host's kernel has no WireGuard, .*--no-encryption$/m);
+    await refuses(day, LOGINS, /^root@\[2001:db8::1\], .*: the host's kernel has no WireGuard, .*--no-encryption\.$/m);
     for (const { bed } of hosts) await bed.run("[ ! -e /usr/lib/tswarm ]");
   }
   const output = await type(`${SETUP} ${LOGINS} ${HAS_WIREGUARD ? "" : "--no-encryption"}`);
@@ -129,7 +129,7 @@ test.serial("a host with both families uses IPv6 beside one without IPv4, unless
   await refuses(
     day,
     "root@host1 root@host2",
-    /^root@host2: it has no IPv4 address, and the cluster's tunnels use IPv4/m,
+    /^root@host2: this host has no IPv4 address The cluster's tunnels use IPv4/m,
   );
   await hosts[0]!.bed.run("tsctl leave --force");
   await type(`${SETUP} --no-encryption root@host1 root@host2`);

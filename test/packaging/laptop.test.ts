@@ -1,10 +1,12 @@
 /** Tests tsctl on a laptop without root and with the platform faked as macOS, against packaged managers that it reaches only through their sshd. */
+
 import { execSync } from "node:child_process";
 import { once } from "node:events";
 import { copyFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { until } from "../../scripts/fabric/poll.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { AS_MACOS } from "./as-macos.js";
 import { packageInstaller } from "./docker-host.js";
 import { bootSshHosts, type Laptop, type SshHost } from "./ssh-hosts.js";
@@ -75,8 +77,8 @@ function onTerminal(bed: Bed, command: string) {
 
 async function fails({ t, laptop }: Bed, script: string, line: RegExp, status = 1): Promise<void> {
   const outcome = await laptop.attempt(script);
-  t.regex(outcome.stderr, line, script);
-  t.deepEqual([outcome.status, outcome.stderr.trim().split("\n").length], [status, 1], script);
+  t.regex(oneLine(outcome.stderr), line, script);
+  t.deepEqual([outcome.status, oneLine(outcome.stderr).trim().split("\n").length], [status, 1], script);
 }
 
 async function useCommands(bed: Bed): Promise<void> {
@@ -121,7 +123,7 @@ async function useDocker(bed: Bed): Promise<void> {
   const { t, laptop } = bed;
   // Debian 12's docker is too old for the path of a socket.
   if ((await laptop.run("docker --version")).includes(" 20.10.")) {
-    await fails(bed, "tsctl docker-context old", /needs version 24 or later/);
+    await fails(bed, "tsctl docker-context old", /install version 24 or later/);
   }
   copyFileSync(execSync("command -v docker", { encoding: "utf8" }).trim(), join(laptop.bed.shared, "docker"));
   await laptop.bed.run("install -D /bed/docker /opt/current/docker");
@@ -138,11 +140,11 @@ async function logInAsUsers(bed: Bed): Promise<void> {
   const scale = "tsctl -s ssh://admin@host1 service update --detach --label-add by=$RANDOM web";
   await laptop.run(scale);
   await hosts[0]!.bed.run("echo 'admin ALL=(ALL) ALL' >/etc/sudoers.d/admin; echo admin:sesame | chpasswd");
-  await fails(bed, scale, /sudo asks for a password: run "usermod -aG tswarm-manager admin" there as root/);
+  await fails(bed, scale, /sudo asks for a password; as root on the host, run "usermod -aG tswarm-manager admin"/);
   await hosts[1]!.bed.run("rm /etc/sudoers.d/admin; usermod -aG tswarm-manager admin");
   t.regex(await laptop.run("tsctl -s ssh://admin@host2 node ls"), /host3/);
 
-  await fails(bed, "tsctl -s ssh://nosuch@host1 node ls", /^tsctl: nosuch@host1: the login was refused/);
+  await fails(bed, "tsctl -s ssh://nosuch@host1 node ls", /^tsctl: nosuch@host1: the SSH login was refused/);
   await fails(bed, "tsctl -s ssh://root@host1:23 node ls", /^tsctl: root@host1:23: connection refused/);
   await fails(bed, "tsctl -s ssh://root@host1/run/other.sock node ls", /no manager runs on this host/);
   await laptop.run(
@@ -155,7 +157,7 @@ async function answerQuestions(bed: Bed): Promise<void> {
   const { t, laptop } = bed;
   const command = "tsctl -s ssh://admin@host1 --timeout 10s node ls";
   await laptop.run("ssh-keygen -R host1");
-  await fails(bed, command, /the host key is not known: run "ssh admin@host1" once/);
+  await fails(bed, command, /the host key is not known; to check and accept the key, run "ssh admin@host1"/);
 
   const interrupted = onTerminal(bed, command);
   await interrupted.expect(/Are you sure.*\? /);

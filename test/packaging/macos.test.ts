@@ -68,7 +68,7 @@ test("the commands of a node say that they need Linux, or on which host to run t
     t.regex(stderr, /^tsctl: this command must be run on the host itself: log in with "ssh -p 23 anna@a"/);
   }
   for (const { stderr } of runAll(t, [["node", "ls"], ["info"], ["version"]])) t.regex(stderr, /no cluster is chosen/);
-  t.regex(runAll(t, [["-s", "ssh://a", "info"]])[0]!.stderr, /ssh was not found .*: install the OpenSSH client/);
+  t.regex(runAll(t, [["-s", "ssh://a", "info"]])[0]!.stderr, /ssh was not found .*\n +Install the OpenSSH client/);
 });
 
 test("tswarmd says that it needs Linux", (t) => {

@@ -136,7 +136,7 @@ test.serial("changed code is another build, and old builds leave the cache", (t)
 test.serial("a download with a wrong checksum, a cache that cannot be written and a missing file get one line", (t) => {
   t.regex(
     find(LAPTOP, OWN, { ...NPM_ONLY, XDG_CACHE_HOME: RECIPE }).error ?? "",
-    /^cannot keep a package in .*\(not a directory.*\): set XDG_CACHE_HOME to another folder$/,
+    /^cannot keep a package in .*\(not a directory.*\); set XDG_CACHE_HOME to another folder$/,
   );
   const recipe = JSON.parse(readFileSync(RECIPE, "utf8")) as Recipe;
   const binding = Object.entries(recipe.modules.arm64).find(([path]) => path.includes("koffi-linux"))![1];
@@ -146,5 +146,5 @@ test.serial("a download with a wrong checksum, a cache that cannot be written an
     /^cannot download .* a wrong checksum;/,
   );
   rmSync(RECIPE);
-  t.regex(find(LAPTOP, OWN, NPM_ONLY).error ?? "", /^this installation of tsctl is incomplete .*: install it again/);
+  t.regex(find(LAPTOP, OWN, NPM_ONLY).error ?? "", /^this installation of tsctl is incomplete .*; install tsctl again/);
 });

@@ -29,7 +29,7 @@ async function boot(t: ExecutionContext, options: SshHostsOptions) {
   return { beds: hosts.map(({ bed }) => bed), laptop };
 }
 
-const unwrapped = (text: string) => text.replaceAll("\n  ", " ");
+const unwrapped = (text: string) => text.replace(/\n+ {2,}/g, " ");
 
 /** Runs a script on a terminal, and types each answer when its question has appeared. */
 async function converse(laptop: Laptop, script: string, dialogue: readonly (readonly [string, string])[]) {
@@ -62,9 +62,9 @@ test.serial(
     await second.run("hostname host2");
     await refuses("root@host1 root@host2", /root@host2: port 80\/tcp is used by busybox/);
     await second.run("systemctl stop web; systemctl start docker; docker swarm init --advertise-addr eth0");
-    await refuses("root@host1 root@host2", /root@host2: it is in a Docker swarm: .*tsctl migrate/);
+    await refuses("root@host1 root@host2", /root@host2: this host is in a Docker swarm .*tsctl migrate/);
     await second.run("systemctl stop docker.service docker.socket");
-    await refuses("root@host1 root@host2", /root@host2: it is in a Docker swarm/);
+    await refuses("root@host1 root@host2", /root@host2: this host is in a Docker swarm/);
     await second.run("systemctl start docker; docker swarm leave --force");
     t.is((await converse(laptop, `${SETUP} root@host1 root@host2`, [["[y/N] ", "n"]])).status, 1);
     await laptop.run(`${SETUP} --dry-run root@host1 root@host2; [ ! -e .config/tswarm ]`);
@@ -73,7 +73,7 @@ test.serial(
     await first.run(`nft 'add table inet own; add chain inet own in { type filter hook input priority 0; policy drop; }
     add rule inet own in ct state established accept; add rule inet own in iif lo accept; add rule inet own in tcp dport 22 accept'`);
     const blocked = await laptop.attempt(`${SETUP} root@host1 root@host2`);
-    t.regex(blocked.stderr, /^root@host2: it gets no answer from 198.51.100.1:2377/m);
+    t.regex(blocked.stderr, /^root@host2: this host gets no answer from 198.51.100.1:2377/m);
     const runAdvice = (output: string) => first.run(output.match(/^ {4}nft .*$/gm)!.join("\n"));
     await runAdvice(blocked.stderr);
     await second.run(`nft 'add table inet cloud; add chain inet cloud in { type filter hook prerouting priority 0; }
@@ -86,7 +86,7 @@ test.serial(
     t.is(await laptop.run(NODES), "host1 Ready manager\nhost2 Ready \n");
 
     await second.run("tsctl leave; tsctl init");
-    await refuses("root@host1 root@host2", /root@host2: it belongs to another cluster/);
+    await refuses("root@host1 root@host2", /root@host2: this host belongs to another cluster/);
   },
 );
 
@@ -147,12 +147,12 @@ test.serial("setup says what is wrong with other people's machines, and opens ip
   await laptop.run(
     `printf 'Host cloud\nHostName 10.77.0.1\nIdentityFile ~/.ssh/cloud.key\nStrictHostKeyChecking no\n' >>.ssh/config`,
   );
-  await says("root@cloud:2222", 1, /^root@cloud:2222: this user may not log in: use debian@cloud:2222 instead$/m);
+  await says("root@cloud:2222", 1, /^root@cloud:2222: this user may not log in Use debian@cloud:2222 instead\.$/m);
 
   const program = (name: string, text: string) =>
     `printf '#!/bin/sh\necho ${text}\n' >/usr/local/bin/${name}; chmod +x /usr/local/bin/${name}`;
   await second.run(program("dpkg", "armhf"));
-  await says("root@host2", 1, /not for armhf: install the 64-bit edition/);
+  await says("root@host2", 1, /not for armhf Install the 64-bit edition/);
 
   const repository = join(PROJECT, "build/host-packages");
   await second.run(`rm /usr/local/bin/dpkg; ${program("restic", "restic 0.12.1 compiled with go1.18.1")}
@@ -162,23 +162,19 @@ test.serial("setup says what is wrong with other people's machines, and opens ip
   await says(
     "root@host2",
     1,
-    /^root@host2: it has 460 ?MiB of memory/m,
+    /^root@host2: this host has only 460 ?MiB of memory/m,
     /the installation failed: unmet dependencies: haproxy : Depends: libmissing1 but it is not installable \(see/,
   );
   await second.run("umount /proc/meminfo; rm -r /srv/apt /var/lib/apt/lists/*_Packages*");
-  await says(
-    "root@host2",
-    1,
-    /the installation failed: E: .*docker\.io.*; apt-get update has failed too: .*\/srv\/apt/,
-  );
+  await says("root@host2", 1, /the installation failed: E: .*docker\.io.* apt-get update has failed too: .*\/srv\/apt/);
   await second.run(`cp -rs ${repository} /srv/apt`);
 
   await first.run(`iptables -A INPUT -i lo -j ACCEPT; iptables -A INPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT
     iptables -A INPUT -p tcp --dport 22 -j ACCEPT; iptables -A INPUT -j REJECT`);
   const runAdvice = (output: string) => first.run(output.match(/^ {4}iptables.*$/gm)!.join("\n"));
-  await runAdvice(await says("root@host1 root@host2", 1, /^root@host2: it gets no answer from 10.77.0.1:2377/m));
+  await runAdvice(await says("root@host1 root@host2", 1, /^root@host2: this host gets no answer from 10.77.0.1:2377/m));
   await runAdvice(
-    await says("root@host1 root@host2", 0, /^root@host2: its restic is 0\.12, .* \/usr\/local\/bin\/restic$/m),
+    await says("root@host1 root@host2", 0, /^root@host2: the host's restic is 0\.12, .* \/usr\/local\/bin\/restic\.$/m),
   );
   const openPorts = (bed: SystemdBed) =>
     bed.run("for port in 80 2377 7946; do if (: </dev/tcp/10.77.0.1/$port) 2>/dev/null; then echo $port; fi; done");

@@ -90,7 +90,7 @@ function startLoad(t: ExecutionContext, laptop: Laptop, hosts: readonly SshHost[
 }
 
 /** Joins the lines that tsctl has wrapped. */
-const unwrapped = (text: string) => text.replaceAll("\n  ", " ");
+const unwrapped = (text: string) => text.replace(/\n+ {2,}/g, " ");
 
 test.serial(
   "three managers and a worker are upgraded in order, and no task restarts and no request fails",
@@ -110,10 +110,13 @@ test.serial(
     };
 
     await fails(`${UPGRADE} root@host1 nobody@host2`, /nobody@host2: .*\n.*nothing was changed/);
-    await fails(`${UPGRADE} root@host4 --dry-run`, /host4: the managers come first/);
+    await fails(`${UPGRADE} root@host4 --dry-run`, /host4: managers must be upgraded before workers/);
     await third.bed.run("systemctl kill --signal STOP tswarm-manager.service");
     await first.bed.until("tsctl node ls | grep Unreachable");
-    await fails(`${UPGRADE} root@host2`, /would cost the quorum of the 3 managers, because host3 is unreachable/);
+    await fails(
+      `${UPGRADE} root@host2`,
+      /the 3 managers would lose their quorum in a restart, because host3 is unreachable/,
+    );
     await third.bed.run("systemctl kill --signal CONT tswarm-manager.service");
     await first.bed.until("[ $(tsctl node ls | grep -cE 'Ready.*(Leader|Reachable)') = 3 ]");
     await fails(`${UPGRADE} --dry-run`, /1 of 4 nodes would not get this version/);
@@ -134,7 +137,7 @@ test.serial(
       ),
     );
     const startedMs = Date.now();
-    const printed = await fails(UPGRADE, /host4: its SSH address is not known.*\n.*1 of 4 nodes does not have/);
+    const printed = await fails(UPGRADE, /host4: this node's SSH address is not known.*\n.*1 of 4 nodes does not have/);
     const order = [...printed.matchAll(/^(host\d) +upgraded$/gm)].map(([, name]) => name);
     t.deepEqual([order.length, order[2]], [3, leader]);
     t.is(await laptop.run(`${UPGRADE} root@host4`), `The cluster runs tswarm ${packageVersion()} on all 4 nodes.\n`);
@@ -158,7 +161,7 @@ test.serial(
       nodes.map(({ host, action }) => `${host} ${action}`).sort(),
       hosts.map(({ name }) => `root@${name} none`),
     );
-    await fails(DOWNGRADE, /is newer than 0\.2\.0: update tsctl, or use --allow-downgrade/);
+    await fails(DOWNGRADE, /is newer than 0\.2\.0 Update tsctl, or use --allow-downgrade/);
     t.deepEqual(await daemons(), pids);
 
     // A host that is not healthy stops the run.

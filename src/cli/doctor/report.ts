@@ -50,7 +50,7 @@ function hostProblems(checks: readonly Check[]): readonly Finding[] {
     "encrypted networks": "note",
   };
   return [...obstacles(checks), ...missing].map(({ name, need, reason, remedy }) =>
-    about(name)[levels[need] ?? "error"]("missing", say`${reason}; needed for ${need}`, remedy),
+    about(name)[levels[need] ?? "error"]("missing", say`${reason}; this is needed for ${need}`, remedy),
   );
 }
 

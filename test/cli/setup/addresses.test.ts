@@ -47,7 +47,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "the same without a second network": {
     a: ["eth0 10.0.2.15/24"],
     b: ["eth0 10.0.2.15/24"],
-    expected: /^b: a has its address 10.0.2.15 too: .*--advertise-addr$/,
+    expected: /^b: a has the same address 10.0.2.15; .*--advertise-addr$/,
   },
   "subnets of one cloud network": {
     a: ["ens5 172.31.1.9/20"],
@@ -68,7 +68,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "without it, NAT is in the way": {
     a: ["eth0 5.9.0.1/24"],
     b: ["eth0 192.168.1.2/24"],
-    expected: /^b: .* through NAT: .*VPN/,
+    expected: /^b: .* through NAT; .*VPN/,
   },
   "IPv6 where a host has no IPv4": {
     a: ["eth0 2a01:4f8::1/64", "eth0 5.9.0.1/24"],
@@ -83,18 +83,18 @@ const CASES: Readonly<Record<string, Case>> = {
   "hosts that share no family": {
     a: ["eth0 5.9.0.1/24"],
     b: ["eth0 2a01:4f9::1/64"],
-    expected: /^b: it has no IPv4 address, and a has no IPv6 address: all hosts need addresses of one family/,
+    expected: /^b: this host has no IPv4 address, and a has no IPv6 address; all hosts need IPv4, or all need IPv6/,
   },
   "the same the other way round": {
     a: ["eth0 2a01:4f9::1/64"],
     b: ["eth0 5.9.0.1/24"],
-    expected: /^b: it has no IPv6 address, and a has no IPv4 address/,
+    expected: /^b: this host has no IPv6 address, and a has no IPv4 address/,
   },
   "a host without IPv4 for a cluster on IPv4": {
     a: ["eth0 5.9.0.1/24"],
     b: ["eth0 2a01:4f9::1/64"],
     manager: "88.99.0.9",
-    expected: /^b: it has no IPv4 address, and the cluster's tunnels use IPv4/,
+    expected: /^b: this host has no IPv4 address; the cluster's tunnels use IPv4/,
   },
   "a named interface gives the family that all have": {
     a: ["eth0 5.9.0.1/24", "eth0 2a01:4f8::1/64"],
@@ -106,7 +106,7 @@ const CASES: Readonly<Record<string, Case>> = {
     a: ["eth0 5.9.0.1/24", "eth0 2a01:4f8::1/64"],
     b: ["eth0 2a01:4f9::1/64"],
     wanted: ["5.9.0.0/24", "2a01:4f9::/64"],
-    expected: /^b: --advertise-addr matches no IPv4 address of it, and another host has to use IPv4/,
+    expected: /^b: --advertise-addr matches no IPv4 address of this host, and another host has to use IPv4/,
   },
   "an interface is named": {
     a: ["eth0 5.9.0.1/24", "eth1 10.1.0.1/24"],
@@ -124,7 +124,7 @@ const CASES: Readonly<Record<string, Case>> = {
     a: ["eth1 10.1.0.1/24"],
     b: ["eth0 10.1.0.2/24"],
     wanted: ["eth1"],
-    expected: /^b: --advertise-addr matches none of its addresses: it has 10.1.0.2 on eth0$/,
+    expected: /^b: --advertise-addr matches none of this host's addresses; the host has 10.1.0.2 on eth0$/,
   },
   "new hosts use the network of the cluster": {
     a: ["eth0 5.9.0.1/24", "eth1 10.1.0.1/24"],
@@ -136,7 +136,7 @@ const CASES: Readonly<Record<string, Case>> = {
     a: ["eth0 5.9.0.1/24", "eth1 10.1.0.1/24"],
     b: ["eth0 5.9.0.2/24"],
     manager: "10.1.0.9",
-    expected: /^b: 5.9.0.2 and 10.1.0.9 /,
+    expected: /^b: the packets between 5.9.0.2 and 10.1.0.9 /,
   },
 };
 

@@ -90,7 +90,12 @@ const CASES: Readonly<Record<string, Case>> = {
   "two hosts have one manager": [[a, b], undefined, "A+! b+!"],
   "four hosts have three": [[a, b, c, d], undefined, "A+! B+^! C+^! d+!"],
   "fewer managers are asked for": [[a, b, c], undefined, "A+! b+! c+!", { managers: 1 }],
-  "more managers than hosts": [[a, b], undefined, /^--managers: the named hosts are enough for 2/, { managers: 3 }],
+  "more managers than hosts": [
+    [a, b],
+    undefined,
+    /^--managers: the named hosts are enough for only 2/,
+    { managers: 3 },
+  ],
   "no manager is demoted": [[leader], cluster("ABC"), /demotes none/, { managers: 1 }],
   "all is done": [[leader, member("b", "a"), member("c", "a")], cluster("ABC"), "A B C"],
   "killed after the installation": [[fresh("a", { version: VERSION }), b], undefined, "A+ b+!"],
@@ -100,25 +105,33 @@ const CASES: Readonly<Record<string, Case>> = {
   "a worker is named first": [[member("b", "a"), leader, d], cluster("AbCE"), "b A d+!"],
   "an older tswarm is replaced": [[fresh("a", { version: "0.2.0" })], undefined, "A+!"],
   "but never on a node": [[member("a", "a", { version: "0.2.0" })], cluster("A", {}, "0.2.0"), "A"],
-  "a newer tswarm": [[fresh("a", { version: "0.10.0" })], undefined, /^a: its tswarm 0.10.0 is newer/],
-  "hosts for an older cluster": [[leader, b], cluster("A", {}, "0.2.0"), /^a: it runs 0.2.0.*"tsctl upgrade"/],
+  "a newer tswarm": [[fresh("a", { version: "0.10.0" })], undefined, /^a: the host has tswarm 0.10.0, which is newer/],
+  "hosts for an older cluster": [
+    [leader, b],
+    cluster("A", {}, "0.2.0"),
+    /^a: this node runs tswarm 0.2.0.*"tsctl upgrade"/,
+  ],
   "hosts for a newer cluster": [[leader, b], cluster("A", {}, "0.4.0"), /update tsctl/],
   "a manager that is not named first is not taken": [
     [b, leader],
     undefined,
-    /^a: it belongs to a cluster: name a manager of that cluster first/,
+    /^a: this host belongs to a cluster already; .* name one of its managers first/,
   ],
-  "a host of another cluster": [[leader, member("b", "b")], cluster("A"), /^b: it belongs to another cluster than a/],
-  "only a worker": [[member("b", "a"), c], undefined, /^b: .* no running manager was named/],
+  "a host of another cluster": [
+    [leader, member("b", "b")],
+    cluster("A"),
+    /^b: this host belongs to another cluster than a/,
+  ],
+  "only a worker": [[member("b", "a"), c], undefined, /^b: .* no running manager of that cluster was named/],
   "a node whose daemon is stopped": [[fresh("a", { hasState: true })], undefined, /systemctl start tswarmd/],
   "a locked manager": [[{ ...leader, node: { ...leader.node!, state: "locked" } }], undefined, /tsctl unlock/],
   "a copy of a node": [[leader, { ...b, node: leader.node }], cluster("A"), /^b: this host has the same node ID as a/],
   "one machine under two names": [
     [a, { ...a, label: "alias" }],
     undefined,
-    /^alias: it is the same machine as a: name it once$/,
+    /^alias: this is the same machine as a; name each host once$/,
   ],
-  "equal host names": [[a, fresh("b", { hostname: "a" })], undefined, /^b: a is also called a: .*hostnamectl/],
+  "equal host names": [[a, fresh("b", { hostname: "a" })], undefined, /^b: a is also called a; .*hostnamectl/],
   "the name of a node that was not named": [
     [leader, fresh("c", { hostname: "b" })],
     cluster("Ab"),
@@ -127,7 +140,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "a reinstalled host with the name of a dead manager": [
     [leader, fresh("b")],
     { ...cluster("AB"), nodes: cluster("AB").nodes.map((node) => ({ ...node, isReady: node.id === "a" })) },
-    /^b: .* node b that is down: if this host replaces that node, first run "tsctl node demote b" and "tsctl node rm --force b"$/,
+    /^b: .* node b that is down; if this host replaces that node, first run "tsctl node demote b" and "tsctl node rm --force b"$/,
   ],
   "a Docker swarm": [
     [fresh("a", { isInDockerSwarm: true, listeners: leader.listeners })],
@@ -138,8 +151,8 @@ const CASES: Readonly<Record<string, Case>> = {
   "port 80 is taken": [[fresh("a", NGINX)], undefined, /^a: port 80\/tcp is used by nginx/],
   "which does not matter without the proxy": [[fresh("a", NGINX)], undefined, "A+!", { email: undefined }],
   "or beside a proxy for some nodes": [[leader, fresh("b", NGINX)], cluster("A", { proxy: "some" }), "A b+!"],
-  Alpine: [[fresh("a", system({ name: "Alpine", glibc: "" }))], undefined, /^a: Alpine lacks glibc 2.34/],
-  "Debian 11": [[fresh("a", system({ glibc: "2.31" }))], undefined, /lacks glibc/],
+  Alpine: [[fresh("a", system({ name: "Alpine", glibc: "" }))], undefined, /^a: Alpine does not have glibc 2.34/],
+  "Debian 11": [[fresh("a", system({ glibc: "2.31" }))], undefined, /does not have glibc/],
   "32 bits": [[fresh("a", system({ architecture: "armv7l" }))], undefined, /not for armv7l/],
   "no repository has Docker": [
     [fresh("a", system({ format: "rpm", id: "rocky" }))],
@@ -173,9 +186,9 @@ const CASES: Readonly<Record<string, Case>> = {
   "tunnels on IPv6, and a manager on IPv4": [
     [onIpv6(leader), onIpv6(b)],
     { ...clusterOnIpv6("none"), managerAddresses: ["[2001:db8::a]:2377", "10.1.0.9:2377"] },
-    /^b: it has no IPv4 address to reach the manager at 10.1.0.9:2377/,
+    /^b: this host has no IPv4 address to connect to the manager at 10.1.0.9:2377/,
   ],
-  "a kernel without IPVS": [[a, withoutIpvs], undefined, /^b: .* module ip_vs: .* omit --load-balancer$/, IPVS],
+  "a kernel without IPVS": [[a, withoutIpvs], undefined, /^b: .* module ip_vs; .* omit --load-balancer$/, IPVS],
   "which the default does not need": [[a, withoutIpvs], undefined, "A+! b+!"],
   "a kernel without nf_tables": [
     [fresh("a", { loadBalancers: ["ipvs"] })],
@@ -231,7 +244,7 @@ test("hosts get what IPVS needs, also when they are added without the flag", (t)
     t.deepEqual(plan.hosts.at(-1)!.programs, [...ALL, "iptables"]);
     t.regex(planText(plan, OPTIONS, "a"), /^- Use the load balancer ipvs\.$/m);
   }
-  t.regex(added.warnings.map(lineOf).join("\n"), /^b: .* ip_vs.* uses the other one$/);
+  t.regex(added.warnings.map(lineOf).join("\n"), /^b: .* ip_vs.* uses the other load balancer$/);
 });
 
 test("setup warns of a new host with little memory, or without a memory cgroup", (t) => {
@@ -240,7 +253,10 @@ test("setup warns of a new host with little memory, or without a memory cgroup",
       .warnings.map(lineOf)
       .join("\n");
   t.is(warnings(b, fresh("c", { memoryBytes: 850 << 20 })), "");
-  t.regex(warnings(fresh("b", { memoryBytes: 460 << 20 })), /^b: it has 460 ?MiB of memory, .* 1 GB or more$/);
+  t.regex(
+    warnings(fresh("b", { memoryBytes: 460 << 20 })),
+    /^b: this host has only 460 ?MiB of memory; .* 1 GB or more$/,
+  );
   t.regex(warnings(fresh("b", { hasMemoryCgroup: false })), /^b: .*cgroup_enable=memory .*cmdline\.txt/);
 });
 
@@ -257,7 +273,7 @@ test("a system with 32-bit programs is refused, whatever its kernel is", (t) => 
     t.is(
       problem && problemWords(problem).text,
       architecture &&
-        `tswarm has packages for amd64 and arm64, not for ${architecture}: install the 64-bit edition of Pi OS`,
+        `tswarm has packages for amd64 and arm64, not for ${architecture}; install the 64-bit edition of Pi OS`,
     );
   }
 });
@@ -317,7 +333,7 @@ test("setup refuses what cannot work behind NAT", (t) => {
       .join("\n");
   const [a, b] = ["a=203.0.113.1", "b=203.0.113.2"] as const;
   const pair = [fresh("a"), fresh("b")];
-  t.regex(refusals(pair, ["z=203.0.113.1"]), /z is none of the named hosts$/);
+  t.regex(refusals(pair, ["z=203.0.113.1"]), /z is not among the hosts on the command line$/);
   t.regex(refusals(pair, [a, "a=203.0.113.9"]), /another address already$/);
   t.regex(refusals(pair, [a, "b=203.0.113.1"]), /^a has its address 203.0.113.1 too/);
   for (const one of [a, b]) t.regex(refusals(pair, [one]), /HOST=ADDRESS/);
@@ -341,7 +357,7 @@ test("--gateway-subnet is for new hosts, and the plan says that nodes keep their
   );
   t.regex(
     planText(plan, options, "a"),
-    /Give tswarm0 on \S*b the subnet 10.9.0.0\/20.*a: it keeps its gateway subnet/s,
+    /Give tswarm0 on \S*b the subnet 10.9.0.0\/20.*a: this host is a node already, and keeps its gateway subnet/s,
   );
 });
 
@@ -362,5 +378,8 @@ test("where ufw restricts forwarding, the plan opens no published port and names
   };
   t.regex(textFor(), /everybody to published ports/);
   t.notRegex(textFor("-A DOCKER-USER -j DROP"), /everybody to published ports/);
-  t.regex(textFor("-A DOCKER-USER -j DROP"), /a: it restricts forwarding \(-A DOCKER-USER -j DROP\), .*from CLIENT/);
+  t.regex(
+    textFor("-A DOCKER-USER -j DROP"),
+    /a: the host's firewall restricts forwarding \(-A DOCKER-USER -j DROP\) .*from CLIENT/,
+  );
 });

@@ -29,7 +29,6 @@ const dns = (more: Partial<DnsSettings> = {}) => ({
 });
 
 const INVALID: readonly (readonly [Partial<IngressSettings>, RegExp])[] = [
-  [{ email: "" }, /needs an email address/],
   [{ email: "admin" }, /^email "admin" is not an address such as/],
   [{ email: "a@example.com,b@example.com" }, /is not an address/],
   [{ email: "a@example.com\n" }, /^email "a@example.com\\n" is not/],

@@ -86,6 +86,8 @@ const PLANS: readonly (readonly [string, Facts, Expected])[] = [
   ["a stored example address is explained", { settings: EXAMPLE }, { cause: Cause.CERTIFICATE_REFUSED }],
   ["an example address does not stop an account", { settings: EXAMPLE, account: { url: "u" } }, now("test")],
   ["an example address does not stop the private CA", { settings: EXAMPLE, authority: PRIVATE }, now("sign")],
+  ["the private CA needs no email address", { settings: { email: "" }, authority: PRIVATE }, now("sign")],
+  ["no other CA is asked without an email address", { settings: { email: "" } }, { cause: Cause.CERTIFICATE_OTHER }],
   ["a tested host is ordered", { memory: { testedMs: NOW - 1000 } }, now("order")],
   ["an old test is repeated", { memory: { testedMs: NOW - HOUR_MS } }, now("test")],
   ["the test can be skipped", { settings: { skipsUrlTest: true } }, now("order")],
