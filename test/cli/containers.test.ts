@@ -104,7 +104,10 @@ for (const [host, expected] of ABSENT) {
 
 test("doctor without an engine is one line", (t) => {
   const away = (code: string | undefined) => page(SOCKET, { code, reason: "refused" });
-  t.is(away("ENOENT"), `engine: no Docker Engine at ${SOCKET}: apt install docker.io, then tswarmd engine-setup\n`);
+  t.is(
+    away("ENOENT"),
+    `engine: no Docker Engine at ${SOCKET}: run "apt install docker.io", then "tswarmd engine-setup"\n`,
+  );
   t.is(away("ECONNREFUSED"), `engine: the Docker Engine at ${SOCKET} is not running: systemctl start docker\n`);
   t.regex(away("EACCES"), /permission denied .*: sudo tsctl doctor\n$/);
   t.regex(away(undefined), /does not respond \(refused\): journalctl -u docker\n$/);

@@ -131,7 +131,7 @@ test("a caller without a valid certificate is told how to get one", async (t) =>
     t.is(status, 1);
     t.regex(
       stderr,
-      /no client certificates in request; HOST:PORT needs a client certificate: .* with --certificate\n$/,
+      /no client certificates in request; HOST:PORT needs a client certificate; .* with --certificate\n$/,
     );
   }
   const expired = await tsctl("node ls");

@@ -226,7 +226,7 @@ const SPOILT: readonly (readonly [string, FindingState, RegExp, (stateDir: strin
   [
     "root rotation",
     "warn",
-    /in progress: 0 of 1 nodes done, waiting for host1/,
+    /in progress, with 0 of 1 nodes done, waiting for host1/,
     (_, peer) => {
       const rootRotation = { caCert: Buffer.from(makeRootCa(NOW).certificatePem) } as never;
       peer.clusters = [withRoot({ ...peer.clusters[0]!.rootCa, rootRotation })];

@@ -123,7 +123,7 @@ for (const { kind, isEspBlocked } of CASES) {
 
         t.is(await settle({ trialMs: TRIAL_MS }), kind);
         dropOutside(cluster, "host2", kind === "ipsec" ? "ip protocol esp" : "udp dport 4788");
-        const message = /which does not pass between host1 and host2: firewalls must allow/;
+        const message = /which does not pass between host1 and host2; the firewalls must allow/;
         await t.throwsAsync(settle({ trialMs: 0 }), { message });
       }),
   );

@@ -16,7 +16,7 @@ kernelTest(
       const ingress = () => cluster.control(["network", "inspect", "ingress"]);
       const setting = () => /Default encryption: +(\w+)/.exec(cluster.control(["cluster", "inspect"]))?.[1];
 
-      const message = /no encryption works between them\. IPsec .*host.*\. WireGuard .*host.* --no-encryption /;
+      const message = /no encryption works between them; IPsec .*host.*; WireGuard .*host.* --no-encryption /;
       await t.throwsAsync(settle({ trialMs: 0 }), { message });
       t.is(setting(), "pending");
       t.regex(ingress(), /Encrypt\w+: +.*(IPsec|WireGuard)/i);

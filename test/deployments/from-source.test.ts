@@ -188,5 +188,5 @@ slowTest("a push says that copies are missing while a node is down", async (t) =
   await bed.cluster.stopDaemon("host2");
   await bed.engine.load(makeImage({ tags: ["app:2"], files: { "/version": "late" } }));
   const { stderr } = await bed.succeed("tsctl image push app:2");
-  t.regex(stderr, /warning: image app:2 has only 1 of 2 copies: node host2 (?:is down|does not answer)\n$/);
+  t.regex(oneLine(stderr), /warning: image app:2 has only 1 of 2 copies; node host2 (?:is down|does not answer)\n$/);
 });

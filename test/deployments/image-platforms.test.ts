@@ -1,9 +1,11 @@
 /** Tests `tsctl image push` as on a Mac: the user's engine has the containerd image store, and another processor than the nodes. */
+
 import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { DeveloperCluster } from "../../scripts/fabric/developer-cluster.js";
 import { makeImage, makeMultiPlatformImage } from "../../scripts/fabric/image.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { slowTest } from "../slow-test.js";
 
 const OWN = process.arch === "x64" ? "amd64" : process.arch;
@@ -30,7 +32,7 @@ async function pushedPlatform(name: string): Promise<string | undefined> {
 
 async function refusal(command: string): Promise<string> {
   const { status, stderr } = await bed.run(command);
-  return `${status} ${stderr.trimEnd().split("\n").at(-1)}`;
+  return `${status} ${oneLine(stderr).trimEnd().split("\n").at(-1)}`;
 }
 
 slowTest("the nodes' platform is pushed, whether or not the engine's own has been pulled", async (t) => {
@@ -71,5 +73,5 @@ slowTest("Debian's client, which cannot name a platform, pushes what it can expo
   await bed.succeed("tsctl image push built:1");
   t.is(await pushedPlatform("built:1"), "linux/s390x");
   await bed.engine.load(makeMultiPlatformImage("pulled:1", { [OWN]: false, s390x: true }));
-  t.regex(await refusal("tsctl image push pulled:1"), /^1 .*: update your Docker to version 28 or later$/);
+  t.regex(await refusal("tsctl image push pulled:1"), /^1 .*; update your Docker to version 28 or later$/);
 });
