@@ -335,7 +335,7 @@ test("setup refuses what cannot work behind NAT", (t) => {
   const pair = [fresh("a"), fresh("b")];
   t.regex(refusals(pair, ["z=203.0.113.1"]), /z is not among the hosts on the command line$/);
   t.regex(refusals(pair, [a, "a=203.0.113.9"]), /another address already$/);
-  t.regex(refusals(pair, [a, "b=203.0.113.1"]), /^a has its address 203.0.113.1 too/);
+  t.regex(refusals(pair, [a, "b=203.0.113.1"]), /^a has the same address 203.0.113.1/);
   for (const one of [a, b]) t.regex(refusals(pair, [one]), /HOST=ADDRESS/);
   t.regex(refusals([fresh("a", { hasWireguard: false })], [a]), /the only encryption through NAT/);
   const grown = [member("a", "a"), fresh("b")];
