@@ -339,7 +339,7 @@ test("setup refuses what cannot work behind NAT", (t) => {
   for (const one of [a, b]) t.regex(refusals(pair, [one]), /HOST=ADDRESS/);
   t.regex(refusals([fresh("a", { hasWireguard: false })], [a]), /the only encryption through NAT/);
   const grown = [member("a", "a"), fresh("b")];
-  t.regex(refusals(grown, [b], cluster("A")), /tunnels use the private 10.1.0.97/);
+  t.regex(refusals(grown, [b], cluster("A")), /tunnels use the private address 10.1.0.97/);
   const outside = cluster("A", {
     address: "203.0.113.1",
     nodes: [{ ...cluster("A").nodes[0]!, address: "203.0.113.1" }],
