@@ -12,7 +12,8 @@ const asNobody = (line: string, env: Record<string, string>) =>
 asRoot("the home folder of another user is like none", async (t) => {
   const HOME = temporaryDirectory(t);
   chmodSync(HOME, 0o700);
-  for (const env of [{ HOME }, { XDG_CONFIG_HOME: HOME }, {}]) {
+  const environments: readonly Record<string, string>[] = [{ HOME }, { XDG_CONFIG_HOME: HOME }, {}];
+  for (const env of environments) {
     t.like(await asNobody("context show", env), { status: 0, stdout: "default\n" });
     // Setup fails before it logs in, and not after it has changed hosts.
     t.regex(
