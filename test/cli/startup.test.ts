@@ -54,6 +54,7 @@ test("the list of commands is loaded without the wire types and the native bindi
       "src/model/text/decode.js",
       "src/model/text/duration.js",
       "src/model/text/message-parts.js",
+      "src/model/text/shell-quote.js",
       "src/operations/failure.js",
       "src/security/pki/pem.js",
     ],

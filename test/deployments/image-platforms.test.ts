@@ -1,9 +1,11 @@
 /** Tests `tsctl image push` as on a Mac: the user's engine has the containerd image store, and another processor than the nodes. */
+
 import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { DeveloperCluster } from "../../scripts/fabric/developer-cluster.js";
 import { makeImage, makeMultiPlatformImage } from "../../scripts/fabric/image.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { slowTest } from "../slow-test.js";
 
 const OWN = process.arch === "x64" ? "amd64" : process.arch;
@@ -30,7 +32,7 @@ async function pushedPlatform(name: string): Promise<string | undefined> {
 
 async function refusal(command: string): Promise<string> {
   const { status, stderr } = await bed.run(command);
-  return `${status} ${stderr.trimEnd().split("\n").at(-1)}`;
+  return `${status} ${oneLine(stderr).trimEnd().split("\n").at(-1)}`;
 }
 
 slowTest("the nodes' platform is pushed, whether or not the engine's own has been pulled", async (t) => {
@@ -49,16 +51,17 @@ slowTest("the nodes' platform is pushed, whether or not the engine's own has bee
 slowTest("an image that lacks the platform is refused", async (t) => {
   await bed.engine.load(makeMultiPlatformImage("own:1", { [OWN]: true, s390x: false }));
   await bed.engine.load(makeMultiPlatformImage("third:1", { [OWN]: false, s390x: false, ppc64le: true }));
-  const pull = ': build or pull it with "--platform linux/s390x"';
+  const pull =
+    '; build or pull the image with "--platform linux/s390x"; to build for another platform, Docker needs its buildx plugin';
   t.is(
     await refusal("tsctl image push own:1"),
     `1 tsctl: image own:1 is for linux/${OWN}, but the nodes have linux/s390x${pull}`,
   );
   t.is(
     await refusal("tsctl image push third:1"),
-    `1 tsctl: cannot export image third:1: your Docker does not have it for linux/s390x${pull}`,
+    `1 tsctl: your Docker does not have image third:1 for linux/s390x${pull}`,
   );
-  t.regex(await refusal("tsctl image push --platform linux/ppc64le both:1"), /^1 .*, not for linux\/ppc64le: /);
+  t.regex(await refusal("tsctl image push --platform linux/ppc64le both:1"), /^1 .*, not for linux\/ppc64le; /);
 });
 
 slowTest("Debian's client, which cannot name a platform, pushes what it can export", async (t) => {
@@ -70,5 +73,5 @@ slowTest("Debian's client, which cannot name a platform, pushes what it can expo
   await bed.succeed("tsctl image push built:1");
   t.is(await pushedPlatform("built:1"), "linux/s390x");
   await bed.engine.load(makeMultiPlatformImage("pulled:1", { [OWN]: false, s390x: true }));
-  t.regex(await refusal("tsctl image push pulled:1"), /^1 .*: update your Docker to version 28 or later$/);
+  t.regex(await refusal("tsctl image push pulled:1"), /^1 .*; update your Docker to version 28 or later$/);
 });

@@ -1,6 +1,8 @@
 /** Implements `tsctl context …`. */
+import { parseSshHost } from "../../client/ssh/host.js";
 import { clientTls } from "../client-certificate.js";
 import type { CommandDefinition } from "../command-maker.js";
+import { repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
@@ -8,6 +10,7 @@ import { addListFlags, printList } from "../render/list.js";
 import { parseSocketAddress } from "../socket-address.js";
 import { readPem } from "../values/bounded-file.js";
 import { addressesOf, type Context, contextNamed, DEFAULT_CONTEXT, readContexts } from "./contexts.js";
+import { IDENTITY_FLAG, IDENTITY_HELP, identityEntry, readIdentityFiles } from "./identity-files.js";
 import { canLearn, learnedOf } from "./learned.js";
 import { changeContexts, checkContextName, sshContext } from "./save.js";
 
@@ -25,7 +28,7 @@ function contextFor(text: string, certificate: string | undefined): Context {
   if (address.kind === "ssh") return sshContext(address.hosts);
   if (address.kind === "tcp" && certificate === undefined) {
     throw new UsageError(
-      '--certificate is required for a remote manager: run "tsctl cluster client-certificate NAME" there to create one',
+      '--certificate is required for a remote manager; to create a certificate, log in to a manager and run "tsctl cluster client-certificate NAME"',
     );
   }
   // Earlier releases read only the first address of a context, and fail at a list there.
@@ -33,14 +36,32 @@ function contextFor(text: string, certificate: string | undefined): Context {
   return { socket, ...(fallbacks.length > 0 && { fallbacks }), ...(certificate !== undefined && { certificate }) };
 }
 
-const createContext: Action = async ({ args: [name = ""], settings: { given }, terminal }) => {
+/** Gives all hosts of a context the key files, if there are any. @throws UsageError */
+function withKeyFiles(context: Context, identityFiles: readonly string[]): Context {
+  if (identityFiles.length === 0) return context;
+  const address = parseSocketAddress(addressesOf(context).join(","), "--socket");
+  if (address.kind !== "ssh") throw new UsageError("--identity-file is only for a context with ssh:// addresses");
+  const hosts = [...address.hosts, ...Object.values(context.nodes ?? {}).map(parseSshHost)];
+  return {
+    ...context,
+    ...identityEntry(
+      context,
+      hosts.map((host) => ({ ...host, identityFiles })),
+    ),
+  };
+}
+
+const createContext: Action = async ({ args: [name = ""], flags, settings: { given }, terminal }) => {
   checkContextName(name);
   if (given.socket === undefined)
-    throw new UsageError("--socket is required: specify ssh://USER@HOST, the manager's HOST:PORT or a local socket");
-  const context = contextFor(given.socket, readCertificate(given.certificate));
+    throw new UsageError("--socket is required; specify ssh://USER@HOST, the manager's HOST:PORT or a local socket");
+  const identityFiles = readIdentityFiles(new FlagReader(flags));
+  const context = withKeyFiles(contextFor(given.socket, readCertificate(given.certificate)), identityFiles);
   changeContexts(terminal.env, (known) => {
     if (Object.hasOwn(known.contexts, name))
-      throw new UsageError(`context ${name} already exists: remove it first, or change it with "tsctl context update"`);
+      throw new UsageError(
+        `context ${name} already exists; to change its address, run "tsctl context update ${name} -s ADDRESS"`,
+      );
     return { ...known, contexts: { ...known.contexts, [name]: context } };
   });
   terminal.write(`${name}\n`);
@@ -50,6 +71,7 @@ const createContext: Action = async ({ args: [name = ""], settings: { given }, t
 /** Defines `tsctl context create`. */
 export const CONTEXT_CREATE_COMMAND: CommandDefinition = {
   configure(command) {
+    command.option(IDENTITY_FLAG, IDENTITY_HELP, repeated);
     command.addHelpText(
       "after",
       `
@@ -63,9 +85,10 @@ Examples:
   run: createContext,
 };
 
-const updateContext: Action = async ({ args: [name = ""], settings: { given }, terminal }) => {
-  if (given.socket === undefined && given.certificate === undefined)
-    throw new UsageError("nothing to change: specify --socket, --certificate or both");
+const updateContext: Action = async ({ args: [name = ""], flags, settings: { given }, terminal }) => {
+  const identityFiles = readIdentityFiles(new FlagReader(flags));
+  if (given.socket === undefined && given.certificate === undefined && identityFiles.length === 0)
+    throw new UsageError("nothing to change; specify --socket, --certificate or --identity-file");
   const certificate = readCertificate(given.certificate);
   changeContexts(terminal.env, (known) => {
     const old = contextNamed(known, name, "context update");
@@ -76,11 +99,13 @@ const updateContext: Action = async ({ args: [name = ""], settings: { given }, t
       throw new UsageError(`--certificate is only for HOST:PORT, and the address of ${name} is ${text}`);
     // The context may hold the only copy of the key.
     if (kind !== "tcp" && canLearn(old))
-      throw new UsageError(`context ${name} would lose its certificate: create another context for ${text}`);
+      throw new UsageError(
+        `context ${name} would lose its certificate; the address ${text} takes no certificate, and the context may hold the only copy; create another context for that address`,
+      );
     const { socket, fallbacks, learned, ...rest } = old;
     // New addresses may be those of a restored copy of the cluster, whose CA would verify the former managers too.
     const kept = given.socket === undefined ? old : rest;
-    const context = { ...kept, ...contextFor(text, certificate ?? old.certificate) };
+    const context = withKeyFiles({ ...kept, ...contextFor(text, certificate ?? old.certificate) }, identityFiles);
     return { ...known, contexts: { ...known.contexts, [name]: context } };
   });
   terminal.write(`${name}\n`);
@@ -88,6 +113,9 @@ const updateContext: Action = async ({ args: [name = ""], settings: { given }, t
 
 /** Defines `tsctl context update`. */
 export const CONTEXT_UPDATE_COMMAND: CommandDefinition = {
+  configure(command) {
+    command.option(IDENTITY_FLAG, IDENTITY_HELP, repeated);
+  },
   helpText: `
 --socket replaces all addresses, including those that tsctl has learned from the cluster. --certificate replaces the certificate. The rest of the context stays.
 
@@ -155,7 +183,7 @@ const removeContexts: Action = async (invocation: Invocation) => {
       if (name === DEFAULT_CONTEXT) throw new UsageError("the default context cannot be removed");
       contextNamed(known, name, "context rm");
       if (name === known.current && !isForced) {
-        throw new UsageError(`context ${name} is in use: run "tsctl context use default" first, or use --force`);
+        throw new UsageError(`context ${name} is in use; add --force, or first run "tsctl context use default"`);
       }
     }
     const contexts = Object.fromEntries(Object.entries(known.contexts).filter(([name]) => !args.includes(name)));

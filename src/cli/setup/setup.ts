@@ -12,7 +12,8 @@ import { counted } from "../../model/text/format.js";
 import type { Architecture } from "../../packages/version.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { readContexts } from "../context/contexts.js";
-import { checkContextName, saveNodeHosts, saveSshContext } from "../context/save.js";
+import { IDENTITY_FLAG, IDENTITY_HELP, readIdentityFiles, withIdentityFiles } from "../context/identity-files.js";
+import { checkContextName, checkContextsWritable, saveNodeHosts, saveSshContext } from "../context/save.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import { readHosts, targetFlag } from "../hosts/arguments.js";
@@ -41,6 +42,7 @@ type Request = ReturnType<typeof readRequest>;
 
 const setup: Action = async (invocation) => {
   const request = readRequest(invocation);
+  if (!request.isDryRun) checkContextsWritable(invocation.terminal.env);
   const attempts = await logInAll(invocation.terminal, request.hosts);
   const logins = attempts.filter((one): one is RootLogin => !(one instanceof SshError));
   try {
@@ -132,13 +134,15 @@ async function planAndApply(
       await applying.finally(() => {
         if (!former || readContexts(terminal.env).current !== context.name) return;
         printWarnings(terminal, [
-          `the current context is now ${context.name}: "tsctl context use ${former}" switches back`,
+          `the current context is now ${context.name}; to switch back, run "tsctl context use ${former}"`,
         ]);
       });
       const overriding = ["TSWARM_HOST", "SWARM_SOCKET", "TSWARM_CONTEXT"].filter((name) => terminal.env[name]);
       printWarnings(
         terminal,
-        overriding.map((name) => `${name} takes precedence over the current context: unset it`),
+        overriding.map(
+          (name) => `${name} takes precedence over the current context; to use the new cluster, unset ${name}`,
+        ),
       );
     }
     if (settings.format === "json") {
@@ -160,13 +164,16 @@ function readRequest({ args, flags: values, typed, terminal }: Invocation) {
   const flags = new FlagReader(values);
   const target = targetFlag(typed);
   if (target)
-    throw new UsageError(`${target}: the first host says which cluster is meant, and --name names the context`);
+    throw new UsageError(
+      `${target} cannot be used with setup; the first host says which cluster is meant; to name the context, use --name`,
+    );
   if (args.length > MAX_HOSTS)
     throw new UsageError(`name at most ${MAX_HOSTS} hosts, and add the others in a further run`);
-  const hosts = readHosts(args);
+  const identityFiles = readIdentityFiles(flags);
+  const contexts = Object.values(readContexts(terminal.env).contexts);
+  const hosts = readHosts(args).map((host) => withIdentityFiles(host, contexts, identityFiles));
   const name = flags.value("--name", nonEmpty);
   if (name !== undefined) checkContextName(name);
-  readContexts(terminal.env);
   return {
     hosts,
     name,
@@ -178,7 +185,7 @@ function readRequest({ args, flags: values, typed, terminal }: Invocation) {
       const count = parseWhole(text, flag, 1, MAX_MANAGERS);
       if (count % 2 === 1) return count;
       throw new UsageError(
-        `${flag}: choose an odd number; ${count} managers survive no more failures than ${count - 1}`,
+        `${flag}: choose an odd number; a cluster with ${count} managers survives no more failures than one with ${count - 1}`,
       );
     }),
     advertise: flags.values("--advertise-addr", (text, flag) => {
@@ -202,6 +209,7 @@ export const SETUP_COMMAND: CommandDefinition = {
   configure(command) {
     command
       .option("--email <address>", "Enable the HTTPS proxy, with this contact for its ACME account")
+      .option(IDENTITY_FLAG, IDENTITY_HELP, repeated)
       .option("--managers <number>", "Number of managers (default: 3, or 1 with fewer than three hosts)")
       .option(
         "--advertise-addr <network>",
