@@ -159,6 +159,7 @@ export const DEEPER: readonly string[] = [
   "agent/other-distributions",
   "cluster/database",
   "daemon/flows",
+  "demo/demo",
   "manager/budgets/simulation",
   "manager/ingress/check-simulation",
   "manager/schedules/simulation",
@@ -170,10 +171,10 @@ export const DEEPER: readonly string[] = [
   "overlay/plan-convergence",
   "raft/core/exploration",
   "raft/storage/crash",
-  "simulation/simulation",
   "simulation-cluster/addresses/simulation",
   "simulation-cluster/volumes/simulation",
   "simulation-orchestration/simulation",
+  "simulation/simulation",
   "up/takeover-watch",
 ];
 

@@ -1,6 +1,5 @@
 /** Formats sentences about nodes, which have to stay readable in a cluster of any size. */
-import { clausesAroundCommands } from "../../model/text/cause-parts.js";
-import { asSentence } from "../../model/text/message-parts.js";
+import { asSentence, clausesOf } from "../../model/text/message-parts.js";
 import { visible } from "../render/table.js";
 import { wrap } from "../render/wrap.js";
 
@@ -13,11 +12,11 @@ export function proseLines(sentences: readonly string[]): string {
 
 /** Divides what a check has found into sentences. A single clause stays a phrase, as the other cells of a table are. */
 export function sentencesOf(found: string): readonly string[] {
-  const [first = "", ...others] = clausesAroundCommands(found);
+  const [first = "", ...others] = clausesOf(found);
   return others.length === 0 ? [first] : [`${first}.`, ...others.map(asSentence)];
 }
 
 /** Gives each clause of the remedies a line. A line may end with a command, so it is not wrapped and has no period. */
 export function remedyLines(rows: readonly { readonly remedy: string }[]): readonly string[] {
-  return [...new Set(rows.map(({ remedy }) => remedy))].flatMap(clausesAroundCommands);
+  return [...new Set(rows.map(({ remedy }) => remedy))].flatMap(clausesOf);
 }

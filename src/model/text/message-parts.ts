@@ -17,20 +17,20 @@ export interface MessageParts {
   readonly hints: readonly Hint[];
 }
 
-/** Quotes, parentheses and brackets keep a semicolon from ending a clause. */
-const CLAUSE = /(?:"[^"]*"|\([^()]*\)|\[[^\][]*\]|[^;]|;(?! ))+/g;
+/** Quotes and all kinds of brackets keep a semicolon from ending a clause, as in a quoted command or firewall rule. */
+const CLAUSE = /(?:"[^"]*"|(?<= )'[^']*'(?![a-z])|\{[^{}]*\}|\([^()]*\)|\[[^\][]*\]|[^;]|;(?! ))+/g;
 const ENDS_WITH_COMMAND =
   /^((?:.* )?(?:run|see)) "((?:sudo |tsctl|tswarmd|docker|systemctl|journalctl|ssh|git|apt|chmod )[^"]*)"$/i;
 
 /** A clause may begin with the name of a service, a file or a program, which must keep its case. These are no names. */
 const OPENING_WORDS = new Set(
-  `a add after all allow also an another any as ask at because before begin behind both bring build but by change check
-  choose close compare copy correct create delete deploy do download drain each earlier edit either else enable end
+  `a add after all allow also an another any as ask at attach because before begin behind both bring build but by change check
+  choose close compare connect copy correct create delete deploy do download drain each earlier edit either else enable end
   every find first fix for free from give here however if in inside install instead it its join keep label later leave let
   list look make meanwhile most mount move name neither new no nobody nodes none not nothing now old on once one only open
   or other others otherwise outside pass promote publish pull push put raise remove rename repeat replace restart restore
-  resume return roll rotate run save scale see send separate services set since so some specify start stop such take
-  tasks that the their then there these they this those to try two type unless unlike until update upgrade use values
+  resume return roll rotate run save scale see send separate service services set since so some specify start stop such take
+  task tasks that the their then there these they this those to try two type unless unlike until update upgrade use values
   visitors wait what when where which while with without write you your`.split(/\s+/),
 );
 

@@ -7,8 +7,8 @@ import { addressUseText } from "../../../model/network/address-use.js";
 import { ALLOW_FROM_LABEL, ALLOW_TO_LABEL } from "../../../model/network/allow-lists.js";
 import { addressesPrefix } from "../../../model/ports/host-address.js";
 import { publishedText, targetText } from "../../../model/ports/port-ranges.js";
-import { clausesAroundCommands } from "../../../model/text/cause-parts.js";
 import { capital, counted, firstFew, formatEnum } from "../../../model/text/format.js";
+import { clausesOf } from "../../../model/text/message-parts.js";
 import { nameList } from "../../../operations/name-list.js";
 import { byName } from "../../../operations/objects.js";
 import { causeLines, firstSentence, furtherLines, NEXT } from "../../render/cause.js";
@@ -105,9 +105,7 @@ function faultDetails({ columns }: Page, fault: Fault): Lines {
     at === 0 ? indented(clause, NEXT, columns) : indented(clause, " ".repeat(NEXT.length), columns);
   return [
     ...(cause === "" ? [] : causeLines(cause, columns)),
-    ...(advice !== "" && isCommand
-      ? commandLines(advice, NEXT, columns)
-      : clausesAroundCommands(advice).flatMap(ofAdvice)),
+    ...(advice !== "" && isCommand ? commandLines(advice, NEXT, columns) : clausesOf(advice).flatMap(ofAdvice)),
   ];
 }
 
