@@ -176,7 +176,10 @@ export class AppliedServices {
         this.#healthFailure(one, waiting, nowMs);
       if (failure !== undefined) this.#fail(one, failure);
       else if (!isJob(one.view.service.spec) && wasStopped(one.view, one.progress))
-        this.#fail(one, `service ${one.planned.name} has lost its node, and is not restarted: deploy again`);
+        this.#fail(
+          one,
+          `service ${one.planned.name} has lost its node, and is not restarted; to start it, deploy again`,
+        );
       else this.#checkCrashes(one);
     }
     const isWatched = ({ planned }: AssessedService): boolean =>

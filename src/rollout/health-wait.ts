@@ -29,7 +29,7 @@ export class HealthWait {
   /** @returns undefined while the task is given more time */
   failure(service: string, { id, status }: Task, nowMs: number): string | undefined {
     if (nowMs - getOrAdd(this.#sinceMs, id, () => nowMs) < PATIENCE_MINUTES * 60_000) return undefined;
-    const advice = "correct its healthcheck, or give a slow start a start_period";
-    return `service ${service} runs, but has been unhealthy for ${PATIENCE_MINUTES} minutes (${advice}): ${illnessOf({ status })}`;
+    const advice = "correct the healthcheck, or set its start_period if the service starts slowly";
+    return `service ${service} runs, but has been unhealthy for ${PATIENCE_MINUTES} minutes: ${illnessOf({ status })}; ${advice}`;
   }
 }

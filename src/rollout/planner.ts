@@ -182,8 +182,8 @@ export class RolloutPlanner {
     if (dueMs > 0) {
       const timeoutText = (time: string): string =>
         isUndo
-          ? `its services have not started within ${time}`
-          : `the stack ${stack} has not converged within ${time}: ${pendingText(states)}`;
+          ? `the restored services have not started within ${time}`
+          : `the stack ${stack} has not converged within ${time}; ${pendingText(states)}`;
       return {
         ...shown,
         steps: check ? [check] : steps,
@@ -199,7 +199,8 @@ export class RolloutPlanner {
       return `the rollback of service ${name} ${isPaused(service) ? "is paused" : "has not finished"}`;
     });
     // Tasks of the failed version may still run, and need what the clean-up would remove.
-    if (stuck.length > 0) return { ...shown, steps: [], failure: `${stuck.join("; ")}: see "tsctl why ${stack}"` };
+    if (stuck.length > 0)
+      return { ...shown, steps: [], failure: `${stuck.join("; ")}; to see what is wrong, run "tsctl why ${stack}"` };
     this.#phase = "pruning";
     const warnings = [
       ...states.flatMap(({ progress }) => progress?.warning ?? []),
@@ -282,10 +283,10 @@ function pendingText(states: readonly RolloutServiceState[]): string {
   return states
     .filter(({ progress }) => !progress?.converged)
     .map(({ name, progress, waitsFor }) => {
-      if (!progress) return `${name} waits for ${waitsFor.join(" and ")}`;
+      if (!progress) return `the service ${name} waits for ${waitsFor.join(" and ")}`;
       const reason = progress.slots.find((slot) => slot.reason !== "")?.reason;
       const done = progress.running + (progress.completed ?? 0);
-      return `${name} has ${done} of ${progress.wanted ?? "?"} tasks${reason ? `: ${reason}` : ""}`;
+      return `the service ${name} has ${done} of ${progress.wanted ?? "?"} tasks${reason ? `: ${reason}` : ""}`;
     })
     .join("; ");
 }

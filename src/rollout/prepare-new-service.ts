@@ -17,7 +17,7 @@ export async function prepareNewService(
   const late = timeoutMs === undefined ? undefined : AbortSignal.timeout(Math.ceil(timeoutMs));
   const end = late ? AbortSignal.any([signal, late]) : signal;
   const failure = (reason: string): ClientError =>
-    new ClientError(`service ${service.name} cannot start, so ${oldService} keeps running: ${reason}`);
+    new ClientError(`service ${service.name} cannot start, so ${oldService} keeps running; ${reason}`);
   tell(`finding a node and the image for ${service.name}, which replaces ${oldService}`);
   try {
     for await (const { note } of connection.stream(SuccessorsService.prepare, requestFor(plan, service), end))
@@ -26,11 +26,13 @@ export async function prepareNewService(
     if (!end.aborted) {
       if (!(error instanceof RpcError)) throw error;
       if (error.code !== Status.UNIMPLEMENTED) throw failure(error.message);
-      tell(`the leader runs Docker or an older tswarm, so ${oldService} stops without that check`);
+      tell(
+        `the leader runs Docker or an older tswarm, so ${oldService} stops before its replacement is known to have a node and its image`,
+      );
     }
   }
   signal.throwIfAborted();
-  if (late?.aborted) throw failure(`its image has not arrived within ${timeoutMs! / 1000} s`);
+  if (late?.aborted) throw failure(`its image was not pulled within ${timeoutMs! / 1000} s`);
 }
 
 function requestFor(plan: DeploymentPlan, { name, before, spec, resolve }: PlannedService): PrepareSuccessorRequest {

@@ -26,6 +26,8 @@ export interface DeploymentWatcher extends RolloutReporter {
   readonly cancellation?: AbortSignal;
   /** Is called once when the rollout has failed, before an undo removes the failed tasks. */
   failed(deployment: Deployment): Promise<void>;
+  /** Is called every few seconds while the deployment goes on, also if there is nothing to report. */
+  idle?(): void;
 }
 
 /** The leader answers within five seconds. */
@@ -95,6 +97,7 @@ export async function followDeployment(
     show(changes);
     if (failure && !request.hasSeenFailure) await watcher.failed(deployment);
     if (isOver(deployment)) return deployment;
+    watcher.idle?.();
     // COMPAT(0.5.0): its leader ignores a cancellation, so the deployment is interrupted after any handover.
     const isIgnored = hasAskedToCancel && !answer.isCancelling && !failure && !isPruning(deployment);
     request = {
@@ -130,5 +133,7 @@ async function ask(
 
 function withLostTrackNote(stack: string, error: unknown): unknown {
   if (!(error instanceof ClientError)) return error;
-  return new ClientError(`${error.message}; the deployment may go on without this command: see "tsctl why ${stack}"`);
+  return new ClientError(
+    `${error.message}; the deployment may go on without this command; to find out, run "tsctl why ${stack}"`,
+  );
 }

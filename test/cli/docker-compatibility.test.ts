@@ -47,11 +47,11 @@ for (const [line, output] of WORKS) {
 }
 
 const ANSWERED: readonly (readonly [string, RegExp])[] = [
-  ["ps", /no Compose project here: .*-p NAME, or use "tsctl task ls"/],
-  ["logs -f web", /no Compose project here: .*"tsctl service logs SERVICE"/],
-  ["restart web", /no Compose project here: .*"tsctl service restart SERVICE"/],
+  ["ps", /no Compose project here; .*-p NAME; outside a project, use "tsctl task ls"/],
+  ["logs -f web", /no Compose project here; .*"tsctl service logs SERVICE"/],
+  ["restart web", /no Compose project here; .*"tsctl service restart SERVICE"/],
   ["kill web", /"tsctl stop SERVICE"/],
-  ["stack deploy", /^tsctl: --compose-file: a Compose file is required: -c compose.yaml$/m],
+  ["stack deploy", /^tsctl: --compose-file: a Compose file is required, as in -c compose.yaml$/m],
   ["swarm", /"tsctl init"/],
   ["compose top", /leave out "compose": tsctl itself has up, down, ps/],
   ["compose up -d", /there is no compose.yaml/],

@@ -236,7 +236,10 @@ test("an update that the cluster pauses fails", async (t) => {
   }));
   const outcome = await tsctl(peer, "service", "update", "web", "--force");
   t.is(outcome.status, 1);
-  t.is(outcome.stderr, "tsctl: the update of service web is paused: task web.1 failed\n");
+  t.is(
+    outcome.stderr,
+    "tsctl: the update of service web failed and is paused\n  The task web.1 failed.\n\n  To see what is wrong:  tsctl why web\n",
+  );
 });
 
 test("a service that is removed while it is waited for", async (t) => {

@@ -252,11 +252,16 @@ test("a screen is redrawn in place, within its width, and only when something ch
   const drawn = terminal.text;
   // biome-ignore lint/suspicious/noControlCharactersInRegex: the terminal's commands are taken out
   for (const line of drawn.split("\n")) t.true(line.replace(/\x1b\[2K/g, "").length < 30, line);
+  t.is(drawn.match(/x/g)?.length, 99, "nothing is cut off");
+  const rows = drawn.split("\n").length - 1;
   display.show(first);
   t.is(terminal.text, drawn);
   display.show(assess(view([], { service: processService("web", 0) })));
-  t.true(terminal.text.slice(drawn.length).startsWith("\x1b[3A\x1b[2Koverall: 0 of 0 tasks running\n"));
-  t.true(terminal.text.endsWith("\x1b[2K\n\x1b[2K\n\x1b[2A"), "lines that are no longer needed are cleared");
+  t.true(terminal.text.slice(drawn.length).startsWith(`\x1b[${rows}A\x1b[2Koverall: 0 of 0 tasks running\n`));
+  t.true(
+    terminal.text.endsWith(`${"\x1b[2K\n".repeat(rows - 1)}\x1b[${rows - 1}A`),
+    "lines that are no longer needed are cleared",
+  );
 });
 
 const job = (mode: object) => Service.fromPartial({ ...(web as object), spec: { ...web.spec, mode } } as never);

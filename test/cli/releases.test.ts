@@ -68,7 +68,7 @@ test("a release has the commit and changes no service, and no change makes no re
   await deploy({ ...pair(1), web: { image: "web:2" } });
   t.deepEqual([service("worker").spec, service("worker").specVersion], [spec, specVersion]);
   await succeed("service scale -d shop_web=2");
-  t.regex((await deploy({ ...pair(1), web: { image: "web:2" } }, "-d -m again")).stderr, /no release for --message/);
+  t.regex((await deploy({ ...pair(1), web: { image: "web:2" } }, "-d -m again")).stderr, /--message is not recorded/);
   t.deepEqual(await history("{{.Commit}}"), [commit, `${commit}+`]);
   t.regex((await history("{{.Author}}"))[0]!, /^\S+ on host1$/);
 });

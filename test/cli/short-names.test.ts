@@ -44,7 +44,10 @@ test("a short name comes after an exact name and before an id, and stays in its 
   t.regex((await tsctl("service restart test_db")).stderr, /no such service: test_db/);
   writeFileSync(file, "services: [");
   t.like(await tsctl("service restart -d shop_web"), { status: 0, stderr: "" });
-  t.regex((await tsctl("service restart db")).stderr, /short names do not work here: .*compose\.yaml/);
+  t.regex(
+    (await tsctl("service restart db")).stderr,
+    /names of services need the project's prefix here, because the project cannot be read; .*compose\.yaml/,
+  );
 });
 
 test("each command takes a short name", async (t) => {
@@ -185,7 +188,10 @@ test("a command without a stack means the project, and a removal names the full 
   t.regex((await tsctl("service ps web")).stdout, /shop_web\.1/);
   t.regex((await tsctl("why web")).stdout, /shop_web/);
   t.regex((await tsctl("stack services")).stdout, /shop_web/);
-  t.regex((await tsctl("stack rollback")).stderr, /the stack shop was not made by "tsctl up": name it/);
+  t.regex(
+    (await tsctl("stack rollback")).stderr,
+    /the stack shop was not made by "tsctl up"; if you mean that stack, give its name/,
+  );
   const outside = await execute(["stack", "rollback"], { SWARM_SOCKET: cluster.socket });
   t.is(outside.status, 2);
   t.regex(outside.stderr, /missing required argument 'stack'/);

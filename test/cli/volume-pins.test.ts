@@ -225,7 +225,7 @@ test("all services of a stack are checked before its first change", async (t) =>
   t.deepEqual(JSON.parse((await run(t, `stack diff -c ${file} s --format json`)).stdout).warnings, [
     "service s_a: it waits",
     "service s_b: it waits",
-    'no node has the external volume typo, so it is created empty: "tsctl volume ls" shows the names',
+    'no node has the external volume typo, so it is created empty; to see which volumes exist, run "tsctl volume ls"',
   ]);
   peer.overrides.set("checkService", ({ spec }: { spec: ServiceSpec }) => {
     if (spec.annotations?.name === "s_b") throw new Refusal(status.FAILED_PRECONDITION, "other options");

@@ -119,10 +119,10 @@ test.serial(
   async (t) => {
     t.regex(await tsctl(t, deploy("postgres"), 1), /second database server on volume shop_data .* add --prune/);
     const elsewhere = { deploy: { placement: { constraints: ["node.role==manager"] } } };
-    t.regex(await tsctl(t, `${deploy("postgres", elsewhere)} --prune`, 1), /shop_db keeps running: .*shop_data/);
+    t.regex(await tsctl(t, `${deploy("postgres", elsewhere)} --prune`, 1), /shop_db keeps running; .*shop_data/);
     // Nothing listens on this port of the host.
     const absent = { image: "127.0.0.1:1/postgres:15" };
-    t.regex(await tsctl(t, `${deploy("postgres", absent)} --prune`, 1), /shop_db keeps running: node host2: /);
+    t.regex(await tsctl(t, `${deploy("postgres", absent)} --prune`, 1), /shop_db keeps running; node host2: /);
     await expectIntact(t, 1);
   },
 );

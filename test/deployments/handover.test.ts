@@ -112,7 +112,7 @@ test.serial(
     const mistype = () => cluster.outcomeMeanwhile(["service", "update", "--image", registry.image("typo:l"), "typo"]);
     const { status, stderr } = await mistype();
     t.is(status, 1);
-    t.regex(stderr, /update paused/);
+    t.regex(stderr, /the update of service typo failed and is paused/);
     await cluster.until(
       "the new task was retried",
       () => tasks(cluster, "typo").filter(({ currentState }) => currentState === "rejected").length >= 3,

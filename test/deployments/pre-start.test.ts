@@ -33,7 +33,7 @@ test.serial(
     const before = tasksOf("web");
     const failed = cluster.outcome(["service", "update", "--image", image, "web"]);
     t.is(failed.status, 1);
-    t.regex(failed.stderr, /pre-start step 1 of 1 failed: .*3.*; see "service logs web-pre-start"/);
+    t.regex(failed.stderr, /pre-start step 1 of 1 failed: [^\n]*3.* tsctl service logs web-pre-start$/ms);
     t.regex(cluster.control(["service", "logs", "web-pre-start"]), /migrating v2/);
     t.is(tasksOf("web"), before);
 

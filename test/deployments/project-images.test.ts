@@ -62,7 +62,7 @@ test.serial("a login is sent only when the nodes need it, and the user agrees", 
   write({ web: { image: registry.image("app:1") }, other });
   t.regex(
     await run("up", 1),
-    /^tsctl: nothing was changed: host1 cannot pull \S+ without a login: add --with-registry-auth/,
+    /^tsctl: nothing was changed: host1 cannot pull \S+ without a login; add --with-registry-auth/,
   );
   t.regex(await run("up", 1, "n"), /Send your login for \S+ to the cluster\? \[y\/N\] tsctl: nothing was changed/);
   t.notRegex(cluster.control(["network", "ls"]) + cluster.control(["service", "ls"]), /login_/);
@@ -178,7 +178,7 @@ test.serial("builds are deployed under Compose's names, and build leaves the dep
   await user.expect("shop_named", "v1");
   await run("pull named");
   await open.push("built:1", release("v6"));
-  t.regex(await run("pull named"), /up builds named instead, unless you add --no-build/);
+  t.regex(await run("pull named"), /"tsctl up" would build named, and not use the pulled image/);
   await run("up --no-build named");
   await user.expect("shop_named", "v6");
 });

@@ -56,7 +56,7 @@ test.serial(
     const { status, stderr } = await update;
     t.is(status, 1);
     t.regex(stderr, new RegExp(`starting on host. \\(it ${SILENT}, only on 9000/tcp\\)`));
-    t.regex(stderr, new RegExp(`update paused after no progress for 20s: task \\w+ ${SILENT}`));
+    t.regex(stderr, new RegExp(`is paused\\n  The task shop\\.\\d on host. ${SILENT}.*\\n.* no progress for 20s`));
     t.is(running(bed().cluster, "shop").filter(({ id }) => before.includes(id)).length, 2);
     await bed().tsctl(
       ..."service update --verify 0s --http-port 9000 --publish-rm 8000 --update-parallelism 0 shop".split(" "),
@@ -161,7 +161,7 @@ test.serial("a deployment says what it waits for, and its rollback keeps the add
   t.regex(stderr, new RegExp(`0 of 1 tasks updated.*\\(it ${SILENT}, only on 9000/tcp\\)`));
   t.regex(
     stderr,
-    /was rolled back$.*Service app_web: access stays restricted by the update's label tswarm.publish-on\.$/ms,
+    /was rolled back$.*The service app_web: access stays restricted by the update's label tswarm.publish-on\.$/ms,
   );
   t.deepEqual(await answers("app"), ["1:8000"]);
   t.regex(await bed().curl(...bed().via("host1"), "http://app.test:8081/"), /^curl: \(7\)/);

@@ -48,7 +48,7 @@ test("up ends with the addresses, and down says where the data stays", async (t)
     /converged\nshop_web is published at (?=.*[\d.]+:8080)(?=.*127.0.0.1:54\/udp on node host1).*\n$/,
   );
   await up("db");
-  t.regex(await down("-v", 2), /^tsctl: -v: data is always kept/);
+  t.regex(await down("-v", 2), /^tsctl: -v: down never deletes data/);
   t.regex(await down("web", 2), /tsctl service rm shop_web/);
   t.regex(await down(""), /volume shop_data (stays on node host1|is kept)/);
   t.deepEqual(names(), []);
@@ -66,7 +66,7 @@ test("a dry run builds and changes nothing", async (t) => {
 test("named services bring their dependencies, and inactive ones are no orphans", async (t) => {
   const kept = "db: { image: a }, tool: { image: a, profiles: [x], depends_on: [db] }";
   const { up, names, write, service } = await start(t, `${kept}, web: { image: a }`);
-  t.regex(await up("wbe", 2), /has no service wbe: it has db, tool, web/);
+  t.regex(await up("wbe", 2), /has no service wbe; its services are db, tool, web/);
   await up("--no-deps tool");
   t.deepEqual(names(), ["shop_tool"]);
   await up("tool");
@@ -78,7 +78,7 @@ test("named services bring their dependencies, and inactive ones are no orphans"
   );
   await up("--strict");
   write(kept);
-  t.regex(await up(""), /kept without --remove-orphans: shop_web\n/);
+  t.regex(await up(""), /no longer in the files, but are kept: shop_web\n/);
   await up("--remove-orphans");
   t.deepEqual(names(), ["shop_db", "shop_tool"]);
 });
@@ -90,7 +90,7 @@ test("all obstacles are in one message, before any build", async (t) => {
   );
   t.regex(
     await up("", 1),
-    /^- service a: .*--allow privileged.*\n- service b: .*--allow devices.*\n- service shop_c: port 2377.*\ntsctl: nothing was changed, because of the 3 /,
+    /^tsctl: service a cannot run.*--allow privileged.*\ntsctl: service b cannot run.*--allow devices.*\ntsctl: service shop_c: port 2377.*\ntsctl: nothing was changed, because of the 3 /,
   );
   t.deepEqual(names(), []);
 });
@@ -101,7 +101,7 @@ test("no client changes the meaning of a stack, until it is removed", async (t) 
   await up("");
   t.regex(await deploy("", 1), ofCompose);
   t.regex(await run(`service update -d --label-rm ${MEANING_LABEL} shop_web`, 1), ofCompose);
-  t.regex(await run(`service update -d --container-label-rm ${MEANING_LABEL} shop_web`, 1), /need the label/);
+  t.regex(await run(`service update -d --container-label-rm ${MEANING_LABEL} shop_web`, 1), /cannot be removed/);
   const annotations = { name: "shop_new", labels: { [STACK_LABEL]: "shop" } };
   await t.throwsAsync(cluster.createService(processService("", 1, { annotations })), { message: ofCompose });
   write("web: { image: b }");
@@ -132,7 +132,7 @@ test("up refuses the default of a variable that was set, and no other", async (t
   write(withDefaults(2));
   await up("", 0, { PW });
   const refusal =
-    "tsctl: nothing was changed: the variable PW is no longer set, which would change env PASSWORD of service shop_db: set it in .env or in the environment, or add --accept-defaults\n";
+    'tsctl: nothing was changed: the variable PW is no longer set, which would change env PASSWORD of service shop_db; set the variable in .env or in the environment, or add --accept-defaults; to store PW in the cluster, run "tsctl env set -p shop PW"\n';
   t.is(await up("", 1), refusal);
   t.is(await up("", 1, { PW: "" }), refusal);
   await up("--accept-defaults");
@@ -145,7 +145,7 @@ test("stack deploy warns of a default and of an override file, and --strict pass
   t.notRegex(Object.keys(service("db").spec!.annotations!.labels).join(), /tswarm\.stack/);
   writeFileSync(join(folder, "compose.override.yaml"), "");
   const output = await deploy("--strict");
-  t.regex(output, /compose.override.yaml is not read: .*"tsctl up"/);
-  t.regex(output, /variable PW is not set, so its default is used in the change of env PASSWORD of service shop_db\n/);
+  t.regex(output, /compose.override.yaml is not read; .*"tsctl up"/);
+  t.regex(output, /variable PW is not set, and its default changes env PASSWORD of service shop_db\n/);
   t.notRegex(output, /LEVEL|hunter2/);
 });

@@ -88,7 +88,7 @@ test("a flag that tsctl has with another meaning is answered too", async (t) => 
     ["up --timeout 30", /^tsctl: --timeout: set stop_grace_period in the file/],
     ["down --timeout=30", /set stop_grace_period in the file/],
     ["run -p 8080:80 web", /publishes no port/],
-    ["config -q ls", /--quiet: put the flags of ls behind it/],
+    ["config -q ls", /--quiet: put this flag after the word ls/],
     ["up --no-recreate --force-recreate", /cannot be combined/],
   ] as const) {
     const { status, stderr } = await execute(line.split(" "));

@@ -60,7 +60,7 @@ export function testEarlierClients(runEarlier: RunEarlier): void {
     );
     await up();
     const before = [spec(), record()];
-    const refusal = /too old, and would lose the owners of the project's files: use tsctl 0\.6\.0 or later/;
+    const refusal = /too old, and would lose the owners of the project's files; use tsctl 0\.6\.0 or later/;
     t.regex((await earlier("0.5.0")) ?? "", refusal);
     t.deepEqual([spec(), record()], before);
     t.is(await earlier("0.6.0"), undefined);
@@ -112,7 +112,8 @@ export function testEarlierClients(runEarlier: RunEarlier): void {
     await up();
     await up("--renew-anon-volumes");
     const before = spec();
-    const refusal = /shop_web: this tsctl is too old, and would start it without its data in \/data: use tsctl 0\.7\.0/;
+    const refusal =
+      /shop_web: this tsctl is too old, and would start the service without its data in \/data; use tsctl 0\.7\.0/;
     t.regex((await earlier("0.6.0")) ?? "", refusal);
     t.deepEqual(spec(), before);
     release("b");

@@ -93,7 +93,7 @@ test("a build or an image does not fall back to the default of a variable that w
   const args = `{ API: "\${API:-local}", NEVER: "\${NEVER:-1}" }`;
   write({ ".env": "PASSWORD=secret\nTAG=2", "compose.yaml": file(`build: { context: ., args: ${args} }`) });
   const refusal =
-    "tsctl: nothing was changed: the variable API is no longer set, which would change the build of service shop_web: set it in .env or in the environment, or add --accept-defaults\n";
+    "tsctl: nothing was changed: the variable API is no longer set, which would change the build of service shop_web; set the variable in .env or in the environment, or add --accept-defaults\n";
   t.is(await admin(up, 1), refusal);
   t.is(await pipeline("--images-only", 1), refusal);
   await pipeline("--images-only --dry-run", 0, { API: "prod" });
@@ -214,6 +214,6 @@ test("a checkout without the private files finds each edit, and nothing else", a
   for (const [before, after, text] of EDITS) t.deepEqual(await named(RICH.replace(before, after)), [text]);
   t.regex(
     (await named(RICH.replace("command: migrate", "init: perhaps")))[0]!,
-    /^the other settings were not compared.*init/,
+    /^the settings other than images were not compared.*init/,
   );
 });

@@ -99,7 +99,7 @@ test("a dependency that fails keeps the command from running, and the next run t
   outcomes.shop_seed = TaskState.FAILED;
   const { status, stderr } = await inProject("run web setup");
   t.deepEqual([status, ran], [1, []]);
-  t.regex(stderr, /shop_seed.*; the command was not run, and --no-deps runs it without shop_seed\n$/);
+  t.regex(stderr, /shop_seed.*; the command was not run; to run it without shop_seed, add --no-deps\n$/);
   outcomes.shop_seed = TaskState.COMPLETE;
   await inProject("run web setup");
   t.is(ran.length, 1);
@@ -133,7 +133,7 @@ test("a task whose caller has gone is kept until its node reports its end, and d
 test("a flag or a name that cannot work gets one line, and nothing is changed", async (t) => {
   const { tsctl, inProject, names } = await start(t, `db: { ${A} }, web: { ${A}, depends_on: [db] }`);
   for (const [words, wanted] of [
-    ["run -d web", /^tsctl: -d: a one-off task ends with tsctl/],
+    ["run -d web", /^tsctl: -d: a one-off task ends when tsctl exits/],
     ["run -v a:/a web", /^tsctl: -v: add the mount/],
     ["run -p 8080:80 web", /^tsctl: -p: a one-off task publishes no port/],
     ["run --service-ports web", /publishes no port/],

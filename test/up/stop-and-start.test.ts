@@ -189,7 +189,7 @@ test("a service that was scaled to 0 is reported, and starts only when it is nam
   for (const verb of ["up", "start", "restart"]) {
     await run("service scale --verify 0s shop_web=0");
     await compose("stop");
-    t.regex((await compose(verb)).stderr, /service web was scaled to 0.*"tsctl (up|start) web" starts it/);
+    t.regex((await compose(verb)).stderr, /service web was scaled to 0.*to start it, run "tsctl (up|start) web"/);
     t.deepEqual(running(), []);
     await compose(`${verb} web`);
     t.deepEqual(running(), ["web"]);
@@ -229,7 +229,7 @@ test("names, profiles and restart: true choose the services", async (t) => {
     worker: service("worker:1", { depends_on: ["db.main"] }),
     tool: service("tool:1", { profiles: ["debug"] }),
   });
-  t.regex((await compose("start tool", 1)).stderr, /service tool is not deployed: "tsctl up tool"/);
+  t.regex((await compose("start tool", 1)).stderr, /service tool is not deployed; to deploy it, run "tsctl up tool"/);
   await compose("up tool");
   t.deepEqual(await changed("restart db.main"), ["db-main", "web"]);
   t.deepEqual(await changed("restart --no-deps db.main"), ["db-main"]);
@@ -241,7 +241,7 @@ test("names, profiles and restart: true choose the services", async (t) => {
   t.deepEqual(await changed("--profile debug stop"), ["tool"]);
   t.regex((await compose("start")).stderr, /no enabled profile or file has tool: name a service/);
   await compose("stop");
-  t.regex((await compose("stop wbe", 2)).stderr, /has no service wbe: it has db.main, web/);
+  t.regex((await compose("stop wbe", 2)).stderr, /has no service wbe; its services are db.main, web/);
   t.regex((await run("-p shop start --verify 0s worker")).stderr, /depends_on has no effect/);
   t.regex(
     (await compose("ps")).stdout,

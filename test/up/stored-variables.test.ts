@@ -131,7 +131,7 @@ test("a staging copy has its own variables, and does not take those of productio
   await shop.up("-p staging");
   await shop.up();
   t.deepEqual([shop.secretOf("staging_web"), shop.secretOf("shop_web")], ["staging", "value-token"]);
-  t.regex(await shop.up("-p third", 2), /needs the variable PASSWORD/);
+  t.regex(await shop.up("-p third", 2), /needs the variable PASSWORD.*tsctl env set -p third PASSWORD$/ms);
 });
 
 test("a clone without .env does not drop the variables that nobody has stored", async (t) => {
@@ -140,7 +140,8 @@ test("a clone without .env does not drop the variables that nobody has stored", 
   await shop.up();
   await shop.change({ A: "1", C: "3" });
   shop.remove(".env");
-  const refusal = /service shop_worker would lose B, which the cluster does not store: run "tsctl env import"/;
+  const refusal =
+    /service shop_worker would lose B, which the cluster does not store; to keep the values, run "tsctl env import"/;
   t.regex(await shop.up("", 1), refusal);
   shop.write({ ".env": "B=2" });
   t.regex(await shop.up(), /nothing to change/);
@@ -199,7 +200,7 @@ test("a stored variable does not choose the files", async (t) => {
     "b.yaml": part("b"),
   });
   await shop.change({ PART: "b", OTHER: "1" });
-  t.regex(await shop.up("", 1), /cannot choose the files of include or extends: set PART in \.env or in the shell/);
+  t.regex(await shop.up("", 1), /cannot choose the files of include or extends; set PART in \.env or in the shell/);
   await shop.up("", 0, { PART: "b" });
   t.regex(shop.container("shop_web").image, /^b/);
 });

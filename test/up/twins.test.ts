@@ -17,7 +17,7 @@ const withCluster = sharedCluster("tw", { hosts: HOSTS, clients: ["client"], eng
 
 /** Compose, and `tsctl start`, end before the programs listen. */
 const SETTLING = { limitMs: 90_000, intervalMs: 250 };
-const EDITED_FILE_NOTE = /web still has the deployed \.\/users, and yours differs/;
+const EDITED_FILE_NOTE = /web still has the deployed \.\/users, and your copy differs/;
 
 interface Play {
   readonly t: ExecutionContext;

@@ -74,7 +74,7 @@ async function change(
       ? [`Nothing has changed: project ${project} has these values already.`]
       : [
           `${counted(changedNames.length, "variable")} of project ${project} ${verb}.`,
-          `${services.length > 0 ? "No task was replaced" : "The project is not deployed"}. The change waits for the next "${up}".`,
+          `${services.length > 0 ? "No task was replaced" : "The project is not deployed"}. The change takes effect with the next "${up}".`,
         ];
   invocation.terminal.writeError(lines.map((line) => `${line}\n`).join(""));
 }

@@ -35,13 +35,13 @@ export const ENV_GET_COMMAND: CommandDefinition = {
   configure: addProjectFlag,
   async run(invocation) {
     const name = invocation.args[0]!;
-    if (!isVariableName(name)) throw new UsageError("the argument is no name such as DB_PASSWORD");
+    if (!isVariableName(name)) throw new UsageError("the argument is not the name of a variable, such as DB_PASSWORD");
     const project = await projectName(invocation);
     const { values } = await readStoredVariables(await invocation.connect(), project, { names: [name] });
     if (!Object.hasOwn(values, name)) {
       const list = tsctl("env ls", ...projectArguments(invocation, project));
       throw new NotFoundError(
-        `project ${project} has no stored variable ${name} that you may read: "${list}" lists the names`,
+        `project ${project} has no stored variable ${name} that you may read; to list the names, run "${list}"`,
       );
     }
     if (invocation.settings.format === "json") printJson(invocation, { name, value: values[name] });

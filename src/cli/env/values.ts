@@ -19,11 +19,12 @@ export async function givenValues(invocation: Invocation): Promise<Values> {
   const { args, flags } = invocation;
   const file = new FlagReader(flags).value("--from-file", nonEmpty);
   const isNameAlone = args.length === 1 && !args[0]!.includes("=");
-  if (file !== undefined && !isNameAlone) throw new UsageError("--from-file takes one variable, without = and a value");
+  if (file !== undefined && !isNameAlone)
+    throw new UsageError("--from-file needs exactly one argument, the name of a variable; leave out = and the value");
   if (isNameAlone) return { [checkedName(args[0]!, 0)]: await readValue(invocation, args[0]!, file) };
   const pairs = args.map((argument, at) => {
     const end = argument.indexOf("=");
-    if (end < 0) throw new UsageError(`argument ${at + 1} has no =: write NAME=VALUE, and quote a value with spaces`);
+    if (end < 0) throw new UsageError(`argument ${at + 1} has no "="; write NAME=VALUE, and quote a value with spaces`);
     return [checkedName(argument.slice(0, end), at), argument.slice(end + 1)] as const;
   });
   const [twice] = pairs.find(([name], at) => pairs.findIndex(([other]) => other === name) < at) ?? [];
@@ -39,12 +40,14 @@ export async function importedValues({ terminal }: Invocation, file: string): Pr
   const all = readOrRefuse(() => readDotenv(bytes, shown, new Variables(terminal.env, unset, undefined, "compose")));
   // The name after such a dollar is often the rest of a password.
   if (unset.size > 0) {
-    throw new UsageError(`a value in ${shown} has a $ before a variable that is not set: put it in single quotes`);
+    throw new UsageError(
+      `a value in ${shown} has a $ before a variable that is not set; to keep the $ as it is, put the value in single quotes`,
+    );
   }
   const kept = Object.keys(all).filter(choosesProject);
   if (kept.length > 0) {
     printWarnings(terminal, [
-      `not stored, because they choose the project, its files or the cluster: ${nameList(kept)}`,
+      `some variables were not stored: ${nameList(kept)}; a variable that selects the project, its files or the cluster must stay in .env or in the shell`,
     ]);
   }
   const entries = Object.entries(all).filter(([name]) => !choosesProject(name));
@@ -54,7 +57,7 @@ export async function importedValues({ terminal }: Invocation, file: string): Pr
 
 function checkedName(name: string, at: number): string {
   if (isVariableName(name)) return name;
-  throw new UsageError(`argument ${at + 1} does not begin with a name such as DB_PASSWORD`);
+  throw new UsageError(`argument ${at + 1} does not begin with the name of a variable, such as DB_PASSWORD`);
 }
 
 /** The line break that `echo` and editors add is no part of the value. */
@@ -64,12 +67,12 @@ async function readValue({ terminal }: Invocation, name: string, file: string | 
     ? await terminal.readSecret(`Value of ${name}: `)
     : textOf(await readBytes(file ?? "-", name, terminal.input.bytes, MAX_VALUE_BYTES), name).replace(/\r?\n$/, "");
   // The command in front of a pipe may have failed.
-  if (value === "") throw new UsageError(`there is no value for ${name}: for an empty one, write ${name}=`);
+  if (value === "") throw new UsageError(`there is no value for ${name}; to store an empty value, write ${name}=`);
   return value;
 }
 
 function textOf(bytes: Buffer, name: string): string {
   const decoded = decodeText(bytes);
   if ("text" in decoded) return decoded.text;
-  throw new UsageError(`the value of ${name} is not text in UTF-8: use a secret for binary data`);
+  throw new UsageError(`the value of ${name} is not text in UTF-8; use a secret for binary data`);
 }

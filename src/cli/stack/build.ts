@@ -38,7 +38,7 @@ export async function buildStack(
   ]);
   refuseUnset(stack, live);
   if (!stack.services.some(({ build }) => build)) {
-    printWarnings(invocation.terminal, ["--build has no effect: no service has build:"]);
+    printWarnings(invocation.terminal, ["--build has no effect, because no service has a build section"]);
     return new Map();
   }
   // Conflicts are checked before the builds, which may take long.

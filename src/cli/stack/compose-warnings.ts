@@ -9,7 +9,7 @@ import { loadWith } from "../../stacks/deploy/variable-uses.js";
 import { overrideOf } from "../up/project.js";
 import type { LoadedStack } from "./load.js";
 
-const OF_PROJECT = '"tsctl up" brings the files of a project\'s folder to the nodes';
+const OF_PROJECT = "to send the files of a project's folder to the nodes, deploy with tsctl up";
 
 /**
  * Returns warnings that --strict must not count, since such deployments succeed.
@@ -32,7 +32,9 @@ export async function composeWarnings(
   const changes = defaultChanges(stack, live, defaulted, (names, value) => loadWith(request, names, value));
   return [
     ...missing.map((text) => `${text}; ${OF_PROJECT}`),
-    ...(override ? [`${override} is not read: add it with -c, or use "tsctl up", which reads it as Compose does`] : []),
-    ...changeTexts(changes, "is not set, so its default is used in the change of"),
+    ...(override
+      ? [`${override} is not read; add the file with -c, or use "tsctl up", which reads it as Compose does`]
+      : []),
+    ...changeTexts(changes, "is not set, and its default changes"),
   ];
 }

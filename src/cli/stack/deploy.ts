@@ -28,7 +28,7 @@ import { composeWarnings } from "./compose-warnings.js";
 import { StackDisplay } from "./display.js";
 import { ENDING_HOLDS, NO_UNDO, refuseHeldImages, settleHolds } from "./holds.js";
 import { addStackFileFlags, addStackImageFlags, type LoadedStack, planStack, readResolve, readStack } from "./load.js";
-import { driftLines, pauseLines, rightsLines, upToDateText } from "./plan-text.js";
+import { driftLines, pauseLines, planSummary, rightsLines, upToDateText } from "./plan-text.js";
 import { addMessageFlag, originOf, type ReleaseSource, readSource } from "./release-origin.js";
 import { carryOut, type DeploymentOutcome, leftoversText, readSettings, withCurrentPlan } from "./run-deployment.js";
 import { watchWarnings } from "./strict.js";
@@ -107,7 +107,7 @@ export async function deployLoaded(
   const built = builds
     ? await (await import("./build.js")).buildStack(invocation, connection, stack, given.terminal)
     : undefined;
-  const display = new StackDisplay(invocation, flags.isSet("--quiet"));
+  const display = new StackDisplay(invocation, flags.isSet("--quiet"), given.terminal);
   const [prunes, isImagesOnly] = [flags.isSet("--prune"), flags.isSet("--images-only")];
   const own = {
     ...settings,
@@ -138,6 +138,9 @@ export async function deployLoaded(
     const wasHeld = endOtherHolds !== undefined;
     const rollsBack = settings.rollsBack === true && !wasHeld;
     if (settings.rollsBack && wasHeld) display.tell(NO_UNDO);
+    // Without a wait, the list of changes follows at once.
+    const planned = settings.detach ? undefined : planSummary(plan, prunes);
+    if (planned) display.tell(planned);
     await prepare(connection, plan, display, rollsBack);
     await endOtherHolds?.();
     const origin = originOf(plan, source, built !== undefined);
@@ -162,10 +165,10 @@ export async function deployLoaded(
     });
     if (outcome !== ExitCode.success) return outcome;
     const lost = await schemaLossWarnings(connection, plan.stack);
-    display.conclude(summary(plan.stack, display, deployment.detach, isImagesOnly, lost.length > 0));
     // --strict does not count this: the schema migration may concern other data, or may have been repeated by hand.
     printWarnings(given.terminal, lost);
     printWarnings(given.terminal, await leftFiles());
+    display.conclude(summary(plan.stack, display, deployment.detach, isImagesOnly, lost.length > 0));
     await reportAddresses(given, connection, plan.stack, beganMs);
     checkStrict("the stack was deployed");
     return outcome;
@@ -213,7 +216,7 @@ function refusePrivileges(rights: readonly NewRight[]): void {
   const texts = rightsTexts(rights.filter(({ isPrivilege }) => isPrivilege));
   if (texts.length === 0) return;
   throw new CommandError(
-    `nothing was changed: ${texts.join("; ")}; to grant that, add --allow-privileges, or remove these keys, which docker and earlier releases ignore`,
+    `nothing was changed: ${texts.join("; ")}; to grant that, add --allow-privileges; otherwise remove these keys, which docker and earlier versions of tsctl ignore`,
   );
 }
 

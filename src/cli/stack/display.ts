@@ -5,10 +5,18 @@ import type { RolloutServiceState } from "../../rollout/steps.js";
 import type { AppliedChange } from "../../stacks/deploy/create-objects.js";
 import type { Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
+import { printMessage } from "../render/message.js";
 import { Redraw } from "../render/redraw.js";
 import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
-import { fitToScreen, progressText } from "../service/progress/display.js";
+import { wrap } from "../render/wrap.js";
+import { fitToScreen } from "../service/progress/display.js";
+import { shownFailure } from "../service/progress/failure-text.js";
+import type { Terminal } from "../terminal.js";
+import { ProgressLog, stateText } from "./progress-log.js";
+
+/** A line that is too long goes on below the state, unless long names would leave it no room. */
+const MAX_INDENT = 20;
 
 export class StackDisplay {
   /** The changes that were applied so far, in order. */
@@ -23,10 +31,12 @@ export class StackDisplay {
   readonly #invocation: Invocation;
   readonly #isQuiet: boolean;
   readonly #screen: Redraw | undefined;
-  /** The last line of each service, for outputs that cannot be redrawn. */
-  readonly #lines = new Map<string, string>();
+  readonly #progressLog = new ProgressLog();
+  readonly #uncounted: Terminal;
 
-  constructor(invocation: Invocation, isQuiet: boolean) {
+  /** @param uncounted gets the warnings about a result, which --strict does not count */
+  constructor(invocation: Invocation, isQuiet: boolean, uncounted = invocation.terminal) {
+    this.#uncounted = uncounted;
     this.#invocation = invocation;
     this.#isQuiet = isQuiet;
     this.#screen = invocation.terminal.isScreen && !isQuiet ? new Redraw(invocation.terminal) : undefined;
@@ -61,14 +71,15 @@ export class StackDisplay {
 
   warn(text: string): void {
     this.#screen?.draw([]);
-    printWarnings(this.#invocation.terminal, [text]);
+    printWarnings(this.#invocation.terminal, [shownFailure(text)]);
   }
 
   /** Prints a status message, unless --quiet was given. */
   tell(text: string): void {
     if (this.#isQuiet) return;
     this.#screen?.draw([]);
-    this.#invocation.terminal.writeError(`${visible(text)}\n`);
+    if (text.startsWith("warning: ")) printMessage(this.#uncounted, text);
+    else this.#print(text);
   }
 
   progress(states: readonly RolloutServiceState[]): void {
@@ -88,36 +99,43 @@ export class StackDisplay {
           lines,
           shown.flatMap(({ progress }) => progress?.slots ?? []),
           terminal,
+          " ".repeat(Math.min(width + 3, MAX_INDENT)),
         ),
       );
       return;
     }
-    for (const state of states) {
-      // A service that is merely queued is reported once it has been deployed.
-      if (!state.progress && state.waitsFor.length === 0) continue;
-      const line = stateText(state);
-      // A service that has run all along needs no line.
-      const shouldReport =
-        this.#lines.has(state.name) || !state.progress?.converged || state.progress.schedule !== undefined;
-      if (shouldReport && this.#lines.get(state.name) !== line)
-        terminal.writeError(visible(`${state.name}: ${line}`).concat("\n"));
-      this.#lines.set(state.name, line);
-    }
+    this.#log(states);
+  }
+
+  /** Lets a wait without news show a sign of life. */
+  idle(): void {
+    this.#log(undefined);
+  }
+
+  /** Says that the services go back, so that their last states no longer hold. */
+  beginUndo(stack: string): void {
+    this.tell(`rolling back the stack ${stack}`);
+    this.#log([]);
   }
 
   /** Prints the outcome of the command, below the last state of all services. */
   conclude(text: string): void {
-    if (!this.#isQuiet) this.#invocation.terminal.writeError(`${visible(text)}\n`);
+    if (!this.#isQuiet) this.#print(text);
+  }
+
+  #log(states: readonly RolloutServiceState[] | undefined): void {
+    if (this.#isQuiet || this.#screen) return;
+    for (const line of this.#progressLog.lines(states, this.#invocation.terminal.now())) this.#print(line);
+  }
+
+  #print(text: string): void {
+    const { terminal } = this.#invocation;
+    const lines = terminal.isScreen ? wrap(visible(text), terminal.columns(), "    ") : [visible(text)];
+    terminal.writeError(`${lines.join("\n")}\n`);
   }
 
   /** Ends the output, also after a failure. */
   end(): void {
     if (this.#invocation.settings.format === "json") printJson(this.#invocation, this.changes);
   }
-}
-
-function stateText({ progress, waitsFor }: RolloutServiceState): string {
-  if (!progress) return waitsFor.length === 0 ? "pending" : `waits for ${waitsFor.join(" and ")}`;
-  const reason = progress.converged ? undefined : progress.slots.find((slot) => slot.reason !== "")?.reason;
-  return progressText(progress) + (reason ? ` (${reason})` : "");
 }

@@ -15,7 +15,7 @@ const NAME = /^[a-zA-Z0-9](?:[-_]*[a-zA-Z0-9])*$/;
 export function checkStackName(name: string, source: string): string {
   if (NAME.test(name)) return name;
   throw new UsageError(
-    `${source}: "${name}" is not a valid name: use letters, digits, - and _, with a letter or digit at both ends`,
+    `${source}: "${name}" is not a valid name; use letters, digits, - and _, with a letter or digit at both ends`,
   );
 }
 

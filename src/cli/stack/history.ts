@@ -43,7 +43,7 @@ const showHistory: Action = async (invocation) => {
   const kept = keptReleases(releases);
   const remarks = [
     ...(releases.length === 0
-      ? ['no release yet: the next "tsctl stack deploy" that changes a service makes one']
+      ? ['no release yet: the next "tsctl stack deploy" that changes a service records a release']
       : []),
     ...(releases.find(isGood) !== kept[0] ? [`releases before ${kept[0]!.number} cannot be restored any more`] : []),
     ...kept.flatMap((release) => remarksOn(release, obstacles[release.number])),
@@ -73,7 +73,7 @@ function remarksOn(release: Release, obstacle: string | undefined): readonly str
     lostVolumes.length > 0 && `has lost its data: volume ${lostVolumes.join(", ")} was removed`,
     doubt === Doubt.BROKEN && "did not converge",
     origin?.filesCommit &&
-      `was deployed from commit ${origin.filesCommit.slice(0, SHORT_COMMIT)} without --build, and has earlier images`,
+      `was deployed from commit ${origin.filesCommit.slice(0, SHORT_COMMIT)} without --build, so its images are older than that commit`,
     ...(origin?.unapplied ?? []).map((one) => `has changed only images, and did not apply ${unappliedText(one)}`),
   ].flatMap((text) => (text ? `release ${number} ${text}` : []));
 }

@@ -12,7 +12,8 @@ import type { StackDisplay } from "./display.js";
 
 /** The settings of a deployment of held services. */
 export const ENDING_HOLDS = { endsHolds: true, rollsBack: false, isDefaultUndo: false } as const;
-export const NO_UNDO = "a failure is not rolled back, because the recovered release may be older than what runs";
+export const NO_UNDO =
+  "if this deployment fails, it is not rolled back, because the recovered release may be older than the running services";
 
 /**
  * Checks that a plan may end the holds of its services. The hold of one that is written ends with that write.
@@ -32,7 +33,7 @@ export async function settleHolds(
   if (refusal) throw refusal;
   await endHolds(connection, [], deployment);
   for (const name of [...deployment.writtenNames, ...deployment.keptNames])
-    display.tell(`service ${name} was held since the recovery, and this deployment ends the hold`);
+    display.tell(`service ${name} was on hold since the cluster was recovered, and this deployment ends the hold`);
   return () => endHolds(connection, deployment.keptNames, deployment);
 }
 
@@ -47,9 +48,9 @@ export async function holdWarnings(connection: Connection, plan: StackPlan): Pro
   if (services.length === 0) return [];
   const names = nameList(services.map(({ name }) => name));
   const effect = oldFilesRefusal(services, plan)
-    ? "would be refused, because these files are older than what runs"
-    : "replaces its tasks, which may differ from what this plan compares with";
-  return [`the cluster has held ${names} since it was recovered, and a deployment ${effect}`];
+    ? "would be refused, because these files are older than the running services"
+    : "replaces the running tasks, whose settings may be newer than those that this plan shows";
+  return [`the cluster has kept ${names} on hold since it was recovered; a deployment ${effect}`];
 }
 
 function isOf({ services }: StackPlan): (held: HeldService) => boolean {
@@ -72,11 +73,11 @@ function oldFilesRefusal(held: readonly HeldService[], plan: StackPlan): ClientE
   if (older.length === 0) return undefined;
   const names = older.map(({ name }) => name);
   return new DetailedError(
-    `nothing was changed: these files are older than what runs of ${nameList(names)}`,
+    `nothing was changed: these files are older than the running version of ${nameList(names)}`,
     [
-      `They match the state from which the cluster was recovered, but ${plan.stack} was changed later.`,
-      "Deploy your newest files. Going back to these may undo an allow list or a password.",
+      `The files match the state from which the cluster was recovered, but ${plan.stack} was changed later.`,
+      "Deploy your newest files. Going back to the older files may undo an allow list or a password.",
     ],
-    [["To go back all the same", tsctl("recovery release", ...names)]],
+    [["To go back anyway", tsctl("recovery release", ...names)]],
   );
 }

@@ -59,14 +59,14 @@ async function platformOf(
   const credentials = await findCredentials(invocation, image.domain, false);
   const options = { credentials, engineSocket: engineSocket(terminal.env.DOCKER_HOST), timeoutMs: settings.timeoutMs };
   const facts = await lookUpImage(image, options).catch((error: Error) => {
-    throw new CommandError(`nothing was changed: cannot look up the platforms of ${source}: ${error.message}`);
+    throw new CommandError(`nothing was changed: cannot look up the platforms of ${source}; ${error.message}`);
   });
   const common = ofNodes.filter((one) => runsOn(facts.platforms, readPlatform(one)!));
   if (common.length === 1) return common[0]!;
   const reason =
     common.length === 0
-      ? `has no node for a platform of ${source}: check its platform: and its constraints`
-      : `can run on ${common.join(" and ")}, but --keep-images keeps one platform: choose it with platform:`;
+      ? `has no node that can run ${source}; check the service's platform and its constraints`
+      : `can run on ${common.join(" and ")}, but --keep-images copies only one platform; choose one with the key "platform" in the file`;
   throw new CommandError(`nothing was changed: service ${service.name} ${reason}`);
 }
 
@@ -76,6 +76,6 @@ async function pull({ terminal, flags }: Invocation, source: string, platform: s
     await runDocker(["pull", "--quiet", `--platform=${platform}`, source], { env: terminal.env });
   } catch (error) {
     if (!(error instanceof DockerError)) throw error;
-    throw new CommandError(`nothing was changed: your Docker cannot pull ${source}: ${error.message}`);
+    throw new CommandError(`nothing was changed: your Docker cannot pull ${source}; ${error.message}`);
   }
 }

@@ -125,7 +125,7 @@ export async function readRequest({ terminal, args, ...invocation }: Invocation)
   const files = flags
     .values("--compose-file", nonEmpty)
     .flatMap((text) => text.split(",").filter((file) => file !== ""));
-  if (files.length === 0) throw new UsageError("--compose-file: a Compose file is required: -c compose.yaml");
+  if (files.length === 0) throw new UsageError("--compose-file: a Compose file is required, as in -c compose.yaml");
   const envFile = flags.values("--env-file", nonEmpty);
   const profiles = flags.values("--profile", nonEmpty);
   const readFile = await filesWithInput(files, "--compose-file", terminal);
@@ -262,7 +262,9 @@ async function withKeptImages(
   const notes = images.flatMap(({ service, text, copy }) => {
     if (copy && ((copies && service.resolve) || resolve) !== "always") return [];
     if (copies) return `would copy ${text} to the cluster, and deploy it if it differs`;
-    return copy ? `${text} stays the cluster's copy: --keep-images copies it again` : [];
+    return copy
+      ? `${text} is taken from the cluster's copy, not from its registry; add --keep-images to copy it again`
+      : [];
   });
   const kept = images.filter(({ copy }) => copy);
   return { ...withCopies(own, kept), notes: [...own.notes, ...new Set(notes)] };

@@ -7,12 +7,15 @@ import {
   PROJECT_FILES_LABEL,
   pathOfArchive,
 } from "../../model/stacks/project-files.js";
+import { firstFew } from "../../model/text/format.js";
 import { keepsPause, resumedText, resumes } from "../../operations/jobs/pause-label.js";
 import { handoverText } from "../../rollout/plan/handover-plan.js";
 import type { ServicePlan, StackPlan } from "../../rollout/plan/plan.js";
 import { type FieldChange, replacesTasks } from "../../rollout/plan/service-change.js";
 import { type NewRight, rightsTexts } from "../../stacks/deploy/new-rights.js";
 import { visible } from "../render/table.js";
+
+const MAX_PLANNED_NAMES = 8;
 
 export function upToDateText(stack: string, isImagesOnly: boolean, lostSchemaMigration = false): string {
   if (lostSchemaMigration) return `no service of the stack ${stack} changes, so no migration runs`;
@@ -24,7 +27,7 @@ export function driftLines({ drift, stack }: StackPlan): readonly string[] {
   return drift.map(({ network, option, inCluster, inFile, needsUpgrade }) => {
     const remedy = needsUpgrade
       ? "deploy again once all managers are upgraded"
-      : `to change it, give the network another "name:" too, as in docs/larger-networks.md, or run "tsctl stack rm ${stack}" and deploy again`;
+      : `an existing network cannot be changed; to get a new network, also set another "name:" for it, as in docs/larger-networks.md; or remove the stack with "tsctl stack rm ${stack}", and deploy again`;
     return `network ${network} is not changed: ${option} is ${inCluster}, and the file says ${inFile}; ${remedy}`;
   });
 }
@@ -37,7 +40,8 @@ export function rightsLines(rights: readonly NewRight[]): readonly string[] {
 /** Returns a line for each paused job, which the deployment leaves paused or resumes. */
 export function pauseLines({ services }: StackPlan): readonly string[] {
   return services.flatMap(({ name, live, wanted }) => {
-    if (keepsPause(live?.spec, wanted.spec)) return `job ${name} stays paused: "tsctl job resume ${name}" resumes it`;
+    if (keepsPause(live?.spec, wanted.spec))
+      return `job ${name} stays paused; to resume it, run "tsctl job resume ${name}"`;
     return resumes(live?.spec, wanted.spec) ? resumedText(name) : [];
   });
 }
@@ -62,6 +66,25 @@ export function planText(plan: StackPlan, isPruned: boolean): string {
     ...(isPruned ? plan.orphans.map(({ kind, name }) => `remove ${kind} ${name}`) : []),
   ];
   return lines.map((line) => `${visible(line)}\n`).join("");
+}
+
+/** Says in one line what a deployment is about to do to the services; undefined if it changes none. */
+export function planSummary({ services, orphans }: StackPlan, isPruned: boolean): string | undefined {
+  const having = (action: ServicePlan["action"]): readonly ServicePlan[] =>
+    services.filter((one) => one.action === action);
+  const isRestarted = (one: ServicePlan): boolean => replacesTasks(one.changes) && !startsNoRun(one);
+  const part = (verb: string, names: readonly string[], after = ""): readonly string[] =>
+    names.length > 0 ? [`${verb} ${firstFew(names, MAX_PLANNED_NAMES)}${after}`] : [];
+  const namesOf = (some: readonly ServicePlan[]): readonly string[] => some.map(({ wanted }) => wanted.name);
+  const removed = isPruned ? orphans.flatMap(({ kind, name }) => (kind === "service" ? name : [])) : [];
+  const changes = [
+    ...part("create", namesOf(having("create"))),
+    ...part("update", namesOf(having("update").filter(isRestarted)), " with new tasks"),
+    ...part("update", namesOf(having("update").filter((one) => !isRestarted(one))), " in place"),
+    ...part("remove", removed),
+  ];
+  if (changes.length === 0) return undefined;
+  return `plan: ${[...changes, ...part("keep", namesOf(having("keep")))].join("; ")}`;
 }
 
 function serviceLines(plan: ServicePlan): readonly string[] {

@@ -43,7 +43,7 @@ const removeStacks: Action = async (invocation) => {
       for (const line of staying) display.tell(line);
       for (const line of await leftFiles()) display.warn(line);
       const explanation = detach
-        ? `is in use until the tasks have stopped: "tsctl stack rm ${stack}" removes it then`
+        ? `is in use until the tasks have stopped; to remove it afterwards, run "tsctl stack rm ${stack}"`
         : "is still in use and was not removed";
       for (const { kind, name } of left) display.warn(`${kind} ${name} ${explanation}`);
       isLeft ||= left.length > 0 && !detach;
@@ -51,7 +51,9 @@ const removeStacks: Action = async (invocation) => {
     return failed || isLeft ? ExitCode.failure : ExitCode.success;
   } catch (error) {
     if (!interrupt.signal.aborted) throw error;
-    display.conclude("stopped waiting: the services are removed; run the command again to remove what they used");
+    display.conclude(
+      "stopped waiting: the services are removed; run the command again to remove their networks, secrets and configs",
+    );
     return ExitCode.interrupted;
   } finally {
     restore();

@@ -110,7 +110,7 @@ function showUndone(invocation: Invocation, plan: RollbackPlan): typeof ExitCode
   const { terminal, settings, flags } = invocation;
   if (settings.format === "json") printJson(invocation, flags.dryRun === true ? rollbackJson(plan) : []);
   terminal.writeError(`nothing to change: ${visible(notes.join("; "))}\n`);
-  terminal.writeError(`to roll back all the same, name a release with --to, such as --to ${release.number}\n`);
+  terminal.writeError(`to roll back anyway, name a release with --to, such as --to ${release.number}\n`);
   return ExitCode.success;
 }
 

@@ -18,6 +18,7 @@ import type { AppliedChange } from "../../stacks/deploy/create-objects.js";
 import { CommandError, ExitCode } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
+import { shownFailure, withArticle } from "../service/progress/failure-text.js";
 import { readWaitFlags } from "../service/progress/wait.js";
 import type { StackDisplay } from "./display.js";
 import { causeText, type FailureCause, readCause, showCause } from "./failure/cause.js";
@@ -55,7 +56,7 @@ export async function withCurrentPlan(
       if (outcome !== "outdated") return outcome;
       if (plans === MAX_PLANS)
         throw new CommandError(
-          `other clients keep changing the stack ${stack}: try again when they have finished; ${leftoversText(stack, display)}`,
+          `other clients keep changing the stack ${stack}; try again when they have finished; ${leftoversText(stack, display)}`,
         );
       display.tell(`the stack ${stack} has changed meanwhile: planning again`);
     }
@@ -75,7 +76,7 @@ export async function carryOut(
   const { stack, origin } = plan;
   display.hasBegun = true;
   if (origin?.message && !changesServices(plan))
-    display.tell("no service changes, so there is no release for --message");
+    display.tell("--message is not recorded: no service changes, so there is no new release");
   const interrupt = new AbortController();
   const restore = terminal.onInterrupt(() => interrupt.abort());
   const cancel = new AbortController();
@@ -90,12 +91,13 @@ export async function carryOut(
   const watcher: DeploymentWatcher = {
     ...display.reports(),
     did: (change) => display.did(change as AppliedChange),
+    idle: () => display.idle(),
     now: terminal.now,
     signal: interrupt.signal,
     cancellation: cancel.signal,
     async failed({ failure, state }) {
       cause = await readCause(invocation, connection, failure!);
-      if (state === State.ROLLING_BACK || state === State.ROLLED_BACK) display.tell(`rolling back the stack ${stack}`);
+      if (state === State.ROLLING_BACK || state === State.ROLLED_BACK) display.beginUndo(stack);
     },
   };
   try {
@@ -136,7 +138,7 @@ export function leftoversText(stack: string, { changes }: StackDisplay): string 
 }
 
 function supersededText({ stack, supersededBy }: Deployment): string {
-  return `a newer deployment by ${authorText(supersededBy)} has superseded this one: see "tsctl stack history ${stack}"`;
+  return `a newer deployment by ${authorText(supersededBy)} has superseded this one; to see both, run "tsctl stack history ${stack}"`;
 }
 
 /** Describes the end of a deployment that has not failed by itself. */
@@ -144,7 +146,7 @@ function endText(deployment: Deployment, display: StackDisplay): string {
   const { stack, state, undoFailure, undoNotes } = deployment;
   if (state === State.SUPERSEDED) return supersededText(deployment);
   if (state === State.ROLLED_BACK) return ["the stack was rolled back", ...undoNotes].join("; ");
-  if (undoFailure) return `the stack could not be rolled back: ${undoFailure}`;
+  if (undoFailure) return `the stack could not be rolled back; ${withArticle(shownFailure(undoFailure))}`;
   return `${INTERRUPTED}; ${leftoversText(stack, display)}`;
 }
 
@@ -157,7 +159,7 @@ async function stoppedNote(connection: Connection, { stack, origin, handovers }:
   const advice = origin?.restores
     ? "repeat the rollback, or deploy with --prune"
     : `deploy with --prune to go on, or go back with "tsctl stack rollback ${stack}"`;
-  return `${stopped.length === 1 ? "service" : "services"} ${stopped.map(serviceName).join(", ")} ${stopped.length === 1 ? "stays" : "stay"} stopped: ${advice}`;
+  return `${stopped.length === 1 ? "service" : "services"} ${stopped.map(serviceName).join(", ")} ${stopped.length === 1 ? "stays" : "stay"} stopped; ${advice}`;
 }
 
 /** Reads what runs after a failed deployment. */

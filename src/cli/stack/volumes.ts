@@ -34,13 +34,17 @@ export async function missingExternalVolumes(connection: Connection, stack: Stac
   const listing = await findVolumes(connection, nodes).catch((error: unknown) => {
     if (!refusalOf(error, "docker-leader")) throw error;
   });
-  if (!listing) return [`external volumes are not checked while Docker leads: ${external.join(", ")}`];
+  if (!listing)
+    return [`external volumes are not checked while the leader of the managers runs Docker: ${external.join(", ")}`];
   const { volumes, problems } = listing;
   const known = new Set([...volumes, ...pins.filter(({ hasData }) => hasData)].map(({ name }) => name));
   const where = problems.length === 0 ? "no node has" : "no reachable node has";
   return external
     .filter((name) => !known.has(name))
-    .map((name) => `${where} the external volume ${name}, so it is created empty: "tsctl volume ls" shows the names`);
+    .map(
+      (name) =>
+        `${where} the external volume ${name}, so it is created empty; to see which volumes exist, run "tsctl volume ls"`,
+    );
 }
 
 /** Warns if restoring a backup has undone schema migrations. An older leader cannot tell. */
@@ -105,6 +109,6 @@ function anonymousUse(name: string, services: readonly Service[]): string {
   const mounts = services.flatMap((service) => mountsOf(service.spec).map((mount) => ({ service, ...mount })));
   const used = ANONYMOUS_NAME.test(name) && mounts.find(({ source }) => source === name);
   return used
-    ? `: ${serviceName(used.service)} has its ${used.target} there, which a new container of Compose lacks`
+    ? `: ${serviceName(used.service)} has its ${used.target} there, and a new container of docker compose would not get these files`
     : "";
 }

@@ -24,11 +24,11 @@ export async function withAttachableNetworks(
   const names = shortList(changed);
   if (await canMakeAttachable(connection)) {
     if (!flags.quiet)
-      terminal.writeError(`${visible(`${holder} has Docker's socket, so containers may now join ${names}`)}\n`);
+      terminal.writeError(`${visible(`${holder} mounts Docker's socket, so containers may now join ${names}`)}\n`);
     return stack;
   }
   printWarnings(terminal, [
-    `containers that ${holder} starts cannot join ${names}, since a manager runs an older tswarm: run "tsctl up" again after the upgrade`,
+    `containers that ${holder} starts cannot join ${names}; a manager runs an older tswarm, which cannot make a network attachable; after the upgrade, run "tsctl up"`,
   ]);
   return planAttachable(given, live, false).stack;
 }

@@ -33,8 +33,11 @@ const build: Action = async (given) => {
   const builders = chosen.services.filter((one) => one.build);
   const without = given.args.filter((name) => !builders.some((one) => one.name === name));
   if (without.length > 0 || builders.length === 0) {
-    const subject = without.length > 0 ? `${shortList(without)}, since the files have` : "any service, since there is";
-    printWarnings(terminal, [`nothing is built for ${subject} no build:`]);
+    const subject =
+      without.length > 0
+        ? `${shortList(without)}, since the files give ${without.length > 1 ? "them" : "it"}`
+        : "any service, since there is";
+    printWarnings(terminal, [`nothing is built for ${subject} no build section`]);
   }
   if (builders.length === 0) return ExitCode.success;
   const invocation = { ...given, flags: { ...given.flags, quiet: isQuiet } };
@@ -47,12 +50,15 @@ const build: Action = async (given) => {
   await changePulls(connection, whole.name, new Map(records));
   if (flags.isSet("--push")) {
     const unnamed = builders.flatMap(({ name, buildKey }) => (buildKey === "alone" ? name : []));
-    if (unnamed.length > 0) printWarnings(terminal, [`--push has no effect without image: (${shortList(unnamed)})`]);
+    if (unnamed.length > 0)
+      printWarnings(terminal, [`--push has no effect on services without the key "image": ${shortList(unnamed)}`]);
     for (const image of new Set(builders.filter(({ buildKey }) => buildKey === "named").map(imageOf))) {
       await runDocker(["push", image], { env: terminal.env, ...(!isQuiet && { stdout: STANDARD_ERROR }) }).catch(
         (error: unknown) => {
           if (!(error instanceof DockerError)) throw error;
-          throw new CommandError(`the cluster has ${image}, but its registry does not: ${error.message}`);
+          throw new CommandError(
+            `the push of ${image} to its registry failed; ${error.message}; the cluster has the image`,
+          );
         },
       );
     }

@@ -44,7 +44,7 @@ export const showConfig: Action = async (invocation) => {
     throw new UsageError(
       args.length > 0
         ? `unknown command '${args[0]}', and there is no Compose project here; see tsctl config --help`
-        : 'there is no Compose project here: go to its folder, add -f FILE, or use "tsctl config ls" for swarm configs',
+        : 'there is no Compose project here; go to the project\'s folder, or add -f FILE; to list swarm configs, run "tsctl config ls"',
     );
   }
   const text = readOrRefuse(() => {

@@ -49,6 +49,6 @@ export function apartTexts(
     const move = directory
       ? `"tsctl backup create ${quote(volume)}" and then "tsctl backup restore ${quote(volume)} --to ${nodeName(able)}"`
       : `"tsctl volume move ${volume} --to ${nodeName(able)}"`;
-    return `service ${service.name} has its data in ${directory ?? volume} on node ${nodeName(holders[0]!)}, which ${fact}: ${remedy}, or move the data with ${move}`;
+    return `service ${service.name} has its data in ${directory ?? volume} on node ${nodeName(holders[0]!)}, which ${fact}; ${remedy}; or move the data with ${move}`;
   });
 }

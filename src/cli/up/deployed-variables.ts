@@ -41,7 +41,7 @@ export async function lostWithDotenv(
     const had = environmentNames(deployed.find((one) => nameOf(one) === nameOf(service))?.spec);
     const lost = had.filter((name) => !wanted.includes(name) && isLost(name));
     if (lost.length === 0) return [];
-    return `service ${nameOf(service)} would lose ${shortList(lost)}, which the cluster does not store: run "tsctl env import" in a checkout that has .env, or add --accept-defaults`;
+    return `service ${nameOf(service)} would lose ${shortList(lost)}, which the cluster does not store; to keep the values, run "tsctl env import" in a checkout that has .env; to deploy without them, add --accept-defaults`;
   });
 }
 
@@ -61,7 +61,9 @@ export async function noteDeployment(
     });
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    printWarnings(terminal, [`the cluster has not recorded that the variables are deployed: ${error.message}`]);
+    printWarnings(terminal, [
+      `"tsctl env ls" may still show the variables as waiting for up; the cluster could not record their deployment: ${error.message}`,
+    ]);
   }
 }
 

@@ -20,12 +20,16 @@ const down: Action = async (invocation) => {
   const name = flags.value("--project-name", checkProjectName) ?? (await readProject(invocation)).name;
   const [service] = invocation.args;
   if (service !== undefined)
-    throw new UsageError(`down removes the whole stack: for one service, use "tsctl service rm ${name}_${service}"`);
+    throw new UsageError(
+      `down removes the whole stack, and takes no service; to remove one service, run "tsctl service rm ${name}_${service}"`,
+    );
   const connection = await invocation.connect();
   await refuseHeld(connection, ({ stack }) => stack === name, "nothing was removed");
   // A project is named after its folder, so an unrelated stack may have the same name.
   if (meaningConflict(name, true, await listServices(connection)))
-    throw new CommandError(`the stack ${name} was not made by "tsctl up": "tsctl stack rm ${name}" removes it`);
+    throw new CommandError(
+      `the stack ${name} was not made by "tsctl up"; if you mean that stack, run "tsctl stack rm ${name}"`,
+    );
   if (await undoUnfinished(invocation, name)) return ExitCode.success;
   if ((await findStack(connection, name)).length > 0) return STACK_RM_COMMAND.run({ ...invocation, args: [name] });
   const display = new StackDisplay(invocation, flags.isSet("--quiet"));

@@ -54,13 +54,15 @@ export async function tellOfEditedFiles(invocation: Invocation, stack: string, r
     if (edited.size === 0) return;
     printWarnings(
       terminal,
-      [...edited].map(([name, paths]) => `${name} still has the deployed ${shortList(paths)}, and yours differs`),
+      [...edited].map(([name, paths]) => `${name} still has the deployed ${shortList(paths)}, and your copy differs`),
     );
     const command = upCommand(new FlagReader(invocation.flags), lacking.length > 0 ? files : undefined);
     terminal.writeError(`  To apply your files:  ${visible(command)}\n`);
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    printWarnings(terminal, [`only "tsctl up" applies edited files, and yours were not compared: ${error.message}`]);
+    printWarnings(terminal, [
+      `your files could not be compared with the deployed ones; ${error.message}; only "tsctl up" applies edited files`,
+    ]);
   }
 }
 

@@ -78,9 +78,11 @@ export async function findImages(
       terminal.writeError(`${visible(need)}\nSend your login for ${domain} to the cluster? [y/N] `);
       const { value: answer } = await terminal.input.bytes()[Symbol.asyncIterator]().next();
       if (!/^y(es)?$/i.test(String(answer).trim()))
-        throw new CommandError('nothing was changed: with "tsctl up --keep-images", the nodes need no login');
+        throw new CommandError(
+          'nothing was changed, because the nodes have no login; to deploy without sending your login, run "tsctl up --keep-images"',
+        );
       agreed.add(domain);
-    } else obstacles.push(`${need}: add --with-registry-auth to send yours to the cluster`);
+    } else obstacles.push(`${need}; add --with-registry-auth to send your login to the cluster`);
   }
   const answers = await mapConcurrently(
     looked,

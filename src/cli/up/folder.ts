@@ -48,7 +48,7 @@ export interface ProjectFolder {
 const MEANINGS: Readonly<Record<PathDecision, string>> = {
   follow: "follow it: send it at each deployment, as for configuration or code",
   "copy-once": "copy it once: from then on it is the application's data",
-  "start-empty": "start empty: leave it here",
+  "start-empty": "start empty: send none of these files",
 };
 /** One long path does not push the texts of all others aside. */
 const MAX_ALIGNED = 30;
@@ -121,7 +121,8 @@ function readDecisions(
     for (const name of flags.values(`--${flag}`, nonEmpty)) {
       const path = checkout.real(pathOfName(name, checkout));
       const other = said.get(path) ?? flag;
-      if (other !== flag) throw new UsageError(`--${flag}: ${name} is also given to --${other}: choose one`);
+      if (other !== flag)
+        throw new UsageError(`--${flag}: ${name} is also given to --${other}; choose one of the two flags`);
       said.set(path, flag);
     }
   }
@@ -142,7 +143,7 @@ async function ask(answers: Answers, { name, reason, choices }: PathQuestion): P
 }
 
 function refusalOf({ name, reason, choices }: PathQuestion): string {
-  return `${name} ${reason}: add ${choices.map((one) => `--${one} ${quote(name)}`).join(" or ")}`;
+  return `${name} ${reason}; add ${choices.map((one) => `--${one} ${quote(name)}`).join(" or ")}`;
 }
 
 function pathsText(lines: readonly PathLine[]): string {

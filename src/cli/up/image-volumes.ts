@@ -26,7 +26,7 @@ export async function refuseReplacement(
   if (lost.length === 0) return;
   throw new Refusal([
     ...lost,
-    'save what you need with "tsctl cp", list each path under volumes: to keep it from then on, and add --drop-image-volumes',
+    'first save the files that you need with "tsctl cp"; to keep such files in future, mount a volume at each path; then add --drop-image-volumes',
   ]);
 }
 

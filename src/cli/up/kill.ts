@@ -33,7 +33,9 @@ const kill: Action = async (invocation) => {
   const signal = flags.value("--signal", parseSignal);
   // After Compose's plain kill the containers stay down, and a script may rely on that to touch their data.
   if (!signal)
-    throw new UsageError('a killed task is replaced: use "tsctl stop SERVICE" to keep it down, or add -s SIGKILL');
+    throw new UsageError(
+      'kill needs a signal, because the cluster replaces a killed task at once; to kill the tasks anyway, add -s SIGKILL; to keep a service down, run "tsctl stop SERVICE"',
+    );
   const { stack, connection, services, named } = await openOwnProject(invocation, 'use "tsctl exec TASK kill -HUP 1"');
   const running = (await listTasks(connection, { labels: { [STACK_LABEL]: stack } })).filter(
     (task) => isRunning(task) && isWanted(task),
@@ -43,9 +45,15 @@ const kill: Action = async (invocation) => {
     tasks: running.filter(({ serviceId }) => serviceId === one.live?.id),
   }));
   const idle = chosen.find(({ tasks }) => tasks.length === 0);
-  if (idle && named.length > 0) throw new CommandError(`service ${idle.name} has no running task: see "tsctl ps -a"`);
+  if (idle && named.length > 0)
+    throw new CommandError(
+      `service ${idle.name} has no running task; to see the tasks that have ended, run "tsctl ps -a"`,
+    );
   const tasks = chosen.flatMap((one) => one.tasks);
-  if (tasks.length === 0) throw new CommandError(`the project ${stack} has no running task: see "tsctl ps -a"`);
+  if (tasks.length === 0)
+    throw new CommandError(
+      `the project ${stack} has no running task; to see the tasks that have ended, run "tsctl ps -a"`,
+    );
   const ends = ENDING.includes(signal);
   if (ends && !flags.isSet("--drop-image-volumes")) await refuseReplacement(connection, stack, chosen);
   const failures = new Map<string, string>();
@@ -61,7 +69,7 @@ const kill: Action = async (invocation) => {
   printChanged(invocation, reached, "name");
   if (ends && reached.length > 0)
     printWarnings(invocation.terminal, [
-      `a task that ends of ${signal} is replaced: "tsctl stop" keeps a service down`,
+      `the cluster replaces each task that ${signal} ends; to keep a service down, run "tsctl stop SERVICE"`,
     ]);
   if (failures.size > 0) throw new CommandError(`${signal} was not sent to ${shortList([...failures.values()])}`);
 };

@@ -32,11 +32,11 @@ export async function watchLeftFiles(
     const left = kept.filter(({ taskId }) => running.some(({ id }) => id === taskId));
     const now = (left.length > 0 && (await unlessFailed(listServices(connection)))) || [];
     return left.map(({ name, service, target, node }) => {
-      const fact = `service ${service} had files in ${target}, a VOLUME of its image, and its next task starts without them`;
-      const kept = `${fact}. Node ${node} keeps them for a week`;
+      const fact = `service ${service} had files in ${target}, a VOLUME of its image; its next task starts without them`;
+      const kept = `${fact}; the node ${node} keeps the files for a week`;
       if (hasChosenMount(now.find((one) => serviceName(one) === service)?.spec, target))
         return `${kept}, in the volume ${name}`;
-      return `${kept}. While the service runs, "${tsctl("why", service)}" shows how to bring them back`;
+      return `${kept}; to see how to bring them back while the service runs, run "${tsctl("why", service)}"`;
     });
   };
 }

@@ -27,7 +27,9 @@ const logs: Action = async (given) => {
     const { name, live } = named[0]!;
     const tasks = (await listTasks(connection, { serviceIds: [live!.id] })).filter(({ slot }) => slot === index);
     if (tasks.length === 0)
-      throw new CommandError(`service ${name} has no replica ${index}: see "tsctl ps -a ${name}"`);
+      throw new CommandError(
+        `service ${name} has no replica ${index}; to list its replicas, run "tsctl ps -a ${name}"`,
+      );
     const selector = { serviceIds: [], nodeIds: [], taskIds: tasks.map(({ id }) => id) };
     return showLogs(invocation, flags, connection, { selector, tasks });
   }
@@ -38,7 +40,9 @@ const logs: Action = async (given) => {
   const isShown = (one: Service) =>
     named.length > 0 ? named.some(({ live }) => live!.id === one.id) : !hidden.includes(serviceName(one));
   if (!services.some(({ live }) => live && isShown(live)))
-    throw new CommandError("all deployed services have attach: false or an inactive profile: name those to show");
+    throw new CommandError(
+      "there are no logs to show by default; each deployed service has attach: false or an inactive profile; name the services whose logs you want",
+    );
   return showStackLogs(invocation, flags, stack, isShown);
 };
 

@@ -51,12 +51,12 @@ export function lostNodeTexts(
     const waiting = needs.filter(({ nodeId }) => nodeId === node.id);
     const name = nodeName(node) || node.id;
     if (waiting.length === 0) return [];
-    return `${namesOf(waiting)} would wait for node ${name}, which is down: start it, or if it is lost for good, run "${retireCommand(name)}"; --no-wait deploys meanwhile`;
+    return `${namesOf(waiting)} would wait for node ${name}, which is down; start the node, or add --no-wait to deploy without waiting for it; if the node is lost for good, run "${retireCommand(name)}"`;
   });
   const removed = needs.filter(({ nodeId, pin }) => pin && !nodes.some(({ id }) => id === nodeId));
   const ofRemoved = [...groupBy(removed, ({ pin }) => pin!)].map(
     ([{ name, nodeName: node }, waiting]) =>
-      `${namesOf(waiting)} would wait for ${directoryOf(name) ?? `volume ${name}`}, which was on the removed node ${node}: run "tsctl backup restore ${quote(name)}", or start empty with "tsctl volume release ${quote(name)}"`,
+      `${namesOf(waiting)} would wait for ${directoryOf(name) ?? `volume ${name}`}, which was on the removed node ${node}; to get the data back, run "tsctl backup restore ${quote(name)}"; to start without the data, run "tsctl volume release ${quote(name)}"`,
   );
   return [...ofDown, ...ofRemoved];
 }

@@ -16,8 +16,7 @@ import { checkConflicts } from "../../stacks/deploy/preconditions.js";
 import { CommandError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
-import { visible } from "../render/table.js";
-import { wrap } from "../render/wrap.js";
+import { printMessage } from "../render/message.js";
 import { dataApartFromDevices } from "./data-and-devices.js";
 import { lostNodeObstacles } from "./lost-nodes.js";
 
@@ -42,7 +41,7 @@ export async function refuseObstacles(
     ...ofLabels,
     ...privilegeObstacles(plan, nodes),
     ...(await dataApartFromDevices(connection, plan, nodes)),
-    ...rightsTexts(gains).map((text) => `${text}: add --allow-privileges to grant that`),
+    ...rightsTexts(gains).map((text) => `${text}; add --allow-privileges to grant that`),
     ...(await missingBinds(connection, plan)),
   ];
   // An obstacle of the project's paths has better advice for the same data.
@@ -57,7 +56,6 @@ export async function refuseObstacles(
   }
   if (found.length === 0) return plan;
   if (found.length === 1) throw new Refusal(found);
-  const width = terminal.isScreen ? terminal.columns() : Infinity;
-  for (const text of found) terminal.writeError(`${wrap(`- ${visible(text)}`, width).join("\n")}\n`);
+  for (const text of found) printMessage(terminal, text);
   throw new CommandError(`nothing was changed, because of the ${found.length} obstacles above`);
 }

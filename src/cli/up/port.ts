@@ -26,7 +26,7 @@ const showPort: Action = async (invocation) => {
     'use "tsctl service ls"',
   );
   const { name, live } = named[0]!;
-  if (!live) throw new CommandError(`service ${name} is not deployed: "tsctl up ${name}" deploys it`);
+  if (!live) throw new CommandError(`service ${name} is not deployed; to deploy it, run "tsctl up ${name}"`);
   const [tasks, nodes] = await Promise.all([listTasks(connection, { serviceIds: [live.id] }), listNodes(connection)]);
   const task = bestTask(
     tasks.filter((one) => isRunning(one) && (!index || one.slot === index)),
@@ -34,7 +34,7 @@ const showPort: Action = async (invocation) => {
   );
   if (!task)
     throw new CommandError(
-      `service ${name} has no running ${index ? `replica ${index}` : "task"}: see "tsctl ps -a ${name}"`,
+      `service ${name} has no running ${index ? `replica ${index}` : "task"}; to see its tasks, run "tsctl ps -a ${name}"`,
     );
   // The node chooses the number of a port in host mode that the file leaves open.
   const ports = [...servicePorts(live), ...(task.status?.portStatus?.ports ?? [])].filter(
@@ -45,7 +45,7 @@ const showPort: Action = async (invocation) => {
   if (!port || !address) {
     const others = [...new Set(formatTaskPorts(task, ports))].join(", ");
     throw new CommandError(
-      `service ${name} does not publish port ${target}/${protocol}${others && `: it has ${others}`}`,
+      `service ${name} does not publish port ${target}/${protocol}${others && `; it publishes ${others}`}`,
     );
   }
   if (invocation.settings.format === "json") printJson(invocation, { address, port: port.publishedPort });

@@ -12,7 +12,7 @@ export async function readProject(invocation: Invocation): Promise<ComposeProjec
   const project = await searchProject(invocation);
   if (project) return project;
   throw new UsageError(
-    `there is no compose.yaml or docker-compose.yml in ${invocation.flags.projectDirectory ?? "this folder"} or above it: go to the project's folder, or use --file`,
+    `there is no compose.yaml or docker-compose.yml in ${invocation.flags.projectDirectory ?? "this folder"} or above it; go to the project's folder, or use --file`,
   );
 }
 

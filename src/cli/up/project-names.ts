@@ -44,7 +44,9 @@ export async function nameInProject(
 /** A project is named after its folder, so an unrelated stack may have the same name. @throws UsageError */
 export async function checkOwnStack(connection: Connection, stack: string): Promise<void> {
   if (meaningConflict(stack, true, await listServices(connection, { labels: { [STACK_LABEL]: stack } })))
-    throw new UsageError(`the stack ${stack} was not made by "tsctl up": name it, if you mean that stack`);
+    throw new UsageError(
+      `the stack ${stack} was not made by "tsctl up"; if you mean that stack, give its name as an argument`,
+    );
 }
 
 const findService: Finder = async (search, argument) => {

@@ -26,7 +26,7 @@ import { searchProject } from "./project-flags.js";
 import { runningUnderCompose } from "./takeover.js";
 
 export const UNFINISHED_TAKEOVER =
-  'the takeover from docker compose is unfinished: "tsctl up" continues it, and "tsctl down" undoes it';
+  'the takeover from docker compose is unfinished; to continue the takeover, run "tsctl up"; to undo it, run "tsctl down"';
 
 export interface ProjectService {
   /** The name in the files, without the stack's prefix. */
@@ -62,8 +62,11 @@ export async function openProject(invocation: Invocation, advice: string): Promi
   const { COMPOSE_PROJECT_NAME: variable } = invocation.terminal.env;
   const stack =
     project?.name ?? flags.value("--project-name", checkProjectName) ?? (variable && checkProjectName(variable));
-  if (!stack) throw new UsageError(`there is no Compose project here: go to its folder, add -p NAME, or ${advice}`);
-  if (!project) flags.refuse(["--profile"], "needs the project's files: go to its folder, or use --file");
+  if (!stack)
+    throw new UsageError(
+      `there is no Compose project here; go to the project's folder, or add -p NAME; outside a project, ${advice}`,
+    );
+  if (!project) flags.refuse(["--profile"], "needs the project's files; go to the project's folder, or use --file");
   const connection = await invocation.connect();
   const inStack = await listServices(connection, { labels: { [STACK_LABEL]: stack } });
   const underCompose = inStack.length === 0 ? await runningUnderCompose(connection, stack) : undefined;
@@ -91,7 +94,7 @@ export async function openProject(invocation: Invocation, advice: string): Promi
       services.find(({ name }) => name === argument) ??
       services.find(({ live }) => live && serviceName(live) === argument);
     if (found) return found;
-    const others = services.length > 0 ? `: it has ${shortList(services.map(({ name }) => name))}` : "";
+    const others = services.length > 0 ? `; its services are ${shortList(services.map(({ name }) => name))}` : "";
     throw new UsageError(`the project ${stack} has no service ${argument}${others}`);
   });
   return { stack, connection, hasFiles: project !== undefined, services, named };
@@ -120,7 +123,7 @@ export async function openOwnProject(invocation: Invocation, advice: string): Pr
   const deployed = services.flatMap(({ live }) => live ?? []);
   // A project is named after its folder, so an unrelated stack may have the same name.
   if (meaningConflict(stack, true, deployed))
-    throw new CommandError(`the stack ${stack} was not made by "tsctl up": ${advice}`);
+    throw new CommandError(`the stack ${stack} was not made by "tsctl up"; for such a stack, ${advice}`);
   if (!hasFiles && services.length > 1)
     printWarnings(invocation.terminal, ["without the project's files, depends_on has no effect"]);
   return { ...project, services: inStartOrder(services) };
@@ -137,7 +140,7 @@ export function selectWithRelated(
 }
 
 export function notDeployedText(stack: string): string {
-  return `the project ${stack} is not deployed in this cluster: "tsctl up" deploys it`;
+  return `the project ${stack} is not deployed in this cluster; to deploy it, run "tsctl up"`;
 }
 
 function dependenciesOf(written: Field | undefined, owner: string | undefined): readonly Dependency[] {

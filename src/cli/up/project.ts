@@ -74,8 +74,8 @@ export function findProject(search: ProjectSearch): ComposeProject | undefined {
 
 /** @throws UsageError */
 export function checkProjectName(name: string): string {
-  const remedy = "choose another with --project-name";
-  if (name !== name.toLowerCase()) throw new UsageError(`the project's name "${name}" has capital letters: ${remedy}`);
+  const remedy = "choose another name with --project-name";
+  if (name !== name.toLowerCase()) throw new UsageError(`the project's name "${name}" has capital letters; ${remedy}`);
   return checkStackName(name, "--project-name");
 }
 

@@ -132,7 +132,9 @@ const ps: Action = async (invocation) => {
   const isHeld = (await unlessFailed(readRecovery(connection)))?.services.some((one) => one.stack === stack);
   const remarks = [
     ...(isHeld
-      ? [`${stack} is held since the cluster was recovered, so its nodes may run other tasks: see "tsctl why"`]
+      ? [
+          `${stack} is on hold since the cluster was recovered, so its nodes may run other tasks than these: see "tsctl why"`,
+        ]
       : []),
     ...(isHeld || services.some(({ live }) => live) ? [] : [notDeployedText(stack)]),
     ...(stopped.length > 0 ? [`stopped until "tsctl start": ${stopped.join(", ")}`] : []),

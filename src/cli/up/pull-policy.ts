@@ -77,11 +77,13 @@ export async function withPulls(
   await mapConcurrently(steps, SERVICES_AT_ONCE, async ({ use, record, find, change }) => {
     const { service, text, running } = use;
     const { found, problem, auth } = logins.answers.find((one) => one.use.service.name === service.name) ?? {};
-    const failure = `service ${service.name}: cannot look up ${text}: ${problem}`;
+    const failure = `service ${service.name}: cannot look up ${text}; ${problem}`;
     if (find === "newest" && !found && logins.obstacles.length === 0) {
       if (pull === "always") obstacles.push(failure);
       else if (running)
-        warnings.push(`${failure}; it ${change?.pulled ? "gets the image of the last pull" : "keeps its image"}`);
+        warnings.push(
+          `${failure}; the service ${change?.pulled ? "gets the image of the last pull" : "keeps its image"}`,
+        );
     }
     const onNodes = find === "nodes" ? await findOnNodes(invocation, connection, use, obstacles) : undefined;
     // An image that was resolved while checking the login is passed on, which saves a second look-up.
@@ -138,8 +140,13 @@ async function findOnNodes(
   const image = (await check(use.text))?.heldAs || use.text;
   const lacking = (await check(image))?.lacking;
   const subject = `service ${use.service.name}: --pull never`;
-  if (!lacking) obstacles.push(`${subject} needs full access, and newer managers: run "tsctl upgrade"`);
+  if (!lacking)
+    obstacles.push(
+      `${subject} needs full access, and managers with a newer tswarm; to upgrade them, run "tsctl upgrade"`,
+    );
   else if (lacking.length > 0)
-    obstacles.push(`${subject}, but ${use.text} is missing on ${shortList(lacking)}: leave the flag out`);
+    obstacles.push(
+      `${subject} cannot work, because ${use.text} is missing on ${shortList(lacking)}; leave the flag out`,
+    );
   return image.includes("@") ? { resolve: "always", pulled: { image, platforms: [] } } : undefined;
 }

@@ -70,7 +70,12 @@ const pull: Action = async (invocation) => {
       let pulled: PinnedImage | undefined;
       if (copied) pulled = (await copyImages(invocation, connection, [copied], "always"))[0]!.copy;
       if (result) pulled = await fetchImage(invocation, connection, whole, nodes, result, (note) => tell(use, note));
-      tell(use, pulled ? `pulled ${shortReference(pulled.image)}` : `the next up deploys the last push of ${text}`);
+      tell(
+        use,
+        pulled
+          ? `pulled ${shortReference(pulled.image)}`
+          : `the next "tsctl up" deploys ${text} as it was last pushed to the cluster`,
+      );
       if (!running) return;
       const next = { replaces: running.image, pulled };
       records.set(nameOf(service), () => ({
@@ -91,7 +96,10 @@ const pull: Action = async (invocation) => {
   const others = newer.filter((one) => !built.includes(one));
   if (others.length > 0 && !flags.isSet("--quiet"))
     terminal.writeError(`"tsctl up" deploys the new images of ${visible(names(others))}\n`);
-  if (built.length > 0) printWarnings(terminal, [`up builds ${names(built)} instead, unless you add --no-build`]);
+  if (built.length > 0)
+    printWarnings(terminal, [
+      `"tsctl up" would build ${names(built)}, and not use the pulled image; to deploy the pulled image, run "tsctl up --no-build"`,
+    ]);
   if (failures.length === 1 && !ignoresFailures) throw new CommandError(failures[0]!);
   printWarnings(terminal, failures);
   if (failures.length === 0 || ignoresFailures) return ExitCode.success;
@@ -106,7 +114,7 @@ function reasonToSkip(use: ImageUse, flag: string | undefined, ignoresBuildable:
   if (policy === "never") return "it has pull_policy: never";
   // As in Compose, `latest` is pulled whatever the policy is.
   const isPresent = (flag ?? policy) === "missing" && running && parseImage(text)?.tag !== "latest";
-  return isPresent ? "it has its image" : undefined;
+  return isPresent ? "its image is already there" : undefined;
 }
 
 /** Has the nodes that run a service pull its images, or else the node that the scheduler would choose. @throws ClientError */
@@ -140,7 +148,7 @@ async function fetchImage(
   } catch (error) {
     if (!late.aborted) throw error;
   }
-  if (late.aborted) throw new ClientError(`${use.text} has not arrived within ${waitTimeoutMs! / 1000} s`);
+  if (late.aborted) throw new ClientError(`${use.text} was not pulled within ${waitTimeoutMs! / 1000} s`);
   return found;
 }
 

@@ -184,13 +184,13 @@ function refusal(all: readonly (ValueSource & ReplacedValue)[], directory: strin
     const when = new Date(timestampMs(time)).toISOString().slice(0, 16).replace("T", " ");
     return `The ${kind} ${name} in ${relative(directory, path)} was replaced${author && ` by ${author}`} at ${when} UTC.`;
   });
-  const [what, which] = found.length > 1 ? ["values", "ones"] : ["value", "one"];
+  const what = found.length > 1 ? "values" : "value";
   return new DetailedError(
     `nothing was changed: this checkout has ${found.length > 1 ? "" : "an "}outdated ${what} of ${names}`,
     [
       ...details,
       `Put the current ${what} into this checkout.`,
-      `If you mean to bring back the old ${which}, add ${FLAG}.`,
+      `If you mean to bring back the old ${what}, add ${FLAG}.`,
     ],
   );
 }

@@ -112,7 +112,7 @@ function addedText(name: string, added: readonly Mount[]): string {
   const paths = added.map(({ target }) => target).join(", ");
   const lines = [
     ...added.map(({ target, source }) => `${name}: the image's VOLUME ${target} becomes the volume ${source}`),
-    `  That keeps ${name} on one node. If the files do not matter, avoid it with`,
+    `  That keeps ${name} on one node. If the files do not matter, avoid that with`,
     `  "tmpfs: [${paths}]".`,
   ];
   return lines.map((line) => `${visible(line)}\n`).join("");
@@ -124,5 +124,5 @@ function unknownTexts({ wanted }: ServicePlan, why: Unknown, isDryRun: boolean):
   if (why === "no-engine") return [];
   if (why === "unpulled" && isDryRun) return [`${fact} until a node has pulled it`];
   const reason = why === "older" ? "its nodes run an older tswarm" : "no node has the image";
-  return [`${fact}, because ${reason}: list the paths with its data under volumes:`];
+  return [`${fact}, because ${reason}; if the service stores data, mount a volume at each path with data`];
 }

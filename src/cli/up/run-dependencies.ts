@@ -47,7 +47,7 @@ export async function startDependencies(
     const idle = planned.services.find((other) => other.name === name);
     const { dependsOn } = one;
     if (idle) return { ...idle, dependsOn, spec: idle.spec ?? (present && retrySpec(present, idle)) };
-    if (!present) throw new CommandError(`service ${name} was removed meanwhile: run the command again`);
+    if (!present) throw new CommandError(`service ${name} was removed meanwhile; run the command again`);
     return { ...PlannedService.fromPartial({ name, key: one.name }), before: present.service };
   });
   // Without `detach` the rollout would wait until all have converged, which is more than a condition asks for.
@@ -59,7 +59,7 @@ export async function startDependencies(
   } catch (error) {
     if (!(error instanceof RolloutError)) throw error;
     const reason = await explainFailure(invocation, connection, failureOf(error));
-    throw new CommandError(`${reason}; the command was not run, and --no-deps runs it without ${error.service}`);
+    throw new CommandError(`${reason}; the command was not run; to run it without ${error.service}, add --no-deps`);
   }
   return outcome;
 }
@@ -88,7 +88,7 @@ async function untilConditionsHold(
       if (hasWaited || awaited.length > 0) display.progress(shown);
       return awaited.length === 0 || undefined;
     },
-    (time) => `the command was not run: it has waited ${time} for ${awaited.join(" and ")}`,
+    (time) => `the command was not run; tsctl has waited ${time} for ${awaited.join(" and ")}`,
   );
   for (const reason of applied.toleratedFailures.values()) display.warn(reason);
 }

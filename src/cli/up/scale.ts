@@ -17,12 +17,13 @@ export function withScales(stack: Stack, flags: FlagReader): Stack {
     const service = stack.services.find((one) => one.name === name);
     const error = (reason: string) => new UsageError(`--scale ${argument}: ${reason}`);
     if (!service) throw error(`this command deploys only ${shortList(stack.services.map((one) => one.name))}`);
-    if (service.spec.mode?.$case !== "replicated") throw error(`${name} is global or a job: change deploy in the file`);
+    if (service.spec.mode?.$case !== "replicated")
+      throw error(`${name} is global or a job, which --scale cannot change; change its deploy section in the file`);
     // The name of such a volume has the slot only if the file asks for several replicas.
     const ofFirst = mountsOf(service.spec).find(({ source }) => source.startsWith(`${nameOf(service)}.1--`));
     if (ofFirst && replicas > 1) {
-      const remedy = `to give each its own, put "scale: ${replicas}" into the file`;
-      throw error(`the replicas would share the volume at ${ofFirst.target}: ${remedy}`);
+      const remedy = `to give each replica its own volume, put "scale: ${replicas}" into the file`;
+      throw error(`the replicas would share the volume at ${ofFirst.target}; ${remedy}`);
     }
     if ((wanted.get(sandboxOf(service)) ?? replicas) !== replicas)
       throw error("services that share a network by network_mode need the same number of replicas");

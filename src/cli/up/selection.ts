@@ -23,7 +23,7 @@ export function withProfilesOf(names: readonly string[], project: ComposeProject
     const service = services.get(name);
     if (!service)
       throw new UsageError(
-        `the project ${project.name} has no service ${name}: it has ${shortList([...services.keys()])}`,
+        `the project ${project.name} has no service ${name}; its services are ${shortList([...services.keys()])}`,
       );
     return service.get("profiles")?.texts("orOne") ?? [];
   });
@@ -64,7 +64,9 @@ export function withScaledToZero({ args, terminal }: Invocation, stack: Stack, l
   const services = stack.services.map((one) => {
     if (one.hasReplicas || one.spec.mode?.$case !== "replicated" || !idle.includes(nameOf(one))) return one;
     if (args.includes(one.name)) return { ...one, hasReplicas: true };
-    printWarnings(terminal, [`service ${one.name} was scaled to 0, and stays so: "tsctl up ${one.name}" starts it`]);
+    printWarnings(terminal, [
+      `service ${one.name} was scaled to 0, and is not started; to start it, run "tsctl up ${one.name}"`,
+    ]);
     return one;
   });
   return { ...stack, services };

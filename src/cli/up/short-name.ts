@@ -35,7 +35,9 @@ export class ShortNames {
     this.#project ??= this.#find().catch((error: unknown) => {
       if (!(error instanceof ClientError)) throw error;
       if (!this.options.isQuiet)
-        printWarnings(this.caller.terminal, [`short names do not work here: ${error.message}`]);
+        printWarnings(this.caller.terminal, [
+          `names of services need the project's prefix here, because the project cannot be read; ${error.message}`,
+        ]);
       return undefined;
     });
     const project = await this.#project;
@@ -48,7 +50,8 @@ export class ShortNames {
     const project = await this.#find().catch((error: unknown) => {
       throw error instanceof ClientError ? new UsageError(error.message) : error;
     });
-    if (!project) throw new UsageError("missing required argument 'stack': name it, or go to its project's folder");
+    if (!project)
+      throw new UsageError("missing required argument 'stack'; name the stack, or go to its project's folder");
     if (willChange) await (await import("./project-names.js")).checkOwnStack(await this.caller.connect(), project.name);
     return project.name;
   }

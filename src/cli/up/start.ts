@@ -62,20 +62,25 @@ const OTHER_COMMANDS: Readonly<Record<Verb, string>> = {
 
 function decide(verb: Verb, one: ProjectService, view: ServiceView | undefined, isNamed: boolean): StartDecision {
   const { name, written } = one;
-  if (!view) return { reason: `service ${name} is not deployed: "tsctl up ${name}" deploys it` };
+  if (!view) return { reason: `service ${name} is not deployed; to deploy it, run "tsctl up ${name}"` };
   const spec = view.service.spec!;
-  if (isStopped(spec)) return { reason: `a deployment has stopped service ${name} for its successor: use "tsctl up"` };
+  if (isStopped(spec))
+    return {
+      reason: `service ${name} was stopped, because an unfinished deployment replaces it with another service; to finish that deployment, run "tsctl up"`,
+    };
   if (isStoppedByUser(spec)) return { spec: withoutStop(spec) };
   if (isScheduled(view.service)) {
     const job = serviceName(view.service);
-    if (isPaused(spec)) return { reason: `job ${name} is paused: use "tsctl job resume ${job}"` };
-    return verb === "restart" && isNamed ? { reason: `job ${name} has a schedule: use "tsctl job run ${job}"` } : {};
+    if (isPaused(spec)) return { reason: `job ${name} is paused; to resume it, run "tsctl job resume ${job}"` };
+    return verb === "restart" && isNamed
+      ? { reason: `job ${name} runs on a schedule; to start a run now, run "tsctl job run ${job}"` }
+      : {};
   }
   if (isScaledToZero(spec)) {
     const mode = written && readMode(written).mode;
     const replicas = mode?.$case === "replicated" ? mode.value.replicas : 1;
     if (isNamed) return { spec: { ...spec, mode: { $case: "replicated", value: { replicas: replicas || 1 } } } };
-    return replicas === 0 ? {} : { reason: `service ${name} was scaled to 0: "tsctl start ${name}" starts it` };
+    return replicas === 0 ? {} : { reason: `service ${name} was scaled to 0; to start it, run "tsctl start ${name}"` };
   }
   if (isFinished(view) && !isNamed) return {};
   const runs = view.tasks.some((task) => isWanted(task) && !hasEnded(task));
@@ -121,7 +126,9 @@ async function startServices(invocation: Invocation, verb: Verb): Promise<number
   );
   if (named.length === 0 && left.length > 0) {
     const names = shortList(left.map(({ name }) => name));
-    printWarnings(invocation.terminal, [`no enabled profile or file has ${names}: name a service to start it`]);
+    printWarnings(invocation.terminal, [
+      `not started, since no enabled profile or file has them: ${names}; to start such a service, name it`,
+    ]);
   }
   if (verb === "restart") {
     const replaced = decided.filter(({ spec, live }) => spec && spec.task!.forceUpdate > live!.spec!.task!.forceUpdate);

@@ -60,7 +60,9 @@ const stop: Action = async (invocation) => {
     return ExitCode.success;
   } catch (error) {
     if (!interrupt.signal.aborted) throw error;
-    display.conclude('interrupted, so some services may still run: "tsctl stop" goes on, and "tsctl start" goes back');
+    display.conclude(
+      'interrupted, so some services may still run; "tsctl stop" stops the rest, and "tsctl start" starts the stopped ones again',
+    );
     return ExitCode.interrupted;
   } finally {
     restore();
@@ -134,9 +136,9 @@ function whyNotEnding(
 ): string | undefined {
   const heard = left.filter(({ nodeId }) => !downNodes?.has(nodeId));
   if (heard.length === 0)
-    return `task ${taskName(left[0]!)} may still run, since its node is down: it stops when the node returns`;
+    return `task ${taskName(left[0]!)} may still run, since its node is down; the task stops when the node returns`;
   if (heard.some((task) => waitedMs < stopLimitMs(task, service))) return undefined;
-  return `task ${taskName(heard[0]!)} does not stop: see "tsctl service ps ${serviceName(service)}"`;
+  return `task ${taskName(heard[0]!)} does not stop; to see its state, run "tsctl service ps ${serviceName(service)}"`;
 }
 
 /** Defines `tsctl stop` and its flags. */

@@ -56,7 +56,7 @@ export async function withStoredVariables(
   const withheld = names.filter((name) => !Object.hasOwn(values, name));
   if (deploys && withheld.length > 0) {
     throw new DetailedError(`nothing was changed: this certificate cannot read the variables of ${given.name}`, [
-      "Use full access. With a limited certificate, add --images-only.",
+      "Use a certificate with full access. With a limited certificate, add --images-only.",
     ]);
   }
   if (names.length === 0) return { ...none, version };
@@ -162,7 +162,7 @@ function refuseWithheld(project: ComposeProject, withheld: readonly string[]): v
   const names = withheld.filter((name) => used.includes(name));
   if (names.length === 0) return;
   throw new DetailedError(`nothing was changed: this certificate cannot read the stored value of ${shortList(names)}`, [
-    'A limited certificate gets only the variables that image and build used in the last full "tsctl up".',
+    'A limited certificate can read only the variables that the keys image and build used in the last full "tsctl up".',
     'Run "tsctl up" once with full access, or set the value in the shell.',
   ]);
 }
@@ -172,7 +172,7 @@ function refuseChosenFiles(project: ComposeProject): void {
   const names = variablesChoosingFiles(project);
   if (names.length === 0) return;
   throw new CommandError(
-    `nothing was changed: a stored variable cannot choose the files of include or extends: set ${shortList(names)} in .env or in the shell`,
+    `nothing was changed: a stored variable cannot choose the files of include or extends; set ${shortList(names)} in .env or in the shell`,
   );
 }
 
@@ -194,7 +194,9 @@ function refuseDifferences({ flags }: Invocation, project: ComposeProject, local
     [
       ...(names.length > 5 ? [`All that differ: ${names.join(", ")}.`] : []),
       `To deploy the stored ${values}, remove ${lines} from ${file}.`,
-      ...(isNamed ? [`If ${file} belongs to another copy of the project, store it for that copy, and delete it.`] : []),
+      ...(isNamed
+        ? [`If ${file} belongs to another copy of the project, import the file into that copy, and delete the file.`]
+        : []),
     ],
     [
       ["To see who stored what", tsctl("env ls", ...which)],

@@ -87,7 +87,7 @@ export function aroundTakeover(
     } else if (outcome === ExitCode.success) {
       await finish();
       display.tell(`remove the old containers on ${plan.node} with "docker compose down", without -v`);
-      display.tell(`"docker compose up" fails there until "tsctl down", because tswarm holds the containers' names`);
+      display.tell(`"docker compose up" fails there until "tsctl down", because tswarm now uses the containers' names`);
       display.tell(`the services stay on ${plan.node} until the next "tsctl up"`);
     }
     return outcome;
@@ -129,7 +129,7 @@ async function undo(
     tell: (text) => display.tell(text),
   }).catch((error: unknown) => {
     if (!(error instanceof ClientError)) throw error;
-    const text = `the takeover is not undone: ${error.message}; "tsctl up" continues it, and "tsctl down" undoes it`;
+    const text = `the takeover could not be undone; ${error.message}; to continue the takeover, run "tsctl up"; to try the undo again, run "tsctl down"`;
     throw new CommandError(reason ? `${reason}; ${text}` : text);
   });
 }

@@ -67,13 +67,13 @@ export async function findTakeover(
   const plan = planTakeover(stack, { found, record, isDeployed, pushed });
   if (plan) return { stored, plan, found, stack: plan.stack };
   if (begunOn && problems.length > 0)
-    throw new CommandError(`nothing was changed: the takeover from docker compose cannot go on: ${problems[0]}`);
+    throw new CommandError(`nothing was changed: the takeover from docker compose cannot go on; ${problems[0]}`);
   if (flags.takeOver && !record) {
-    const reason = problems[0] ?? 'compare its name with "docker compose ls", or leave out --take-over';
-    throw new CommandError(`nothing was changed: found no container of the project ${stack.name}: ${reason}`);
+    const reason = problems[0] ?? 'compare the project\'s name with "docker compose ls", or leave out --take-over';
+    throw new CommandError(`nothing was changed: found no container of the project ${stack.name}; ${reason}`);
   }
   if (!record && problems.length > 0)
-    printWarnings(terminal, [`cannot tell whether ${stack.name} runs under docker compose: ${problems[0]}`]);
+    printWarnings(terminal, [`cannot tell whether ${stack.name} runs under docker compose; ${problems[0]}`]);
   return { ...without, found };
 }
 
@@ -81,7 +81,10 @@ export async function findTakeover(
 export async function runningUnderCompose(connection: Connection, project: string): Promise<string | undefined> {
   const { found } = await findContainers(connection, project);
   const node = found.find(({ containers }) => containers.some(({ isRunning }) => isRunning))?.node;
-  return node && `${project} runs under docker compose on node ${node}: use that, or take it over with "tsctl up"`;
+  return (
+    node &&
+    `${project} runs under docker compose on node ${node}; use docker compose there, or take the project over with "tsctl up"`
+  );
 }
 
 export function folderOnNode({ plan }: Takeover): FolderOnNode | undefined {
@@ -124,14 +127,17 @@ export async function withTakeoverObstacles(
   if (!plan) return stack;
   const obstacles = [...(stack.obstacles ?? []), ...strandedData(plan, stack, (await listPins(connection)).pins)];
   obstacles.push(...lostHostnames(plan, stack, await listNodes(connection)));
-  if (args.length > 0) obstacles.push("a takeover replaces all containers: name no service");
-  if (flags.detach) obstacles.push("a takeover must see whether the stack comes up: leave out --no-wait");
+  if (args.length > 0)
+    obstacles.push("a takeover from docker compose replaces all containers; leave out the names of services");
+  if (flags.detach)
+    obstacles.push("a takeover from docker compose must see whether the stack comes up; leave out --no-wait");
   if (flags.resolveImage === "always")
-    obstacles.push("a takeover keeps the containers' images: leave out --resolve-image");
-  if (flags.pull === "always") obstacles.push("a takeover keeps the containers' images: leave out --pull");
+    obstacles.push("a takeover from docker compose keeps the containers' images; leave out --resolve-image");
+  if (flags.pull === "always")
+    obstacles.push("a takeover from docker compose keeps the containers' images; leave out --pull");
   if (!(plan.isBegun || flags.takeOver || flags.dryRun || terminal.input.isTerminal)) {
     obstacles.push(
-      `node ${plan.node} has ${stack.name} under docker compose: add --take-over to replace its containers and keep their data, or choose another --project-name`,
+      `docker compose manages ${stack.name} on node ${plan.node}; add --take-over to replace its containers and keep their data; to deploy a separate copy, choose another --project-name`,
     );
   }
   return { ...stack, obstacles };

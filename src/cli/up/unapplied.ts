@@ -36,7 +36,9 @@ export async function withUnapplied(
   const chosen = args.length > 0 ? stack.services.map(nameOf) : undefined;
   const found = compare(request, { services, networks, configs }, chosen);
   if (found instanceof ClientError) {
-    printWarnings(terminal, [`the other settings were not compared with the running services: ${found.message}`]);
+    printWarnings(terminal, [
+      `the settings other than images were not compared with the running services; ${found.message}`,
+    ]);
     return run;
   }
   if (found.length === 0) return run;

@@ -73,7 +73,7 @@ export const up = async (given: Invocation, own?: RunStages): Promise<number> =>
   // A stack that exists keeps its name, since its volumes have it.
   if (project.linkName && stackServices.length === 0 && !(await findPathsConfig(connection, loaded.name))) {
     throw new CommandError(
-      `this folder was entered through a link, so Compose calls the project ${project.linkName}, and tsctl ${loaded.name}: put COMPOSE_PROJECT_NAME=${project.linkName} into .env, or add --project-name`,
+      `the project's name is ambiguous, because you entered this folder through a symbolic link; Compose calls the project ${project.linkName}, and tsctl calls it ${loaded.name}; put COMPOSE_PROJECT_NAME=${project.linkName} into .env, or add --project-name`,
     );
   }
 
@@ -178,7 +178,9 @@ function asDeployment({ flags, ...invocation }: Invocation): Invocation {
 function warnOfOrphans({ terminal, flags }: Invocation, { orphans }: StackPlan): void {
   const names = orphans.flatMap(({ kind, name }) => (kind === "service" ? name : []));
   if (names.length > 0 && !flags.prune)
-    printWarnings(terminal, [`no longer in the files, and kept without --remove-orphans: ${shortList(names)}`]);
+    printWarnings(terminal, [
+      `these services are no longer in the files, but are kept: ${shortList(names)}; to remove them, add --remove-orphans`,
+    ]);
 }
 
 /** Defines `tsctl up` and its flags. */

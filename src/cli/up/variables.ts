@@ -1,6 +1,11 @@
 /** Loads a project, and refuses it if a variable has lost its value, as when a checkout lacks `.env` and a password. */
+
+import { groupBy } from "../../async/get-or-add.js";
 import { VARIABLES_LABEL } from "../../model/stacks/compose-meaning.js";
+import { choosesProject } from "../../model/stacks/variable-names.js";
+import { tsctl } from "../../model/text/shell-quote.js";
 import type { Connection } from "../../operations/connection.js";
+import { ClientError } from "../../operations/failure.js";
 import { type LiveObjects, nameOf, stackOf } from "../../rollout/plan/live-stack.js";
 import type { Stack } from "../../rollout/stack.js";
 import { loadStack, type StackRequest } from "../../stacks/compose/load.js";
@@ -15,7 +20,9 @@ import {
 } from "../../stacks/deploy/unset-variables.js";
 import { loadWith, VariableUses } from "../../stacks/deploy/variable-uses.js";
 import { readVariableNames, rememberVariableNames, variablesOf } from "../../stacks/project/variable-names.js";
-import { readOrRefuse } from "../stack/files.js";
+import { UsageError } from "../failure.js";
+
+type ProjectRequest = StackRequest & { readonly name: string };
 
 export interface LoadedProject {
   readonly loaded: Stack;
@@ -29,14 +36,32 @@ export interface LoadedProject {
 
 export function lostTexts(changes: readonly UnsetChange[]): readonly string[] {
   return changeTexts(changes, "is no longer set, which would change").map(
-    (text) => `${text}: set it in .env or in the environment, or add --accept-defaults`,
+    (text) => `${text}; set the variable in .env or in the environment, or add --accept-defaults`,
   );
 }
 
+/** Adds the command that stores a value to a message about one of the missing variables. Other messages stay. */
+function withStoringAdvice(message: string, missing: Iterable<string>, project: string): string {
+  const words = new Set(/\bvariables?\b/.test(message) ? message.split(/\W+/) : []);
+  const name = [...missing].find((one) => words.has(one) && !choosesProject(one));
+  return name ? `${message}; to store ${name} in the cluster, run "${tsctl("env set -p", project, name)}"` : message;
+}
+
+/** @throws UsageError */
+function readStack(request: ProjectRequest, uses: VariableUses): Stack {
+  const advised = (message: string): string => withStoringAdvice(message, uses.missing, request.name);
+  try {
+    const stack = loadStack({ ...request, whenUsed: uses.note });
+    return { ...stack, warnings: stack.warnings.map(advised) };
+  } catch (error) {
+    throw error instanceof ClientError ? new UsageError(advised(error.message)) : error;
+  }
+}
+
 /** @param otherNames variables to remember, although the files do not name them @throws UsageError */
-export function loadProject(request: StackRequest, otherNames: readonly string[] = []): LoadedProject {
+export function loadProject(request: ProjectRequest, otherNames: readonly string[] = []): LoadedProject {
   const uses = new VariableUses();
-  const read = readOrRefuse(() => loadStack({ ...request, whenUsed: uses.note }));
+  const read = readStack(request, uses);
   const labels: Record<string, string> = uses.set.size > 0 ? { [VARIABLES_LABEL]: [...uses.set].sort().join() } : {};
   const services = read.services.map((one) => withLabels(one, labels));
   const servicesOf = (live: LiveObjects) => live.services.filter((one) => stackOf(one) === read.name);
@@ -53,7 +78,10 @@ export function loadProject(request: StackRequest, otherNames: readonly string[]
       const added = stack.services.map(nameOf).filter((name) => !had.has(name));
       const remembered = added.length > 0 ? await readVariableNames(connection, stack.name, servicesOf(live)) : [];
       const ofBuilds = lostInImages(request, stack, servicesOf(live));
-      return lostTexts([...own, ...ofBuilds, ...unsetUses(read, added, missing(remembered), load)]);
+      const lost = [...own, ...ofBuilds, ...unsetUses(read, added, missing(remembered), load)];
+      return [...groupBy(lost, ({ variable }) => variable)].flatMap(([variable, its]) =>
+        lostTexts(its).map((text) => withStoringAdvice(text, [variable], read.name)),
+      );
     },
     rememberVariables: (connection, live, forgets) =>
       rememberVariableNames(

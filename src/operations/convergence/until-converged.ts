@@ -34,6 +34,8 @@ export interface ConvergenceOptions extends PollOptions {
   /** Receives the names of nodes by their ids, before the progress in which they are needed. */
   readonly nodeNames?: Map<string, string>;
   onProgress?(progress: Progress): void;
+  /** Gets each state of the service, also the one that ends the wait with a failure. */
+  onView?(seen: ServiceView): void;
 }
 
 /**
@@ -44,7 +46,7 @@ export interface ConvergenceOptions extends PollOptions {
 export async function untilConverged(
   connection: Connection,
   awaited: AwaitedService,
-  { verifyMs, nodeNames = new Map(), onProgress, ...polling }: ConvergenceOptions,
+  { verifyMs, nodeNames = new Map(), onProgress, onView, ...polling }: ConvergenceOptions,
 ): Promise<Progress | undefined> {
   let convergedAtMs: number | undefined;
   const leftMs = () =>
@@ -54,6 +56,7 @@ export async function untilConverged(
   const checks = new RouteCheckWait();
   const attempt = async () => {
     const seen = await view(withFailover(connection, polling), awaited, nodeNames);
+    onView?.(seen);
     const progress = mayFinish(seen.service.spec) ? progressOf(seen) : assess(seen);
     // A task may fail and be replaced between two polls.
     if (attempts.note(seen)) convergedAtMs = undefined;

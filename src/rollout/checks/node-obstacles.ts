@@ -30,7 +30,7 @@ export function privilegeObstacles(plan: StackPlan, nodes: readonly Node[]): rea
     const allowed = allowedNodes(spec, nodes);
     const lack = allowed.length > 0 && lackOfNodes(spec, allowed);
     if (!lack || (live?.spec && lackOfNodes(live.spec, allowedNodes(live.spec, nodes)) === lack)) return [];
-    return `service ${name}: no node${allowed.length < nodes.length ? " within its constraints" : ""} ${lack}`;
+    return `service ${name} cannot run, because no node${allowed.length < nodes.length ? " within its constraints" : ""} ${lack}`;
   });
 }
 
@@ -40,7 +40,7 @@ export function constraintObstacles(plan: StackPlan, nodes: readonly Node[]): re
     const constraints = spec.task?.placement?.constraints ?? [];
     const isNew = constraints.some((one) => !live?.spec?.task?.placement?.constraints.includes(one));
     if (!isNew || spec.mode?.$case === "global" || allowedNodes(spec, nodes).length > 0) return [];
-    return `service ${name}: no node meets its constraints (${constraints.join(", ")})`;
+    return `service ${name} cannot run, because no node meets its constraints (${constraints.join(", ")})`;
   });
 }
 
@@ -48,7 +48,7 @@ export function constraintObstacles(plan: StackPlan, nodes: readonly Node[]): re
 export function lackOfNodes({ task }: ServiceSpec, nodes: readonly Node[]): string | undefined {
   const access = hostAccessOf({ ...Task.fromPartial({}), spec: task });
   if (access && nodes.every(({ description }) => deniesHostAccess(description)))
-    return `allows ${access}: remove that from the service, or start tswarmd without --no-host-access on a node`;
+    return `allows ${access}; remove that setting from the service, or start tswarmd without --no-host-access on a node`;
   const container = containerOf(task);
   const wanted = wantedPrivileges(readHostPrivileges(container?.labels ?? {}));
   const allows = ({ description }: Node) =>
@@ -57,11 +57,11 @@ export function lackOfNodes({ task }: ServiceSpec, nodes: readonly Node[]): stri
     );
   const allowing = nodes.filter(allows);
   if (allowing.length === 0)
-    return `allows ${wanted.join(" and ")}: remove that from the service, or start tswarmd with --allow ${wanted.join(",")} on a node`;
+    return `allows ${wanted.join(" and ")}; remove that setting from the service, or start tswarmd with --allow ${wanted.join(",")} on a node`;
   const devices = container ? neededDevices(container) : [];
   const lacked = allowing.map(({ description }) => devices.find((path) => !hasDevice(description, path)));
   if (lacked.includes(undefined)) return undefined;
-  return `has the device ${lacked[0]} and allows it: correct the path, or connect it and wait 20 s until the node reports it`;
+  return `has the device ${lacked[0]} and allows it; correct the path, or connect the device and wait 20 s until the node reports it`;
 }
 
 /** Names the new bind mounts whose sources all possible nodes say they lack. A node that does not answer may have any. */
@@ -85,7 +85,7 @@ export async function missingBinds(connection: Connection, plan: StackPlan): Pro
   const missing = new Map(await Promise.all([...new Set(questions.flatMap(({ on }) => on))].map(ask)));
   return questions
     .filter(({ on, path }) => on.every((node) => missing.get(node)?.includes(path)))
-    .map(({ name, path }) => `service ${name} mounts ${path}, which none of its nodes has: create it there`);
+    .map(({ name, path }) => `service ${name} mounts ${path}, which none of its nodes has; create the path on a node`);
 }
 
 /** Leaves out what the engine, a restore or another service may still create. */

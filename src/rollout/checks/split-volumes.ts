@@ -38,14 +38,15 @@ export function findSplits(
     const who = `${services.length > 1 ? "one of the services" : "service"} ${services.join(", ")}`;
     return {
       services,
-      warning: `${who} would wait for volumes that are on different nodes: ${remedy(set, filled, nodes)}`,
+      warning: `${who} would wait for volumes that are on different nodes; ${remedy(set, filled, nodes)}`,
     };
   });
 }
 
 function remedy(set: JoinedVolumes, filled: readonly VolumePin[], nodes: readonly Node[]): string {
   const budgetMembers = joinedMembers(set);
-  if (budgetMembers) return `the members of ${budgetMembers} stay apart, so mount the volumes of only one`;
+  if (budgetMembers)
+    return `the members of ${budgetMembers} must run on different nodes, so mount the volumes of only one member`;
   const written = set.slots.flatMap(({ service }) => service.spec?.task?.placement?.constraints ?? []);
   const constraints = attempt(() => parseConstraints(written)) ?? [];
   const awayFrom = ({ id }: Node) => filled.filter(({ nodeId }) => nodeId !== id).map(({ name }) => name);
@@ -56,10 +57,13 @@ function remedy(set: JoinedVolumes, filled: readonly VolumePin[], nodes: readonl
     .filter((node) => nodeMatches(constraints, node))
     .sort((a, b) => cost(a) - cost(b) || nodeName(a).localeCompare(nodeName(b)));
   if (!target)
-    return `no active node meets the constraints of all their services (${[...new Set(written)].join(", ")})`;
+    return `no active node meets the constraints of all services that use these volumes (${[...new Set(written)].join(", ")})`;
   const to = nodeName(target);
   const away = awayFrom(target);
   const moves = away.filter((name) => !directoryOf(name)).map((name) => tsctl("volume move", name, "--to", to));
   const restores = away.filter(directoryOf).map((name) => `for ${directoryOf(name)}, ${movingByRestore(name, to)}`);
-  return [...restores, ...(moves.length > 0 ? [`run "${moves.join(" && ")}"`] : [])].join("; ");
+  return [
+    ...restores,
+    ...(moves.length > 0 ? [`to bring the volumes together, run "${moves.join(" && ")}"`] : []),
+  ].join("; ");
 }

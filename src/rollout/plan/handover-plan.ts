@@ -67,7 +67,7 @@ export function withHandovers(
       const clash = kind === "database" ? `be a second database server on ${takes} beside` : `share ${takes} with`;
       const isRefused = isNew && (kind === "database" || inMesh.map(portText).includes(takes));
       (isRefused ? refusals : warnings).push(
-        `service ${name} would ${clash} ${old}, which is no longer in the files: add --prune to stop and remove ${old}`,
+        `service ${name} would ${clash} ${old}, which is no longer in the files; add --prune to stop and remove ${old}`,
       );
     }
   }
@@ -84,7 +84,7 @@ function leftDataWarnings(old: Service, services: readonly ServicePlan[]): reado
       (one) => !one.live && served(one).some(({ database }) => database === volume.database),
     );
     if (!newService) return [];
-    return `service ${newService.name} does not get the data of ${nameOf(old)}, which stays in ${volumeText(volume.name)}: to rename a database, keep that mount, or mount the volume as an external one`;
+    return `service ${newService.name} does not get the data of ${nameOf(old)}; the data stays in ${volumeText(volume.name)}; to rename a database, keep that mount, or mount the volume as an external one`;
   });
 }
 

@@ -29,13 +29,13 @@ export function asOneShot({ name, spec }: StackService, services: readonly Stack
   const { task } = spec;
   if (awaiting && hasSchedule(spec)) {
     throw new ClientError(
-      `${awaiting.name} waits for ${name} to complete, which no deployment starts: it has a schedule, so remove that or the condition`,
+      `${awaiting.name} waits for ${name} to complete, but no deployment starts ${name}; the service ${name} has a schedule; remove the schedule, or the condition in depends_on`,
     );
   }
   if (!awaiting || !task || isJob(spec)) return spec;
   if (task.restart?.condition === Restart.ANY) {
     throw new ClientError(
-      `${awaiting.name} waits for ${name} to complete, which never happens: its restart condition is any, so use none or on-failure`,
+      `${awaiting.name} waits for ${name} to complete, which never happens; the restart condition of ${name} is any; set the condition to none or on-failure`,
     );
   }
   const restart = task.restart ?? { ...DEFAULT_RESTART, condition: Restart.NONE };

@@ -73,7 +73,7 @@ function isHeld({ state = TaskState.NEW, reason, reasonKind }: SlotProgress): bo
 function pendingText(services: readonly Assessed[]): string {
   for (const { view, progress } of services) {
     const why = whyPending(progress);
-    if (why !== undefined) return `; service ${serviceName(view.service)} does not start either: ${why}`;
+    if (why !== undefined) return `; the service ${serviceName(view.service)} does not start either: ${why}`;
   }
   return "";
 }

@@ -120,7 +120,7 @@ export class ReleaseVerdict {
     if (failing.length === 0) return step && { steps: [step] };
     const notes = failing.map(({ name, progress }) => `waiting for ${name}: ${progress!.slots[0]!.reason}`);
     const timeoutText = (time: string): string =>
-      `the stack ${this.#plan.stack} has not converged within ${time}: ${notes.join("; ")}`;
+      `the stack ${this.#plan.stack} has not converged within ${time}; ${notes.join("; ")}`;
     return { steps: step ? [step] : [], notes, dueMs, timeoutText };
   }
 

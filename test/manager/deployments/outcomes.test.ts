@@ -45,7 +45,7 @@ for (const driver of ["the leader", "tsctl"]) {
     const { stderr } = await run(deploy(migrating("2", "bad"), "--rollback-on-failure"), 1);
     t.regex(
       stderr,
-      /was rolled back\n.*Service shop_migrate stays as it is, since migrations are not undone\.\n {2}Release 1 runs in web\.\n {2}Release 2 runs in migrate\.\n/s,
+      /was rolled back\n.*The service shop_migrate stays as it is, since migrations are not undone\.\n {2}Release 1 runs in web\.\n {2}Release 2 runs in migrate\.\n/s,
     );
     t.deepEqual(images(), ["migrate:2", "web:1"]);
     await run(deploy(migrating("2", "2")));
@@ -67,7 +67,10 @@ for (const driver of ["the leader", "tsctl"]) {
     await shop.settle("web:slow", TaskState.RUNNING);
     const ticks = setInterval(() => shop.cluster.clock.advance(1), 20);
     t.teardown(() => clearInterval(ticks));
-    t.regex((await failed).stderr, /answers 503.*could not be rolled back: .* shop_web .* may be migrating its data/s);
+    t.regex(
+      (await failed).stderr,
+      /answers 503.*could not be rolled back\.\n.* shop_web .* may be migrating its data/s,
+    );
     t.deepEqual(shop.images(), ["web:slow"]);
   });
 

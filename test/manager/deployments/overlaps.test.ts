@@ -115,7 +115,10 @@ test("a deployment fails when a drain stops the migration that it waits for", as
   const client = begin(deploy(migrating("slow", "1")));
   await untilBegun("migrate:slow");
   await run("node update --availability drain host1");
-  t.regex((await client.outcome).stderr, /service shop_migrate has lost its node, and is not restarted: deploy again/);
+  t.regex(
+    (await client.outcome).stderr,
+    /service shop_migrate has lost its node, and is not restarted; to start it, deploy again/,
+  );
 });
 
 test("a service that another client has updated meanwhile is not pruned", async (t) => {

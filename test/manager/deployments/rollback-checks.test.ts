@@ -53,7 +53,7 @@ test("a rollback is refused when its volume is missing, or no node meets its con
   disk.clear();
   const { stderr } = await run(ROLLBACK, 1);
   t.regex(stderr, /service shop_db: volume shop_data is missing on node host1, so no task can start/);
-  t.regex(stderr, /service shop_api: no node meets its constraints \(node.labels.ssd==yes\)/);
+  t.regex(stderr, /service shop_api cannot run, because no node meets its constraints \(node.labels.ssd==yes\)/);
   t.deepEqual(images(), ["db:2", "web:2"]);
 });
 
@@ -78,7 +78,7 @@ test("an undo that has paused is a failure, and nothing says that it was rolled 
   const { stderr } = await run(deploy(web("bad"), "--rollback-on-failure"), 1);
   t.regex(
     stderr,
-    /The stack could not be rolled back: the rollback of service shop_web is paused: see "tsctl why shop"\.\n/,
+    /The stack could not be rolled back\.\n {2}The rollback of service shop_web is paused\.\n.*tsctl why shop/s,
   );
   t.deepEqual(states(), ["SUCCEEDED", "FAILED"]);
   const why = (await run("why --timeout 60s shop")).stdout.replace(/\s+/g, " ");

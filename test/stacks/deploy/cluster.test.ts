@@ -125,7 +125,7 @@ services:
     );
     t.is(failed.status, 1);
     t.regex(failed.stderr, /^ {2}The log of shop_api.1 on host1 says:\n {4}no database$/m);
-    t.regex(failed.stderr, /^tsctl: release \d+ of shop failed, and was rolled back\n.*shop_api.*exit \(3\)/m);
+    t.regex(failed.stderr, /^tsctl: release \d+ of shop failed, and was rolled back\n(?:.*\n)?.*shop_api.*exit \(3\)/m);
     t.regex((await stack(cluster, ["diff", ...file, "shop"], env)).stderr, /nothing to change/);
 
     // Of two concurrent deployments the second wins, and the first reports that.

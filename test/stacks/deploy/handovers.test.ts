@@ -84,7 +84,7 @@ test.serial("a predecessor runs until all successors have a node, and the first 
   const before = living();
   const nowhere = { ...WEB, depends_on: ["tool"], deploy: { placement: { constraints: ["node.hostname==none"] } } };
   const { stderr } = await run(deploy({ tool: APP, new: nowhere }), 1);
-  t.regex(stderr, /shop_new cannot start, so shop_old keeps running: .*constraints.*; nothing was changed\n$/);
+  t.regex(stderr, /shop_new cannot start, so shop_old keeps running; .*constraints.*; nothing was changed\n$/);
   t.deepEqual(living(), before);
   keepIn("shop_cache", TaskState.STARTING);
   const waiting = begin(deploy({ cache: { image: "cache" }, new: { ...WEB, depends_on: ["cache"] } }));
@@ -117,7 +117,7 @@ for (const way of ["the new file", "the old file", "a rollback"]) {
     const first = begin(deploy({ new: WEB }));
     await first.untilError("waiting for the tasks of shop_old to end");
     first.signal("SIGINT");
-    t.regex((await first.outcome).stderr, /shop_old stays stopped: deploy with --prune .*"tsctl stack rollback shop"/);
+    t.regex((await first.outcome).stderr, /shop_old stays stopped; deploy with --prune .*"tsctl stack rollback shop"/);
     t.is(service("shop_new"), undefined);
     const name = way === "the new file" ? "new" : "old";
     const second = begin(way === "a rollback" ? `stack rollback --yes ${WAIT} shop` : deploy({ [name]: WEB }));

@@ -75,7 +75,7 @@ test("a service that cannot start does not hide the crash loop of another, and i
   const pending = taskOf(db, 1, TaskState.PENDING, { err: "no suitable node" });
   const beside = (service: Service, ...tasks: readonly Task[]) =>
     new CrashLoops().find([look(plain, failure("a", 3)), look(service, tasks)])?.reason;
-  const both = "task web.1 failed 3 times: exit 1; service db does not start either: ";
+  const both = "task web.1 failed 3 times: exit 1; the service db does not start either: ";
   t.is(beside(db, pending, taskOf(db, 2)), `${both}no suitable node`);
   t.is(beside(job, pending, taskOf(db, 2, TaskState.COMPLETE)), `${both}no suitable node`);
   t.is(beside(inMode({ $case: "global", value: {} })), `${both}it has no task on any node`);

@@ -2,10 +2,11 @@ import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { PREVIOUS_ATTEMPT_PREFIX, type Progress, type SlotProgress } from "../../../operations/convergence/view.js";
 import type { NameOf } from "../../names.js";
 import { Redraw } from "../../render/redraw.js";
-import { visible } from "../../render/table.js";
+import { displayWidth, visible } from "../../render/table.js";
 import { taskState } from "../../render/words.js";
 import { wrap } from "../../render/wrap.js";
 import type { Terminal } from "../../terminal.js";
+import { Milestones, SIGN_OF_LIFE_MS, waitedText } from "./milestones.js";
 
 /** Shows how a service converges. */
 export interface Display {
@@ -66,12 +67,34 @@ function slotName(slot: SlotProgress, serviceName: string, nodeOf: NameOf): stri
   return `${serviceName}.${slot.slot > 0 ? slot.slot : nodeOf(slot.nodeId) || "?"}`;
 }
 
-/** Wraps the lines that explain why a task is held back, which a screen would cut before the commands that help. */
-export function fitToScreen(lines: readonly string[], slots: readonly SlotProgress[], terminal: Terminal): string[] {
+/**
+ * Wraps the lines, which a screen would cut. If there are too few rows for that, it wraps only those that explain why a
+ * task is held back, because they end with the commands that help.
+ */
+export function fitToScreen(
+  lines: readonly string[],
+  slots: readonly SlotProgress[],
+  terminal: Terminal,
+  indent = "  ",
+): string[] {
+  const [cells, rows] = [terminal.columns() - 1, terminal.rows() - 1];
+  const wrapWhole = (line: string): string[] => wrap(line, cells, indent).flatMap((part) => inPieces(part, cells));
+  const all = lines.flatMap(wrapWhole);
+  if (all.length <= rows) return all;
   const reasons = slots.filter(({ isAdvice }) => isAdvice).map(({ reason }) => visible(reason));
   const isHeldBack = (line: string) => reasons.some((reason) => line.includes(reason));
-  const wrapped = lines.flatMap((line) => (isHeldBack(line) ? wrap(line, terminal.columns() - 1) : line));
-  return wrapped.slice(0, Math.max(lines.length, terminal.rows() - 1));
+  return lines.flatMap((line) => (isHeldBack(line) ? wrapWhole(line) : line)).slice(0, Math.max(lines.length, rows));
+}
+
+/** Breaks a word that is longer than a line, such as an image with its digest. */
+function inPieces(line: string, cells: number): string[] {
+  if (displayWidth(line) <= cells) return [line];
+  const pieces = [""];
+  for (const character of line) {
+    if (displayWidth(pieces.at(-1) + character) > cells) pieces.push(character);
+    else pieces[pieces.length - 1] += character;
+  }
+  return pieces;
 }
 
 function screenDisplay(terminal: Terminal, serviceName: string, nodeOf: NameOf): Display {
@@ -87,14 +110,21 @@ function screenDisplay(terminal: Terminal, serviceName: string, nodeOf: NameOf):
 }
 
 function logDisplay(terminal: Terminal, serviceName: string, nodeOf: NameOf): Display {
-  let total = "";
+  const milestones = new Milestones();
+  const beganMs = terminal.now();
+  let lastLineMs = beganMs;
+  const print = (line: string): void => {
+    terminal.writeError(`${line}\n`);
+    lastLineMs = terminal.now();
+  };
   /** For each slot, the reason, the time since when it holds, and whether it was printed. */
   const reasons = new Map<string, { readonly reason: string; readonly sinceMs: number; isPrinted: boolean }>();
   return {
     show(progress) {
-      const now = progressText(progress);
-      if (now !== total) terminal.writeError(`${serviceName}: ${now}\n`);
-      total = now;
+      const total = `${serviceName}: ${progressText(progress)}`;
+      if (milestones.isNew(progress)) print(total);
+      else if (terminal.now() - lastLineMs >= SIGN_OF_LIFE_MS)
+        print(`${waitedText(terminal.now() - beganMs)} for ${total}`);
       for (const slot of progress.slots) {
         if (slot.state === TaskState.RUNNING) reasons.delete(slot.key);
         // A new attempt has begun; if it fails for the same reason, that is not printed again.
@@ -105,7 +135,7 @@ function logDisplay(terminal: Terminal, serviceName: string, nodeOf: NameOf): Di
           reasons.set(slot.key, { reason, sinceMs: terminal.now(), isPrinted: false });
         } else if (!known.isPrinted && terminal.now() - known.sinceMs >= REASON_DELAY_MS) {
           known.isPrinted = true;
-          terminal.writeError(`${slotLine(slot, serviceName, nodeOf)}\n`);
+          print(slotLine(slot, serviceName, nodeOf));
         }
       }
     },

@@ -2,16 +2,18 @@ import type { Command } from "commander";
 import { holdText } from "../../../model/held-services.js";
 import type { Connection } from "../../../operations/connection.js";
 import { type AwaitedService, untilConverged } from "../../../operations/convergence/until-converged.js";
-import { unlessFailed } from "../../../operations/failure.js";
+import { ClientError, unlessFailed } from "../../../operations/failure.js";
 import { heldServices, refuseHeld } from "../../../operations/recovery.js";
 import { CommandError, ExitCode } from "../../failure.js";
 import { FlagReader } from "../../flag-reader.js";
 import type { Invocation } from "../../invocation.js";
+import { printMessage } from "../../render/message.js";
 import { visible } from "../../render/table.js";
 import { printWarnings } from "../../render/warnings.js";
 import { durationMs, parseDuration } from "../../values/duration.js";
 import { nextRunText } from "../schedule-text.js";
 import { progressDisplay, silentDisplay } from "./display.js";
+import { FailedUpdate } from "./failed-update.js";
 
 const DEFAULT_VERIFY = "1s";
 const NO_EFFECT = "the change is stored, but has no effect yet";
@@ -77,6 +79,7 @@ export async function waitForService(
   const interrupt = new AbortController();
   const restore = terminal.onInterrupt(() => interrupt.abort());
   let heldBack: string | undefined;
+  const update = new FailedUpdate();
   try {
     const progress = await untilConverged(connection, awaited, {
       now: terminal.now,
@@ -84,6 +87,7 @@ export async function waitForService(
       signal: interrupt.signal,
       waitTimeoutMs,
       nodeNames,
+      onView: (seen) => update.note(seen),
       onProgress(present) {
         heldBack = present.slots.find(({ isAdvice }) => isAdvice)?.reason;
         display.show(present);
@@ -91,16 +95,18 @@ export async function waitForService(
     });
     if (!progress) {
       throw new CommandError(
-        `service ${awaited.name} did not converge within ${waitTimeoutMs! / 1000} s (--timeout); the operation continues in the background, see "tsctl service ps ${awaited.name}"${heldBack ? `: ${heldBack}` : ""}`,
+        `service ${awaited.name} did not converge within ${waitTimeoutMs! / 1000} s (--timeout)${heldBack ? `; a task is held back: ${heldBack}` : ""}; the operation continues in the background; to follow it, run "tsctl service ps ${awaited.name}"`,
       );
     }
     if (progress.schedule !== undefined)
       display.end(visible(await nextRunText(connection, awaited.id, progress.schedule)));
     else display.end(progress.completed === undefined ? "verify: service converged" : "job complete");
-    if (progress.warning) terminal.writeError(`${visible(progress.warning)}\n`);
+    if (progress.warning?.startsWith("warning: ")) printMessage(terminal, progress.warning);
+    else if (progress.warning) terminal.writeError(`${visible(progress.warning)}\n`);
     return ExitCode.success;
   } catch (error) {
-    if (!interrupt.signal.aborted) throw error;
+    if (!interrupt.signal.aborted)
+      throw (error instanceof ClientError && (await update.explain(connection, nodeOf, terminal.now))) || error;
     terminal.writeError(
       `stopped waiting for service ${awaited.name}: the operation continues in the background, see "tsctl service ps ${awaited.name}"\n`,
     );

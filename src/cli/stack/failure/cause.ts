@@ -2,6 +2,7 @@
 import type { DeploymentFailure } from "../../../api/generated/tswarm/v1/deployments.js";
 import { errorExcerpt } from "../../../model/logs/error-excerpt.js";
 import { hasFailedAtStep, readUpdateFailure } from "../../../model/status/update-report.js";
+import { clausesOf } from "../../../model/text/message-parts.js";
 import type { Connection } from "../../../operations/connection.js";
 import { unlessFailed } from "../../../operations/failure.js";
 import { listTasks, taskName } from "../../../operations/objects.js";
@@ -9,11 +10,18 @@ import { lastLines, stepFailure, type TaskFailure } from "../../../rollout/progr
 import type { Invocation } from "../../invocation.js";
 import { namesOf } from "../../names.js";
 import { visible } from "../../render/table.js";
-
-/** The number of log lines shown for a failed task: enough for its last error, without burying the message. */
-const SHOWN_LINES = 10;
-/** A stack trace may follow the error. */
-const READ_LINES = 200;
+import {
+  causeClauses,
+  errorText,
+  type FindTask,
+  failedTaskText,
+  failureHeadline,
+  READ_LOG_LINES,
+  reportClauses,
+  SHOWN_LOG_LINES,
+  shownFailure,
+  withArticle,
+} from "../../service/progress/failure-text.js";
 
 export interface FailureCause {
   readonly failure: DeploymentFailure;
@@ -32,27 +40,44 @@ export async function readCause(
   if (!task) return { failure, place: "", log: [] };
   const nodeOf = await unlessFailed(namesOf(invocation, connection, "node", [task.nodeId]));
   const place = task.name + (task.nodeId === "" || !nodeOf ? "" : ` on ${nodeOf(task.nodeId)}`);
-  const log = errorExcerpt(await lastLines(connection, task.id, READ_LINES, invocation.terminal.now), SHOWN_LINES);
+  const log = errorExcerpt(
+    await lastLines(connection, task.id, READ_LOG_LINES, invocation.terminal.now),
+    SHOWN_LOG_LINES,
+  );
   return { failure, task, place, log };
 }
 
 async function taskOf(connection: Connection, failure: DeploymentFailure): Promise<TaskFailure | undefined> {
   const { report } = readUpdateFailure(failure);
   if (failure.service !== "" && hasFailedAtStep(report)) return stepFailure(connection, failure.service);
-  const { kind, taskId = "" } = report?.cause?.blocker ?? {};
-  if (kind !== "check" && kind !== "route") return failure.task;
-  // The task that the update has waited for still runs, and any that has failed is older.
+  const { taskId = "" } = report?.cause?.blocker ?? {};
+  if (taskId === "") return failure.task;
+  // The task that the update has waited for is still there, and any that has failed is older.
   const [task] = await listTasks(connection, { idPrefixes: [taskId] });
   return task && { id: task.id, name: taskName(task), nodeId: task.nodeId, reason: "" };
 }
 
-/** Returns the leader's message with the failed task and its node. */
-export function causeText({ failure, task, place }: FailureCause): string {
-  const { message } = failure;
-  const isStep = hasFailedAtStep(readUpdateFailure(failure).report);
-  return !task || isStep || message.includes(task.name) || task.reason === ""
-    ? message
-    : `${message}; task ${place}: ${task.reason}`;
+/** Says what has failed and why, a fact in each clause. @param isUndone whether the update's state is out of date */
+export function causeClausesOf({ failure, task, place }: FailureCause, isUndone = false): readonly string[] {
+  const ofUpdate = readUpdateFailure(failure);
+  const { cause } = ofUpdate.report ?? {};
+  const shown = task && { place, reason: task.reason };
+  if (ofUpdate.kind !== "other" && cause) {
+    const headline = isUndone ? `the update of service ${ofUpdate.service} failed` : failureHeadline(ofUpdate);
+    // The leader names the newest task that has failed, which may be a later attempt of the one that ended the update.
+    const findTask: FindTask = (id) => (id === task?.id || cause.kind === "task-failed" ? shown : undefined);
+    return [headline, ...(isUndone ? causeClauses(cause, findTask) : reportClauses(ofUpdate.report, findTask))];
+  }
+  const clauses = clausesOf(shownFailure(failure.message)).map(errorText);
+  return !task || task.reason === "" || failure.message.includes(task.name)
+    ? clauses
+    : [...clauses, failedTaskText(shown)];
+}
+
+/** Returns the cause as a message of one line. */
+export function causeText(cause: FailureCause): string {
+  const [first, ...more] = causeClausesOf(cause);
+  return [first, ...more.map(withArticle)].join("; ");
 }
 
 /** Prints the log, for a command that words the outcome itself. @returns {@link causeText} */

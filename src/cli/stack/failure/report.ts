@@ -5,10 +5,11 @@ import { groupBy } from "../../../async/get-or-add.js";
 import { FORBIDDEN } from "../../../model/ingress/check-results.js";
 import { routeLabel } from "../../../model/ingress/http-routes.js";
 import { lastWorking } from "../../../model/stacks/releases.js";
-import { readUpdateFailure } from "../../../model/status/update-report.js";
 import { capital, firstFew } from "../../../model/text/format.js";
+import { clausesOf } from "../../../model/text/message-parts.js";
 import { DetailedError } from "../../failure.js";
-import { causeText, type FailureCause } from "./cause.js";
+import { failureSentence, logLines, shownFailure } from "../../service/progress/failure-text.js";
+import { causeClausesOf, type FailureCause } from "./cause.js";
 
 const MAX_NAMED_SERVICES = 20;
 
@@ -26,15 +27,15 @@ export interface FailedDeployment {
 export function failureError(failed: FailedDeployment): DetailedError {
   const { deployment, cause, releases, notes } = failed;
   const { stack, state, undoFailure, undoNotes } = deployment;
-  const log = cause.log.length > 0 ? [`The log of ${cause.place} says:`, ...cause.log.map((line) => `  ${line}`)] : [];
+  const log = logLines(cause.place, cause.log);
   const outcome = [
-    ...(undoFailure ? [`the stack could not be rolled back: ${undoFailure}`] : []),
+    ...(undoFailure ? ["the stack could not be rolled back", ...clausesOf(shownFailure(undoFailure))] : []),
     ...(state === State.ROLLED_BACK ? undoNotes : []),
     ...notes,
   ];
   const running = releases?.running ? runningLines(stack, releases.running.entries) : withoutReleases(deployment);
-  const [first, ...more] = causeLines(deployment, cause);
-  const details = [`Cause: ${first}`, ...more.map(sentence), ...log, ...outcome.map(sentence), ...running];
+  const causes = causeLines(deployment, cause).map(failureSentence);
+  const details = [...causes, ...log, ...outcome.flatMap(clausesOf).map(failureSentence), ...running];
   return new DetailedError(headline(deployment), details, hintsOf(failed));
 }
 
@@ -51,7 +52,7 @@ function headline({ stack, release, restores, state, kept, undoFailure }: Deploy
 /** The leader's message describes the update at the time of its failure, which is over after an undo. */
 function causeLines({ state }: Deployment, cause: FailureCause): readonly string[] {
   const { failure, task, place } = cause;
-  const { service, route } = failure;
+  const { route } = failure;
   if (route && task) {
     const { status, route: name } = route.result!;
     const isLostPage = status === FORBIDDEN || status === 404;
@@ -59,18 +60,11 @@ function causeLines({ state }: Deployment, cause: FailureCause): readonly string
       `task ${place} ${task.reason}`,
       ...(route.wasBroken ? ["this route did not work before the release either"] : []),
       ...(isLostPage
-        ? [`if that answer is meant, set the label ${routeLabel(name, "check")} to another path, or to none`]
+        ? [`if that answer is intended, set the label ${routeLabel(name, "check")} to another path, or to none`]
         : []),
     ];
   }
-  const { cause: ofUpdate } = readUpdateFailure(failure).report ?? {};
-  if (state !== State.ROLLED_BACK || !ofUpdate) return [causeText(cause)];
-  const { kind, step, steps, quote, blocker, deadline } = ofUpdate;
-  if (kind === "task-failed" && task)
-    return [`the new version of service ${service} has failed; task ${place}: ${task.reason}`];
-  if (kind === "step-failed") return [`pre-start step ${step} of ${steps} of service ${service} failed: ${quote}`];
-  if (blocker?.kind === "check" && task) return [`after ${deadline}, task ${place} still ${blocker.text}`];
-  return [causeText(cause)];
+  return causeClausesOf(cause, state === State.ROLLED_BACK);
 }
 
 /** Says which release each service runs. */
@@ -120,8 +114,4 @@ function hintsOf({ deployment, cause, releases, hasTask }: FailedDeployment): De
       earlier !== undefined && [`To return to release ${earlier}`, `tsctl stack rollback --to ${earlier} ${stack}`],
   ];
   return hints.filter((hint) => hint !== false);
-}
-
-function sentence(text: string): string {
-  return capital(text) + (/\/$/.test(text) ? "" : ".");
 }

@@ -124,7 +124,7 @@ slowTest("with --keep-images a stack needs no login after its deployment, also f
   t.regex(await tsctl(`${deploy} --keep-images`, PASSWORD), /nothing to send.*nothing to change/);
 
   await publish("shop:1", "again");
-  t.regex(await tsctl(deploy), /stays the cluster's copy.*nothing to change/);
+  t.regex(await tsctl(deploy), /is taken from the cluster's copy.*nothing to change/);
   await tsctl(`${deploy} --keep-images`, PASSWORD);
   t.not(container().image, first);
   const unused = () => store.view((read) => unusedImages(read, Number.POSITIVE_INFINITY)).map(({ digest }) => digest);
@@ -143,7 +143,10 @@ slowTest("with --keep-images a stack needs no login after its deployment, also f
   });
   const platforms = ["amd64", "arm64"].map((architecture) => ({ os: "linux", architecture }));
   await registry.push("shop", "1", platforms);
-  t.regex(await tsctl(`${deploy} --keep-images`, PASSWORD, 1), /web can run on linux.* choose it with platform:/);
+  t.regex(
+    await tsctl(`${deploy} --keep-images`, PASSWORD, 1),
+    /web can run on linux.* choose one with the key "platform"/,
+  );
 });
 
 slowTest("a node's credential helper replaces an expired login, within its scope", async (t) => {

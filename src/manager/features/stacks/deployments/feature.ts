@@ -23,7 +23,7 @@ export const STACK_DEPLOYMENTS: Feature<LeaderDeployments> = {
     onReturn: ({ worker, deployments = [] }) =>
       [...new Set(deployments.flatMap((one) => (worker || isOver(one) ? [] : one.stack)))].map((stack) => ({
         subject: `stack ${stack}`,
-        text: `a deployment is running, which Docker would leave half done: wait for its end, see "tsctl why ${stack}"`,
+        text: `a deployment is running, which Docker would leave half done; wait until the deployment ends; to follow it, run "tsctl why ${stack}"`,
         isRefusal: true,
       })),
   },

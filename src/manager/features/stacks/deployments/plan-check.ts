@@ -18,12 +18,12 @@ export function checkPlan({ id, plan }: SubmitDeploymentRequest): DeploymentPlan
   for (const { name, before, spec } of services) {
     const { annotations } = spec ?? before?.spec ?? {};
     const isOwn = annotations?.name === name && annotations.labels[STACK_LABEL] === stack;
-    check(isOwn && (!before || !!before.spec), `${name} is no service of the stack ${stack}`);
+    check(isOwn && (!before || !!before.spec), `${name} is not a service of the stack ${stack}`);
   }
   const leaving = [...removals, ...handovers.map(({ predecessor }) => predecessor)];
   check(
     leaving.every((one) => one?.spec),
-    "a service to remove lacks its specification",
+    "a service to remove has no specification",
   );
   return plan!;
 }

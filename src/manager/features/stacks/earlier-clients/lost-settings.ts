@@ -22,7 +22,7 @@ const UNNAMED = /\.(?:1|\{\{\.Task\.Slot\}\})--/;
  */
 export function lostSettings(spec: ServiceSpec, before: ServiceSpec | undefined, record: Labels): string | undefined {
   const targets = lostVolumes(spec, before ? mountsOf(before) : recordedMounts(spec, record));
-  if (targets.length > 0) return refusal(`start it without its data in ${targets.join(", ")}`, "0.7.0");
+  if (targets.length > 0) return refusal(`start the service without its data in ${targets.join(", ")}`, "0.7.0");
   if (!lacksComposeLabels(spec) || (before && lacksComposeLabels(before))) return undefined;
   const { owners, kept, paths = [] } = storedPaths(record) ?? {};
   const losses = [
@@ -35,7 +35,7 @@ export function lostSettings(spec: ServiceSpec, before: ServiceSpec | undefined,
 }
 
 function refusal(effect: string, version: string): string {
-  return `this tsctl is too old, and would ${effect}: use tsctl ${version} or later`;
+  return `this tsctl is too old, and would ${effect}; use tsctl ${version} or later`;
 }
 
 /** COMPAT(0.5.0): no client names its release, but every later `up` gives its containers the labels of Compose. */

@@ -43,7 +43,7 @@ export const REPLACED_VALUES: Feature = {
 
 /** @throws StatusError */
 function checkedProject({ project, checkout, values }: ValuesOfCheckout): string {
-  if (!STACK_NAME.test(project)) throw invalidArgument("invalid argument: that is no project's name");
+  if (!STACK_NAME.test(project)) throw invalidArgument("invalid argument: the project's name is not valid");
   if (values.length > MAX_VALUES) throw invalidArgument(`invalid argument: more than ${MAX_VALUES} values`);
   if (![checkout, ...values.map(({ digest }) => digest)].every((text) => DIGEST.test(text))) {
     throw invalidArgument("invalid argument: a digest must have 16 hexadecimal digits");

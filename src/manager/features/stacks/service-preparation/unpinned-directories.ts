@@ -26,7 +26,7 @@ export function unpinnedRefusal(
       .filter((task) => serverVolumes(task).some((one) => clashes(volume, one)))
       .map(({ nodeId }) => nodeId);
     if (dataNodes.length === 0 || suitable.every((node) => dataNodes.includes(node.id))) continue;
-    return `its data is in ${volume.mount.source} on node ${nodeNameOf(read, dataNodes[0]!)}, but it could start on another node: add the label ${PIN_LABEL}=${volume.target}, or ${VOLUME_SCOPE_LABEL}=${PER_NODE} if the hosts share that directory`;
+    return `its data is in ${volume.mount.source} on node ${nodeNameOf(read, dataNodes[0]!)}, but it could start on another node; to keep the service with its data, add the label ${PIN_LABEL}=${volume.target}; if the hosts share that directory, add ${VOLUME_SCOPE_LABEL}=${PER_NODE} instead`;
   }
   return undefined;
 }

@@ -30,7 +30,7 @@ export function withChanges(
   const replaced = changed.flatMap(([name]) => (storedValue(name) === undefined ? [] : name));
   if (onlyAdds && replaced.length > 0) {
     throw failedPrecondition(
-      `nothing was stored, because the cluster has other values for ${firstFew(replaced, 5)}, which may be newer: remove these lines, or add --replace`,
+      `nothing was stored, because the cluster has other values for ${firstFew(replaced, 5)}; the stored values may be newer than yours; remove these variables from the file, or add --replace`,
     );
   }
   if (changed.length + removedNames.length === 0) return stored;
@@ -39,7 +39,7 @@ export function withChanges(
     entries.set(name, { name, value, ...by, pendingVersion: version });
   }
   if ([...entries.values()].filter(({ value }) => value !== undefined).length > MAX_VARIABLES) {
-    throw invalidArgument(`a project can store ${MAX_VARIABLES} variables`);
+    throw invalidArgument(`a project can store at most ${MAX_VARIABLES} variables`);
   }
   return { ...stored, version, entries: [...entries.values()].sort((a, b) => (a.name < b.name ? -1 : 1)) };
 }
@@ -58,18 +58,18 @@ export function afterDeployment(stored: StoredVariables, deployed: NoteDeployedV
 function checkName(name: string): void {
   if (isVariableName(name)) return;
   throw invalidArgument(
-    "the name of a variable begins with a letter or _, and has up to 128 letters, digits, underscores, dots and hyphens",
+    "the name of a variable must begin with a letter or _, and may have up to 128 letters, digits, underscores, dots and hyphens",
   );
 }
 
 function checkValue(name: string, value: string): void {
   if (choosesProject(name)) {
     throw invalidArgument(
-      `${name} cannot be stored, because it chooses the project, its files or the cluster: keep it in .env or in the shell`,
+      `${name} cannot be stored, because it selects the project, its files or the cluster; keep the variable in .env or in the shell`,
     );
   }
-  if (value.includes("\0")) throw invalidArgument(`the value of ${name} has a null byte: use a secret for binary data`);
+  if (value.includes("\0")) throw invalidArgument(`the value of ${name} has a null byte; use a secret for binary data`);
   if (Buffer.byteLength(value) > MAX_VALUE_BYTES) {
-    throw invalidArgument(`the value of ${name} is longer than ${MAX_VALUE_BYTES / 1024} KiB: use a secret`);
+    throw invalidArgument(`the value of ${name} is longer than ${MAX_VALUE_BYTES / 1024} KiB; use a secret`);
   }
 }

@@ -59,7 +59,8 @@ function variablesService(context: FeatureContext) {
     }),
     changeVariables: (request, cause) =>
       store.update((tx) => {
-        if (!STACK_NAME.test(request.project)) throw invalidArgument("invalid argument: that is no project's name");
+        if (!STACK_NAME.test(request.project))
+          throw invalidArgument("invalid argument: the project's name is not valid");
         if (Object.keys(request.values).length > 0) checkManagers(tx, nodeId, "project-variables", "storing variables");
         if (!VARIABLES.get(tx, request.project) && VARIABLES.all(tx).length >= MAX_PROJECTS) {
           throw invalidArgument(`a cluster stores the variables of at most ${MAX_PROJECTS} projects`);
@@ -72,7 +73,7 @@ function variablesService(context: FeatureContext) {
         // A project can always remove variables, although the names of its images may have filled its record.
         const limit = Object.keys(request.values).length > 0 ? MAX_PROJECT_BYTES : undefined;
         if (!VARIABLES.put(tx, after, limit)) {
-          throw invalidArgument(`the variables of a project may have ${MAX_PROJECT_BYTES / 1024} KiB together`);
+          throw invalidArgument(`the variables of a project may have at most ${MAX_PROJECT_BYTES / 1024} KiB together`);
         }
         return { changedNames: changedEntries(before, after).map(({ name }) => name) };
       }, cause),
