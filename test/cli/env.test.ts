@@ -35,9 +35,12 @@ test("variables are set, imported and removed, and only a recorded reading shows
   t.not(cluster.manager.store.view(stateDigest), digest, "a backup of the state follows");
   await env(`set PEM --from-file ${file("pem", "\ufeffone\ntwo\r\n")}`);
   const dotenv = file("dotenv", `COMPOSE_FILE=x.yaml\r\nKEY=${PRIVATE}\r\nexport NEW='a$b' # note\r\n`);
-  t.regex((await env(`import ${dotenv}`)).stderr, /not stored.*: COMPOSE_FILE\n1 variable of project shop stored/);
+  t.regex(
+    (await env(`import ${dotenv}`)).stderr,
+    /not stored.*: COMPOSE_FILE\n.* in the shell\.\n1 variable of project shop stored/,
+  );
   const stale = file("stale", "KEY=leaked\nOTHER=1\n");
-  t.regex((await env(`import ${stale}`, 1)).stderr, /nothing was stored.* KEY, .*--replace/);
+  t.regex((await env(`import ${stale}`, 1)).stderr, /nothing was stored.* KEY; .*--replace/);
   await env("rm URL");
   const shown = [await env("ls"), await env("ls --format json"), await run("events --since 1h --until 0s")];
   for (const { stdout } of shown) t.false(stdout.includes(PRIVATE));
@@ -58,8 +61,8 @@ test("variables are set, imported and removed, and only a recorded reading shows
 test("a mistake stores nothing, and its message repeats no value", async (t) => {
   const { outcome, values, file } = await start(t);
   const mistakes: Record<string, RegExp> = {
-    [`set KEY ${PRIVATE}`]: /argument 1 has no =/,
-    [`set A=1 ${PRIVATE}!=x`]: /argument 2 does not begin with a name/,
+    [`set KEY ${PRIVATE}`]: /argument 1 has no "="/,
+    [`set A=1 ${PRIVATE}!=x`]: /argument 2 does not begin with the name of a variable/,
     "set A=1 A=2": /A is given twice/,
     "set A=1 COMPOSE_PROJECT_NAME=other": /COMPOSE_PROJECT_NAME cannot be stored/,
     [`set KEY --from-file ${file("empty", "\n")}`]: /no value for KEY/,

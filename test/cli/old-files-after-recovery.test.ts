@@ -29,10 +29,10 @@ test("files that match the recovered state do not end the hold of a service that
   });
 
   t.regex(await tsctl("up --dry-run"), /would be refused, because these files are older/);
-  t.regex(await tsctl("up --no-wait", 1), /older than what runs of shop_web.*recovery release shop_web/s);
-  t.regex(await tsctl("ps"), /shop is held since/);
+  t.regex(await tsctl("up --no-wait", 1), /older than the running version of shop_web.*recovery release shop_web/s);
+  t.regex(await tsctl("ps"), /shop is on hold since/);
   t.regex(await tsctl("down", 1), /nothing was removed/);
   write("b");
-  t.regex(await tsctl("up --no-wait"), /shop_web was held/);
+  t.regex(await tsctl("up --no-wait"), /shop_web was on hold/);
   await cluster.until("the hold has ended", () => store.view(recoveryOf) === undefined);
 });

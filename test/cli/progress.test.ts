@@ -247,12 +247,12 @@ test("plain output prints a failure reason once, however many attempts fail with
 test("a screen is redrawn in place, within its width, and only when something changed", (t) => {
   const terminal = recorder(true);
   const display = progressDisplay(terminal, "web", (nodeId) => nodeId);
-  const first = assess(view([taskOf(web, 1), taskOf(web, 2, TaskState.PENDING, { err: "x".repeat(99) })]));
+  const first = assess(view([taskOf(web, 1), taskOf(web, 2, TaskState.PENDING, { err: "z".repeat(99) })]));
   display.show(first);
   const drawn = terminal.text;
   // biome-ignore lint/suspicious/noControlCharactersInRegex: the terminal's commands are taken out
   for (const line of drawn.split("\n")) t.true(line.replace(/\x1b\[2K/g, "").length < 30, line);
-  t.is(drawn.match(/x/g)?.length, 99, "nothing is cut off");
+  t.is(drawn.match(/z/g)?.length, 99, "nothing is cut off");
   const rows = drawn.split("\n").length - 1;
   display.show(first);
   t.is(terminal.text, drawn);

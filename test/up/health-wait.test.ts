@@ -13,7 +13,9 @@ const service = Service.fromPartial({
 });
 const err = "task: unhealthy: the check exited with status 127: curl: not found";
 const UNHEALTHY = { state: TaskState.RUNNING, message: "started; unhealthy", err };
-const FAILURE = { message: /^service db runs, but has been unhealthy for 2 minutes .*curl: not found$/ };
+const FAILURE = {
+  message: /^service db runs, but has been unhealthy for 2 minutes: .*curl: not found; correct the healthcheck/,
+};
 
 /** @param condition that of a dependent, if there is one @returns what assesses the stack at a time */
 function rollout(status: Partial<TaskStatus>, condition?: string, isChanged = true) {

@@ -1,5 +1,6 @@
 /** Explains an update that the cluster has paused or rolled back while a command waited for it. */
 import { errorExcerpt } from "../../../model/logs/error-excerpt.js";
+import { isJob } from "../../../model/service-spec.js";
 import { readUpdate, type UpdateReport } from "../../../model/status/update-report.js";
 import type { Hint } from "../../../model/text/message-parts.js";
 import type { Connection } from "../../../operations/connection.js";
@@ -33,7 +34,7 @@ export class FailedUpdate {
 
   /** @returns undefined unless the cluster has given up the update */
   async explain(connection: Connection, nodeOf: NameOf, now: () => number): Promise<DetailedError | undefined> {
-    const failure = this.#seen && endedUpdate(this.#seen);
+    const failure = this.#seen && !isJob(this.#seen.service.spec) && endedUpdate(this.#seen);
     if (!failure) return undefined;
     const { service, tasks } = this.#seen!;
     const findTask: FindTask = (id) => {
