@@ -60,5 +60,5 @@ for (const [title, before, after, takes, unpruned] of ROWS) {
 test("a database that is renamed together with its volume gets a warning", (t) => {
   const live = deployed(stackOf({ a: DB }));
   const { warnings } = withHandovers(plan(stackOf({ b: BOUND }), live), live, true);
-  t.regex(warnings.join(), /^service shop_b does not get the data of shop_a, which stays in volume shop_data/);
+  t.regex(warnings.join(), /^service shop_b does not get the data of shop_a; the data stays in volume shop_data/);
 });
