@@ -110,7 +110,7 @@ test.serial("pull replaces no task, and up then deploys what was pulled, or what
   await open.push("moving:1", release("v1"));
   const services = { web: { image }, eager: { image, pull_policy: "always" } };
   write(services);
-  t.regex(await run("up --pull never", 1), /--pull never, but \S+ is missing on host1/);
+  t.regex(await run("up --pull never", 1), /--pull never cannot work, because \S+ is missing on host1/);
   await run("pull -q");
   await run("up --pull never");
   const tasks = await user.expect("pulls_web", "v1");

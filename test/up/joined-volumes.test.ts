@@ -111,7 +111,11 @@ test("the volumes of a stack without a plan wait for its other services", async 
 });
 
 for (const [what, wishes, advice] of [
-  ["the fewest moves", { all: mounts("x y z") }, /^service all would wait .*: run "tsctl volume move x --to b"$/],
+  [
+    "the fewest moves",
+    { all: mounts("x y z") },
+    /^service all would wait .*; to bring the volumes together, run "tsctl volume move x --to b"$/,
+  ],
   ["a node that fits", { all: mounts("x y z", { task: on("a") }) }, /move y --to a && tsctl volume move z --to a"$/],
   ["a chain through a new volume", { p: mounts("x new"), q: mounts("new y z") }, /services p, q .* move x --to b"$/],
   [
@@ -119,7 +123,11 @@ for (const [what, wishes, advice] of [
     { p: mounts("x y", { task: on("a") }), q: mounts("y", { task: on("b") }) },
     /no active/,
   ],
-  ["members", { p: mounts("x", MEMBER), q: mounts("y", MEMBER), all: mounts("x y") }, /members of db stay apart/],
+  [
+    "members",
+    { p: mounts("x", MEMBER), q: mounts("y", MEMBER), all: mounts("x y") },
+    /members of db must run on different nodes/,
+  ],
   ["nothing if they are together", { all: mounts("y z new") }, /^$/],
 ] as const) {
   test(`the advice for volumes that exist names ${what}`, async (t) => {

@@ -239,7 +239,10 @@ test("names, profiles and restart: true choose the services", async (t) => {
   t.is((await compose("ps --services --filter status=exited")).stdout, "db.main\n");
   t.regex((await compose("stop")).stderr, /not stopped.*: tool\n$/);
   t.deepEqual(await changed("--profile debug stop"), ["tool"]);
-  t.regex((await compose("start")).stderr, /no enabled profile or file has tool: name a service/);
+  t.regex(
+    (await compose("start")).stderr,
+    /no enabled profile or file has them: tool; to start such a service, name it/,
+  );
   await compose("stop");
   t.regex((await compose("stop wbe", 2)).stderr, /has no service wbe; its services are db.main, web/);
   t.regex((await run("-p shop start --verify 0s worker")).stderr, /depends_on has no effect/);
