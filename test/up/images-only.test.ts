@@ -3,6 +3,7 @@ import { chmodSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { systemClock } from "../../src/async/clock.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { containerOf } from "../../src/model/workload.js";
 import { expectStatus } from "../cli/run.js";
 import { WITHOUT_HEARTBEATS } from "../manager/manager-group.js";
@@ -93,9 +94,9 @@ test("a build or an image does not fall back to the default of a variable that w
   const args = `{ API: "\${API:-local}", NEVER: "\${NEVER:-1}" }`;
   write({ ".env": "PASSWORD=secret\nTAG=2", "compose.yaml": file(`build: { context: ., args: ${args} }`) });
   const refusal =
-    "tsctl: nothing was changed: the variable API is no longer set, which would change the build of service shop_web; set the variable in .env or in the environment, or add --accept-defaults\n";
-  t.is(await admin(up, 1), refusal);
-  t.is(await pipeline("--images-only", 1), refusal);
+    "tsctl: nothing was changed: the variable API is no longer set, which would change the build of service shop_web; set the variable in .env or in the environment, or add --accept-defaults";
+  t.is(oneLine(await admin(up, 1)), `${refusal}; to store API in the cluster, run "tsctl env set -p shop API"\n`);
+  t.is(oneLine(await pipeline("--images-only", 1)), `${refusal}\n`);
   await pipeline("--images-only --dry-run", 0, { API: "prod" });
   await pipeline("--images-only --dry-run --accept-defaults");
   await pipeline("--images-only db");
@@ -206,7 +207,7 @@ test("a checkout without the private files finds each edit, and nothing else", a
   const named = async (file: string) => {
     write({ "compose.yaml": file });
     const output = await pipeline("--images-only --dry-run");
-    return [...output.matchAll(/warning: (?:--images-only does not apply |(?=the other))(.*)/g)].map(
+    return [...output.matchAll(/warning: (?:--images-only does not apply |(?=the settings other))(.*)/g)].map(
       ([, text]) => text,
     );
   };

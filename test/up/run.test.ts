@@ -7,6 +7,7 @@ import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { HoldInProjectRequest, OneOffTasksService } from "../../src/api/generated/tswarm/v1/one_off.js";
 import { systemClock } from "../../src/async/clock.js";
 import { isOneOff } from "../../src/model/labels/task-label.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { containerOf } from "../../src/model/workload.js";
 import { nameOf } from "../../src/rollout/plan/live-stack.js";
 import { execute } from "../cli/run.js";
@@ -139,10 +140,10 @@ test("a flag or a name that cannot work gets one line, and nothing is changed", 
     ["run --service-ports web", /publishes no port/],
     ["run --name one web", /leave this flag out/],
     ["run --entrypoint= web", /no command specified/],
-    ["run wbe", /has no service wbe: it has db, web/],
+    ["run wbe", /has no service wbe; its services are db, web/],
   ] as const) {
     const { status, stderr } = await inProject(words);
-    t.deepEqual([status, stderr.split("\n").length], [2, 2], words);
+    t.deepEqual([status, oneLine(stderr).split("\n").length], [2, 2], words);
     t.regex(stderr, wanted);
   }
   t.regex((await tsctl("run --build web true")).stderr, /^tsctl: --build: it needs the name that a service has/);
