@@ -219,7 +219,7 @@ test("a failed update without a passing old task pauses, and the next one is not
   await site.untilShown("service inspect", "answers 503");
   const failed = await site.update("--update-progress-deadline 8s");
   t.is(failed.status, 1);
-  t.regex(failed.stderr, /is paused: .* answers 503 .* may be migrating its data/);
+  t.regex(failed.stderr, /is paused; .* answers 503 .* may be migrating its data/);
   t.is(await site.answers(), "2 503");
   site.setFault("3", "500");
   const next = await site.update("--env-add VERSION=3 --update-progress-deadline 10m");

@@ -56,7 +56,7 @@ test.serial(
     const { status, stderr } = await update;
     t.is(status, 1);
     t.regex(stderr, new RegExp(`starting on host. \\(it ${SILENT}, only on 9000/tcp\\)`));
-    t.regex(stderr, new RegExp(`update paused after no progress for 20s: task \\w+ ${SILENT}`));
+    t.regex(stderr, new RegExp(`is paused; there was no progress for 20s; the task shop\\.\\d ${SILENT}`));
     t.is(running(bed().cluster, "shop").filter(({ id }) => before.includes(id)).length, 2);
     await bed().tsctl(
       ..."service update --verify 0s --http-port 9000 --publish-rm 8000 --update-parallelism 0 shop".split(" "),

@@ -22,7 +22,8 @@ import { isScheduled } from "../../model/schedules/labels.js";
 import { withoutValues } from "../../model/secrets/hidden-values.js";
 import { pathNotesOf } from "../../model/status/node-notes.js";
 import { progressNoteOf } from "../../model/status/task-facts.js";
-import { readUpdate, writeUpdate } from "../../model/status/update-report.js";
+import { readUpdate } from "../../model/status/update-report.js";
+import { describeUpdate } from "../../model/status/update-wording.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { counted, formatBytes, formatEnum } from "../../model/text/format.js";
 import { isUnderWay } from "../../model/volumes/volume-needs.js";
@@ -192,7 +193,7 @@ function updateFindings({ snapshot, service, nowMs }: ServiceCase): readonly Sou
   const agoMs = Math.max(0, nowMs - timestampMs(completedAt ?? startedAt));
   if (state === UpdateState.UNKNOWN || isScheduled(service) || (completedAt && agoMs > UPDATE_SHOWN_MS)) return [];
   const quote = (text: string): string => withoutValues(text, service.spec?.task, serviceName(service));
-  const said = readable(snapshot, writeUpdate(readUpdate(service.updateStatus), { quote }));
+  const said = readable(snapshot, describeUpdate(readUpdate(service.updateStatus), { quote }));
   const text = `${said || formatEnum(UpdateState, state)}${completedAt ? " " : "; it began "}${humanDuration(agoMs)} ago`;
   const isWrong = state === UpdateState.PAUSED || state === UpdateState.ROLLBACK_PAUSED;
   return [findingOf("orchestrator", "update", text, isWrong)];

@@ -13,7 +13,8 @@ import { isJob } from "../../model/service-spec.js";
 import { mayFinish } from "../../model/stacks/runs-once.js";
 import { isStoppedByUser } from "../../model/stacks/user-stop.js";
 import { splitOutput } from "../../model/status/program-output.js";
-import { quoteOf, readUpdate, writeUpdate } from "../../model/status/update-report.js";
+import { quoteOf, readUpdate } from "../../model/status/update-report.js";
+import { describeUpdate } from "../../model/status/update-wording.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
 import { isSurplus } from "../../model/volumes/surplus-replicas.js";
@@ -275,7 +276,7 @@ function pausedCause(serviceCase: ServiceCase): Pick<Problem, "cause" | "output"
   }
   const shown = (text: string): string => readable(snapshot, withoutValues(text, service.spec?.task, name));
   const { text, output } = splitOutput(quoteOf(report) ?? "");
-  const cause = readable(snapshot, writeUpdate(report, { quote: () => shown(text) }));
+  const cause = readable(snapshot, describeUpdate(report, { quote: () => shown(text) }));
   const awaited = report.cause?.blocker?.kind === "check" && snapshot.tasks.get(report.cause.blocker.taskId);
   if (awaited && checkResults(awaited).length > 0 && checkResults(awaited).every(passes))
     return {

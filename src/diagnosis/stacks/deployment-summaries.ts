@@ -9,7 +9,8 @@ import { humanDuration, timestampMs } from "../../api/time.js";
 import { authorText } from "../../model/history/author.js";
 import { stepValues, withoutValues } from "../../model/secrets/hidden-values.js";
 import { blockerAdvice, blockerText, isOver } from "../../model/stacks/deployments.js";
-import { readUpdateFailure, writeUpdateFailure } from "../../model/status/update-report.js";
+import { readUpdateFailure } from "../../model/status/update-report.js";
+import { describeUpdateFailure } from "../../model/status/update-wording.js";
 import { counted } from "../../model/text/format.js";
 import { serviceName } from "../../operations/objects.js";
 import type { ClusterSnapshot } from "../../operations/snapshot/cluster-snapshot.js";
@@ -102,9 +103,9 @@ function failureLines(snapshot: ClusterSnapshot, { stack, failure, undoFailure }
   const quote = (text: string): string =>
     tasks.reduce((rest, spec) => withoutValues(rest, spec, name, specs.flatMap(stepValues)), text);
   return [
-    writeUpdateFailure(readUpdateFailure(failure), { quote }) || (name && `service ${name} did not start`),
+    describeUpdateFailure(readUpdateFailure(failure), { quote }) || (name && `service ${name} did not start`),
     task?.reason && !message.includes(task.reason) ? `task ${task.name}: ${quote(task.reason)}` : "",
-    undoFailure && `the rollback: ${writeUpdateFailure(readUpdateFailure({ message: undoFailure }), { quote })}`,
+    undoFailure && `the rollback: ${describeUpdateFailure(readUpdateFailure({ message: undoFailure }), { quote })}`,
   ]
     .filter((line) => line !== "")
     .map((line) => readable(snapshot, line));

@@ -4,14 +4,15 @@ import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.j
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { isJob } from "../../model/service-spec.js";
 import { mayFinish } from "../../model/stacks/runs-once.js";
+import { describeUpdateFailure } from "../../model/status/update-wording.js";
 import { isUpdating } from "../../model/updates/last-converged.js";
 import { atMostOneSetting, namesVolumes } from "../../model/volumes/volume-use.js";
 import type { Connection } from "../connection.js";
 import { ClientError } from "../failure.js";
-import { listNodes, listTasks, nodeName, serviceName } from "../objects.js";
+import { listNodes, listTasks, nodeName, serviceName, taskName } from "../objects.js";
 import { withFailover } from "../patient-connection.js";
 import { type PollOptions, poll } from "../poll.js";
-import { assess, surplusText } from "./assess.js";
+import { assess, endedUpdate, surplusText } from "./assess.js";
 import { progressOf } from "./assess-completed.js";
 import { FailedAttempts } from "./failed-attempts.js";
 import { RouteCheckWait } from "./route-check-wait.js";
@@ -58,7 +59,7 @@ export async function untilConverged(
     // A task may fail and be replaced between two polls.
     if (attempts.note(seen)) convergedAtMs = undefined;
     const failure =
-      progress.failure ??
+      (progress.failure && (endedUpdateText(seen) ?? progress.failure)) ??
       repeatedFailure(seen, attempts) ??
       stops.failure(seen, polling.now()) ??
       checks.failure(seen, polling.now());
@@ -73,6 +74,16 @@ export async function untilConverged(
     return leftMs() <= 0 ? progress : undefined;
   };
   return poll(polling, attempt, leftMs);
+}
+
+/** Says how the cluster has given up an update. The failure of a progress has the words that a leader stores. */
+function endedUpdateText(seen: ServiceView): string | undefined {
+  const ended = isJob(seen.service.spec) ? undefined : endedUpdate(seen);
+  const taskId = (id: string): string => {
+    const task = seen.tasks.find((one) => one.id === id);
+    return task ? taskName(task) : id;
+  };
+  return ended && describeUpdateFailure(ended, { taskId });
 }
 
 /** Says why a service keeps failing. While an update is in progress, its failure action decides instead. */

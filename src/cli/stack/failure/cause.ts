@@ -2,6 +2,7 @@
 import type { DeploymentFailure } from "../../../api/generated/tswarm/v1/deployments.js";
 import { errorExcerpt } from "../../../model/logs/error-excerpt.js";
 import { hasFailedAtStep, readUpdateFailure } from "../../../model/status/update-report.js";
+import { describeUpdateFailure } from "../../../model/status/update-wording.js";
 import type { Connection } from "../../../operations/connection.js";
 import { unlessFailed } from "../../../operations/failure.js";
 import { listTasks, taskName } from "../../../operations/objects.js";
@@ -48,9 +49,10 @@ async function taskOf(connection: Connection, failure: DeploymentFailure): Promi
 
 /** Returns the leader's message with the failed task and its node. */
 export function causeText({ failure, task, place }: FailureCause): string {
-  const { message } = failure;
+  const taskId = (id: string): string => (id === task?.id ? task.name : id);
+  const message = describeUpdateFailure(readUpdateFailure(failure), { taskId });
   const isStep = hasFailedAtStep(readUpdateFailure(failure).report);
-  return !task || isStep || message.includes(task.name) || task.reason === ""
+  return !task || isStep || failure.message.includes(task.name) || task.reason === ""
     ? message
     : `${message}; task ${place}: ${task.reason}`;
 }
