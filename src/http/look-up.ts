@@ -82,5 +82,5 @@ async function query(host: string, sources: NameSources, signal: AbortSignal): P
   const codes = answers.flatMap((answer) => (answer.status === "rejected" ? [String(answer.reason.code)] : []));
   const failure = codes.find((code) => !ABSENT.includes(code));
   if (failure === undefined) throw new LookUpError(`${host} has no address in DNS`, true);
-  throw new LookUpError(`the name server gives no address for ${host} (${failure})`, false);
+  throw new LookUpError(`the DNS server returned no address for ${host} (${failure})`, false);
 }

@@ -12,7 +12,7 @@ export function outdatesState(held: HeldService, mayChangeSecrets: boolean): boo
 
 /** Names a hold and the ways out of it. @param outcome what has become of the request, such as "nothing was changed" */
 export function holdText({ name, stack, isOfProject }: HeldService, outcome: string): string {
-  const release = `run "${tsctl("recovery release", stack || name)}" to let the cluster's settings apply`;
+  const release = `accept the recovered settings with "${tsctl("recovery release", stack || name)}"`;
   const deploy = stack && `deploy your newest files with "tsctl ${isOfProject ? "up" : "stack deploy"}", or `;
-  return `service ${name} is held since the cluster was recovered, so ${outcome}: see "tsctl why", then ${deploy}${release}`;
+  return `service ${name} is held since the cluster was recovered, so ${outcome}; see "tsctl why" for the reason; then ${deploy}${release}`;
 }

@@ -9,7 +9,7 @@ import { containerOf } from "./workload.js";
 export const NETWORK_OF_LABEL = "tswarm.network-of";
 
 export const SIDECAR_LABELS: readonly Label[] = [
-  containerLabel(NETWORK_OF_LABEL, "the service in whose sandboxes the tasks run", {
+  containerLabel(NETWORK_OF_LABEL, "the service whose network namespace the tasks share", {
     form: "the name of a service",
     parse: (text) => text !== "",
     restrictsAccess: true,

@@ -64,10 +64,10 @@ function* ofNetworks(spec: ServiceSpec, networks: readonly Network[]): Iterable<
     if (!network?.spec?.internal) isCutOff = false;
     if (isLanNetwork(network?.spec) && !network?.spec?.internal) lan ??= network?.spec?.annotations?.name;
     for (const alias of predefined ? aliases : [])
-      yield `the alias ${alias} has no effect: network ${predefined} has no service discovery`;
-    for (const address of addresses) yield `the static address ${address} has no effect: use an alias`;
+      yield `the alias ${alias} has no effect, because network ${predefined} has no service discovery`;
+    for (const address of addresses) yield `the static address ${address} has no effect; use a network alias`;
     for (const option of Object.keys(driverAttachmentOpts))
-      yield `the driver option ${option} has no effect on a service's network: remove it`;
+      yield `the driver option ${option} has no effect on a service's network; remove it`;
   }
   if (local === undefined) yield* ofSysctls(spec);
   if (prefersSameNode(spec)) yield* ofPreference(spec, hasOverlay);
@@ -75,16 +75,16 @@ function* ofNetworks(spec: ServiceSpec, networks: readonly Network[]): Iterable<
     const { publishMode, publishedPort, targetPort } = port;
     if (publishMode !== PublishMode.HOST) continue;
     if (local === "host" && publishedPort !== 0 && publishedPort !== targetPort) {
-      yield `port ${targetText(port)} is not published as ${publishedText(port)}: on network host, the container listens on the node's own ports`;
+      yield `port ${targetText(port)} is not published as ${publishedText(port)}; on network host, the container listens on the node's own ports`;
     }
     if (local === undefined && publishedPort === 0) {
-      yield `port ${targetText(port)} is not published: in host mode it needs a published port, except on network bridge`;
+      yield `port ${targetText(port)} is not published; in host mode, a port needs a published port, except on network bridge`;
     }
     if (lan !== undefined) {
-      yield `port ${targetText(port)} is not published in host mode: use the task's address on network ${lan}, or ingress mode`;
+      yield `port ${targetText(port)} is not published in host mode; use the task's address on network ${lan}, or ingress mode`;
     }
     if (isCutOff) {
-      yield `port ${targetText(port)} is not published: all networks of the service are internal; add one that is not, or use ingress mode`;
+      yield `port ${targetText(port)} is not published, because all networks of the service are internal; add a network that is not internal, or use ingress mode`;
     }
   }
 }
@@ -92,7 +92,7 @@ function* ofNetworks(spec: ServiceSpec, networks: readonly Network[]): Iterable<
 function* ofAlgorithm(spec: ServiceSpec): Iterable<string> {
   const algorithm = algorithmOf(spec);
   if (algorithm === "round-robin" || spec.endpoint?.mode !== Mode.DNSRR) return;
-  yield `the algorithm ${algorithm} has no effect in endpoint mode dnsrr, where clients choose a task: use vip, or round-robin`;
+  yield `the algorithm ${algorithm} has no effect in endpoint mode dnsrr, where clients choose a task; use vip, or round-robin`;
 }
 
 function* ofPreference(spec: ServiceSpec, hasOverlay: boolean): Iterable<string> {
@@ -118,7 +118,7 @@ function ofSysctls({ task }: ServiceSpec): readonly string[] {
   return Object.entries(containerOf(task)?.sysctls ?? {}).flatMap(([name, value]) => {
     const needed = SANDBOX_SYSCTLS[sysctlPath(name)];
     if (needed === undefined || needed === value.trim()) return [];
-    return `the sysctl ${name} has no effect: nodes keep it at ${needed} for overlay networks and published ports`;
+    return `the sysctl ${name} has no effect; nodes keep it at ${needed} for overlay networks and published ports`;
   });
 }
 
@@ -126,17 +126,17 @@ function* ofTask({ task }: ServiceSpec): Iterable<string> {
   for (const preference of task?.placement?.preferences ?? []) {
     const text = preference.Preference?.value.spreadDescriptor ?? "";
     if (SPREAD.test(text)) continue;
-    yield `the placement preference ${JSON.stringify(text)} has no effect: use node.labels.NAME or engine.labels.NAME`;
+    yield `the placement preference ${JSON.stringify(text)} has no effect; use node.labels.NAME or engine.labels.NAME`;
   }
   const { swapBytes = -1, limits } = task?.resources ?? {};
-  if (limits?.generic.length) yield "a limit on generic resources has no effect: they can only be reserved";
+  if (limits?.generic.length) yield "a limit on generic resources has no effect, because they can only be reserved";
   const container = containerOf(task);
   if (!container) return;
   if (swapBytes >= 0 && !limits?.memoryBytes) yield "a swap limit has no effect without a memory limit";
   for (const { type, target, tmpfsOptions } of container.mounts) {
     const isSet = tmpfsOptions && (tmpfsOptions.sizeBytes !== 0 || tmpfsOptions.mode !== 0);
     if (isSet && type !== MountType.TMPFS)
-      yield `the tmpfs options of mount ${target} have no effect: it is not a tmpfs`;
+      yield `the tmpfs options of mount ${target} have no effect, because the mount is not a tmpfs`;
   }
 }
 

@@ -115,7 +115,7 @@ export async function findNode(connection: Connection, argument: string): Promis
 async function ownNode(connection: Connection): Promise<Node> {
   const nodeId = (await readManagerStatus(connection))?.nodeId;
   const [node] = nodeId ? await listNodes(connection, { idPrefixes: [nodeId] }) : [];
-  if (!node) throw new ClientError("the manager did not report its node ID: specify a node");
+  if (!node) throw new ClientError("the manager did not report its node ID; specify a node");
   return node;
 }
 

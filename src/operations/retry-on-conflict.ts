@@ -33,7 +33,9 @@ export async function retryOnConflict<T, Result>(
     } catch (error) {
       if (!isVersionConflict(error)) throw error;
       if (tries === MAX_TRIES) {
-        throw new ClientError(`${what} keeps being changed by other clients: gave up after ${MAX_TRIES} attempts`);
+        throw new ClientError(
+          `${what} keeps being changed by other clients; the command gave up after ${MAX_TRIES} attempts`,
+        );
       }
       const found = await change.reread();
       if (found === undefined) throw new ClientError(`${what} no longer exists`);

@@ -28,10 +28,10 @@ test("the warning's advice takes the data along, with a target and without one",
 
     t.deepEqual(deploy("shop"), []);
     await untilData("shop", "shop");
-    t.regex(deploy("store", {}, "diff").join(), /if it is stack shop renamed, remove stack shop and deploy/);
+    t.regex(deploy("store", {}, "diff").join(), /if you have renamed stack shop, remove stack shop and deploy/);
     tsctl("stack rm shop");
     t.deepEqual(deploy("store"), [
-      'stack store starts with empty volumes; if it is stack shop renamed, deploy with the former names under "volumes:" in the file: "name: shop_data"',
+      'stack store starts with empty volumes; if you have renamed stack shop, deploy with the former names under "volumes:" in the file: "name: shop_data"',
     ]);
     await untilData("store", "store");
     t.regex(deploy("store", { name: "shop_data" }, "deploy").join(), /^[^,]*store_data is no longer mounted[^,]*$/);

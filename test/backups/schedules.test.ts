@@ -116,7 +116,7 @@ async function byHand(user: User): Promise<void> {
   user.tsctl("job pause report");
   t.regex(user.tsctl("service inspect --pretty report"), /Next run: +paused\n/);
   t.regex(user.tsctl("service rollback report"), /was paused, and this change resumes it/);
-  t.regex(user.tsctl("service update report --schedule", [""]), /has lost its schedule/);
+  t.regex(user.tsctl("service update report --schedule", [""]), /no longer has a schedule/);
   t.regex(user.tsctl("job pause report", [], 1), /has no schedule/);
   t.is(tasks(cluster, "report").length, 3);
   user.tsctl("service rm report");

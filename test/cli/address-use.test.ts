@@ -8,6 +8,7 @@ import { networkRows } from "../../src/dashboard/views/networks.js";
 import { assessmentOf } from "../../src/dashboard/views/problems.js";
 import { findProblems } from "../../src/diagnosis/find-problems.js";
 import type { Problem } from "../../src/diagnosis/problem.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { snapshotOf } from "../../src/operations/snapshot/cluster-snapshot.js";
 import { processService, TestCluster } from "../manager/test-cluster.js";
 import { temporaryDirectory } from "../temporary-directory.js";
@@ -78,7 +79,7 @@ async function deployer(t: ExecutionContext) {
     const flags = ["--strict", "--detach", "--resolve-image", "never", "-c", file];
     const { status, stderr } = await execute(["-s", cluster.socket, "stack", "deploy", ...flags, "shop"]);
     t.is(status, 0, stderr);
-    return stderr.replaceAll(/\s+/g, " ");
+    return oneLine(stderr).replaceAll(/\s+/g, " ");
   };
 }
 

@@ -66,12 +66,12 @@ const EDITS: readonly (readonly [object, object, Record<string, string> | RegExp
   ],
   [{ allowTo: ["a.example,public"] }, { allowToRm: ["a.example:80"] }, /; did you mean a.example\?$/],
   [{ allowTo: ["10.0.0.1:80,10.0.0.1:443"] }, { allowToRm: ["10.0.0.1"] }, /mean 10.0.0.1:80,10.0.0.1:443\?$/],
-  [{}, { allowToAdd: ["example"] }, /^--allow-to-add: "example" is no full host name/],
-  [{ allowFrom: [""] }, {}, /^--allow-from: it is empty/],
+  [{}, { allowToAdd: ["example"] }, /^--allow-to-add: "example" is not a full host name/],
+  [{ allowFrom: [""] }, {}, /^--allow-from: the list is empty/],
   [
     { label: [`${TO}=nonsense`] },
     { allowToAdd: ["public"] },
-    /^label tswarm.allow-to: "nonsense" is no full host name/,
+    /^label tswarm.allow-to: "nonsense" is not a full host name/,
   ],
 ];
 
@@ -248,13 +248,13 @@ test("a write warns of a new name, of a wildcard that ends connections, and of n
   t.notRegex(await stderr(deploy(web("a.example:443"))), /allow-to/);
   const wildcard = await stderr(deploy(web("*.example:443")));
   t.regex(wildcard, /allow-to is widened: .* such as \*.example at port 443/);
-  t.regex(wildcard, /\*.example opens an address only when a task looks it up/);
+  t.regex(wildcard, /\*.example allows an address only after a task has looked it up/);
   const pages = cluster.manager.store.view((read) => CHANGES.pages.all(read));
   t.is(pages.flatMap(({ events }) => events).filter(({ action }) => action === "open").length, 1);
-  t.regex(await stderr(deploy(web("*.example:443", { cap_add: ["NET_ADMIN"] }))), /open no address, .* NET_ADMIN/);
+  t.regex(await stderr(deploy(web("*.example:443", { cap_add: ["NET_ADMIN"] }))), /allow no connections, .* NET_ADMIN/);
   const networks = { back: { ipam: { config: [{ subnet: "10.9.0.0/24" }] } } };
   const onOverlay = web("*.example:443", { dns: ["10.9.0.53"], networks: ["back"] });
-  t.regex(await stderr(deploy(onOverlay, "", { networks })), /open no address, .* on the service's own networks/);
+  t.regex(await stderr(deploy(onOverlay, "", { networks })), /allow no connections, .* on the service's own networks/);
   t.regex(await stderr(`${CREATE} --network shop_back --dns 10.9.0.53 --allow-to a.example`), /own networks/);
   t.is(await stderr("service update --detach db --label-add a=b"), "");
 });

@@ -1,4 +1,5 @@
 /** Tests the commands of backups, with a leader whose answers are scripted. */
+
 import { status as Code } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
 import {
@@ -7,6 +8,7 @@ import {
   BackupRun_Phase as Phase,
 } from "../../src/api/generated/tswarm/v1/backups.js";
 import { Consistency } from "../../src/api/generated/tswarm/v1/restic.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { FAILED, overview, run, SNAPSHOT, status } from "../diagnosis/sample-backups.js";
 import { taskOf } from "./fixtures.js";
 import { output } from "./output.js";
@@ -195,15 +197,15 @@ test("bad input is refused by name, and an older leader is explained", async (t)
     "backup create data --cluster": /^2 specify either VOLUME or --cluster/,
     "backup create --cluster --accept-size": /^2 --accept-size: requires a volume/,
     "backup --target s3 ls": /^2 --target: must come after "ls"/,
-    "backup ls": /^1 .* earlier release of tswarm: upgrade all managers first/,
+    "backup ls": /^1 .* earlier release of tswarm; upgrade all managers first/,
     "backup verify data": /^1 verifying backups .* upgrade all managers first/,
     "volume create -l tswarm.backup.schedule=@daily data": /^2 --label: tswarm.backup.schedule has no effect here/,
-    "backup-target ls": /^1 .* earlier release of tswarm: upgrade all managers first/,
+    "backup-target ls": /^1 .* earlier release of tswarm; upgrade all managers first/,
     "volume backup data": /^1 backing up volume data .* upgrade all managers first/,
     "volume backups data": /^1 listing backups .* upgrade all managers first/,
   };
   for (const [line, wanted] of Object.entries(refusals)) {
     const { status, stderr } = await tsctl(t.context.peer, ...line.split(" "));
-    t.regex(`${status} ${stderr.replace("tsctl: ", "")}`, wanted, line);
+    t.regex(`${status} ${oneLine(stderr).replace("tsctl: ", "")}`, wanted, line);
   }
 });

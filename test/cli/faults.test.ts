@@ -204,7 +204,10 @@ test("an update gives up after repeated version conflicts", async (t) => {
   });
   const outcome = await tsctl(t.context.peer, "service", "scale", "web=5");
   t.is(outcome.status, 1);
-  t.is(outcome.stderr, "tsctl: service web keeps being changed by other clients: gave up after 10 attempts\n");
+  t.is(
+    outcome.stderr,
+    "tsctl: service web keeps being changed by other clients; the command gave up after 10 attempts\n",
+  );
 });
 
 test("the reason why tasks do not start is shown, and Ctrl-C keeps the service", async (t) => {

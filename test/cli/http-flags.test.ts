@@ -48,8 +48,8 @@ test("the flags of update change what they name, and nothing else", (t) => {
 
 test("an error names the flag", (t) => {
   const cases = [
-    ["create", { httpHost: ["a.test"] }, {}, /^--http-port is missing: /],
-    ["create", { httpPort: "80" }, {}, /^--http-host is missing: /],
+    ["create", { httpHost: ["a.test"] }, {}, /^--http-port is missing; /],
+    ["create", { httpPort: "80" }, {}, /^--http-host is missing; /],
     ["create", { httpHost: ["https://a.test"] }, {}, /^--http-host: "https:\/\/a.test" is not a host name/],
     [
       "create",
@@ -57,7 +57,7 @@ test("an error names the flag", (t) => {
       {},
       /^--http-certificate: "own" is not/,
     ],
-    ["update", { httpWeight: "5" }, {}, /^--http-host-add is missing: /],
+    ["update", { httpWeight: "5" }, {}, /^--http-host-add is missing; /],
     ["update", { httpWeight: "500" }, SHOP, /^--http-weight: "500" is not a number from 0 to 100$/],
     ["update", { httpHostRm: ["c.test"] }, SHOP, /^--http-host-rm: the service has no host c.test$/],
     ["update", { httpPathRm: ["/"] }, SHOP, /^--http-path-rm: a route needs a path/],

@@ -355,7 +355,7 @@ test("a manager of an earlier release is named as the reason", async (t) => {
   t.teardown(() => peer.stop());
   for (const args of [ENABLE, ["ingress", "ls"]]) {
     const stderr =
-      "tsctl: a manager runs an earlier release of tswarm, which has no HTTPS proxy: upgrade all managers first\n";
+      "tsctl: a manager runs an earlier release of tswarm, which has no HTTPS proxy; upgrade all managers first\n";
     t.like(await tsctlOfPeer(peer, ...args), { status: 1, stderr });
   }
 });

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { startApi } from "../engine-api/swarm/api-user.js";
 import { storeUnchecked } from "../manager/allow-lists/bed.js";
 import { app, startShop } from "../manager/deployments/shop.js";
@@ -12,9 +13,9 @@ import { execute, type Outcome } from "./run.js";
 
 /** With a digest, neither a registry nor a node is asked about the image. */
 const IMAGE = `db@sha256:${"0".repeat(64)}`;
-const MISSPELLED = "label tswarm.pre_start is unknown: did you mean tswarm.pre-start?";
+const MISSPELLED = "label tswarm.pre_start is unknown; did you mean tswarm.pre-start?";
 const MISPLACED =
-  "label tswarm.backup.schedule has no effect on a container: set it on the service (--label, or deploy.labels in Compose)";
+  "label tswarm.backup.schedule has no effect on a container; set it on the service (--label, or deploy.labels in Compose)";
 
 function userOf({ socket }: TestCluster): (line: string) => Promise<Outcome> {
   return (line) => execute(["-s", socket, ...line.split(" ")]);
@@ -46,7 +47,7 @@ test("a misspelled label is warned of once, and is a problem until it is correct
 
 test("a label that fails to restrict access is refused in one line", async (t) => {
   const tsctl = userOf(await TestCluster.start(t, 1));
-  const stderr = "tsctl: label tswarm.publish_on is unknown: did you mean tswarm.publish-on?\n";
+  const stderr = "tsctl: label tswarm.publish_on is unknown; did you mean tswarm.publish-on?\n";
   t.like(await tsctl("service create -d --name db -l tswarm.publish_on=lo:80 -- true"), { status: 1, stderr });
   await tsctl("service create -d --name db --replicas 0 -- true");
   t.like(await tsctl("service plan --label-add tswarm.publish_on=lo:80 db"), { status: 1, stderr });
@@ -69,7 +70,7 @@ test("labels of networks, nodes and secrets are warned of", async (t) => {
   ]) {
     const { status, stderr } = await tsctl(line);
     t.is(status, 0, line);
-    t.regex(stderr, new RegExp(`^tsctl: warning: label tswarm.rebalance has no effect on a ${line.split(" ")[0]}: `));
+    t.regex(stderr, new RegExp(`^tsctl: warning: label tswarm.rebalance has no effect on a ${line.split(" ")[0]}; `));
   }
   t.is((await causes(tsctl)).length, 2);
   t.regex((await tsctl(`why ${nodeId(1)}`)).stdout, /one of its labels is ignored/i);
@@ -145,9 +146,9 @@ test("the Engine API returns the warnings", async (t) => {
 
 const PASTED = "\u200btswarm.allow-from";
 const PASTED_TEXT =
-  'label "\\u200btswarm.allow-from" has spaces, quotes or special characters in its name: write tswarm.allow-from';
+  'label "\\u200btswarm.allow-from" has spaces, quotes or special characters in its name; write tswarm.allow-from';
 const MASKED = "10.1.0.0,255.255.0.0";
-const MASK_TEXT = "10.1.0.0 is followed by the netmask 255.255.0.0, which is not read as one: write 10.1.0.0/16";
+const MASK_TEXT = "10.1.0.0 is followed by the netmask 255.255.0.0, but netmasks are not supported; write 10.1.0.0/16";
 
 test("a pasted restriction is refused for every client, before the first change", async (t) => {
   const tsctl = userOf(await TestCluster.start(t, 0));
@@ -179,7 +180,7 @@ test("a pasted restriction is refused for every client, before the first change"
   ] as const) {
     const { status, stderr } = await tsctl(line);
     t.not(status, 0, line);
-    t.is(stderr.split("\n")[0], `tsctl: ${text}`);
+    t.is(oneLine(stderr).split("\n")[0], `tsctl: ${text}`);
   }
   const { user } = await startApi(t);
   const body = { Name: "db", Labels: { [PASTED]: "none" }, TaskTemplate: { ContainerSpec: { Image: IMAGE } } };

@@ -154,7 +154,7 @@ test("a preference for the same node gets a warning where an earlier release ign
   await report(cluster, featuresOf("0.5.0", "1.0.0"));
   const { status, stderr } = await create("old");
   t.is(status, 0);
-  t.regex(stderr, /prefer is unknown to tswarm on host1, so it has no effect on any node: run "tsctl upgrade"/);
+  t.regex(stderr, /prefer is unknown to tswarm on host1, so it has no effect on any node; run "tsctl upgrade"/);
   t.notRegex((await run("service update --detach --label-add a=b old")).stderr, /prefer/);
 });
 

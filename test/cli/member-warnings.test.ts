@@ -1,4 +1,5 @@
 /** Tests that commands warn before they stop a second member of a service without a budget. */
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ExecutionContext } from "ava";
@@ -6,6 +7,7 @@ import { Node, Service } from "../../src/api/generated/docker/swarmkit/v1/object
 import { Mount_Type as MountType, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { BackupRun_Phase as Phase } from "../../src/api/generated/tswarm/v1/backups.js";
 import { Consistency } from "../../src/api/generated/tswarm/v1/restic.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { run } from "../diagnosis/sample-backups.js";
 import { HOST1, HOST2, id, taskOf } from "./fixtures.js";
 import { MOVE, setPins } from "./pinned-shop.js";
@@ -54,7 +56,7 @@ function addMembers(t: T, { on = APART, isThirdAway = false, labels }: Setting):
 async function warnings(t: T, ...args: readonly string[]): Promise<readonly string[]> {
   const { status, stderr } = await tsctl(t.context.peer, ...args);
   t.is(status, 0, stderr);
-  return stderr.match(/(?<=^tsctl: warning: ).*tswarm\.(?:max-unavailable|group).*/gm) ?? [];
+  return oneLine(stderr).match(/(?<=^tsctl: warning: ).*tswarm\.(?:max-unavailable|group).*/gm) ?? [];
 }
 
 const DRAIN = "node update --availability drain";

@@ -245,7 +245,7 @@ const BROKEN: readonly (readonly [title: string, scene: Scene, verdict: string, 
   ],
   [
     "a node without a report",
-    { report: { 1: "an earlier release does not report on its host" } },
+    { report: { 1: "the node runs an older tswarm, which sends no report about the host" } },
     "web may not be reachable on host1: the node was not checked.",
   ],
   [

@@ -48,7 +48,7 @@ test("a port in host mode is shown as open while a task from before its restrict
   t.regex(await tsctl("service scale -d web=1"), /scaling does not resume its paused update/);
   t.is(cluster.service(id)?.updateStatus?.state, UpdateState.PAUSED);
   for (const line of ["service ls", "service inspect --pretty web"]) t.notRegex(await tsctl(line), /0\.1:8080->/);
-  t.regex(await tsctl("service ls"), /port 8080\/tcp is not restricted as specified/);
+  t.regex(await tsctl("service ls"), /port 8080\/tcp stays open on its former addresses/);
 
   await tsctl("service scale -d web=0");
   await cluster.until("the task is gone", () => cluster.tasks(id).length === 0);

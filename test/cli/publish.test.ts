@@ -23,7 +23,7 @@ test("--publish takes an address, a prefix or an interface", (t) => {
   ] as const;
   for (const [flags, ports] of cases) t.is(shown(created(...flags.split(" "))), ports);
   t.deepEqual(created("0.0.0.0:80:80"), created("80:80"));
-  t.throws(() => created("127.0.0.1:80"), { message: /only one port: write 127.0.0.1:80:80$/ });
+  t.throws(() => created("127.0.0.1:80"), { message: /only one port; write 127.0.0.1:80:80$/ });
   for (const flags of ["80:80 127.0.0.1:80:80", "8080:80:80", "127.0.0.1:80:80 [::1]:80:81", "target=80,host_ip"]) {
     t.throws(() => created(...flags.split(" ")), { instanceOf: UsageError }, flags);
   }

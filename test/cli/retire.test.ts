@@ -72,6 +72,9 @@ test("the wait for a task names its cause", (t) => {
   const old = taskOf(DB, 1, TaskState.RUNNING);
   const next = taskOf(DB, 1, TaskState.PENDING, { nodeId: "", status: { state: TaskState.PENDING, err: "no room" } });
   t.is(stopDelay(old, [old]), "");
-  t.is(stopDelay(old, [old, next]), ": it serves until its replacement takes over, which is pending (no room)");
+  t.is(
+    stopDelay(old, [old, next]),
+    ": it keeps running until its replacement is ready; the replacement is pending (no room)",
+  );
   t.regex(stopDelay({ ...old, desiredState: TaskState.SHUTDOWN }, []), /it has 10s to exit$/);
 });

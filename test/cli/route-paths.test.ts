@@ -57,10 +57,10 @@ test("routes that match one path differently are claimed and shown apart", async
 test("a loop is refused, within a service and across two, and named when a removal makes one", async (t) => {
   const { tsctl, create } = await startCluster(t);
   const refusals = {
-    "path=/app redirect=/app/": /would redirect to itself: .* with path-match=exact\n$/,
+    "path=/app redirect=/app/": /would redirect to itself; .* with path-match=exact\n$/,
     "path=/app path-match=exact redirect=/app": /redirect: it would loop \(a\.test\/app → a\.test\/app\): change/,
     "redirect=/app/": /it would loop \(a\.test\/ → a\.test\/app\/\): .* or set tswarm\.http\.path-match=exact\n$/,
-    "path=/x$ port=80": /path-match says how it matches\n$/,
+    "path=/x$ port=80": /to change how the path matches, use path-match\n$/,
     "path-match=prefix port=80": /"prefix" is not segments, exact or starts-with/,
     "deny=false": /tswarm\.http\.port is missing/,
   };
@@ -98,7 +98,7 @@ test("a new allow=none gets a warning that names deny, in a label and in a polic
   t.is(created.status, 0);
   t.regex(
     created.stderr,
-    /service web: tswarm\.http\.routes\.x\.allow=none .* admits every address: .*routes\.x\.deny=true/,
+    /service web: tswarm\.http\.routes\.x\.allow=none .* admits every address; .*routes\.x\.deny=true/,
   );
   t.like(await tsctl("service update --detach --label-add tswarm.http.compress=true web"), { status: 0, stderr: "" });
   const policy = await tsctl("ingress policy set --detach office allow=none");

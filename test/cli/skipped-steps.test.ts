@@ -20,7 +20,7 @@ test("service ls and inspect say why a stored pre-start label has no effect", as
   t.is(status, 0);
   t.regex(
     stderr,
-    /^bad: the label tswarm.pre-start has no effect: it is not valid JSON.*\njob: .*no effect on a job\n$/,
+    /^bad: the label tswarm.pre-start has no effect: the value is not valid JSON.*\njob: .*no effect on a job\n$/,
   );
   t.regex(await output(t, "service", "inspect", "bad"), /^Warning: +the label tswarm.pre-start has no effect/m);
 });

@@ -84,7 +84,7 @@ test("files that are left behind are named, whatever the program", async (t) => 
     t.deepEqual(left(), []);
     inFolder("blog", "down");
     renameSync(join(cluster.directory, "blog"), join(cluster.directory, "news"));
-    t.regex(inFolder("news", "up"), /if it is project blog renamed, its data stays in blog_data/);
+    t.regex(inFolder("news", "up"), /if you have renamed project blog, its data is still in blog_data/);
     t.deepEqual(left(), ["blog_data"]);
     tsctl("down -p news");
     writeFileSync(join(cluster.directory, "news/compose.yaml"), JSON.stringify({ name: "blog", ...project }));

@@ -11,11 +11,11 @@ const rows: readonly (readonly [string, readonly string[], RegExp])[] = [
   [
     "done",
     ["--restart-condition", "on-failure", "--", "true"],
-    /has completed and is not restarted: use mode replicated-job .*\n$/,
+    /has completed and is not restarted; use mode replicated-job .*\n$/,
   ],
   ["gone", ["--restart-delay", "100ms", "--", "no-such-program"], /rejected 3 times: .*no-such-program/],
   ["crash", [...QUICK, "--", "false"], /service crash failed to start: task crash\.1 failed \d+ times: .*exit \(1\)/],
-  ["ends", [...QUICK, "--", "true"], /task ends\.1 exited \d+ times with status 0: .*mode replicated-job/],
+  ["ends", [...QUICK, "--", "true"], /task ends\.1 exited \d+ times with status 0; .*mode replicated-job/],
   [
     "retried",
     [...QUICK, "--mode", "replicated-job", "--", "false"],

@@ -138,7 +138,7 @@ test.serial("a backup says that it lacks the images, and pushing again repairs t
   const backup = tsctl(`backup ${join(cluster.directory, "state.backup")}`);
   t.regex(
     backup,
-    /The backup does not include the 3 pushed images: push again after a restore, or back up with --target\./,
+    /The backup does not include the 3 pushed images; push the images again after a restore, or include them by backing up with --target\./,
   );
   await cluster.until("all copies are gone", async () => {
     for (const host of HOSTS) rmSync(join(cluster.stateDir(host), IMAGE_BLOBS), { recursive: true, force: true });

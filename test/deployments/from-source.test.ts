@@ -52,7 +52,7 @@ slowTest("a stack is built and runs on nodes that have no image and no registry"
     worker: { build: { context: "./web" }, image: "example.test/me/worker:2", deploy: QUICK_DEPLOY },
   };
   bed.write({ "compose.yaml": JSON.stringify({ services }), "web/Dockerfile": DOCKERFILE, "web/version": "v1" });
-  await fails(t, DEPLOY, /no image for web yet: run "tsctl stack deploy" with --build$/);
+  await fails(t, DEPLOY, /no image for web yet; to build images, add --build$/);
   const { stdout, stderr } = await bed.succeed(`${DEPLOY} --build --strict`);
   t.regex(stdout, /^(?:(?:network|service) shop_\w+ created\n){3}$/);
   t.regex(stderr, /^building web, worker for linux\/\w+$/m);
@@ -147,7 +147,10 @@ slowTest("a pipeline builds its stack, but its names do not stand for those of a
   await bed.succeed("docker tag base:1 localhost:1/proxy:3");
   await bed.succeed(`tsctl image push localhost:1/proxy:3 ${asPipeline}`);
   const { stderr } = await bed.run("tsctl service create --name proxy --replicas 0 --image localhost:1/proxy:3");
-  t.regex(stderr, /^a limited certificate has pushed tswarm.internal\/localhost-1\/proxy:3: to use that image, write/);
+  t.regex(
+    stderr,
+    /^the cluster's image tswarm.internal\/localhost-1\/proxy:3 is not used, .* limited access pushed it; to use that image, write/,
+  );
   t.notRegex((await bed.succeed("tsctl service ls --filter name=proxy")).stdout, /tswarm.internal/);
 });
 

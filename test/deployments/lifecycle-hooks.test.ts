@@ -42,7 +42,7 @@ test.serial("an existing service gains hooks with the flag, and a failed pre_sto
   };
   t.like(await deploy({}), { status: 0 });
   const [first] = running(cluster, "shop_db");
-  t.regex((await deploy(hooks)).stderr, /goes on without pre_stop, .*--apply-ignored-keys/);
+  t.regex((await deploy(hooks)).stderr, /keeps running without pre_stop, .*--apply-ignored-keys/);
   t.is(running(cluster, "shop_db")[0]!.id, first!.id);
   t.like(await deploy(hooks, "--apply-ignored-keys"), { status: 0 });
   t.deepEqual(log(), ["signal", "1234 /out b"]);
@@ -81,7 +81,7 @@ test.serial(
       cause.test((await cluster.outcomeMeanwhile(["why"])).stdout.replace(/\s+/g, " ")),
     );
     const update = ["service", "update", "--container-label-add", "com.tswarm.pre-stop=[{", "shop_db"];
-    t.regex((await cluster.outcomeMeanwhile(update)).stderr, /label com.tswarm.pre-stop: it is not a JSON list/);
+    t.regex((await cluster.outcomeMeanwhile(update)).stderr, /label com.tswarm.pre-stop: the value is not a JSON list/);
   },
 );
 

@@ -10,7 +10,7 @@ test("a netmask in a policy or among the trusted proxies is a problem", (t) => {
     policies: [{ policy: { name: "office", settings: { allow: "10.1.0.0,255.255.0.0", listen: "10.8.0.0/24" } } }],
   });
   t.deepEqual(
-    objectLabelProblems(snapshotOf({ ingress })).map(({ cause, command }) => [cause?.replace(/ is .*:/, ""), command]),
+    objectLabelProblems(snapshotOf({ ingress })).map(({ cause, command }) => [cause?.replace(/ is .*;/, ""), command]),
     [
       ["policy office: allow: 10.1.0.0 write 10.1.0.0/16", "tsctl ingress policy ls"],
       ["trusted proxies: 10.2.0.0 write 10.2.0.0/24", "tsctl ingress inspect"],

@@ -138,7 +138,7 @@ test.after.always(async () => {
 test.serial("nothing stops without consent, in a dry run, or when a service has no place", async (t) => {
   await dockerOf(t).docker("run -d --name proxy --network shop_default app:1 sleep 1000");
   t.regex(await tsctl(t, 1, "up"), /add --take-over/);
-  t.regex(await tsctl(t, 0, "up", "--dry-run"), /shop-db-1 will stop.*container proxy is on a network/s);
+  t.regex(await tsctl(t, 0, "up", "--dry-run"), /shop-db-1 will stop.*container proxy is on one of the project's networks/s);
   await dockerOf(t).docker("rm -f proxy");
   t.regex(await tsctl(t, 1, "up", "--take-over", "-f", pathOf("unplaceable")), /shop_extra cannot start/);
   t.is(await states(t), AS_BEFORE);

@@ -87,7 +87,7 @@ for (const [keys, what] of [
     t.deepEqual(openings(), [warning]);
     t.is(count(await docker.warnings(await deploy(stack(keys)))), 0);
 
-    t.notRegex(await tsctl(await deploy(stack(keys))), /up to date|goes on without/);
+    t.notRegex(await tsctl(await deploy(stack(keys))), /up to date|keeps running without/);
     t.is(count(await tsctl(await deploy(stack()))), 1, "tsctl needs no label");
     t.deepEqual(openings(), [warning, warning]);
   });
@@ -204,7 +204,7 @@ withDocker(
     const both = { db: { image }, web: { image, depends_on: ["db"] } };
     await deploy(both);
     await run(`up -f ${file} -p shop --resolve-image never --verify 0s`);
-    await docker.fails(`${await deploy({ web: { image } })} --prune`, /has Compose's meaning/);
+    await docker.fails(`${await deploy({ web: { image } })} --prune`, /reads files by Compose's rules/);
     await run("service scale -d shop_web=2");
     for (const line of ["why", "why shop"])
       t.regex(

@@ -138,12 +138,12 @@ test.serial("a follower gets each line once through a restart of the agent, whic
   t.is(shown.length, 300);
   t.deepEqual(
     warnings.map((text) => text.split(":")[0]),
-    ["cannot read the lines of node host2", "node host2 answers again"],
+    ["cannot read the access log of node host2", "node host2 answers again"],
   );
 
   await cluster.stopDaemon("host2");
   const { status, stdout, stderr } = await logs();
-  t.regex(stderr, /^tsctl: warning: cannot read the lines of node host2: /);
+  t.regex(stderr, /^tsctl: warning: cannot read the access log of node host2: /);
   t.regex(stdout, / host1 /);
   t.is(status, 1);
   await cluster.startDaemon("host2");

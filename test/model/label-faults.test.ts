@@ -34,16 +34,16 @@ const ON_SERVICE = "on the service \\(--label, or deploy.labels in Compose\\)";
 const ON_CONTAINER = "on the container \\(--container-label, or labels outside of deploy in Compose\\)";
 
 const WRONG_NAMES: readonly (readonly [LabelPlace, name: string, "warned" | "refused", ending: string])[] = [
-  ["container", "tswarm.backup.schedule", "warned", `has no effect on a container: set it ${ON_SERVICE}`],
+  ["container", "tswarm.backup.schedule", "warned", `has no effect on a container; set it ${ON_SERVICE}`],
   ["container", "tswarm.pre-start", "warned", ON_SERVICE],
   ["container", "tswarm.schedule", "warned", ON_SERVICE],
-  ["mount", "tswarm.at-most-one", "warned", `has no effect on a mount: set it ${ON_SERVICE}`],
+  ["mount", "tswarm.at-most-one", "warned", `has no effect on a mount; set it ${ON_SERVICE}`],
   ["volume", "tswarm.backup.schedule", "warned", ON_SERVICE],
   ["network", "tswarm.http.host", "warned", ON_SERVICE],
   ["node", "tswarm.placement.strategy", "warned", ON_SERVICE],
   ["service", "com.tswarm.privileged", "warned", ON_CONTAINER],
   ["service", "tswarm.load-balancer", "warned", "set it on the cluster"],
-  ["service", "tswarm.pre_start", "warned", "is unknown: did you mean tswarm.pre-start\\?"],
+  ["service", "tswarm.pre_start", "warned", "is unknown; did you mean tswarm.pre-start\\?"],
   ["service", "tswarm.at-most-once", "warned", "did you mean tswarm.at-most-one\\?"],
   ["service", "com.tswarm.backup.schedule", "warned", "did you mean tswarm.backup.schedule\\?"],
   ["service", "io.tswarm.schedule", "warned", "did you mean tswarm.schedule\\?"],
@@ -56,8 +56,8 @@ const WRONG_NAMES: readonly (readonly [LabelPlace, name: string, "warned" | "ref
   ["container", "tswarm.pre_start", "warned", `did you mean tswarm.pre-start ${ON_SERVICE}\\?`],
   ["container", "tswarm.http.hosts", "warned", `did you mean tswarm.http.host ${ON_SERVICE}\\?`],
   ["mount", "tswarm.volume-scope", "warned", "did you mean tswarm.volume.scope\\?"],
-  ["secret", "tswarm.colour", "warned", "is unknown: use one of those in docs/labels.md"],
-  ["service", "tswarm.a\nb", "warned", "^label tswarm.a\\\\nb is unknown: .*"],
+  ["secret", "tswarm.colour", "warned", "is unknown; use one of those in docs/labels.md"],
+  ["service", "tswarm.a\nb", "warned", "^label tswarm.a\\\\nb is unknown; .*"],
   ["service", "tswarm.http.hosts", "refused", "did you mean tswarm.http.host\\?"],
   ["service", "tswarm.schedule.cron", "refused", "use tswarm.schedule, .*"],
   ["mount", "tswarm.backup.cron", "refused", "use tswarm.backup.schedule, .*"],
@@ -153,7 +153,7 @@ test("a label is checked by its declaration alone", (t) => {
   t.deepEqual(textsOf("service", "tswarm.colour", "red"), []);
   t.deepEqual(textsOf("service", "tswarm.colour", "pink"), ['label tswarm.colour: "pink" is not red, green or blue']);
   t.deepEqual(textsOf("service", "tswarm.color", "red"), [
-    "label tswarm.color is unknown: did you mean tswarm.colour?",
+    "label tswarm.color is unknown; did you mean tswarm.colour?",
   ]);
 });
 

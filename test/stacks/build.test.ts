@@ -43,7 +43,7 @@ test("the keys of a build become the arguments of docker build", (t) => {
 
 test("what a build cannot do is refused or warned of, but only when it is asked for", (t) => {
   for (const [build, message] of [
-    ["{ dockerfil: a }", /build.dockerfil: unknown key: did you mean dockerfile\?/],
+    ["{ dockerfil: a }", /build.dockerfil: unknown key; did you mean dockerfile\?/],
     ["{ dockerfile: a, dockerfile_inline: b }", /cannot be combined with dockerfile/],
     ["{ secrets: [other] }", /secret other is not defined/],
     ["{ secrets: [outside] }", /cannot read secret outside from the cluster/],
@@ -144,8 +144,8 @@ test("services share a build, and one that another uses comes first", (t) => {
 test("builds that cannot be made are refused", (t) => {
   for (const [services, message] of [
     ["a: { build: x, image: app }, b: { build: y, image: app }", /a and b build different images named app:latest/],
-    ["a: { build: ., platform: linux/s390x }", /no platform of the nodes .* suits it/],
-    [`a: { build: ., image: app, ${on("a")} }, b: { image: app, ${on("b")} }`, /suits all of a, b/],
+    ["a: { build: ., platform: linux/s390x }", /none of the nodes' platforms .* is allowed for it/],
+    [`a: { build: ., image: app, ${on("a")} }, b: { image: app, ${on("b")} }`, /is allowed for all of a, b/],
     ["a: { build: { additional_contexts: { p: 'service:a' } } }", /cycle: a → a/],
     ["a: { build: { additional_contexts: { p: 'service:b' } } }, b: { image: b }", /names b, which is not/],
     [`a: { build: ., image: "app@sha256:${"0".repeat(64)}" }`, /a build cannot be named/],
@@ -183,9 +183,9 @@ test("a service runs what was built, what it has, or what was pushed", (t) => {
   for (const [at, [services, facts, image]] of rows.entries()) {
     t.is(chooseOwnImages(load(services), { ...NOTHING, ...facts }).images.get("web")?.image, image, `row ${at}`);
   }
-  t.throws(() => chooseOwnImages(load(alone), { ...NOTHING, kept: limited }), { message: /with --build$/ });
+  t.throws(() => chooseOwnImages(load(alone), { ...NOTHING, kept: limited }), { message: /add --build$/ });
   t.deepEqual(chooseOwnImages(load("web: { build: ., image: app }"), NOTHING).warnings, [
-    "build has no effect without --build (web)",
+    '"build:" has no effect without --build (web)',
   ]);
 });
 

@@ -100,7 +100,7 @@ const CASES: Readonly<Record<string, Case>> = {
       b: web("user: , command: , environment: { A: }"),
     },
     same: first("user: app, environment: [A]"),
-    former: [first("environment: [A]"), "change user, because 0.5.0 read b:1 differently"],
+    former: [first("environment: [A]"), "change user, because tswarm 0.5.0 read b:1 differently"],
     isOfSwarmToo: true,
   },
   "a driver over logging options": {

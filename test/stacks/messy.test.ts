@@ -44,7 +44,7 @@ for (const [how, text] of SAME) {
 
 test("a second document is left out, with a warning", (t) => {
   const { warnings, ...stack } = loadText(`${CLEAN}---\nservices: {other: {image: nginx}}`);
-  t.deepEqual(warnings, ["web.yaml:15: a second YAML document starts here and is ignored: use one document per file"]);
+  t.deepEqual(warnings, ["web.yaml:15: a second YAML document starts here and is ignored; use one document per file"]);
   t.deepEqual({ ...stack, warnings: [] }, loadText(CLEAN));
   t.deepEqual(loadText(`${CLEAN}---\n`), loadText(CLEAN));
 });
@@ -53,18 +53,18 @@ const REFUSED: readonly (readonly [how: string, text: string | Uint8Array, messa
   [
     "a code page",
     Buffer.from(CLEAN, "latin1"),
-    "web.yaml:5: the line is neither UTF-8 nor UTF-16: save the file as UTF-8",
+    "web.yaml:5: the line is neither UTF-8 nor UTF-16; save the file as UTF-8",
   ],
-  ["a fence of Markdown", `\`\`\`yaml${CLEAN}\`\`\``, "web.yaml:1: the line is a Markdown code fence: remove it"],
+  ["a fence of Markdown", `\`\`\`yaml${CLEAN}\`\`\``, "web.yaml:1: the line is a Markdown code fence; remove it"],
   [
     "a no-break space",
     CLEAN.replace("image: ", "image:\u00a0"),
-    /^web\.yaml:\d: this line or the one above has a non-breaking space, as copied from web pages: use a normal space$/,
+    /^web\.yaml:\d: this line or the one above has a non-breaking space, as copied from web pages; use a normal space$/,
   ],
   [
     "a key that is there twice",
     "services:\n  web: {image: a}\n  web: {image: b}",
-    "web.yaml:3: services.web: duplicate key: remove one",
+    "web.yaml:3: services.web: duplicate key; remove one",
   ],
 ];
 

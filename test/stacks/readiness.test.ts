@@ -36,12 +36,12 @@ for (const [name, keys] of Object.entries({ container: CONTAINER, process: PROCE
 
   for (const [label, value, reason] of [
     ["com.tswarm.on-unhealthy", "keep", '"keep" is not restart or no-traffic'],
-    [CHECK, " ", "it has no command"],
-    [CHECK, "[]", "it has no command"],
-    [CHECK, '["a", 1]', "its list must have only strings"],
-    [CHECK, '[ "a", "b"', "it is not valid JSON"],
-    [CHECK, "['a']", "it is not valid JSON"],
-    [CHECK, '["CMD", "a"]', "it must not begin with CMD"],
+    [CHECK, " ", "the value has no command"],
+    [CHECK, "[]", "the value has no command"],
+    [CHECK, '["a", 1]', "the list must have only strings"],
+    [CHECK, '[ "a", "b"', "the value is not valid JSON"],
+    [CHECK, "['a']", "the value is not valid JSON"],
+    [CHECK, '["CMD", "a"]', "the command must not begin with CMD"],
     [`${CHECK}.interval`, "1", '"1" is not a duration from 100ms to 1h'],
     [`${CHECK}.timeout`, "10ms", '"10ms" is not a duration from 100ms to 1h'],
     [`${CHECK}.single`, "yes", '"yes" is not true or false'],

@@ -113,7 +113,7 @@ test("the addresses of ports become a label, also beside one that the file has",
 });
 
 const REFUSED: readonly (readonly [keys: string, beginning: string])[] = [
-  ["ports: ['localhost:80:80']", 'ports[0]: "localhost" is not an address: use 127.0.0.1'],
+  ["ports: ['localhost:80:80']", 'ports[0]: "localhost" is not an address; use 127.0.0.1'],
   ["ports: [{target: 80, host_ip: 127.0.1}]", 'ports[0].host_ip: "127.0.1" is not an IP address'],
   ["ports: ['80:80', '127.0.0.1:80:80']", "ports[1]: port 80/tcp is published both with and without an address"],
   [
@@ -131,13 +131,13 @@ const REFUSED: readonly (readonly [keys: string, beginning: string])[] = [
   ["security_opt: [seccomp=no.json]", "security_opt[0]: cannot read no.json: no such file or directory"],
   [
     "tmpfs: ['/a:mpol=local']",
-    'tmpfs[0]: "/a:mpol=local" has the unsupported option mpol=local: use size=, mode=, uid',
+    'tmpfs[0]: "/a:mpol=local" has the unsupported option mpol=local; use size=, mode=, uid',
   ],
-  ["tmpfs: ['/a:uid=www']", 'tmpfs[0]: "/a:uid=www" has an invalid uid or gid: use numbers'],
-  ["tmpfs: ['/a:gid=0100']", 'tmpfs[0]: "/a:gid=0100" has an invalid uid or gid: use numbers'],
+  ["tmpfs: ['/a:uid=www']", 'tmpfs[0]: "/a:uid=www" has an invalid uid or gid; use numbers'],
+  ["tmpfs: ['/a:gid=0100']", 'tmpfs[0]: "/a:gid=0100" has an invalid uid or gid; use numbers'],
   ["pre_start: migrate", "pre_start: must be a list"],
-  ["pre_start: [migrate]", "pre_start[0]: a step must be a mapping: use - command: COMMAND"],
-  ["pre_start: [{comand: a}]", "pre_start[0].comand: unknown key: did you mean command?"],
+  ["pre_start: [migrate]", 'pre_start[0]: a step must be a mapping; write "- command: COMMAND"'],
+  ["pre_start: [{comand: a}]", "pre_start[0].comand: unknown key; did you mean command?"],
   ["pre_start: [{command: a, per_replica: true}]", "pre_start[0].per_replica: a step runs once for the service"],
   ["pre_start: [{command: a}, {user: a}]", "pre_start: step 2: it needs a command or an image"],
   ["pre_start: [{image: Big}]", 'pre_start: step 1: the image "Big" has uppercase letters'],
@@ -162,7 +162,7 @@ services:
 networks: { host: { external: true }, vault: { internal: true } }
 `);
   t.deepEqual(stack.warnings.toSorted(), [
-    "service db: port 80 is not published: all networks of the service are internal; add one that is not, or use ingress mode",
-    "service web: aliases have no effect: network host has no service discovery",
+    "service db: port 80 is not published, because all networks of the service are internal; add a network that is not internal, or use ingress mode",
+    "service web: aliases have no effect, because network host has no service discovery",
   ]);
 });

@@ -23,7 +23,7 @@ for (const [app, vpn, message] of [
   [BEHIND, "deploy: { mode: global }", /same mode/],
   [BEHIND, "network_mode: 'service:app'", /without a network of its own/],
   ["network_mode: 'service:app'", "", /without a network of its own/],
-  [BEHIND, "profiles: [extra]", /not deployed: enable its profile/],
+  [BEHIND, "profiles: [extra]", /not deployed; enable that service's profile/],
 ] as const) {
   test(`a sidecar with "${app}" behind "${vpn}" is an error`, (t) => {
     t.throws(() => shop(file(app, vpn)), { message });
@@ -36,7 +36,7 @@ for (const [key, value] of [
 ]) {
   test(`a sidecar with ${key} is refused, also if it exists`, (t) => {
     const stack = shop(file(`${BEHIND}, ${key}: ${value}`));
-    t.regex(stack.warnings.join(), new RegExp(`cannot be combined with ${key}: move them to vpn`));
+    t.regex(stack.warnings.join(), new RegExp(`cannot be combined with ${key}; move them to vpn`));
     t.deepEqual(
       ignoredKeys(stack, deployed(shop(file(BEHIND))), () => false),
       [],

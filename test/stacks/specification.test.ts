@@ -252,7 +252,9 @@ services:
     { env: { FROM: "here" } },
   );
   t.deepEqual(containerIn(stack).env, ["A=single", "B=a\nb", `C=pa$ss\${word}`, 'D="kept"', "FROM=here"]);
-  t.deepEqual(stack.warnings, ["one.env: quotes are removed from the value of A, B: format: raw keeps them"]);
+  t.deepEqual(stack.warnings, [
+    'one.env: quotes are removed from the value of A, B; to keep the quotes, add "format: raw" to this env_file',
+  ]);
 });
 
 test("legacy resource keys apply where deploy sets no limits", (t) => {
@@ -360,7 +362,7 @@ services:
 test("labels for Traefik that it will not see are named", (t) => {
   const of = (keys: string) => loadKeys(keys).warnings;
   t.deepEqual(of("labels: [traefik.enable=true]"), [
-    "service web: Traefik does not read container labels in swarm mode: move them under deploy: labels:",
+    "service web: Traefik does not read container labels in swarm mode; move the labels to deploy.labels",
   ]);
   t.deepEqual(of("labels: [traefik.enable=true]\ndeploy: {labels: [traefik.enable=true]}"), []);
   t.deepEqual(of("labels: [com.example=true]"), []);

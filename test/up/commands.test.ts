@@ -59,7 +59,7 @@ test("a dry run builds and changes nothing", async (t) => {
   const { up, names } = await start(t, "web: { build: . }, api: { build: ., image: api }, worker: { image: api }");
   t.regex(await up("--dry-run --strict --resolve-image changed"), /create service shop_web\n/);
   t.regex(await up("--dry-run --strict"), /create service shop_web\n.*would build web, api/s);
-  t.regex(await up("--no-build", 1), /no image for web yet: run "tsctl up" without --no-build/);
+  t.regex(await up("--no-build", 1), /no image for web yet; leave out --no-build/);
   t.deepEqual(names(), []);
 });
 
@@ -97,7 +97,8 @@ test("all obstacles are in one message, before any build", async (t) => {
 
 test("no client changes the meaning of a stack, until it is removed", async (t) => {
   const { cluster, run, up, down, deploy, write, service } = await start(t, "web: { image: a }");
-  const ofCompose = /the stack shop has Compose's meaning: deploy it with "tsctl up"/;
+  const ofCompose =
+    /the stack shop was deployed with "tsctl up", which reads files by Compose's rules; deploy it with "tsctl up"/;
   await up("");
   t.regex(await deploy("", 1), ofCompose);
   t.regex(await run(`service update -d --label-rm ${MEANING_LABEL} shop_web`, 1), ofCompose);
@@ -116,8 +117,11 @@ test("no client changes the meaning of a stack, until it is removed", async (t) 
     await run(words);
   await run("stack rm -d shop");
   await deploy("");
-  t.regex(await up("", 1), /has Swarm's meaning/);
-  t.regex(await run(`service update -d --label-add ${MEANING_LABEL}=compose shop_web`, 1), /has Swarm's meaning/);
+  t.regex(await up("", 1), /reads files by Swarm's rules/);
+  t.regex(
+    await run(`service update -d --label-add ${MEANING_LABEL}=compose shop_web`, 1),
+    /reads files by Swarm's rules/,
+  );
   t.regex(await down("", 1), /was not made by "tsctl up"/);
 });
 

@@ -56,8 +56,8 @@ const OVERLAPS: Readonly<Record<string, readonly [services: object, reason?: str
     "a takeover": [{ web: web() }, "taken over", { isTakenOver: true }],
     container_name: [{ web: web({ container_name: "web" }) }, "container_name"],
     "a writable mount": [{ web: web({ volumes: ["/srv:/data"] }) }, "write to /data"],
-    "a port of the host": [{ web: web({ ports: [{ target: 81, published: 81, mode: "host" }] }) }, "port of its host"],
-    "the host's network": [{ web: web({ network_mode: "host" }) }, "network of its host"],
+    "a port of the host": [{ web: web({ ports: [{ target: 81, published: 81, mode: "host" }] }) }, "port in host mode"],
+    "the host's network": [{ web: web({ network_mode: "host" }) }, "host's network or LAN"],
     "a device": [{ web: web({ devices: ["/dev/fuse"] }) }, "a device"],
     "at-most-one": [{ web: web({}, { labels: { ...ROUTE, "tswarm.at-most-one": "true" } }) }, "only one task"],
     "no room for two": [{ web: reserving("2g") }, "no node has room"],
@@ -76,7 +76,7 @@ for (const [title, [services, reason, more]] of Object.entries(OVERLAPS)) {
     t.is(service.spec.update?.order === Order.START_FIRST, reason === undefined);
     t.regex(
       overlapLine(service, stack, facts, 1)!,
-      new RegExp(reason ? `down for a moment.*${reason}` : "beside the old"),
+      new RegExp(reason ? `down for a moment.*${reason}` : "while the old one still runs"),
     );
     t.is(overlapLine(service, stack, facts, 2) === undefined, reason !== undefined, "a second replica serves");
   });

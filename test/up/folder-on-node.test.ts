@@ -77,11 +77,14 @@ test("files in place are compared, and are in no release", (t) => {
   t.deepEqual(comparedIn(next(kept, { says: { "db.json": "follow", "data/db": "follow" } })), ["db.json", "data/db"]);
   t.deepEqual(comparedIn(next(kept, { says: { ".": "follow" } })), []);
   t.deepEqual(outcome(next(first, { keeps: ["dta"] })), [
-    "--keep ./dta: this flag is only for a path that stays where it is on a node",
+    "--keep ./dta has no effect, because the flag is only for paths that are mounted from a node's own disk",
   ]);
   truncateSync(join(directory, "db.json"), MAX_PROJECT_BYTES + 1);
   t.regex(next(first).lines.join(), /db\.json on node host1, not compared with your files: too large/);
-  t.regex(outcome(next(first, { says: { "db.json": "follow" } })).join(), /^--follow \.\/db\.json: it cannot be sent/);
+  t.regex(
+    outcome(next(first, { says: { "db.json": "follow" } })).join(),
+    /^--follow \.\/db\.json: the file cannot be sent/,
+  );
 });
 
 test("a file that 0.5.0 did not follow belongs to the application", (t) => {
@@ -100,11 +103,16 @@ const DIFFERENCES: readonly Difference[] = [
     "another version",
     {},
     { conflicts: ["conf"] },
-    /^refuses .* --keep \.\/data\/conf .* --follow \.\/data\/conf .* a copy$/,
+    /^refuses .* --keep \.\/data\/conf .* --follow \.\/data\/conf .* \(a copy is saved\)$/,
   ],
   ["another version, with --follow of its folder", { says: { data: "follow" } }, { conflicts: ["conf"] }, /^refuses/],
   ["--follow", { says: { "data/conf": "follow" } }, { conflicts: ["conf"] }, /^replaces conf,restarts a$/],
-  ["a removal elsewhere", {}, { removed: ["old"] }, /^warns \.\/data\/old left the project, and stays on node host1/],
+  [
+    "a removal elsewhere",
+    {},
+    { removed: ["old"] },
+    /^warns \.\/data\/old is no longer in the project, but still exists on node host1/,
+  ],
   ["a file that git no longer tracks", {}, { removed: ["db"] }, /^$/],
   ["a silent node", {}, { problem: "down" }, /^warns \.\/data was not compared .*: down$/],
   ["--follow to a silent node", { says: { "data/conf": "follow" } }, { problem: "down" }, /^refuses/],
@@ -131,8 +139,18 @@ for (const [title, given, answer, expected] of DIFFERENCES) {
 
 for (const [title, former, own, expected] of [
   ["is used again from a checkout without data", "data", "missing", undefined],
-  ["was deleted or moved", "missing", "data", /which node host1 no longer has: put it back, or add --allow-empty/],
-  ["may be another project's", "data", "data", /but this folder has its own: .* --project-name, or add --allow-empty/],
+  [
+    "was deleted or moved",
+    "missing",
+    "data",
+    /which node host1 no longer has; put the data back there, or add --allow-empty/,
+  ],
+  [
+    "may be another project's",
+    "data",
+    "data",
+    /but this folder has its own copy; .* --project-name, or add --allow-empty/,
+  ],
 ] as const) {
   test(`after down, a folder in place ${title}`, (t) => {
     const { directory: before, first } = onItsNode(t, "db.json", ...MIXED);
@@ -244,13 +262,18 @@ asRoot("a laptop's files get no owners and no wider modes, and keep that until -
   const [node, laptop] = [privateCheckout(t, "node"), privateCheckout(t, "laptop")];
   const first = plan(laptop, PRIVATE, WITH_KEY);
   t.deepEqual(ownersIn(first), ["-:- 755", "htpasswd -:- 600", "site -:- 644", "key 0:0 444"]);
-  t.deepEqual(notesOf(first), ["./conf/htpasswd only its owner can read it; it goes to the container's user"]);
+  t.deepEqual(notesOf(first), [
+    "./conf/htpasswd only its owner can read it, so the container's user becomes its owner",
+  ]);
   const old = plan(node, PRIVATE, WITH_KEY);
   const unchanged = plan(node, PRIVATE, { ...ON_NODE, ...running(old) });
   t.deepEqual([unchanged.stack.secrets, unchanged.stack.services], [old.stack.secrets, old.stack.services]);
   t.is(notesOf(unchanged).filter((one) => one.includes("--take-owners")).length, 2);
   t.deepEqual(ownersIn(plan(node, PRIVATE, { ...ON_NODE, ...running(old), takesOwners: true })), AS_ON_NODE);
-  t.regex(outcome(plan(laptop, PRIVATE, { takesOwners: true })).join(), /^--take-owners: .* on a manager/);
+  t.regex(
+    outcome(plan(laptop, PRIVATE, { takesOwners: true })).join(),
+    /^--take-owners cannot be used here, .* on a manager/,
+  );
   const own = { ...ON_NODE, keys: { a: { secrets: [{ source: "key", mode: "0444" }] } } };
   t.is(ownersIn(plan(node, PRIVATE, own)).at(-1), "key 0:0 444");
 });

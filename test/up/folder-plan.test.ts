@@ -82,7 +82,7 @@ const FIRST: readonly (readonly [string, files: string[], Mounts, expected: stri
     "a path that must exist",
     [],
     { a: [{ type: "bind", source: "./x", target: "/x", bind: { create_host_path: false } }] },
-    ['./x does not exist: create it, or remove "create_host_path: false" from its mount'],
+    ['./x does not exist; create it, or remove "create_host_path: false" from its mount'],
   ],
   [
     "of absolute paths, only data is pinned",
@@ -158,7 +158,7 @@ test("too much is refused, unless it is left out", (t) => {
   const directory = checkoutWith(t, ...MIXED);
   truncateSync(join(directory, "data/db"), 1000 * MAX_PROJECT_BYTES);
   t.regex(outcome(plan(directory, { a: ["./data:/d:ro"] })).join(), /^with \.\/data, .* larger than 32 MiB/);
-  t.regex(outcome(plan(directory, DATA, { says: { data: "copy-once" } })).join(), /32 MiB: use --start-empty/);
+  t.regex(outcome(plan(directory, DATA, { says: { data: "copy-once" } })).join(), /32 MiB; add --start-empty/);
   t.deepEqual(plan(directory, DATA, { says: { data: "start-empty" } }).stack.obstacles, []);
 });
 
@@ -213,7 +213,7 @@ test("a fixed address in a file that is sent is an obstacle", (t) => {
   writeFileSync(join(directory, "conf/site"), "proxy_pass http://172.20.0.5;");
   const keys = { b: { networks: { default: { ipv4_address: "172.20.0.5" } } } };
   const done = plan(directory, { a: ["./conf:/c:ro"], b: [] }, { keys });
-  t.regex(outcome(done).join(), /but conf\/site has 172.20.0.5: write the name b there$/);
+  t.regex(outcome(done).join(), /but conf\/site contains 172.20.0.5; replace the address there with the name b$/);
 });
 
 test("the secrets of a path that is no longer mounted are obsolete without --prune", (t) => {
@@ -231,7 +231,7 @@ for (const mount of ["./keys:/keys:ro", "./keys:/keys"]) {
     const [mounts, says] = [{ web: [mount] }, { "./keys": "follow" }] as const;
     const first = running(plan(checkoutWith(t, "+keys/.gitkeep", "keys/old.pem"), mounts, { says }));
     const clone = checkoutWith(t, "+keys/.gitkeep");
-    t.regex(plan(clone, mounts, first).stack.obstacles!.join(), /such as old\.pem, and has none here/);
+    t.regex(plan(clone, mounts, first).stack.obstacles!.join(), /such as old\.pem, but this folder has no such files/);
     t.deepEqual(plan(clone, mounts, { ...first, says }).stack.obstacles, []);
     t.deepEqual(plan(checkoutWith(t, "+keys/.gitkeep", "keys/new.pem"), mounts, first).stack.obstacles, []);
   });

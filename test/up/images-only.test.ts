@@ -68,12 +68,15 @@ test("a pipeline changes the images, and leaves nothing for the next up", async 
 test("what is more than a change of images is refused, with what to do", async (t) => {
   const { folder, write, admin, pipeline, images } = await start(t);
   write({ "compose.yaml": composeFile("2", "cache: { image: cache }") });
-  t.regex(await pipeline("--images-only", 1), /shop_cache does not exist.*deploy once without it, with full access/);
+  t.regex(
+    await pipeline("--images-only", 1),
+    /shop_cache does not exist.*deploy once without that flag, from a login with full access/,
+  );
   t.regex(await pipeline("--images-only --follow data", 2), /--follow: cannot be combined with --images-only/);
   t.regex(await pipeline("--images-only --remove-orphans", 2), /--remove-orphans: cannot be combined/);
   t.regex(await pipeline("--images-only -p other", 1), /the stack other is not deployed, or this certificate does not/);
   write({ "compose.yaml": composeFile("$TAG") });
-  t.regex(await pipeline("--images-only", 2), /needs the variable TAG: set it, since neither the environment nor/);
+  t.regex(await pipeline("--images-only", 2), /needs the variable TAG, but neither the environment nor/);
   write({ ...PRIVATE, "compose.yaml": composeFile("2").replace("PASSWORD=", "OTHER=") });
   t.regex(await pipeline("", 1), /--images-only/);
   write({ "compose.yaml": composeFile("2") });
@@ -82,7 +85,7 @@ test("what is more than a change of images is refused, with what to do", async (
 
   write({ "swarm.yaml": "services: { web: { image: web:1 } }" });
   await admin(`stack deploy -d --resolve-image never -c ${folder}/swarm.yaml old`);
-  t.regex(await admin(`up --images-only -p old -f ${folder}/swarm.yaml`, 1), /has Swarm's meaning/);
+  t.regex(await admin(`up --images-only -p old -f ${folder}/swarm.yaml`, 1), /reads files by Swarm's rules/);
 });
 
 test("a build or an image does not fall back to the default of a variable that was set", async (t) => {

@@ -106,7 +106,7 @@ test("Compose's names of a build stand for it", (t) => {
         built: new Map(),
         resolve: "changed",
       }),
-    { message: /no image for worker yet: .*"tsctl build"/ },
+    { message: /no image for worker yet; .*"tsctl build"/ },
   );
 });
 

@@ -38,8 +38,10 @@ test("names that a cluster refuses are changed, and still resolve as they are wr
   t.deepEqual(aliases(stack), [[...names, ...names.map((name) => `${name}.shop_meet.example`)]]);
   const long = load({ [`${"x".repeat(70)}1`]: "", [`${"x".repeat(70)}2`]: "", end_: "" });
   for (const { spec } of long.services) t.regex(spec.annotations!.name, /^shop_\w{1,51}-[\da-f]{6}$/);
-  t.throws(() => load({ "a.b": "", "a-b": "" }), { message: /a\.b and a-b are one name in a cluster/ });
-  t.throws(() => load({ a: "networks: [a.b, a-b]" }, "networks: { a.b: , a-b: }"), { message: /are one name/ });
+  t.throws(() => load({ "a.b": "", "a-b": "" }), { message: /a\.b and a-b count as the same name in a cluster/ });
+  t.throws(() => load({ a: "networks: [a.b, a-b]" }, "networks: { a.b: , a-b: }"), {
+    message: /count as the same name/,
+  });
 });
 
 test("a bridge becomes an overlay that the managers accept", (t) => {
@@ -143,9 +145,12 @@ test("a fixed address is an obstacle only when something relies on it", (t) => {
   const db = "networks: { default: { ipv4_address: 172.20.0.5 } }";
   t.deepEqual(load({ db, web: "environment: [DB=172.20.0.50]" }).obstacles, []);
   t.deepEqual(load({ db, web: "environment: ['DB=172.20.0.5:5432']" }).obstacles, [
-    "compose.yaml:2: services.db.networks.default.ipv4_address: a task has no fixed address, but web.environment has 172.20.0.5: write the name db there",
+    "compose.yaml:2: services.db.networks.default.ipv4_address: a task cannot have a fixed IP address, but web.environment contains 172.20.0.5; replace the address there with the name db",
   ]);
-  t.regex(load({ db }, "networks: { default: { driver: macvlan } }").obstacles!.join(), /others on default may use it/);
+  t.regex(
+    load({ db }, "networks: { default: { driver: macvlan } }").obstacles!.join(),
+    /others on network default may rely on this one/,
+  );
 });
 
 for (const kind of ["secrets", "configs"] as const) {

@@ -79,7 +79,7 @@ async function start(t: ExecutionContext, db: object, stack = "shop") {
 }
 
 const DATA = "shop_dir--data";
-const GONE = /\.\/data was kept in volume shop_dir--data, which no reachable node has: .* --allow-empty-volumes/;
+const GONE = /\.\/data was kept in volume shop_dir--data, which no reachable node has; .* --allow-empty-volumes/;
 
 for (const stack of ["shop", "s".repeat(55)]) {
   test(`after down, the folder of a project with ${stack.length} letters is not dangling`, async (t) => {
@@ -132,7 +132,10 @@ test("a folder on which no task has run is not missed, unlike one of 0.5.0, of a
     .find((one) => one.description?.hostname === "host1")!.id;
   const unpinned = { ...paths[0]!, inPlace: { ...inPlace, nodeId, isPinned: true } };
   await writePaths(connection, "shop", await findPathsConfig(connection, "shop"), { paths: [unpinned] });
-  t.regex(await up("", 1), /\/srv\/shop\/data, which is no longer pinned: run "tsctl volume pin \S+ --node host1"/);
+  t.regex(
+    await up("", 1),
+    /\/srv\/shop\/data, which is no longer pinned to its node; run "tsctl volume pin \S+ --node host1"/,
+  );
   await up("--allow-empty-volumes");
 });
 
@@ -164,7 +167,7 @@ test("up switches a running service to the mount of an override only with a flag
   const files = `-f ${override({ volumes: ["${DIR:-other}:/data"] })}`;
   t.regex(
     await up(files, 1),
-    /shop_db has volume shop_dir--data at \/data, and the mount in \S+override.yaml:1, .* by volume shop_other: remove that mount to stay on the present data, or add --accept-overrides/,
+    /shop_db has volume shop_dir--data at \/data, and would get volume shop_other instead; the cause is the mount in \S+override.yaml:1, .*; to keep the present data, remove that mount; .* add --accept-overrides/,
   );
   t.regex(await up(`${files} --strict`, 0, { DIR: "./data" }), /nothing to change/);
   await down();
@@ -180,7 +183,7 @@ test("stack deploy applies the :ro and the logging that 0.5.0 lost only with a f
   const { cluster, deploy, run, folder, override, service } = await start(t, { volumes: ["data:/data"], logging });
   await deploy("");
   const files = `-c ${override({ volumes: ["${DIR:-data}:/data:ro"], logging: { driver: "${LOG:-local}" } })}`;
-  const refusal = /has volume shop_data at \/data, .* by volume shop_data \(read-only\): /;
+  const refusal = /has volume shop_data at \/data, and would get volume shop_data \(read-only\) instead; /;
   t.regex(await deploy(files, 1), refusal);
   t.regex(await run(`stack diff --resolve-image never -c ${folder}/compose.yaml ${files}`), refusal);
   await cluster.updateService(service().id, (spec) => ({

@@ -103,7 +103,10 @@ test.serial("such a project of tsctl 0.5.0 gets a warning, and keeps its tasks",
     const before = tasks();
     const { status, stdout, stderr } = await execute(up);
     t.deepEqual([status, stdout], [0, ""], stderr);
-    t.regex(stderr, /warning: watcher sees only its own node through Docker's socket.*"tsctl down" and "tsctl up"/);
+    t.regex(
+      stderr,
+      /warning: watcher sees only its own node through Docker's socket.*to bring the project onto one node, run "tsctl down" and then "tsctl up"/,
+    );
     t.is(tasks(), before);
   });
 });

@@ -52,7 +52,7 @@ test.serial("files still follow after a move, and a rollback brings the old ones
   await tsctl("volume move web --to host2");
   const secret = `source=v2,target=${partTarget("a", "1")}`;
   const { stderr } = cluster.outcome(["service", "update", "web", "--secret-rm", "v1", "--secret-add", secret]);
-  t.regex(stderr.replace(/\s+/g, " "), /lacks the project's version of \/data\/b,/);
+  t.regex(stderr.replace(/\s+/g, " "), /did not get the project's version of \/data\/b,/);
   t.is(await tsctl("run web cat /app/a /data/a /data/b"), "v2v2own");
   await tsctl("service rollback web");
   t.is(await tsctl("exec web.1 cat /app/a /data/a /data/b"), "v1v1own");

@@ -71,7 +71,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "replicas spread their service": {
     services: { proxy: PROXY, web: { image: "web", deploy: { replicas: 2 } } },
     gives: "b -",
-    says: /deploy keys spread web$/,
+    says: /the "deploy:" settings of web allow other nodes$/,
   },
   "a global watcher sees every node": {
     services: { proxy: { ...PROXY, deploy: { mode: "global" } }, web: WEB },
@@ -82,12 +82,13 @@ const CASES: Readonly<Record<string, Case>> = {
     services: { proxy: { ...PROXY, ...onHost("a") }, web: WEB },
     dataOn: "c",
     gives: "a -",
-    warns: /web may run on another: .*elsewhere than on node a$/,
+    warns: /web may run on another node; .*keep them off node a$/,
   },
   "an existing project is not moved": {
     live: { proxy: "", web: "" },
     gives: "- -",
-    warns: /proxy, web may run on another: "tsctl down" and "tsctl up"/,
+    warns:
+      /proxy, web may run on another node; to bring the project onto one node, run "tsctl down" and then "tsctl up"/,
   },
   "one node gives no reason to warn": { nodes: "b", live: { proxy: "", web: "" }, gives: "- -" },
   "an existing project keeps its node, also while that is down": {

@@ -76,8 +76,8 @@ test("a file that was restored on another node stays as it is there, also when i
   };
   const restored = after(takenOver(directory, DB, PINNABLE));
   t.deepEqual(outcome(restored), ["a:/db /srv/db pinned"]);
-  t.regex(restored.stack.warnings.join(), /\.\/db was restored on node host2, and stays as it is there/);
-  t.regex(outcome(after(restored)).join(), /your \.\/db differs from node host2/);
+  t.regex(restored.stack.warnings.join(), /\.\/db was restored on node host2, and is not updated there/);
+  t.regex(outcome(after(restored)).join(), /your \.\/db differs from the version on node host2/);
 });
 
 function keptOf(t: ExecutionContext, file: string, content: string): readonly string[] | undefined {

@@ -104,7 +104,7 @@ for (const [obstacle, found, isDeployed = false] of [
   [/is deployed already/, [on("a", {})], true],
   [/c1 of "docker compose run"/, [on("a", {}, { isOneOff: true })]],
   [/the files have no service cron/, [on("a", {}, { service: "cron" }, { ...STOPPED, service: "old" })]],
-  [/image is gone/, [on("a", { imageId: "" })]],
+  [/image was deleted/, [on("a", { imageId: "" })]],
   [/different images/, [on("a", {}, { imageId: DIGEST })]],
   [/its own anonymous volumes/, [on("a", writing(ANONYMOUS), writing("b".repeat(64)))]],
 ] satisfies [RegExp, FoundProject[], boolean?][]) {
@@ -143,9 +143,9 @@ test("services keep sharing an anonymous volume, also after the stack was remove
 test("a takeover warns of what changes, without values", (t) => {
   const found = { ...on("a", { env: ["PASSWORD=real", "SAME=1"] }, {}), neighbours: ["proxy"] };
   t.deepEqual(planOf(stackOf(`${PLAIN}, environment: [PASSWORD=default, SAME=1]`), [found])!.warnings, [
-    "service db gets other values than its container has: PASSWORD",
-    "service db gets fewer tasks than its 2 containers: set deploy.replicas",
-    "container proxy is on a network of Compose, and will not reach the services there",
+    "service db gets different values than its running container for these variables: PASSWORD",
+    "service db gets fewer tasks than its 2 containers; set deploy.replicas",
+    "container proxy is on one of the project's networks, and can no longer connect to the services after the takeover",
   ]);
 });
 
@@ -240,10 +240,10 @@ test("an external network that is a bridge is not called missing, and a second o
     withSharedBridges(stack, { found: [withBridge(on("a"), "proxy", "172.20", more)], networks, nodes: [] });
   for (const [more, message] of [
     [{}, /is a bridge of Docker on node a.*no other container/],
-    [{ members }, /makes a second network, cut off from traefik/],
-    [{ members, project: "edge" }, /first take over edge/],
+    [{ members }, /a cluster network of that name cannot connect to traefik/],
+    [{ members, project: "edge" }, /first run "tsctl up" in project edge/],
   ] as const) {
     t.throws(() => checkConflicts(shared(more), EMPTY), { message });
   }
-  t.regex(shared({ members }, [overlay("proxy", "10.0.1.0/24")]).warnings.join(), /exists twice.*traefik/);
+  t.regex(shared({ members }, [overlay("proxy", "10.0.1.0/24")]).warnings.join(), /exists both in the cluster and as a Docker bridge.*traefik/);
 });

@@ -37,7 +37,7 @@ export function contentFault({ checks, shrinkage, last }: BackupStatus): Content
 
 export function damageText({ cause, snapshotIds: ids, remedy }: Damage): string {
   const lost = `${ids.length === 1 ? "backup" : "backups"} ${firstFew(ids, MAX_NAMED_IDS)}`;
-  const effect = ids.length > 0 ? `${lost} cannot be restored` : remedy ? "" : "no backup needs what was lost";
+  const effect = ids.length > 0 ? `${lost} cannot be restored` : remedy ? "" : "no backup depends on the lost data";
   return [cause, effect, remedy].filter(Boolean).join("; ");
 }
 

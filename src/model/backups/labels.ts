@@ -35,14 +35,18 @@ export const BACKUP_LABELS: readonly Label[] = [
   serviceLabel(BACKUP_LABEL.timeZone, "the time zone of that schedule; by default UTC", "a name such as Europe/Berlin"),
   serviceLabel(BACKUP_LABEL.target, "where backups go, if there are several targets", "the name of a target"),
   serviceLabel(BACKUP_LABEL.keep, `which backups stay; by default ${DEFAULT_KEEP}`, "such rules, or all"),
-  serviceLabel(BACKUP_LABEL.dump, "its output is backed up instead of files", "a shell line, or a JSON list of words"),
+  serviceLabel(
+    BACKUP_LABEL.dump,
+    "a dump command, whose output is backed up instead of the volume's files",
+    "a shell line, or a JSON list of words",
+  ),
   serviceLabel(
     BACKUP_LABEL.load,
-    "reads that output in a restore",
+    "the command that reads the dump during a restore",
     `a shell line, a JSON list of words, or ${NO_LOAD}`,
   ),
-  serviceLabel(BACKUP_LABEL.loadOffline, "runs the load command without the server", "true or false"),
-  serviceLabel(BACKUP_LABEL.live, "reads the files while they are in use", "true or false"),
+  serviceLabel(BACKUP_LABEL.loadOffline, "whether the load command runs while the server is stopped", "true or false"),
+  serviceLabel(BACKUP_LABEL.live, "whether the files are backed up while the service runs", "true or false"),
 ].map((label) => ({ ...label, places: ["service", "mount"], reserves: /^tswarm\.backup/ }));
 
 export type Labels = Readonly<Record<string, string>>;
@@ -136,7 +140,7 @@ export function parseBackupLabels(labels: Labels): BackupPolicy {
   };
   if (policy.dump && policy.isLive) {
     throw new BackupSettingError(
-      `the labels ${BACKUP_LABEL.dump} and ${BACKUP_LABEL.live} exclude each other: remove one`,
+      `the labels ${BACKUP_LABEL.dump} and ${BACKUP_LABEL.live} exclude each other; remove one of them`,
     );
   }
   return policy;
@@ -154,7 +158,7 @@ export function parseKeep(text: string): Retention | undefined {
     const [, unit, count] = /^(last|hourly|daily|weekly|monthly|yearly)=([1-9]\d{0,4})$/.exec(rule) ?? [];
     if (unit === undefined) {
       throw new BackupSettingError(
-        `${JSON.stringify(rule)} is not last, hourly, daily, weekly, monthly or yearly with a count from 1: write "daily=7,weekly=4", or "all"`,
+        `${JSON.stringify(rule)} is not last, hourly, daily, weekly, monthly or yearly with a count from 1; write "daily=7,weekly=4", or "all"`,
       );
     }
     if (retention[unit as keyof Retention] > 0) throw new BackupSettingError(`${unit} is given twice`);
@@ -165,7 +169,9 @@ export function parseKeep(text: string): Retention | undefined {
 
 function parseTarget(text: string): string {
   if (TARGET_NAME.test(text)) return text;
-  throw new BackupSettingError('the value is not the name of a target: "tsctl backup-target ls" lists them');
+  throw new BackupSettingError(
+    'the value is not the name of a backup target; to list the targets, run "tsctl backup-target ls"',
+  );
 }
 
 function parseSwitch(text: string): boolean {
@@ -178,7 +184,7 @@ function parseCommand(text: string, purpose: string): readonly string[] {
     throw new BackupSettingError(`the value must be a command that ${purpose}`);
   }
   if (text.length > MAX_DUMP_LENGTH) {
-    throw new BackupSettingError(`the command has more than ${MAX_DUMP_LENGTH} characters: put it in a script`);
+    throw new BackupSettingError(`the command has more than ${MAX_DUMP_LENGTH} characters; put it in a script`);
   }
   // A shell line may begin with the command "[".
   if (!/^\[\s*["'\]]/.test(text) || /^\[ .* \]\s*(?:&&|\|\|)/.test(text)) return ["sh", "-c", text];

@@ -72,30 +72,30 @@ export function localFolderOf(location: string): string | undefined {
 export function settingsProblem({ location, environment, files, options }: RepositorySettings): string | undefined {
   const backend = backendOf(location);
   if (backend !== "local" && !REMOTE_BACKENDS.includes(backend)) {
-    return `unknown kind of repository "${backend}": use an absolute path or one of ${REMOTE_BACKENDS.join(", ")}`;
+    return `unknown kind of repository "${backend}"; use an absolute path or one of ${REMOTE_BACKENDS.join(", ")}`;
   }
   if (localFolderOf(location)?.startsWith("/") === false) return "a local repository must be an absolute path";
   const texts = [location, ...Object.values(environment), ...Object.entries(options).flat()];
   if (texts.some((text) => text.includes("\0"))) return "the settings of the repository contain a NUL character";
   for (const name of Object.keys(environment)) {
-    if (!/^[A-Za-z_]\w*$/.test(name)) return "the environment has an invalid name: use letters, digits and underscores";
+    if (!/^[A-Za-z_]\w*$/.test(name)) return "the environment has an invalid name; use letters, digits and underscores";
     if (RESERVED_VARIABLE.test(name))
-      return `the variable ${name} cannot be set: remove it from the environment secret`;
+      return `the variable ${name} cannot be set; remove it from the environment secret`;
   }
   const unknown = Object.keys(files).find((purpose) => !Object.hasOwn(FILE_PURPOSES, purpose));
   if (unknown !== undefined) {
-    return `unknown purpose of a file ${JSON.stringify(unknown)}: use one of ${Object.keys(FILE_PURPOSES).join(", ")}`;
+    return `unknown purpose of a file ${JSON.stringify(unknown)}; use one of ${Object.keys(FILE_PURPOSES).join(", ")}`;
   }
   // restic ignores the options of other backends.
   const foreign = Object.keys(options).find((name) => !name.startsWith(`${backend}.`));
   if (foreign !== undefined) {
-    return `the option ${JSON.stringify(foreign)} has no effect on this repository: its options begin with "${backend}."`;
+    return `the option ${JSON.stringify(foreign)} has no effect on this repository; its options begin with "${backend}."`;
   }
   if (backend !== "sftp") return undefined;
   if (!SFTP_LOCATION.test(location))
-    return "invalid sftp location: use sftp:USER@HOST:PATH or sftp://USER@HOST:PORT//PATH";
+    return "invalid sftp location; use sftp:USER@HOST:PATH or sftp://USER@HOST:PORT//PATH";
   if ("sftp.command" in options || ("ssh-key" in files && "ssh-known-hosts" in files)) return undefined;
-  return "an sftp repository needs a key and the server's host key: add --file-secret ssh-key=SECRET and --file-secret ssh-known-hosts=SECRET";
+  return "an sftp repository needs a key and the server's host key; add --file-secret ssh-key=SECRET and --file-secret ssh-known-hosts=SECRET";
 }
 
 /**

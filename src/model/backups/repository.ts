@@ -47,7 +47,7 @@ export function readRecoveryKey(bytes: Uint8Array): string {
   const key = new TextDecoder().decode(bytes).trim();
   if (key.length >= MIN_KEY_LENGTH && /^[ -~]+$/.test(key)) return key;
   throw new BackupSettingError(
-    `the recovery key must be one line of at least ${MIN_KEY_LENGTH} ASCII characters: create one with "openssl rand -hex 32"`,
+    `the recovery key must be one line of at least ${MIN_KEY_LENGTH} ASCII characters; create one with "openssl rand -hex 32"`,
   );
 }
 
@@ -96,7 +96,7 @@ export function checkLocation(location: string): string {
     const remedy =
       kind === "rest" ? `set ${REST_USER} and ${REST_PASSWORD} in the environment secret` : "put it in a secret";
     throw new BackupSettingError(
-      `the repository must not contain a password, because targets are not secret: ${remedy}`,
+      `the repository must not contain a password, because a target's settings are not secret; ${remedy}`,
     );
   }
   if (!form.test(rest) || /\p{Cc}|\s$/u.test(rest)) {

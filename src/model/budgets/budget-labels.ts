@@ -10,11 +10,11 @@ const BUDGET = /^[1-9]\d{0,3}$/;
 const GROUP = /^[a-zA-Z0-9][\w.-]{0,62}$/;
 
 export const MEMBER_LABELS: readonly Label[] = [
-  serviceLabel(BUDGET_LABEL, "how many of its tasks, or of its group's, may be away at a time", {
+  serviceLabel(BUDGET_LABEL, "how many tasks of the service, or of its group, may be down at a time", {
     form: "a number from 1 to 9999",
     parse: (text) => BUDGET.test(text),
   }),
-  serviceLabel(GROUP_LABEL, "the services of a stack that share one budget, by default of 1", {
+  serviceLabel(GROUP_LABEL, "a name for the services of a stack that share one budget; the budget is 1 by default", {
     form: "a name of up to 63 letters, digits, dots, hyphens and underscores",
     parse: (text) => GROUP.test(text),
   }),

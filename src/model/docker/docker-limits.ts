@@ -84,7 +84,11 @@ export const IPV6_EGRESS = harmful(
   `the label ${CONTAINER_EGRESS_LABEL}`,
   "Docker's tasks connect by IPv4 only",
 );
-export const MEANING_OF_UP = harmful("node", 'the meaning of "tsctl up"', "Docker's nodes kill an unhealthy task");
+export const MEANING_OF_UP = harmful(
+  "node",
+  'the Compose behaviour of "tsctl up"',
+  "Docker's nodes kill an unhealthy task",
+);
 export const SIDECAR = harmful("node", "the network of another service", "Docker gives the task a network of its own");
 export const LIFECYCLE_HOOK = harmful("node", "a post_start or pre_stop hook", "Docker's nodes do not run it");
 export const RESTRICTED_PORTS = harmful("node", `the label ${PUBLISH_LABEL}`, "Docker opens ports on all addresses");
@@ -191,7 +195,8 @@ function* ofLabels(spec: ServiceSpec | undefined): Iterable<DockerLimit> {
   if (labels[DRAIN_TIMEOUT_LABEL] !== undefined) {
     yield harmless("node", `the label ${DRAIN_TIMEOUT_LABEL}`, "Docker's nodes drain a task for 2 s");
   }
-  if (prefersSameNode(spec)) yield harmless("caller", `the label ${PREFER_LABEL}`, "Docker's nodes use all tasks");
+  if (prefersSameNode(spec))
+    yield harmless("caller", `the label ${PREFER_LABEL}`, "Docker's nodes send connections to tasks on any node");
   if (publishesStartingTasks(spec)) {
     yield harmless("node", `the label ${DNS_STARTING_TASKS_LABEL}`, "Docker's nodes publish only healthy tasks");
   }
@@ -226,7 +231,11 @@ function* ofEncryption(options: Readonly<Record<string, string>>): Iterable<Dock
   const isEncryptedByDocker = options.encrypted !== undefined;
   if (encryption === "wireguard") yield harmful("node", "WireGuard", "Docker's nodes cannot encrypt with it");
   else if (encryption && !isEncryptedByDocker) {
-    yield harmful("node", "the option encryption without the option encrypted", "Docker's nodes send in the clear");
+    yield harmful(
+      "node",
+      "the option encryption without the option encrypted",
+      "Docker's nodes send unencrypted traffic",
+    );
   } else if (!encryption && isEncryptedByDocker) {
     yield harmful("node", `the option encrypted=${options.encrypted}`, "Docker's nodes encrypt whatever its value is");
   }

@@ -27,7 +27,7 @@ const PATHS = ["/var/run/docker.sock", "/run/docker.sock"];
 const GUARDED = { restrictsAccess: true, reserves: /^(?:com\.)?tswarm\.docker[-_.]?sock/i };
 
 export const SOCKET_LABELS: readonly Label[] = [
-  containerLabel(SOCKET_LABEL, "whose socket it gets for docker.sock", {
+  containerLabel(SOCKET_LABEL, "which socket the container gets when it mounts docker.sock", {
     ...GUARDED,
     ...oneOf("tswarm", "engine", ""),
   }),
@@ -86,10 +86,10 @@ export function* socketProblems(spec: ServiceSpec): Iterable<string> {
   const labels = containerOf(spec.task)?.labels ?? {};
   for (const name of [SOCKET_LABEL, READ_ONLY_SOCKET_LABEL]) {
     if ((labels[name] || "false") === "false" || mountsSocket(spec)) continue;
-    yield `label ${name} has no effect: mount ${PATHS[0]} of the host, or remove the label`;
+    yield `label ${name} has no effect; mount ${PATHS[0]} of the host, or remove the label`;
   }
   if (labels[SOCKET_LABEL] === "engine" && chosenSocket(labels) === "read-only") {
-    yield `label ${READ_ONLY_SOCKET_LABEL}: the engine's own socket cannot be read-only: remove ${SOCKET_LABEL}=engine`;
+    yield `label ${READ_ONLY_SOCKET_LABEL}: the engine's own socket cannot be read-only; remove ${SOCKET_LABEL}=engine`;
   }
 }
 

@@ -50,7 +50,7 @@ export function encryptionProblem(options: DriverOptions = {}): string | undefin
   if (!isNone && !ENCRYPTIONS.some((one) => one === choice.toLowerCase()))
     return `option ${ENCRYPTION_OPTION}: "${choice}" is not one of ${[...ENCRYPTIONS, NO_ENCRYPTION].join(", ")}`;
   if (isEncrypted !== undefined && isEncrypted === isNone)
-    return `options ${ENCRYPTED_OPTION}=${encrypted || "true"} and ${ENCRYPTION_OPTION}=${choice} conflict: remove one of them`;
+    return `options ${ENCRYPTED_OPTION}=${encrypted || "true"} and ${ENCRYPTION_OPTION}=${choice} conflict; remove one of them`;
   return undefined;
 }
 

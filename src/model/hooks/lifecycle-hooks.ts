@@ -87,7 +87,7 @@ export function readHooks(text: string): readonly Hook[] {
   if (text.trim() === "") return [];
   const list: unknown = /^\s*[[{]/.test(text) ? attempt(() => JSON.parse(text), SyntaxError) : [{ command: text }];
   if (!Array.isArray(list))
-    throw new HookError('it is not a JSON list: write one such as [{"command": "./hand-over"}]');
+    throw new HookError('the value is not a JSON list; write a list such as [{"command": "./hand-over"}]');
   if (list.length > MAX_HOOKS)
     throw new HookError(`there are ${list.length} hooks, and at most ${MAX_HOOKS} are allowed`);
   return list.map((value, at) =>
@@ -101,7 +101,7 @@ function readHook(value: unknown, refuse: (reason: string) => never): Hook {
   if (!isMapping(value)) return refuse(`it must be an object with some of the keys ${KEYS}`);
   const { command, user = "", working_dir: dir = "", privileged = false, environment, ...others } = value;
   const [unknown] = Object.keys(others);
-  if (unknown !== undefined) refuse(`${JSON.stringify(unknown)} is unknown: the keys are ${KEYS}`);
+  if (unknown !== undefined) refuse(`${JSON.stringify(unknown)} is unknown; the keys are ${KEYS}`);
   const words = readCommand(command, refuse);
   if (!words?.[0]) return refuse("it needs a command");
   if (typeof user !== "string") return refuse("user must be a string");

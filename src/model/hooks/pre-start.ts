@@ -77,7 +77,7 @@ export function writePreStart(steps: readonly PreStartStep[]): string {
 /** Reads the value of the label. An empty value has no steps. @throws PreStartError */
 export function readPreStart(text: string): readonly PreStartStep[] {
   if (text.trim() === "") return [];
-  if (text.trimStart().startsWith("{")) throw new PreStartError("steps must be a list: put them between [ and ]");
+  if (text.trimStart().startsWith("{")) throw new PreStartError("steps must be a list; put them between [ and ]");
   const list = text.trimStart().startsWith("[") ? parseList(text) : [{ command: text }];
   if (list.length > MAX_PRE_START_STEPS) {
     throw new PreStartError(`there are ${list.length} steps, and at most ${MAX_PRE_START_STEPS} are allowed`);
@@ -94,7 +94,7 @@ function parseList(text: string): readonly unknown[] {
   try {
     return JSON.parse(text) as readonly unknown[];
   } catch {
-    throw new PreStartError('it is not valid JSON: write a list such as [{"command": "./manage.py migrate"}]');
+    throw new PreStartError('the value is not valid JSON; write a list such as [{"command": "./manage.py migrate"}]');
   }
 }
 
@@ -104,9 +104,11 @@ function readStep(value: unknown, refuse: Refuse): PreStartStep {
   if (!isMapping(value)) return refuse(`it must be an object with some of the keys ${KEYS}`);
   const { command, image, user, working_dir, privileged, environment, per_replica, ...others } = value;
   const [unknown] = Object.keys(others);
-  if (unknown !== undefined) refuse(`${JSON.stringify(unknown)} is unknown: the keys are ${KEYS}`);
+  if (unknown !== undefined) refuse(`${JSON.stringify(unknown)} is unknown; the keys are ${KEYS}`);
   if (per_replica !== undefined && per_replica !== false) {
-    refuse("per_replica is not supported: a step runs once for the service; do this in the image's entrypoint");
+    refuse(
+      "per_replica is not supported, because a step runs once for the service; to run a command in each replica, use the image's entrypoint",
+    );
   }
   if (privileged !== undefined && typeof privileged !== "boolean") refuse("privileged must be true or false");
   const text = (key: string, one: unknown): string | undefined =>

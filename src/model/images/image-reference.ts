@@ -104,7 +104,7 @@ function suffix({ tag, digest }: ImageReference): string {
 
 function parse(text: string): ImageReference | string {
   if (text === "") return "is empty";
-  if (/^[a-f0-9]{64}$/.test(text)) return "is an image ID, which is local to one engine: use an image name";
+  if (/^[a-f0-9]{64}$/.test(text)) return "is an image ID, which is local to one engine; use an image name";
   const at = text.indexOf("@");
   const digest = at < 0 ? undefined : text.slice(at + 1);
   const tagged = at < 0 ? text : text.slice(0, at);
@@ -112,7 +112,7 @@ function parse(text: string): ImageReference | string {
   const tag = colon < 0 ? undefined : tagged.slice(colon + 1);
   const { domain, path } = splitDomain(colon < 0 ? tagged : tagged.slice(0, colon));
   if (!DOMAIN.test(domain)) return `has an invalid registry: ${JSON.stringify(domain)}`;
-  if (path !== path.toLowerCase()) return "has uppercase letters: a repository name must be lowercase";
+  if (path !== path.toLowerCase()) return "has uppercase letters, but a repository name must be lowercase";
   if (!path.split("/").every((component) => COMPONENT.test(component))) return "is not a valid image name";
   if (path.length > MAX_PATH) return `has a name of more than ${MAX_PATH} characters`;
   if (tag !== undefined && !TAG.test(tag)) return `has an invalid tag: ${JSON.stringify(tag)}`;

@@ -17,7 +17,11 @@ export const RESOLVED_IMAGES_LABEL = "tswarm.resolved-images";
 export const IMAGE_IDS_LABEL = "com.tswarm.image-ids";
 
 export const IMAGE_LABELS: readonly Label[] = [
-  containerLabel(PULL_LABEL, "when a node pulls the image; by default when it lacks it", "always, missing or never"),
+  containerLabel(
+    PULL_LABEL,
+    "when a node pulls the image; by default only if the node does not have it",
+    "always, missing or never",
+  ),
   internalLabel(RESOLVED_IMAGES_LABEL, "service"),
   internalLabel(IMAGE_IDS_LABEL, "container"),
 ];

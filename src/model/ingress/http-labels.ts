@@ -40,7 +40,11 @@ export const HTTP_LABELS: readonly Label[] = [
   label("path", "the paths that are routed to it; by default /", "prefixes, separated by commas"),
   label("path-match", "how these paths match; by default segments", oneOf(...PATH_MATCHES)),
   label("protocol", "what its tasks speak: h2c for gRPC; by default http", oneOf("http", "h2c", "https")),
-  label("weight", "its part of a shared route; all that share it need one", numberFrom(0, MAX_WEIGHT)),
+  label(
+    "weight",
+    "the service's share of a route's requests; every service that shares the route needs a weight",
+    numberFrom(0, MAX_WEIGHT),
+  ),
   label("certificate", "the source of certificates; by default acme", {
     form: "acme, private, secret:NAME or none",
     parse: (text) => ["acme", "private", "none"].includes(text) || SECRET_SOURCE.test(text),
@@ -64,7 +68,7 @@ export const HTTP_LABELS: readonly Label[] = [
     form: "the name of a service",
     parse: (text) => SERVICE_NAME.test(text),
   }),
-  label("fallback-for", "the services that may name it as their fallback", {
+  label("fallback-for", "the services that may use this service as their fallback", {
     form: `* or up to ${MAX_FALLBACK_USERS} names of services, separated by commas`,
     parse: (text) =>
       text === "*" || text.split(",").every((name, at) => at < MAX_FALLBACK_USERS && SERVICE_NAME.test(name.trim())),
@@ -87,7 +91,7 @@ export const HTTP_LABELS: readonly Label[] = [
     parse: (text) => text.split(",").every((name, at) => at < MAX_POLICIES && HTTP_NAME.test(name.trim())),
     restrictsAccess: true,
   }),
-  label("routes.", "a further route: its name and one of the keys above follow", {
+  label("routes.", "an additional route; the route's name and one of the keys above follow the dot", {
     form: "what that key takes",
     restrictsAccess: true,
   }),

@@ -135,7 +135,7 @@ function groupByRoute(labels: Labels): ReadonlyMap<string, Labels> {
     const problem = isHeaderKey(key) && settingProblem(key, text);
     if (problem) throw refuse(problem);
     const keys = getOrAdd(routes, name, () => ({}) as Record<string, string>);
-    if (Object.hasOwn(keys, canonicalKey(key))) throw refuse("another label names the same header: remove one");
+    if (Object.hasOwn(keys, canonicalKey(key))) throw refuse("another label names the same header; remove one");
     keys[canonicalKey(key)] = text;
   }
   return routes;
@@ -148,7 +148,7 @@ function groupByRoute(labels: Labels): ReadonlyMap<string, Labels> {
 function parseRoute(name: string, own: Labels, main: Labels, isAlone = false): HttpRoute {
   const refuse = (key: string, problem: string) => new HttpLabelError(`label ${routeLabel(name, key)}${problem}`);
   if (own.port !== undefined && own.upstream !== undefined)
-    throw refuse("upstream", ": a route has a port or an upstream: remove one");
+    throw refuse("upstream", ": a route cannot have both a port and an upstream; remove one of them");
   const replaced =
     own.upstream !== undefined ? ["port", "protocol"] : own.port !== undefined ? ["upstream", "upstream-verify"] : [];
   // The path of a check belongs to one route, while "none" stands for all.
@@ -157,14 +157,14 @@ function parseRoute(name: string, own: Labels, main: Labels, isAlone = false): H
   const keys: Labels = { ...Object.fromEntries(inherited), ...own };
   const { host, port, protocol, weight, redirect, upstream, fallback = NONE, "fallback-for": users } = keys;
   if (users !== undefined && name !== "")
-    throw refuse("fallback-for", `: only the main route can be a fallback: write ${HTTP_FALLBACK_FOR_LABEL}`);
+    throw refuse("fallback-for", `: only the main route can be a fallback; write ${HTTP_FALLBACK_FOR_LABEL}`);
   const mayLackHost = keys.check === undefined ? users !== undefined : isAlone;
   if (host === undefined && (!mayLackHost || Object.keys(keys).some((key) => !HOSTLESS_KEYS.includes(key))))
-    throw refuse("host", " is missing: a route needs it, such as shop.example.com");
+    throw refuse("host", " is missing; a route needs a host, such as shop.example.com");
   if ((port ?? redirect ?? upstream) === undefined && keys.deny !== "true")
     throw refuse(
       "port",
-      ` is missing: ${(host ?? users) === undefined ? "a check" : "a route"} needs it, such as 8000`,
+      ` is missing; ${(host ?? users) === undefined ? "a check" : "a route"} needs a port, such as 8000`,
     );
   for (const [key, needed] of [
     ["protocol", "port"],
@@ -174,10 +174,10 @@ function parseRoute(name: string, own: Labels, main: Labels, isAlone = false): H
     ["upstream-verify", "upstream"],
   ] as const) {
     if (own[key] !== undefined && keys[needed] === undefined)
-      throw refuse(key, ` has no effect without ${needed}: remove it`);
+      throw refuse(key, ` has no effect without ${needed}; remove it`);
   }
   if ((own.check ?? NONE) !== NONE && (port === undefined || redirect !== undefined || keys.deny === "true"))
-    throw refuse("check", " has no effect on a route that passes no requests to tasks: remove it");
+    throw refuse("check", " has no effect on a route that passes no requests to tasks; remove it");
   const problem = combinationProblem(keys);
   if (problem) throw refuse("*", `: ${problem}`);
   const skipsVerification = readSwitch(keys["upstream-verify"] ?? "true") === false;
@@ -217,25 +217,30 @@ function checkTogether(routes: readonly HttpRoute[]): void {
     for (const host of route.hosts) {
       const source = formatCertificateSource(getOrAdd(owners, host, () => route).certificate);
       if (source !== formatCertificateSource(route.certificate)) {
-        throw refuse("certificate", `another route gives the host ${host} the certificate ${source}: use the same`);
+        throw refuse(
+          "certificate",
+          `another route gives the host ${host} the certificate ${source}; use the same certificate in both routes`,
+        );
       }
       for (const path of route.paths) {
         const owner = getOrAdd(owners, host + path, () => route);
         const other = owner.name === "" ? "the main route" : `the route ${owner.name}`;
         if (owner !== route)
-          throw refuse("path", `${other} has ${host + path} already: give this one another path or host`);
+          throw refuse("path", `${other} has ${host + path} already; give this route another path or host`);
         if (!redirectsToItself(route, host, path)) continue;
         const exact = route.redirect?.location.endsWith(`${path}/`) ? ", with path-match=exact" : "";
         throw refuse(
           "redirect",
-          `${host + path} would redirect to itself: give the redirect a route of its own${exact}`,
+          `${host + path} would redirect to itself; give the redirect a route of its own${exact}`,
         );
       }
     }
   }
   // Any other loop depends on the routes of other services.
   for (const [{ route }, loop] of redirectLoops(redirectSites(routes).filter(({ path }) => matchOf(path) === "exact")))
-    throw new HttpLabelError(`label ${routeLabel(route.name, "redirect")}: it would loop (${loop}): change its target`);
+    throw new HttpLabelError(
+      `label ${routeLabel(route.name, "redirect")}: the redirect would loop (${loop}); change its target`,
+    );
 }
 
 export function redirectSites(routes: readonly HttpRoute[]): (RedirectSite & { readonly route: HttpRoute })[] {
@@ -394,10 +399,10 @@ function listOf(
 /** @throws HttpLabelError */
 export function parseHost(text: string, label = HTTP_HOST_LABEL): string {
   const refuse = (expected: string) => badValue(label, text, expected);
-  if (/[^\0-\x7f]/.test(text)) throw refuse("ASCII: write an international name in Punycode (xn--…)");
+  if (/[^\0-\x7f]/.test(text)) throw refuse("ASCII; write an international name in Punycode (xn--…)");
   const host = text.toLowerCase().replace(/\.$/, "");
   // Browsers read a name that ends in a number as an address, even one such as 10.0.0.300.
-  if (isIP(host) !== 0 || /(^|\.)\d+$/.test(host)) throw refuse("a host name: addresses cannot be routed");
+  if (isIP(host) !== 0 || /(^|\.)\d+$/.test(host)) throw refuse("a host name; an IP address cannot be routed");
   const parts = (isWildcard(host) ? host.slice(2) : host).split(".");
   if (host.length > MAX_HOST_LENGTH || !parts.every((part) => DNS_LABEL.test(part))) {
     throw refuse("a host name such as shop.example.com or *.example.com, without scheme, port or path");
@@ -413,7 +418,7 @@ export function parsePath(text: string, label = HTTP_PATH_LABEL, match: PathMatc
   const isSegment = (segment: string) => PATH_SEGMENT.test(segment) && segment !== "." && segment !== "..";
   if (root !== "" || segments.length === 0 || !segments.every(isSegment) || path.length > MAX_PATH_LENGTH) {
     const form = `up to ${MAX_PATH_LENGTH} letters, digits and . _ ~ - /`;
-    const sign = /[*$]$/.test(text) ? "; path-match says how it matches" : "";
+    const sign = /[*$]$/.test(text) ? "; to change how the path matches, use path-match" : "";
     throw badValue(label, text, `a path prefix such as /api, of ${form}${sign}`);
   }
   return markedPath(text, match);

@@ -47,7 +47,7 @@ export interface SettingKey<Value = unknown> {
 
 export const SETTING_KEYS = {
   allow: {
-    description: "the clients that are admitted; none admits all",
+    description: "the client addresses that are admitted; the value none admits everybody",
     form: `up to ${MAX_ITEMS} addresses and prefixes such as 10.0.0.0/8, separated by commas`,
     restrictsAccess: true,
     read: (text) => readList(text, readRange),
@@ -102,7 +102,7 @@ export const SETTING_KEYS = {
   },
   hsts: {
     description: "how long browsers insist on HTTPS",
-    form: "days such as 365d, which ,subdomains and ,preload may follow",
+    form: "a number of days such as 365d, optionally followed by ,subdomains and ,preload",
     read(text): string | undefined {
       const [, days, subdomains, preload] = /^(\d{1,4})d(, ?subdomains)?(, ?preload)?$/.exec(text) ?? [];
       const parts = [
@@ -160,7 +160,7 @@ export function settingProblem(key: string, text: string): string | undefined {
   const { form, read } = SETTING_KEYS[key as Key];
   if (text === NONE || read(text) !== undefined) return undefined;
   // Users of other proxies write the hashes here, which the message must not repeat.
-  if (key === "basic-auth") return "the value is not secret:NAME: put the output of htpasswd into a secret";
+  if (key === "basic-auth") return "the value is not secret:NAME; put the output of htpasswd into a secret";
   return `${quoted(text)} is not ${form}`;
 }
 
@@ -172,12 +172,12 @@ export function combinationProblem(settings: HttpSettings): string | undefined {
   ] as const) {
     const bytes = headers.reduce((sum, { name, value }) => sum + name.length + value.length, 0);
     if (headers.length > MAX_HEADERS || bytes > maxBytes) {
-      return `a route has at most ${MAX_HEADERS} ${kind} headers of ${maxBytes} bytes in all: remove some`;
+      return `a route has at most ${MAX_HEADERS} ${kind} headers of ${maxBytes} bytes in all; remove some headers`;
     }
   }
   const cors = corsOf(settings);
   if (!cors?.allowsCredentials || cors.origins[0] !== "*") return undefined;
-  return "cors=* with cors-credentials would let every site act for a user: list the origins";
+  return "cors=* with cors-credentials would let every site act for a user; list the allowed origins instead of *";
 }
 
 /** Returns the value of a setting; undefined if it is absent or switched off. */
@@ -197,7 +197,7 @@ export function restrictsAccess(settings: HttpSettings): boolean {
 
 /** "none" reads as "nobody". @param prefix what precedes the keys where they are written */
 export function allowNoneWarning(prefix: string): string {
-  return `${prefix}allow=none switches the address list off, and admits every address: to admit nobody, set ${prefix}deny=true`;
+  return `${prefix}allow=none switches the address list off, and admits every address; to admit nobody, set ${prefix}deny=true`;
 }
 
 export function corsOf(settings: HttpSettings): Cors | undefined {
@@ -264,7 +264,7 @@ export function requestHeaderProblem(name: string, value: string): string | unde
 
 function headerProblem(name: string, value: string, fixed = FRAMING_HEADERS): string | undefined {
   if (!HEADER_NAME.test(name)) return `${quoted(name)} is not the name of a header, such as X-Frame-Options`;
-  if (fixed.includes(name)) return `only the HTTPS proxy can set ${name}: remove this setting`;
+  if (fixed.includes(name)) return `only the HTTPS proxy can set ${name}; remove this setting`;
   if (value.length <= MAX_HEADER_LENGTH && /^[ -~]*$/.test(value.trim())) return undefined;
   return `the value is not one line of up to ${MAX_HEADER_LENGTH} ASCII characters`;
 }

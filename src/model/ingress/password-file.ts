@@ -22,16 +22,16 @@ interface Line {
 /** Returns why the text cannot serve as a password file, such as `line 3 has no user name: …`. */
 export function passwordFileProblem(text: string): string | undefined {
   if (new TextEncoder().encode(text).length > MAX_PASSWORD_FILE_BYTES) {
-    return `it is larger than ${MAX_PASSWORD_FILE_BYTES / 1024} KiB: use a login service for so many users`;
+    return `it is larger than ${MAX_PASSWORD_FILE_BYTES / 1024} KiB; use a login service for so many users`;
   }
   const seen = new Map<string, number>();
   for (const line of linesOf(text)) {
     const earlier = seen.get(line.user);
-    const problem = lineProblem(line) ?? (earlier && `has the same user as line ${earlier}: remove one of them`);
+    const problem = lineProblem(line) ?? (earlier && `has the same user as line ${earlier}; remove one of them`);
     if (problem) return `line ${line.number} ${problem}`;
     seen.set(line.user, line.number);
   }
-  return seen.size === 0 ? 'it has no user: make a line with "htpasswd -nB USER"' : undefined;
+  return seen.size === 0 ? 'it has no user; make a line with "htpasswd -nB USER"' : undefined;
 }
 
 /** Returns the hash of each user, of a text in which {@link passwordFileProblem} finds nothing. */
@@ -50,19 +50,19 @@ function linesOf(text: string): Line[] {
 }
 
 function lineProblem({ user, hash }: Line): string | undefined {
-  if (/[\p{Cc}\uFFFD]/u.test(user)) return "is not text in UTF-8: save the file in that encoding";
-  if (hash === undefined) return `is not USER:HASH: ${ADVICE}`;
-  if (user === "") return `has no user name: ${ADVICE}`;
-  if (hash.startsWith("$$")) return 'has "$$" as in a Compose file: write each "$" once in a secret';
-  if (/^[^,]+,[^,$]+$/.test(hash) && isHash(hash.split(",")[0]!)) return "has several users: give each its own line";
+  if (/[\p{Cc}\uFFFD]/u.test(user)) return "is not text in UTF-8; save the file in that encoding";
+  if (hash === undefined) return `is not USER:HASH; ${ADVICE}`;
+  if (user === "") return `has no user name; ${ADVICE}`;
+  if (hash.startsWith("$$")) return 'has "$$" as in a Compose file; write each "$" once in a secret';
+  if (/^[^,]+,[^,$]+$/.test(hash) && isHash(hash.split(",")[0]!)) return "has several users; give each its own line";
   if (!isHash(hash)) {
     return /^[${]/.test(hash)
-      ? `has a hash that is damaged or of an unknown kind: ${ADVICE}`
-      : `has a password in clear text, or a hash that is damaged or too weak: ${ADVICE}`;
+      ? `has a hash that is damaged or of an unknown kind; ${ADVICE}`
+      : `has a password in clear text, or a hash that is damaged or too weak; ${ADVICE}`;
   }
   const [, cost = 0, rounds = 0] = /^\$(?:2.\$(\d+)|[56]\$rounds=(\d+))/.exec(hash) ?? [];
   const isTooSlow = Number(cost) > MAX_COST || Number(rounds) > MAX_ROUNDS;
-  return isTooSlow ? `has a hash that takes too long to check: ${ADVICE}` : undefined;
+  return isTooSlow ? `has a hash that takes too long to check; ${ADVICE}` : undefined;
 }
 
 function isHash(text: string): boolean {

@@ -101,10 +101,10 @@ function pastedFault([place, name]: PlacedLabel, known: readonly Label[]): Label
   if (label) {
     const where = label.places.includes(place) ? "" : ` on the ${whereOf(label)}`;
     const isRefused = label.restrictsAccess === true || unknownFault(place, name, known)?.isRefused === true;
-    return { text: `${problem}: write ${bare(plain)}${where}`, isRefused, mistake, ...accessOf(label) };
+    return { text: `${problem}; write ${bare(plain)}${where}`, isRefused, mistake, ...accessOf(label) };
   }
   if ((place === "service" || place === "container") && isPastedTraefikGuard(name))
-    return { text: `${problem}: write ${bare(plain)}`, isRefused: true, restrictsAccess: true, mistake };
+    return { text: `${problem}; write ${bare(plain)}`, isRefused: true, restrictsAccess: true, mistake };
   const unknown = unknownFault(place, plain, known);
   return unknown?.isRefused ? { ...unknown, text: `${problem}, and ${unknown.text}`, mistake } : undefined;
 }
@@ -133,7 +133,7 @@ function declarationFault(
   if (!isRefused && all.some((one) => label.places.includes(one[0]) && one[1] === name && one[2] === value))
     return undefined;
   return {
-    text: `label ${name} has no effect on a ${place}: set it on the ${whereOf(label)}`,
+    text: `label ${name} has no effect on a ${place}; set it on the ${whereOf(label)}`,
     isRefused,
     ...accessOf(label),
   };
@@ -158,7 +158,7 @@ function unknownFault(place: LabelPlace, name: string, known: readonly Label[]):
   const advice = meant ? `did you mean ${meant.name}${where}?` : `use ${choice}`;
   const isRefused = family !== undefined || meant?.restrictsAccess === true;
   return {
-    text: `label ${bare(name)} is unknown: ${advice}`,
+    text: `label ${bare(name)} is unknown; ${advice}`,
     isRefused,
     ...accessOf(meant ?? family),
   };
@@ -175,7 +175,7 @@ function inventedFault(place: LabelPlace, name: string, usable: readonly Label[]
   const meant = usable.find((one) => one.restrictsAccess && endsAlike(one));
   if (!meant && !RESTRICTING_WORD.test(name)) return undefined;
   const where = !meant || meant.places.includes(place) ? "" : ` on the ${whereOf(meant)}`;
-  const text = `label ${bare(name)} is unknown: ${meant ? `did you mean ${meant.name}${where}?` : LISTS_ADVICE}`;
+  const text = `label ${bare(name)} is unknown; ${meant ? `did you mean ${meant.name}${where}?` : LISTS_ADVICE}`;
   return { text, isRefused: true, restrictsAccess: true, mistake: "invented-restriction" };
 }
 

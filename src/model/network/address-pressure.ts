@@ -45,8 +45,8 @@ export function lackText({ services, addresses }: UpdateNeed, use: AddressUse): 
   const needed = addresses === 1 ? "a free address" : `${addresses} free addresses`;
   const effect =
     free === 0
-      ? "none is left, so it cannot begin without the order stop-first"
-      : `only ${free} ${free === 1 ? "is" : "are"} left, so it has to pause`;
+      ? "none is left, so the update cannot begin unless its order is stop-first"
+      : `only ${free} ${free === 1 ? "is" : "are"} left, so the update has to pause`;
   return `a start-first update of ${firstFew(services, 3)} needs ${needed}, and ${effect}`;
 }
 

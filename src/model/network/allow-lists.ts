@@ -195,14 +195,16 @@ function ownRun({ addresses }: AllowEntry): readonly AddressRun[] {
 function parseList(label: AllowLabel, text: string): AllowList {
   try {
     const texts = entryTexts(text);
-    if (texts.length === 0) throw new ListError("it is empty: list addresses such as 203.0.113.0/24, or write none");
-    if (texts.length > MAX_ENTRIES) throw new ListError(`it has more than ${MAX_ENTRIES} entries: use wider prefixes`);
+    if (texts.length === 0)
+      throw new ListError("the list is empty; list addresses such as 203.0.113.0/24, or write none");
+    if (texts.length > MAX_ENTRIES)
+      throw new ListError(`the list has more than ${MAX_ENTRIES} entries; use wider prefixes`);
     const entries = texts.map((entry) => parseEntry(label, entry));
     if (new Set(entries.map(({ ports }) => scopeText(ports))).size > MAX_PORT_GROUPS) {
-      throw new ListError(`it has more than ${MAX_PORT_GROUPS} different ports: use ranges such as 8000-8010`);
+      throw new ListError(`the list has more than ${MAX_PORT_GROUPS} different ports; use ranges such as 8000-8010`);
     }
     if (new Set(entries.flatMap(({ name }) => name ?? [])).size > MAX_NAMES) {
-      throw new ListError(`it has more than ${MAX_NAMES} names: use wildcards such as *.example.com`);
+      throw new ListError(`the list has more than ${MAX_NAMES} names; use wildcards such as *.example.com`);
     }
     return { entries };
   } catch (error) {
@@ -220,17 +222,17 @@ function parseEntry(label: AllowLabel, text: string): AllowEntry {
   const target = parseTarget(label, six ?? other!, wrong);
   const { addresses } = target;
   if (addresses === "public" && label === ALLOW_FROM_LABEL) {
-    throw wrong("is only for destinations: write 0.0.0.0/0 and ::/0 for all clients");
+    throw wrong("is only for destinations; write 0.0.0.0/0 and ::/0 for all clients");
   }
   if (portText === undefined) return { text, ...target };
-  if (addresses === "none" && label === ALLOW_TO_LABEL) throw wrong("takes no port: list only what is allowed");
+  if (addresses === "none" && label === ALLOW_TO_LABEL) throw wrong("takes no port; list only what is allowed");
   const [first, last] = rangeEnds(portText) ?? [0, 0];
   if (first < 1 || last < first || last > MAX_PORT) {
     throw wrong(`has no port from 1 to ${MAX_PORT} or range such as 8000-8010 after its colon`);
   }
   const name = protocol?.toLowerCase();
   if (name !== undefined && !Object.hasOwn(PROTOCOLS, name))
-    throw wrong("has an unknown protocol: use tcp, udp or sctp");
+    throw wrong("has an unknown protocol; use tcp, udp or sctp");
   return { text, ...target, ports: { first, last, ...(name && { protocol: name as TransportProtocol }) } };
 }
 
@@ -241,14 +243,14 @@ function parseTarget(
 ): Pick<AllowEntry, "addresses" | "name"> {
   const word = text.toLowerCase();
   if (word === "none" || word === "public") return { addresses: word };
-  if (["any", "all", "*"].includes(word)) throw wrong("is no address: write 0.0.0.0/0,::/0 for all");
+  if (["any", "all", "*"].includes(word)) throw wrong("is not an address; for all addresses, write 0.0.0.0/0,::/0");
   const range = rangeOf(text);
   if (range) return { addresses: checkedRange(range, text, wrong) };
   const forms = "such as 192.0.2.7, 203.0.113.0/24:5432 or [2001:db8::/32]:53/udp";
   if (label === ALLOW_FROM_LABEL) {
     const isName = /^[a-z*][\w.*-]*$/.test(word);
     throw wrong(
-      isName ? `is a name: clients can only be addresses, ${forms}` : `is not an address or a prefix, ${forms}`,
+      isName ? `is a name, but clients can only be addresses, ${forms}` : `is not an address or a prefix, ${forms}`,
     );
   }
   if (word === HOST_GATEWAY) return { addresses: word };
@@ -262,9 +264,10 @@ function parseTarget(
 
 function checkedRange(range: IpRange, text: string, wrong: (reason: string) => Error): AddressRun {
   if (range.first !== parseAddress(text)?.value) {
-    throw wrong(`has host bits set: use ${formatRange(range)}, or the address alone`);
+    throw wrong(`has host bits set; use ${formatRange(range)}, or the address alone`);
   }
-  if (range.first === 0n && !text.includes("/")) throw wrong(`is no host's address: write ${text}/0 for all`);
-  if (range.family === 6 && range.first >> 32n === 0xffffn) throw wrong("is an IPv4 address: write it without ::ffff:");
+  if (range.first === 0n && !text.includes("/"))
+    throw wrong(`is not the address of a host; for all addresses, write ${text}/0`);
+  if (range.family === 6 && range.first >> 32n === 0xffffn) throw wrong("is an IPv4 address; write it without ::ffff:");
   return range;
 }

@@ -30,7 +30,7 @@ export function rivalsFor(name: string, asker: ServiceSpec, all: readonly Servic
 export function describeRivals(rivals: readonly ServiceSpec[]): string {
   const names = rivals.map(nameOf).sort();
   const named = names.length > MAX_NAMED ? [...names.slice(0, MAX_NAMED - 1), "others"] : names;
-  return `which may lead to ${named.slice(0, -1).join(", ")} or ${named.at(-1)}: use the full name of the one that is meant`;
+  return `which may lead to ${named.slice(0, -1).join(", ")} or ${named.at(-1)}; use the full name of the service that you mean`;
 }
 
 function nameOf(spec: ServiceSpec): string {

@@ -60,7 +60,7 @@ function unlistedPortWarnings(before: Spec, after: PublishingSpec): readonly str
   const [opens, it] = added.length === 1 ? ["opens", "it"] : ["open", "them"];
   const entry = scope ? `an entry such as ADDRESS:${scope}` : "an entry without a port";
   return [
-    `${portsText(added)} ${opens} to all clients, as label ${ALLOW_FROM_LABEL} names only other ports: to restrict ${it}, add ${entry}`,
+    `${portsText(added)} ${opens} to all clients, as label ${ALLOW_FROM_LABEL} names only other ports; to restrict ${it}, add ${entry}`,
   ];
 }
 

@@ -21,17 +21,17 @@ export function namePattern(text: string): string | undefined {
 
 /** Says how to correct a text that seems meant as a host name, as the end of a sentence; undefined for other texts. */
 export function nameMistake(text: string): string | undefined {
-  if (text.includes("://")) return "is a URL: write its host and port, such as api.example.com:443";
-  if (/^localhost\.?$/i.test(text)) return "is the task itself, and needs no entry: write host-gateway for its node";
+  if (text.includes("://")) return "is a URL; write its host and port, such as api.example.com:443";
+  if (/^localhost\.?$/i.test(text)) return "is the task itself, and needs no entry; write host-gateway for its node";
   if (plainName(text) !== text && /^[ -~]*$/.test(plainName(text))) {
-    return `has quotes or invisible characters: write ${plainName(text)}`;
+    return `has quotes or invisible characters; write ${plainName(text)}`;
   }
   if (/^[a-z][\w-]*\.?$/i.test(text))
-    return "is no full host name: write it with its domain. Services on the task's own networks need no entry";
+    return "is not a full host name; write the name with its domain; services on the task's own networks need no entry";
   if (/^[\d.*x-]+$/i.test(text) || !/[a-z]{2}/i.test(text)) return undefined;
-  if (text.startsWith(".")) return `begins with a dot: write *${text} for all names in that domain`;
-  if (text.includes("*")) return "has a misplaced *: a wildcard is the whole first label, as in *.example.com";
-  if (/[^\x20-\x7e]/.test(text)) return "has characters that are not ASCII: write the name in its form with xn--";
+  if (text.startsWith(".")) return `begins with a dot; write *${text} for all names in that domain`;
+  if (text.includes("*")) return "has a misplaced *; a wildcard must be the whole first label, as in *.example.com";
+  if (/[^\x20-\x7e]/.test(text)) return "has characters that are not ASCII; write the name in Punycode (xn--…)";
   return undefined;
 }
 

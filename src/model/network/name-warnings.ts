@@ -23,7 +23,7 @@ import { publicRuns } from "./public-address.js";
 
 /** A task that names this server asks its node's resolver, as it does without any. */
 const NODE_RESOLVER = "127.0.0.11";
-const NO_EFFECT = `the host names in label ${ALLOW_TO_LABEL} open no address`;
+const NO_EFFECT = `the host names in label ${ALLOW_TO_LABEL} allow no connections`;
 
 /** Lists the names that can open nothing, as far as the specification alone tells. */
 export function namesWithoutEffect(spec: ServiceSpec): readonly string[] {
@@ -31,7 +31,7 @@ export function namesWithoutEffect(spec: ServiceSpec): readonly string[] {
   if (!list || listedNames(list).length === 0) return [];
   if (administersNetwork(spec.task)) {
     return [
-      `${NO_EFFECT}, as a task with NET_ADMIN or privileged mode could forge the DNS answers: list addresses instead, or remove that right`,
+      `${NO_EFFECT}, as a task with NET_ADMIN or privileged mode could forge the DNS answers; list addresses instead, or remove that right`,
     ];
   }
   const servers = serversOfNames(spec);
@@ -72,7 +72,7 @@ export function newWildcardWarning(before: ServiceSpec | undefined, after: Servi
   });
   return (
     wildcard &&
-    `label ${ALLOW_TO_LABEL}: ${wildcard.name} opens an address only when a task looks it up, so open connections to its hosts end now: to keep them, list the hosts by name too`
+    `label ${ALLOW_TO_LABEL}: ${wildcard.name} allows an address only after a task has looked it up, so existing connections to these hosts end now; to keep the connections, list the hosts by name too`
   );
 }
 
@@ -97,7 +97,7 @@ function* ofExtraHosts(list: AllowList, lines: readonly string[]): Iterable<stri
     if (!entry) continue;
     const host = address.includes(":") ? `[${canonicalIp(address)}]` : address;
     const instead = entry.ports ? `${host}:${scopeText(entry.ports)}` : host;
-    yield `label ${ALLOW_TO_LABEL} opens no address for ${key}, which the tasks find in their extra hosts and never look up: add ${instead}`;
+    yield `label ${ALLOW_TO_LABEL} does not allow ${key}, because the tasks find that name in their extra hosts and never ask DNS; add ${instead}`;
   }
 }
 
@@ -115,7 +115,7 @@ function overlap(a: PortScope | undefined, b: PortScope | undefined): boolean {
 }
 
 function unusedServers(where: string): string {
-  return `${NO_EFFECT}, as all DNS servers of the service are ${where}: use the node's servers, or list addresses instead`;
+  return `${NO_EFFECT}, as all DNS servers of the service are ${where}; use the node's servers, or list addresses instead`;
 }
 
 function isLoopback(address: string): boolean {

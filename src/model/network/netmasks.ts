@@ -18,7 +18,7 @@ export function netmaskMistake(list: string): string | undefined {
     const range = length === undefined || isBroadcast ? undefined : rangeOf(`${address}/${length}`);
     if (!range) continue;
     const prefix = formatRange(range) + (maskPorts ?? ownPorts ?? "");
-    return `${address} is followed by the netmask ${mask}, which is not read as one: write ${prefix}`;
+    return `${address} is followed by the netmask ${mask}, but netmasks are not supported; write ${prefix}`;
   }
   return undefined;
 }

@@ -22,12 +22,12 @@ export function isInterface(address: string): boolean {
 /** Parses an address, a prefix or the name of an interface. @returns it in its canonical form, without brackets */
 export function parseHostAddress(given: string, errors: AddressErrors): string {
   const text = given.trim().replace(/^\[(.*)\]$/, "$1");
-  if (text.toLowerCase() === "localhost") throw errors.error('"localhost" is not an address: use 127.0.0.1 or [::1]');
+  if (text.toLowerCase() === "localhost") throw errors.error('"localhost" is not an address; use 127.0.0.1 or [::1]');
   if (isInterface(text)) return text;
   const range = rangeOf(text);
   if (!range) throw errors.error(`${JSON.stringify(given)} is not an IP address, a prefix or the name of an interface`);
   if (range.first !== parseAddress(text)?.value) {
-    throw errors.error(`${JSON.stringify(given)} has host bits set: use ${formatRange(range)}, or the address alone`);
+    throw errors.error(`${JSON.stringify(given)} has host bits set; use ${formatRange(range)}, or the address alone`);
   }
   return range.first === range.last ? formatIp(range.family, range.first) : formatRange(range);
 }

@@ -29,5 +29,7 @@ export function pendingRestrictions({ spec }: Service, open: AddressesOf): reado
   const { addressesOf } = restrictionOf(spec);
   const port = spec?.endpoint?.ports.find((one) => open(one)?.length !== addressesOf(one)?.length);
   if (!port) return [];
-  return [`port ${portKey(port)} is not restricted as specified until an update has replaced its earlier tasks`];
+  return [
+    `port ${portKey(port)} stays open on its former addresses until an update has replaced the service's old tasks`,
+  ];
 }

@@ -43,17 +43,17 @@ export function parseShortPorts(text: string, errors: PortErrors, isStrict = fal
   const isChosen = publishedText === undefined || (publishedText === "" && (!isStrict || addressText !== ""));
   const published = isChosen ? [0] : portRange(publishedText, isStrict ? 1 : 0);
   if (targets && !published && publishedText?.includes(".")) {
-    throw errors.wrong(`has an address but only one port: write ${publishedText}:${targetText}:${targetText}`);
+    throw errors.wrong(`has an address but only one port; write ${publishedText}:${targetText}:${targetText}`);
   }
   if (!targets || !published)
     throw errors.wrong(`is not a port from 1 to ${MAX_PORT} or a port mapping such as 8080:80`);
   const protocol = PROTOCOLS[name.toLowerCase() as keyof typeof PROTOCOLS];
-  if (typeof protocol !== "number") throw errors.wrong("has an unknown protocol: use tcp, udp or sctp");
+  if (typeof protocol !== "number") throw errors.wrong("has an unknown protocol; use tcp, udp or sctp");
   const address = addressText === "" ? undefined : parseHostAddress(addressText, errors);
   const isPaired = published[0] !== 0 && (isStrict || targets.length > 1);
   if (isPaired && published.length !== targets.length) {
     throw errors.wrong(
-      `maps ${published.length} published ports to ${targets.length}: the ranges must have the same length`,
+      `maps ${published.length} published ports to ${targets.length}; the ranges must have the same length`,
     );
   }
   return targets.flatMap((targetPort, at) =>

@@ -137,8 +137,9 @@ export function portKey({ protocol, publishedPort, targetPort }: PortNumbers): s
 /** Returns the addresses of every port, by its key. @throws LabelError */
 function parseLabel(label: string, ports: readonly PortNumbers[]): ReadonlyMap<string, readonly string[] | undefined> {
   const entries = entryTexts(label);
-  if (entries.length === 0) throw new LabelError("it is empty: name an address and a port, such as 127.0.0.1:5432");
-  if (entries.length > MAX_ENTRIES) throw new LabelError(`it has more than ${MAX_ENTRIES} entries: use ranges`);
+  if (entries.length === 0)
+    throw new LabelError("the value is empty; name an address and a port, such as 127.0.0.1:5432");
+  if (entries.length > MAX_ENTRIES) throw new LabelError(`the list has more than ${MAX_ENTRIES} entries; use ranges`);
   const named = new Map<string, string[]>(ports.map((port) => [portKey(port), []]));
   for (const entry of entries) {
     const { address, selected } = parseEntry(entry, ports);
@@ -149,7 +150,7 @@ function parseLabel(label: string, ports: readonly PortNumbers[]): ReadonlyMap<s
     [...named].map(([key, given]) => {
       const addresses = getOrAdd(combined, given.join(), () => combineAddresses(given));
       if ((addresses?.length ?? 0) <= MAX_ADDRESSES) return [key, addresses];
-      throw new LabelError(`port ${key} has more than ${MAX_ADDRESSES} addresses: use a prefix or an interface`);
+      throw new LabelError(`port ${key} has more than ${MAX_ADDRESSES} addresses; use a prefix or an interface`);
     }),
   );
 }
@@ -167,7 +168,7 @@ function parseEntry(
     throw wrong("is not ADDRESS:PORT, such as 127.0.0.1:5432, [::1]:5432 or eth1:8000-8010/udp");
   }
   const protocol = protocolText && PROTOCOLS[protocolText.toLowerCase() as keyof typeof PROTOCOLS];
-  if (protocolText && typeof protocol !== "number") throw wrong("has an unknown protocol: use tcp, udp or sctp");
+  if (protocolText && typeof protocol !== "number") throw wrong("has an unknown protocol; use tcp, udp or sctp");
   const address = parseHostAddress(addressText, { error: (message) => new LabelError(message) });
   const isChosen = published === "";
   const numberOf = (port: PortNumbers) => (isChosen ? port.targetPort : port.publishedPort);
@@ -180,7 +181,7 @@ function parseEntry(
       (!targets || (port.targetPort >= targets[0] && port.targetPort <= targets[1])),
   );
   if (new Set(selected.map(numberOf)).size <= last - first) {
-    throw wrong(`names a port that the service does not publish: ${publishedText(ports)}`);
+    throw wrong(`names a port that the service does not publish; ${publishedText(ports)}`);
   }
   return { address, selected };
 }

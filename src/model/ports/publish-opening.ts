@@ -28,7 +28,7 @@ export function unaskedOpening(before: PublishingSpec | undefined, after: Publis
   const opened = new Map([...openedPorts(before, after)].filter(([key]) => !named.has(key)));
   if (opened.size === 0) return undefined;
   const label = closingLabel(after, opened);
-  return `${subject(opened)} would open on all addresses: give the service the label ${PUBLISH_LABEL}=${label}, or with 0.0.0.0 as the address to open it`;
+  return `${subject(opened)} would open on all addresses; to keep the restriction, give the service the label ${PUBLISH_LABEL}=${label}; to open the port, write 0.0.0.0 as the address in that label`;
 }
 
 /** Returns the label with which a change would open no port; undefined if it opens none anyway. */

@@ -34,7 +34,7 @@ export function readSecurityOption(text: string, source: OptionSource): Security
       if (isDefault || value === "docker-default") return (before) => ({ ...before, apparmor: undefined });
       if (value !== "unconfined") {
         throw source.error(
-          `"${text}": custom AppArmor profiles are not supported in a cluster: use apparmor=unconfined`,
+          `"${text}": custom AppArmor profiles are not supported in a cluster; use apparmor=unconfined`,
         );
       }
       return (before) => ({ ...before, apparmor: { mode: AppArmor.DISABLED } });
@@ -55,7 +55,7 @@ export function readSecurityOption(text: string, source: OptionSource): Security
       if (isDefault) return (before) => ({ ...before, selinuxContext: undefined });
       return labelChange(text, value, source);
   }
-  throw source.error(`"${text}" is not a valid security option: ${HOW}`);
+  throw source.error(`"${text}" is not a valid security option; ${HOW}`);
 }
 
 function labelChange(text: string, value: string, source: OptionSource): SecurityChange {
@@ -63,7 +63,7 @@ function labelChange(text: string, value: string, source: OptionSource): Securit
   const part = LABEL_PARTS.find((one) => one === name);
   const context = rest.join(":");
   if (value !== "disable" && (part === undefined || context === "")) {
-    throw source.error(`"${text}" is invalid: use label=disable, or user:, role:, type: or level: with a value`);
+    throw source.error(`"${text}" is invalid; use label=disable, or user:, role:, type: or level: with a value`);
   }
   const change = part ? { [part]: context } : { disable: true };
   return (before) => ({ ...before, selinuxContext: SeLinux.fromPartial({ ...before.selinuxContext, ...change }) });

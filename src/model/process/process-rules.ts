@@ -45,7 +45,7 @@ export function fileTargetProblem(target: string): string | undefined {
   if (target.length > 1024 || /[\0\n]/.test(target)) return "is not a valid path";
   const parts = target.replace(/^\//, "").split("/");
   if (parts.some((part) => part === "" || part === "." || part === "..")) {
-    return "is not a clean path: it must not contain empty, . or .. components";
+    return "is not a clean path, because it has an empty, . or .. component";
   }
   return undefined;
 }

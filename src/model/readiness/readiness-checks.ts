@@ -106,7 +106,7 @@ export function* readinessWithoutEffect(spec: ServiceSpec): Iterable<string> {
   if (keepsUnhealthy(task) && test === "NONE") {
     yield `label ${ON_UNHEALTHY_LABEL} has no effect without a health check`;
   } else if (keepsUnhealthy(task) && isJob(spec)) {
-    yield `label ${ON_UNHEALTHY_LABEL} only keeps the unhealthy tasks of a job from being retried: remove it`;
+    yield `label ${ON_UNHEALTHY_LABEL} only keeps the unhealthy tasks of a job from being retried; remove the label`;
   }
   if (containerLabelOf(task, PRIMARY_CHECK_LABEL) === undefined) {
     for (const name of [INTERVAL_LABEL, TIMEOUT_LABEL, RETRIES_LABEL, SINGLE_PRIMARY_LABEL]) {
@@ -114,9 +114,9 @@ export function* readinessWithoutEffect(spec: ServiceSpec): Iterable<string> {
       yield `label ${name} has no effect without the label ${PRIMARY_CHECK_LABEL}`;
     }
   } else if (isJob(spec)) {
-    yield `label ${PRIMARY_CHECK_LABEL} is of no use for a job: it chooses the tasks that get a service's traffic`;
+    yield `label ${PRIMARY_CHECK_LABEL} is of no use for a job, because the label chooses the tasks that get a service's traffic`;
   } else if (ownerName(task) !== undefined) {
-    yield `label ${PRIMARY_CHECK_LABEL} has no effect in the network of another service: set it on ${ownerName(task)}`;
+    yield `label ${PRIMARY_CHECK_LABEL} has no effect in the network of another service; set it on ${ownerName(task)}`;
   }
 }
 
@@ -126,12 +126,12 @@ function readCommand(text: string): readonly string[] | string {
   const list: unknown = attempt(() => JSON.parse(text), SyntaxError);
   // A shell line may begin with the program "[", which a space follows.
   if (!Array.isArray(list) && /^\s*\[([^\s[]|\s*"[^"]*"\s*,)/.test(text)) {
-    return `it is not valid JSON: ${example}`;
+    return `the value is not valid JSON; ${example}`;
   }
   const words: readonly unknown[] = Array.isArray(list) ? list : ["/bin/sh", "-c", text];
-  if (!words.every((word) => typeof word === "string")) return `its list must have only strings: ${example}`;
-  if (text.trim() === "" || !words[0]) return `it has no command: ${example}`;
-  if (/^(CMD|CMD-SHELL|NONE)$/.test(words[0])) return `it must not begin with ${words[0]}: ${example}`;
+  if (!words.every((word) => typeof word === "string")) return `the list must have only strings; ${example}`;
+  if (text.trim() === "" || !words[0]) return `the value has no command; ${example}`;
+  if (/^(CMD|CMD-SHELL|NONE)$/.test(words[0])) return `the command must not begin with ${words[0]}; ${example}`;
   return words.some((word) => word.includes("\0")) ? "it contains a NUL character" : words;
 }
 

@@ -66,7 +66,7 @@ export function lastTime(cron: Cron, afterMs: number, untilMs: number): number |
 function offsetsOf(timeZone: string): OffsetAt {
   const offsetAt = zoneOffsets(timeZone);
   if (offsetAt) return offsetAt;
-  throw new CronError(`${JSON.stringify(timeZone)} is not a time zone: use a name such as Europe/Berlin or UTC`);
+  throw new CronError(`${JSON.stringify(timeZone)} is not a time zone; use a name such as Europe/Berlin or UTC`);
 }
 
 function timesOf(expression: string, offsetAt: OffsetAt): Cron["next"] {
@@ -91,7 +91,7 @@ function intervalTimes(expression: string): Cron["next"] {
 }
 
 function patternOf(expression: string): CronPattern {
-  if (/^(?:CRON_)?TZ=/.test(expression)) throw invalid(expression, "the time zone is a setting of its own");
+  if (/^(?:CRON_)?TZ=/.test(expression)) throw invalid(expression, "the time zone must be set separately");
   const count = expression.match(/\S+/g)?.length ?? 0;
   const isNickname = expression.startsWith("@");
   if (!isNickname && count !== 5 && count !== 6) throw invalid(expression, `it needs ${FIELDS}, and has ${count}`);

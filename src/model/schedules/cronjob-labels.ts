@@ -110,10 +110,10 @@ function* refusals(spec: ServiceSpec, parse: () => unknown): Iterable<string> {
   if (!/^[1-9]\d{0,5}$/.test(replicas)) {
     yield `label ${PREFIX}replicas: ${JSON.stringify(replicas)} is not a number from 1 to 999999`;
   }
-  if (stepsOf(spec).length > 0) yield `a job cannot have the label ${PRE_START_LABEL}: run the steps in its command`;
+  if (stepsOf(spec).length > 0) yield `a job cannot have the label ${PRE_START_LABEL}; run the steps in its command`;
   const isIdle = isJob(spec) || (spec.mode?.$case === "replicated" && spec.mode.value.replicas === 0);
   if (!isIdle && (spec.task?.restart ?? DEFAULT_RESTART).condition === RestartCondition.ANY) {
-    yield "it runs all the time, and services are not restarted on a schedule: for a job, set the restart condition to none or on-failure";
+    yield "the service runs all the time, and tswarm does not restart services on a schedule; to make it a job, set the restart condition to none or on-failure";
   }
 }
 
@@ -126,9 +126,9 @@ function* notes(spec: ServiceSpec, isOn: (name: string) => boolean): Iterable<st
     yield `label ${PREFIX}replicas has no effect in this mode`;
   }
   if (isOn("query-registry")) {
-    yield `label ${PREFIX}query-registry has no effect: runs use the image of the service's last update`;
+    yield `label ${PREFIX}query-registry has no effect; the runs use the image of the service's last update`;
   }
   if (isOn("registry-auth") && !containerOf(spec.task)?.pullOptions) {
-    yield `label ${PREFIX}registry-auth has no effect: update the service with --with-registry-auth`;
+    yield `label ${PREFIX}registry-auth has no effect; update the service with --with-registry-auth`;
   }
 }

@@ -52,8 +52,16 @@ export const SCHEDULE_LABELS: readonly Label[] = [
     form: "a name such as Europe/Berlin",
     parse: (text) => cronProblem(() => checkTimeZone(text)) ?? true,
   }),
-  serviceLabel(OVERLAP_LABEL, `what a time does during a run; by default ${DEFAULT_OVERLAP}`, oneOf(...OVERLAPS)),
-  serviceLabel(MAX_RUNS_LABEL, `how many runs may overlap with allow; by default ${DEFAULT_MAX_RUNS}`, COUNT),
+  serviceLabel(
+    OVERLAP_LABEL,
+    `what happens if a run is due while the last one still runs; by default ${DEFAULT_OVERLAP}`,
+    oneOf(...OVERLAPS),
+  ),
+  serviceLabel(
+    MAX_RUNS_LABEL,
+    `how many runs may run at once if overlap is allow; by default ${DEFAULT_MAX_RUNS}`,
+    COUNT,
+  ),
   serviceLabel(DEADLINE_LABEL, "how late a run may start; by default there is no limit", DURATION),
   serviceLabel(PAUSED_LABEL, "pauses the schedule", oneOf("true", "false")),
   serviceLabel(KEEP_LABEL, `how many ended runs keep their tasks and logs; by default ${DEFAULT_KEEP}`, COUNT),

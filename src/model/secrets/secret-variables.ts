@@ -77,20 +77,20 @@ export function secretNamed(source: string, secrets: readonly SecretReference[])
 export function variableProblem(name: string, source: string, task: TaskSpec | undefined): string | undefined {
   const { env, secrets } = readWorkload(task).settings;
   if (!/^[A-Za-z_][\w.-]*$/.test(name)) {
-    return `${JSON.stringify(name)} is not the name of a variable: use letters, digits, _, . and -, and begin with a letter or _`;
+    return `${JSON.stringify(name)} is not the name of a variable; use letters, digits, _, . and -, and begin with a letter or _`;
   }
   if (env.some((text) => text.startsWith(`${name}=`))) {
-    return `variable ${name} has both a secret and a value: remove the value (--env-rm, or environment in Compose)`;
+    return `variable ${name} has both a secret and a value; remove the value (--env-rm, or environment in Compose)`;
   }
   if (secretNamed(source, secrets)) return undefined;
   const others = secrets.length > 0 ? `, or name one of ${secrets.map(fileOf).join(", ")}` : "";
-  return `variable ${name} needs the secret ${JSON.stringify(source)}, which the service does not have: add it (--secret, --secret-add, or secrets in Compose)${others}`;
+  return `variable ${name} needs the secret ${JSON.stringify(source)}, which the service does not have; add it (--secret, --secret-add, or secrets in Compose)${others}`;
 }
 
 /** Explains why a variable cannot have a secret's data as its value. The text quotes nothing of the data. */
 export function valueProblem(name: string, secretName: string, data: Uint8Array): string | undefined {
   const refuse = (reason: string): string =>
-    `variable ${name} cannot take the secret ${secretName}, which ${reason}: read the secret's file instead`;
+    `variable ${name} cannot take the secret ${secretName}, which ${reason}; read the secret's file instead`;
   if (data.length > MAX_VALUE_KIB * 1024) return refuse(`is larger than ${MAX_VALUE_KIB} KiB`);
   if (data.includes(0)) return refuse("contains a NUL byte");
   return isUtf8(data) ? undefined : refuse("is not UTF-8 text");

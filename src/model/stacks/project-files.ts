@@ -125,14 +125,14 @@ export function isInnerPath(path: string): boolean {
 export function projectFilesProblem(container: ContainerSpec): string | undefined {
   const all = readLabel(container);
   const advice = 'run "tsctl up" in the project\'s folder';
-  if (!all) return `the label ${PROJECT_FILES_LABEL} cannot be read: ${advice}`;
+  if (!all) return `the label ${PROJECT_FILES_LABEL} cannot be read; ${advice}`;
   if (!hasProjectFiles(container) && container.secrets.some(isProjectPart)) {
-    return `the project's files need the container label ${PROJECT_FILES_LABEL}: ${advice}`;
+    return `the project's files need the container label ${PROJECT_FILES_LABEL}; ${advice}`;
   }
   for (const one of all) {
     const isRepeated = all.some((other) => other !== one && cleanPath(other.target) === cleanPath(one.target));
     const problem = isRepeated ? "are listed twice" : mountProblem(one, container);
-    if (problem) return `the project's files at ${one.target} ${problem}: edit the Compose file, and ${advice}`;
+    if (problem) return `the project's files at ${one.target} ${problem}; edit the Compose file, and ${advice}`;
   }
   return undefined;
 }

@@ -141,10 +141,11 @@ const TYPES: Readonly<Record<string, (options: OptionReader, one: Middleware) =>
     const [unit, length] = seconds <= 1 ? ["s", 1] : seconds <= 60 ? ["m", 60] : ["h", 3600];
     const requests = seconds === length ? average : Math.ceil((Number(average) * length) / seconds);
     if (average !== "0") settings.set("rate-limit", `${requests}/${unit}`);
-    if (options.text("burst")) remarks.push("has a burst, which rate-limit lacks: raise the limit if pages need more");
+    if (options.text("burst"))
+      remarks.push("has a burst, which rate-limit does not support; raise the limit if pages need more");
     if (options.all(/^sourcecriterion\.ipstrategy/).length > 0) {
       remarks.push(
-        'counts by forwarded addresses: name the proxies in front with "tsctl ingress enable --trusted-proxy"',
+        'counts requests by forwarded address; name the proxies in front of the cluster with "tsctl ingress enable --trusted-proxy"',
       );
     }
   },
@@ -237,7 +238,7 @@ function headers(options: OptionReader, one: Middleware): void {
   if (options.text("customrequestheaders.x-forwarded-for"))
     remarks.push("sets X-Forwarded-For, which the HTTPS proxy sets to the client's address instead");
   for (const [key, value] of options.all(/^customrequestheaders\./)) {
-    if (value === NONE) one.faults.push(`gives a request header the value ${NONE}, which a route cannot`);
+    if (value === NONE) one.faults.push(`gives a request header the value ${NONE}, which a route cannot set`);
     else settings.set(REQUEST_HEADER_PREFIX + key.slice(key.indexOf(".") + 1), value);
   }
   options.all(

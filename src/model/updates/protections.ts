@@ -21,7 +21,7 @@ const KEYS = ["network_mode", "security_opt"] as const;
 const DROPPABLE: readonly string[] = [...KEYS, ...ALLOW_LABELS.map(wordOf)];
 
 export const PROTECTION_LABELS: readonly Label[] = [
-  serviceLabel(MAY_DROP_LABEL, "the protections that a client which may overlook them can take from the service", {
+  serviceLabel(MAY_DROP_LABEL, "the protections that docker or an older tsctl may remove from the service", {
     form: `${DROPPABLE.join(", ")}, or several with commas`,
     parse: (text) => entryTexts(text).every((word) => DROPPABLE.includes(word)),
   }),
@@ -64,7 +64,7 @@ export function unmeantLoss(losses: readonly Loss[], after: ServiceSpec, writer:
   if (unmeant.length === 0) return undefined;
   const keys = [...new Set(unmeant.map(({ ignored }) => ignored!.key))];
   const client = writer === Writer.ENGINE_API ? "docker ignores" : "an older client may ignore";
-  return `service ${name} would lose ${lossText(unmeant)}, and ${client} ${keys.join(" and ")}: deploy with the cluster's release of tsctl, or, if you mean it, add ${MAY_DROP_LABEL}=${[...meant, ...keys]} to deploy.labels`;
+  return `service ${name} would lose ${lossText(unmeant)}, and ${client} ${keys.join(" and ")}; deploy with a tsctl of the cluster's version; if the loss is intended, add ${MAY_DROP_LABEL}=${[...meant, ...keys]} to deploy.labels`;
 }
 
 /** Returns why a change from Docker's API is refused: a file that lacks a list does not show that it was removed. */
@@ -73,7 +73,7 @@ export function unmeantDrop(before: ServiceSpec | undefined, after: ServiceSpec)
   const meant = entryTexts(labels[MAY_DROP_LABEL] ?? "");
   const unmeant = droppedLists(before, after).filter((label) => !meant.includes(wordOf(label)));
   if (unmeant.length === 0) return undefined;
-  return `service ${name} would lose the label ${unmeant.join(" and ")}: keep it in the service's labels (deploy.labels in Compose), or, if you mean it, add ${MAY_DROP_LABEL}=${[...meant, ...unmeant.map(wordOf)]} there`;
+  return `service ${name} would lose the label ${unmeant.join(" and ")}; keep it in the service's labels (deploy.labels in Compose); if the loss is intended, add ${MAY_DROP_LABEL}=${[...meant, ...unmeant.map(wordOf)]} there`;
 }
 
 export function lossText(losses: readonly Loss[]): string {

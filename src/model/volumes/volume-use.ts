@@ -20,13 +20,17 @@ export const PINNED = "pinned";
 export { AT_MOST_ONE_LABEL };
 
 export const VOLUME_LABELS: readonly Label[] = [
-  serviceLabel(VOLUME_SCOPE_LABEL, "per-node gives each node a copy of a volume, and pins no task", {
-    ...oneOf(PINNED, PER_NODE),
-    places: ["service", "mount", "volume"],
-  }),
+  serviceLabel(
+    VOLUME_SCOPE_LABEL,
+    "with per-node, each node has its own copy of a volume, and no task is tied to a node",
+    {
+      ...oneOf(PINNED, PER_NODE),
+      places: ["service", "mount", "volume"],
+    },
+  ),
   serviceLabel(
     AT_MOST_ONE_LABEL,
-    "whether a slot never has two live tasks, nor a volume two of this program",
+    "whether a replica never has two running tasks, and a volume is never used by two tasks of this program",
     oneOf("true", "false"),
   ),
 ];

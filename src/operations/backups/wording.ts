@@ -91,8 +91,8 @@ export function backupFault(status: BackupStatus): BackupFault | undefined {
     const advice =
       volume === ""
         ? `set one with "${tsctl("backup-target update --cluster-schedule '0 4 * * *'", target)}"`
-        : `set the label ${BACKUP_LABEL.schedule}, to "${NO_SCHEDULE}" if the data needs no backup`;
-    const cause = `${kept}, and there is no schedule: ${advice}`;
+        : `set the label ${BACKUP_LABEL.schedule} to a cron expression, or to "${NO_SCHEDULE}" if the data needs no backup`;
+    const cause = `${kept}, and there is no schedule; ${advice}`;
     return { kind: state, summary: "its backup is overdue", cause, command, sinceMs: undefined };
   }
   if (state === "overdue") {
@@ -106,7 +106,7 @@ export function backupFault(status: BackupStatus): BackupFault | undefined {
     const verify = `${verifyCommand(status)}${targetFlag(status)}`;
     const advice = needsBackup
       ? "a new backup is needed"
-      : "the newest is whole; --remove-damaged removes the damaged ones";
+      : "the newest backup is intact; to remove the damaged backups, add --remove-damaged";
     const cause = `${damageText(damage)}; ${advice}`;
     const checkedMs = timestampMs(status.checks!.checked);
     return {
@@ -122,7 +122,7 @@ export function backupFault(status: BackupStatus): BackupFault | undefined {
     return {
       kind: state,
       summary: state === "empty" ? "its backup is empty" : "its backup has shrunk to less than a tenth",
-      cause: `${shrinkageText(last!, status.shrinkage!)}: check ${suspect}; if the size is right, run "${command} --accept-size"`,
+      cause: `${shrinkageText(last!, status.shrinkage!)}; check ${suspect}; if the size is right, run "${command} --accept-size"`,
       command: `${tsctl("backup ls", volume)}${targetFlag(status)}`,
       sinceMs: undefined,
     };
@@ -132,7 +132,7 @@ export function backupFault(status: BackupStatus): BackupFault | undefined {
     return {
       kind: state,
       summary: "its dump could not be loaded",
-      cause: `backup ${shortSnapshotId(snapshot!)}: ${error}; this is shown until that dump or a newer one has been loaded`,
+      cause: `backup ${shortSnapshotId(snapshot!)}: ${error}; this problem is shown until that dump or a newer one is restored successfully`,
       command: `${tsctl("backup restore", volume)}${targetFlag(status)} --as ${volume}-test`,
       sinceMs: timestampMs(time),
     };

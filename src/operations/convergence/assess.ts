@@ -72,7 +72,7 @@ export function assess(view: ServiceView): Progress {
   const warning = [
     unhealthy && unhealthyText(unhealthy),
     silence && `that ${silence}`,
-    conflicts && `that lacks the project's version of ${conflicts}, which the application has changed`,
+    conflicts && `that did not get the project's version of ${conflicts}, because the application has changed it`,
     ofEngine && `of which Docker warns: ${ofEngine}`,
   ]
     .filter(Boolean)
@@ -104,7 +104,7 @@ export function assess(view: ServiceView): Progress {
 }
 
 export function surplusText(service: string, possible: number, wanted: number): string {
-  return `service ${service} runs only ${possible} of ${wanted} replicas, because its volume takes one server at a time: run "tsctl service scale ${service}=${possible}", or give each its own volume with {{.Task.Slot}} in the name`;
+  return `service ${service} runs only ${possible} of ${wanted} replicas, because its volume may be used by only one server at a time; give each replica its own volume with {{.Task.Slot}} in the name, or run "tsctl service scale ${service}=${possible}"`;
 }
 
 function checkWarning(service: Service, tasks: readonly Task[]): string | undefined {
@@ -116,9 +116,9 @@ function checkWarning(service: Service, tasks: readonly Task[]): string | undefi
   const advice = fails(result)
     ? `if that is expected, set the label ${label} to another path, or to none`
     : isLimited(result)
-      ? `its rate limiter hides whether it works, so exempt 127.0.0.1, or set the label ${label} to another path`
-      : `that passes its check, but the label ${label} may be misspelled`;
-  return `warning: service ${serviceName(service)} has a task that ${answerText(result)}: ${advice}`;
+      ? `the application's rate limiter blocks the route check; exempt 127.0.0.1 from the limit, or set the label ${label} to another path`
+      : `this answer counts as a passed route check, but the path in the label ${label} may be misspelled`;
+  return `warning: service ${serviceName(service)} has a task that ${answerText(result)}; ${advice}`;
 }
 
 function unhealthyText(task: Task): string {

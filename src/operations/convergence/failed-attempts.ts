@@ -97,7 +97,7 @@ function describe(task: Task, count: number): string {
   const name = taskName(task);
   const { state, err = "" } = task.status ?? {};
   if (state === TaskState.COMPLETE) {
-    return `task ${name} exited ${count} times with status 0: use mode replicated-job for tasks that run to completion`;
+    return `task ${name} exited ${count} times with status 0; use mode replicated-job for tasks that run to completion`;
   }
   return `task ${name} ${state === TaskState.REJECTED ? "was refused" : "failed"} ${count} times: ${err || "no reason"}`;
 }

@@ -48,7 +48,7 @@ function reasonOf(tasks: readonly Task[]): string | undefined {
     return `task ${taskName(newest)} ended (${err || "no reason"}) and is ${message}`;
   // A task of a job is meant to complete.
   if (state === TaskState.COMPLETE && newest.desiredState > TaskState.COMPLETE && !newest.jobIteration) {
-    return `task ${taskName(newest)} has completed and is not restarted: use mode replicated-job for tasks that run to completion`;
+    return `task ${taskName(newest)} has completed and is not restarted; use mode replicated-job for tasks that run to completion`;
   }
   const advice = state === TaskState.PENDING ? taskRefusal(newest.status).advice : undefined;
   // No node of the cluster, busy or not, could ever run the task.

@@ -14,6 +14,8 @@ export async function recordAccess(connection: Connection, access: RecordAccessR
     return [];
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    return hasStatus(error, Status.UNIMPLEMENTED) ? [] : [`the history has not recorded this: ${error.message}`];
+    return hasStatus(error, Status.UNIMPLEMENTED)
+      ? []
+      : [`this action could not be recorded in the history: ${error.message}`];
   }
 }

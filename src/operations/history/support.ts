@@ -8,7 +8,7 @@ import { Status } from "../rpc-status.js";
 /** Reports that the manager is too old to have a history. */
 export class NoHistoryError extends RpcError {}
 
-const NO_HISTORY = "a manager runs an earlier release of tswarm, which keeps no history: upgrade all managers first";
+const NO_HISTORY = "a manager runs an earlier release of tswarm, which keeps no history; upgrade all managers first";
 
 /** Throws an error again, or a NoHistoryError if it is that of a manager which does not know the call. */
 export function explainOutdated(error: unknown, message = NO_HISTORY): never {
@@ -21,5 +21,5 @@ export async function whyNotRecording(connection: Connection): Promise<string | 
   const leader = managers.find(({ managerStatus }) => managerStatus?.leader);
   if (!leader?.description || hasFeature(leader.description, "history")) return undefined;
   const runs = isDockerNode(leader.description) ? "Docker" : "an earlier release of tswarm";
-  return `the leader, ${nodeName(leader)}, runs ${runs} and records no history: what happens while it leads is missing`;
+  return `the leader, ${nodeName(leader)}, runs ${runs} and records no history; events are missing for the time in which that node is the leader`;
 }

@@ -27,5 +27,5 @@ export async function findUsedImages(
 export async function imagesNotBackedUp(connection: Connection): Promise<string | undefined> {
   const answer = await unlessFailed(connection.call(ClusterImagesService.list, { names: [] }, LEADER_TIMEOUT_MS));
   if (!answer?.images.length) return undefined;
-  return `the backup does not include the ${counted(answer.images.length, "pushed image")}: push again after a restore, or back up with --target`;
+  return `the backup does not include the ${counted(answer.images.length, "pushed image")}; push the images again after a restore, or include them by backing up with --target`;
 }

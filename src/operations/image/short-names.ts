@@ -47,7 +47,7 @@ export async function findByNames(connection: Connection, texts: readonly string
 /** Explains the failure of a call about the cluster's images that an older version does not know. @throws the error or its explanation */
 export function explainOlderLeader(error: unknown): never {
   if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
-  throw new ClientError('the managers run an earlier release, which keeps no images: run "tsctl upgrade" first');
+  throw new ClientError('the managers run an earlier release, which keeps no images; run "tsctl upgrade" first');
 }
 
 /**
@@ -61,7 +61,9 @@ export function chooseByName(text: string, images: readonly ClusterImage[], pres
   if (name === undefined || !image) return {};
   const isOwn = clusterImagesOf(present).some((one) => parseImage(one)?.path === parseImage(name)?.path);
   if (image.limitedNames.includes(name) && !isOwn) {
-    return { note: `a limited certificate has pushed ${name}: to use that image, write its full name` };
+    return {
+      note: `the cluster's image ${name} is not used, because a client with limited access pushed it; to use that image, write its full name`,
+    };
   }
   return { found: pinned(name, image), note: `${text} is the cluster's image ${name}` };
 }

@@ -143,7 +143,8 @@ class NodeSource {
 
   #fail(error: unknown): void {
     if (!(error instanceof ClientError)) throw error;
-    if (this.failure === "") this.reading.warn(`cannot read the lines of node ${this.node.hostname}: ${error.message}`);
+    if (this.failure === "")
+      this.reading.warn(`cannot read the access log of node ${this.node.hostname}: ${error.message}`);
     this.failure = error.message;
   }
 }

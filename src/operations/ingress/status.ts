@@ -22,6 +22,6 @@ export function requireIngress(connection: Connection): Promise<IngressStatus> {
 /** Throws the error, or a better one for a manager that does not know the ingress. */
 export function explainOutdated(error: unknown, lacks = "HTTPS proxy"): never {
   if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
-  const text = `a manager runs an earlier release of tswarm, which has no ${lacks}: upgrade all managers first`;
+  const text = `a manager runs an earlier release of tswarm, which has no ${lacks}; upgrade all managers first`;
   throw new RpcError(text, Status.UNIMPLEMENTED);
 }

@@ -28,7 +28,7 @@ export const NO_SERVICE = "none";
 /** Throws the error, or a better one for a manager that does not know schedules. */
 export function explainOutdated(error: unknown): never {
   if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
-  const text = "a manager runs an earlier release of tswarm, which has no schedules: upgrade all managers first";
+  const text = "a manager runs an earlier release of tswarm, which has no schedules; upgrade all managers first";
   throw new RpcError(text, Status.FAILED_PRECONDITION);
 }
 
@@ -60,7 +60,9 @@ export async function findJob(connection: Connection, argument: string): Promise
   const service = await findService(connection, argument);
   const [status] = (await listSchedules(connection, [service.id])).schedules;
   if (status) return { service, status };
-  throw new ClientError(`service ${serviceName(service)} has no schedule: "tsctl job ls" lists those that have one`);
+  throw new ClientError(
+    `service ${serviceName(service)} has no schedule; to list the scheduled jobs, run "tsctl job ls"`,
+  );
 }
 
 /** Ends the pause after a restore. @param serviceIds none for all @returns the jobs that had one @throws ClientError */

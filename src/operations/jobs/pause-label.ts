@@ -19,7 +19,7 @@ export function resumes(before: ServiceSpec | undefined, after: ServiceSpec): bo
 }
 
 export function resumedText(name: string): string {
-  return `job ${name} was paused, and this change resumes it: "tsctl job pause ${name}" pauses it again`;
+  return `job ${name} was paused, and this change resumes it; to pause the job again, run "tsctl job pause ${name}"`;
 }
 
 /** Whether a pause outlasts the deployment of a file, as it does unless the file has the label itself. */

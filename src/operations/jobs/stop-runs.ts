@@ -21,7 +21,7 @@ export async function stopRuns(
   } catch (error) {
     if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
     throw new ClientError(
-      "a manager runs an earlier release of tswarm, which cannot stop a run: upgrade all managers first",
+      "a manager runs an earlier release of tswarm, which cannot stop a run; upgrade all managers first",
     );
   }
 }
@@ -43,12 +43,12 @@ export async function untilTasksStop(
     if (nodes.some(({ status }) => status?.state !== NodeState.DOWN)) return undefined;
     if (nodes.length === 0) return true;
     throw new ClientError(
-      `a task of job ${name} may still run on node ${nodeName(nodes[0]!)}, which is down: it is stopped when the node returns`,
+      `a task of job ${name} may still run on node ${nodeName(nodes[0]!)}, which is down; the task is stopped when the node returns`,
     );
   };
   await pollOrFail(
     options,
     haveStopped,
-    (time) => `the tasks of job ${name} did not stop within ${time}: see "tsctl service ps ${name}"`,
+    (time) => `the tasks of job ${name} did not stop within ${time}; see "tsctl service ps ${name}"`,
   );
 }

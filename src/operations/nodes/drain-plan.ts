@@ -36,12 +36,12 @@ export function drainWarnings(plan: DrainPlan | undefined): readonly string[] {
  */
 export function stopDelay(task: Task, tasks: readonly Task[]): string {
   if (!isWanted(task)) {
-    return `: ${task.status?.err || `its connections may finish, and then it has ${stopGraceMs(task.spec) / 1000}s to exit`}`;
+    return `: ${task.status?.err || `it waits for its open connections, and then has ${stopGraceMs(task.spec) / 1000}s to exit`}`;
   }
   const next = tasks.find(
     (one) => one.serviceId === task.serviceId && one.slot === task.slot && one.nodeId !== task.nodeId && isWanted(one),
   );
   if (!next || task.slot === 0) return "";
   const problem = next.status?.err ? ` (${next.status.err})` : "";
-  return `: it serves until its replacement takes over, which is ${TaskState[stateOf(next)]?.toLowerCase()}${problem}`;
+  return `: it keeps running until its replacement is ready; the replacement is ${TaskState[stateOf(next)]?.toLowerCase()}${problem}`;
 }

@@ -39,7 +39,7 @@ async function strandedVolumes(connection: Connection, node: Node, after: NodeSp
   if (isNew && after.availability === Availability.DRAIN) {
     return [
       ...volumeLines(held, name, "will stop and wait for the node"),
-      `"tsctl node update --availability drain --move-volumes ${name}" moves the volumes to other nodes, and "--availability active" restarts the tasks here`,
+      `to move the volumes to other nodes, run "tsctl node update --availability drain --move-volumes ${name}"; to restart the tasks on this node, run "tsctl node update --availability active ${name}"`,
     ];
   }
   const move = (volumes: readonly PinnedVolume[]) => `"tsctl volume move ${argumentFor(volumes)} --to NODE"`;
@@ -57,7 +57,7 @@ async function strandedVolumes(connection: Connection, node: Node, after: NodeSp
   if (!isNew || after.availability !== Availability.PAUSE) return [];
   return [
     ...volumeLines(held, name, "cannot be restarted or updated while the node is paused"),
-    `"--availability active" resumes the node, and ${move(held)} moves a volume to another node`,
+    `to resume the node, run "tsctl node update --availability active ${name}"; to move a volume to another node, run ${move(held)}`,
   ];
 }
 
@@ -73,7 +73,7 @@ export async function strandedByRemoval(connection: Connection, node: Node): Pro
     const saved = backups.filter((backup) => held.some((one) => one.name === backup.volume));
     lines.push(...restoreLines(saved));
     lines.push(
-      `to keep the data, use "tsctl volume move ${volume} --to NODE" while the node is up and in the cluster; "tsctl volume release ${volume}" starts empty`,
+      `to keep the data, use "tsctl volume move ${volume} --to NODE" while the node is up and in the cluster; to give up the data and start empty, use "tsctl volume release ${volume}"`,
     );
   }
   const writers = [...new Set([...held.flatMap(({ services }) => services), ...exclusive])];
@@ -81,7 +81,7 @@ export async function strandedByRemoval(connection: Connection, node: Node): Pro
     const why = node.status?.state === NodeState.READY ? "is still running" : "is unreachable";
     const replaced = exclusive.length > 0 ? `; tasks of ${servicesText(exclusive)} are replaced immediately` : "";
     lines.push(
-      `node ${name} ${why}, and may still be writing data for ${servicesText(writers)}: make sure that it is powered off${replaced}`,
+      `node ${name} ${why}, and may still be writing data for ${servicesText(writers)}; make sure that the node is powered off${replaced}`,
     );
   }
   return lines;
@@ -92,10 +92,10 @@ function restoreLines(volumes: readonly RestorableVolume[]): readonly string[] {
     .slice(0, MAX_LINES)
     .map(
       ({ volume, target, command }) =>
-        `volume ${volume} has backups on target ${target}: if the node is lost, run "${command}"`,
+        `volume ${volume} has backups on target ${target}; if the node is lost, run "${command}"`,
     );
   const more = volumes.length - MAX_LINES;
-  return more > 0 ? [...lines, `${more} more have backups: see "tsctl backup ls"`] : lines;
+  return more > 0 ? [...lines, `${more} more have backups; see "tsctl backup ls"`] : lines;
 }
 
 /** Returns the names of the services with at most one task in a slot that may still have a task on the node. */
@@ -114,7 +114,7 @@ function volumeLines(volumes: readonly PinnedVolume[], node: string, effect: str
     return `volume ${name} is on node ${node}: ${users}`;
   });
   const more = volumes.length - MAX_LINES;
-  return more > 0 ? [...lines, `and ${more} more: see "tsctl volume ls --node ${node}"`] : lines;
+  return more > 0 ? [...lines, `and ${more} more; see "tsctl volume ls --node ${node}"`] : lines;
 }
 
 /** Tells whether a node's labels meet a service's constraints on them, by the scheduler's rule: values are compared in any case. */

@@ -55,7 +55,9 @@ export async function rollBackService(
       const present = await readAgain(connection, service);
       if (!present || isDeepStrictEqual([present.spec, present.previousSpec], [service.spec, service.previousSpec]))
         return present;
-      throw new ClientError(`service ${serviceName(service)} was changed meanwhile: inspect it, and try again`);
+      throw new ClientError(
+        `service ${serviceName(service)} was changed by someone else in the meantime; inspect the service, and try again`,
+      );
     },
   });
 }

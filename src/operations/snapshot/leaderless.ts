@@ -50,11 +50,12 @@ function evidenceOf(id: string, { nodeId, managerIds, agent }: LocalView): reado
   if (member?.state === "alive") {
     return hasTunnel || paths.length === 0
       ? [NodeState.READY, ""]
-      : [NodeState.UNKNOWN, "alive by gossip, but no answer through its tunnel"];
+      : [NodeState.UNKNOWN, "it answers the other nodes' gossip heartbeats, but not through its tunnel"];
   }
-  if (hasTunnel || managerIds.includes(id)) return [NodeState.UNKNOWN, "its host answers, but not by gossip"];
-  if (paths.length > 0) return [NodeState.DOWN, "no answer by gossip or through its tunnel"];
-  return member ? [NodeState.DOWN, "no answer by gossip"] : [NodeState.UNKNOWN, "not known by gossip"];
+  if (hasTunnel || managerIds.includes(id))
+    return [NodeState.UNKNOWN, "its host answers, but its agent answers no gossip heartbeats"];
+  if (paths.length > 0) return [NodeState.DOWN, "no answer to gossip heartbeats or through its tunnel"];
+  return member ? [NodeState.DOWN, "no answer to gossip heartbeats"] : [NodeState.UNKNOWN, "not known by gossip"];
 }
 
 export type SeenState = "running" | "not running" | "unreachable" | "unknown";

@@ -52,12 +52,15 @@ async function askNode<Answer>(
 ): Promise<Answer | { readonly problem: string }> {
   if (connection.staleMs > 0) return { problem: "nodes cannot be asked without a leader" };
   if (status?.state !== NodeState.READY) return { problem: "not connected to the managers" };
-  if (isDockerNode(description)) return { problem: "Docker does not report on its host" };
-  if (!hasFeature(description, "node-reports")) return { problem: "an earlier release does not report on its host" };
+  if (isDockerNode(description))
+    return { problem: "the node runs Docker's swarm mode, which sends no report about the host" };
+  if (!hasFeature(description, "node-reports"))
+    return { problem: "the node runs an older tswarm, which sends no report about the host" };
   try {
     return await call(id, timeoutMs);
   } catch (error) {
-    if (hasStatus(error, Status.UNIMPLEMENTED)) return { problem: "a manager of an earlier release cannot ask nodes" };
+    if (hasStatus(error, Status.UNIMPLEMENTED))
+      return { problem: "a manager runs an older tswarm, which cannot ask nodes for reports" };
     return error instanceof TimeoutError ? LATE : { problem: (error as Error).message };
   }
 }

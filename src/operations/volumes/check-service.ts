@@ -133,7 +133,7 @@ async function imageWarnings({ current, spec }: ServiceChange, options: CheckOpt
   return uncovered.map((path) => {
     const above = targets.find((target) => path.startsWith(`${target}/`));
     const why = above === undefined ? "no mount covers" : `the mount at ${above} does not cover`;
-    return `image ${image.replace(/@.*$/, "")} declares VOLUME ${path}, which ${why}: what a task writes there is deleted with the task; to keep it, mount a named volume at ${path}`;
+    return `image ${image.replace(/@.*$/, "")} declares VOLUME ${path}, which ${why}; data written there is deleted with the task; to keep the data, mount a named volume at ${path}`;
   });
 }
 

@@ -44,7 +44,7 @@ export async function bindWarnings(
   const local = binds.filter((bind) => answers.some((answer) => answer?.includes(bind)));
   if (local.length === 0) return [];
   return [
-    `the data in ${sourcesText(local)} is on one node's disk, and nothing ties the service to that node, so after a drain or a failure it starts elsewhere without the data: ${remedy(spec, local)}`,
+    `the data in ${sourcesText(local)} is on one node's disk, but the service is not tied to that node; after a drain or a failure, the service starts on another node without the data; ${remedy(spec, local)}`,
   ];
 }
 
@@ -82,7 +82,7 @@ async function leftBehind(
     const targets = anonymousData(task, node, serviceOf(task));
     if (targets.length === 0) return [];
     const rescue = containerOf(task.spec)
-      ? `: "docker cp" on node ${name} gets them from its container, until the task history drops that`
+      ? `; to save the files, use "docker cp" on node ${name} before the old container is cleaned up`
       : "";
     return `task ${taskLabel(task)} has files in ${anonymousText(targets)}, and its replacement starts without them${rescue}`;
   });
@@ -97,7 +97,7 @@ async function leftBehind(
     const local = bindsOf(service).filter((bind) => found?.includes(bind) ?? true);
     if (local.length === 0) continue;
     lines.push(
-      `service ${serviceName(service)} ${found ? "keeps" : "may keep"} data in ${sourcesText(local)} on node ${name}, and starts elsewhere without it: once it runs on ${name} again, ${remedy(service.spec, local)}`,
+      `service ${serviceName(service)} ${found ? "keeps" : "may keep"} data in ${sourcesText(local)} on node ${name}; on another node, the service starts without that data; once the service runs on ${name} again, ${remedy(service.spec, local)}`,
     );
   }
   const more = lines.length - MAX_LINES;
@@ -151,5 +151,5 @@ function sourcesText(binds: readonly Mount[]): string {
 
 function remedy(spec: ServiceSpec | undefined, binds: readonly Mount[]): string {
   const targets = [spec?.annotations?.labels[PIN_LABEL] ?? [], binds.map(({ target }) => target)].flat();
-  return `the service label ${PIN_LABEL}=${targets.join()} keeps it with its data`;
+  return `add the service label ${PIN_LABEL}=${targets.join()} to keep the service with its data`;
 }

@@ -31,7 +31,7 @@ export async function requireSupport<Response>(what: string, call: Promise<Respo
 
 export function outdatedError(what: string): RpcError {
   return new RpcError(
-    `${what} is not possible while a manager runs an earlier release of tswarm: upgrade all managers first`,
+    `${what} is not possible while a manager runs an earlier release of tswarm; upgrade all managers first`,
     Status.FAILED_PRECONDITION,
   );
 }

@@ -18,6 +18,6 @@ export async function olderNodeWarnings(
   // The leader tells the nodes about the preference.
   const where = older.some(({ managerStatus }) => managerStatus?.leader) ? "on any node" : "there";
   return [
-    `the label ${PREFER_LABEL} is unknown to tswarm on ${hostnamesText(older)}, so it has no effect ${where}: run "tsctl upgrade"`,
+    `the label ${PREFER_LABEL} is unknown to tswarm on ${hostnamesText(older)}, so it has no effect ${where}; run "tsctl upgrade"`,
   ];
 }

@@ -99,7 +99,7 @@ export async function tryChanges(
     if (code !== Status.UNIMPLEMENTED) throw error;
   }
   if (answer.routes || !needsRoutes) return answer;
-  const text = `the label ${HTTP_HOST_LABEL} needs this release of tswarm on all managers: upgrade them first`;
+  const text = `the label ${HTTP_HOST_LABEL} needs this release of tswarm on all managers; upgrade the managers first`;
   throw new RpcError(text, Status.FAILED_PRECONDITION);
 }
 

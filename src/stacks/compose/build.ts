@@ -33,10 +33,10 @@ export function readBuild(field: Field, service: string, secrets: Field | undefi
   const context = located(given?.text() || ".", given ?? field);
   const file = get("dockerfile")?.text();
   const inline = get("dockerfile_inline");
-  if (file && inline) throw inline.error("cannot be combined with dockerfile: remove one of the two");
+  if (file && inline) throw inline.error("cannot be combined with dockerfile; remove one of the two");
   const dockerfile = inline ? "-" : file && (REMOTE.test(context) ? file : absolutePath(file, context));
   const contexts = [...(get("additional_contexts")?.pairs() ?? [])].map(([name, pair]) => {
-    if (!pair.value) throw pair.field.error("the context has no value: use NAME=PATH");
+    if (!pair.value) throw pair.field.error("the build context has no path; use NAME=PATH");
     return { name, value: pair.value, field: pair.field };
   });
   const isOfService = ({ value }: { value: string }) => value.startsWith(SERVICE_PREFIX);
@@ -74,7 +74,7 @@ export function readBuild(field: Field, service: string, secrets: Field | undefi
   ];
   const platforms = (get("platforms")?.list("orOne") ?? []).map((one) => {
     const platform = readPlatform(one.text());
-    if (!platform) throw one.wrong("is not a platform: use OS/ARCHITECTURE such as linux/amd64");
+    if (!platform) throw one.wrong("is not a platform; use OS/ARCHITECTURE such as linux/amd64");
     return platform;
   });
   const bases = contexts
@@ -119,7 +119,7 @@ function readLimit(field: Field): string {
   if (!field.isMapping) return String(field.whole(-1));
   const soft = field.get("soft");
   const hard = field.get("hard");
-  if (!soft || !hard) throw field.error("the limit needs both soft: and hard:");
+  if (!soft || !hard) throw field.error('the limit needs both "soft:" and "hard:"');
   return `${soft.whole(-1)}:${hard.whole(-1)}`;
 }
 
@@ -144,15 +144,18 @@ function readSecret(
 ): string {
   if (reference.isMapping) checkKeys(reference, BUILD_SECRET, notes, service, "build.secrets.");
   const source = sourceOf(reference);
-  if (source === "") throw reference.error("the secret has no source: add source: NAME");
+  if (source === "") throw reference.error('the secret has no source; add "source: NAME"');
   const secret = section?.child(source);
-  if (!secret) throw reference.error(`secret ${source} is not defined: add ${source}: under the top-level secrets:`);
+  if (!secret)
+    throw reference.error(`secret ${source} is not defined; add "${source}:" under the top-level key "secrets:"`);
   const id = `id=${(reference.isMapping && reference.textOf("target")) || source}`;
   const file = secret.get("file");
   const variable = secret.get("environment");
   if (file) return csv([id, `src=${located(file.text(), file)}`]);
   if (!variable)
-    throw reference.error(`a build cannot read secret ${source} from the cluster: give it file: or environment:`);
+    throw reference.error(
+      `a build cannot read secret ${source} from the cluster; define the secret with "file:" or "environment:"`,
+    );
   const value = variable.node.source.variables.use(variable.text());
   if (value === undefined) throw variable.error(`the variable ${variable.text()} is not set`);
   const name = `TSWARM_BUILD_SECRET_${Object.keys(env).length}`;

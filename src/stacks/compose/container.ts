@@ -124,7 +124,7 @@ function readCapabilities(add: Field | undefined, drop: Field | undefined) {
   const read = (field: Field | undefined) =>
     (field?.list() ?? []).map((one) => {
       const name = capabilityName(one.text().trim());
-      if (!name) throw one.wrong("is not a capability: use a name such as NET_ADMIN, or ALL");
+      if (!name) throw one.wrong("is not a capability; use a name such as NET_ADMIN, or ALL");
       return name;
     });
   const capabilityAdd = [...new Set(read(add))].sort(compareBytes);
@@ -136,7 +136,7 @@ function readUlimits(field: Field | undefined): Ulimit[] {
   const limits = (field?.entries() ?? []).map(([name, limit]) => {
     const value = (key: string) => {
       const one = limit.isMapping ? limit.get(key) : limit;
-      if (!one) throw limit.error(`the limit has no ${key}: give one number, or both soft and hard`);
+      if (!one) throw limit.error(`the limit has no ${key}; give one number, or both soft and hard`);
       return one.whole(-1);
     };
     return { name, soft: value("soft"), hard: value("hard") };
@@ -162,7 +162,7 @@ function readHosts(field: Field | undefined): string[] {
   }
   return withoutEmpty(field.list()).flatMap((one) => {
     const [, host, address] = /^([^:=]+)[:=](.+)$/.exec(one.text()) ?? [];
-    if (host === undefined || address === undefined) throw one.wrong("is not a host entry: use NAME:ADDRESS");
+    if (host === undefined || address === undefined) throw one.wrong("is not a host entry; use NAME:ADDRESS");
     return lines(host, address);
   });
 }
@@ -194,7 +194,7 @@ export function readHealth(
   const words = test === undefined ? [] : test.isList ? test.texts() : ["CMD-SHELL", test.text()];
   const isDisabled = field.get("disable")?.flag() ?? false;
   if (test?.isList && words.length > 0 && !["NONE", "CMD", "CMD-SHELL"].includes(words[0]!)) {
-    throw test.error("the list must start with CMD, CMD-SHELL or NONE: use [CMD, curl, …]");
+    throw test.error("the list must start with CMD, CMD-SHELL or NONE; use [CMD, curl, …]");
   }
   return {
     test: isDisabled ? ["NONE"] : words,

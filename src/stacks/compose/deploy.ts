@@ -35,7 +35,7 @@ export function readMode(service: Field): { readonly mode: ServiceSpec["mode"]; 
   const given = deploy?.get("replicas") ?? service.get("scale");
   const replicas = given?.whole() ?? 1;
   if (mode === "global" || mode === "globalJob") {
-    if (given) throw given.error("a global service has one task on each node: remove replicas");
+    if (given) throw given.error('a global service has one task on each node; remove "replicas:"');
     return { mode: { $case: mode, value: {} }, hasReplicas: false };
   }
   const hasReplicas = given !== undefined;
@@ -145,12 +145,12 @@ export function readPlacement(service: Field, name: string, notes: ComposeWarnin
   if (field) checkKeys(field, PLACEMENT, notes, name, "deploy.placement.");
   const text = service.get("platform");
   const platform = text && readPlatform(text.text());
-  if (text && !platform) throw text.wrong("is not a platform: use OS/ARCHITECTURE, such as linux/amd64");
+  if (text && !platform) throw text.wrong("is not a platform; use OS/ARCHITECTURE, such as linux/amd64");
   return {
     constraints: field?.get("constraints")?.list().map(readConstraint) ?? [],
     preferences: (field?.get("preferences")?.list() ?? []).map((one) => {
       const spread = one.get("spread");
-      if (!spread) throw one.error("the preference is empty: add spread: node.labels.NAME");
+      if (!spread) throw one.error('the preference is empty; add "spread: node.labels.NAME"');
       return { Preference: { $case: "spread", value: { spreadDescriptor: spread.text() } } };
     }),
     platforms: platform ? [platform] : [],
@@ -161,7 +161,7 @@ export function readPlacement(service: Field, name: string, notes: ComposeWarnin
 function readConstraint(field: Field): string {
   const text = field.text();
   if (!/^\s*[\w.-]+\s*(?:==|!=)\s*\S/.test(text)) {
-    throw field.wrong("is not a constraint: use KEY == VALUE or KEY != VALUE, such as node.role == worker");
+    throw field.wrong("is not a constraint; use KEY == VALUE or KEY != VALUE, such as node.role == worker");
   }
   return text;
 }

@@ -44,7 +44,7 @@ export function readDotenv(
       length += own.length;
       if (length > bytes.length + MAX_FILE_GROWTH)
         throw new VariableError(
-          "makes the file grow by more than 16 MiB when variables are filled in: shorten their values",
+          "makes the file grow by more than 16 MiB when variables are filled in; shorten their values",
         );
     } catch (error) {
       if (error instanceof VariableError) throw new StackFileError(`${file}:${number}: ${name} ${error.message}`);
@@ -83,9 +83,14 @@ export function readServiceEnv(
     found.set(name, quoted ? unescaped(quoted) : value);
   }
   if (quotedNames.length > 0) {
-    warn(`${file}: quotes are removed from the value of ${shortList(quotedNames)}: format: raw keeps them`);
+    warn(
+      `${file}: quotes are removed from the value of ${shortList(quotedNames)}; to keep the quotes, add "format: raw" to this env_file`,
+    );
   }
-  if (commented.length > 0) warn(`${file}: the # and what follows are part of the value of ${shortList(commented)}`);
+  if (commented.length > 0)
+    warn(
+      `${file}: the # and what follows are part of the value of ${shortList(commented)}; if that is a comment, move it to a line of its own`,
+    );
   return found;
 }
 
@@ -102,7 +107,7 @@ function textOf(bytes: Uint8Array, file: string): string {
   const decoded = decodeText(bytes);
   if ("badLine" in decoded) {
     throw new StackFileError(
-      `${file}:${decoded.badLine}: the line is neither UTF-8 nor UTF-16: save the file as UTF-8`,
+      `${file}:${decoded.badLine}: the line is neither UTF-8 nor UTF-16; save the file as UTF-8`,
     );
   }
   return decoded.text;

@@ -48,7 +48,7 @@ export function readVariableFile(
   { own = {}, earlier = {}, isOfLabels = false }: Partial<ServiceVariables> = {},
 ): ReadonlyMap<string, string> {
   const path = field.isMapping ? field.get("path") : field;
-  if (!path) throw field.error("path is required: add path: FILE");
+  if (!path) throw field.error('path is required; add "path: FILE"');
   const isRequired = field.isMapping ? (field.get("required")?.flag() ?? true) : true;
   const isRaw = field.isMapping && field.get("format")?.text() === "raw";
   const file = path.text();

@@ -105,7 +105,7 @@ function readDevices(field: Field | undefined, service: string, notes: ComposeWa
     const [device] = readHostPrivileges({ [DEVICES_LABEL]: text }).devices;
     if (!device || text.includes(",")) {
       throw one.error(
-        `${JSON.stringify(text)} is not a device: use /dev/fuse, or /dev/sda:/dev/xvda:r, or a CDI name such as nvidia.com/gpu=all`,
+        `${JSON.stringify(text)} is not a device; use /dev/fuse, or /dev/sda:/dev/xvda:r, or a CDI name such as nvidia.com/gpu=all`,
       );
     }
     byTarget.set(device.containerPath, text);
@@ -116,12 +116,12 @@ function readDevices(field: Field | undefined, service: string, notes: ComposeWa
 function deviceText(field: Field, service: string, notes: ComposeWarnings): string {
   checkKeys(field, DEVICE, notes, service, "devices.");
   const source = field.get("source")?.text();
-  if (source === undefined) throw field.error("the device has no source: add source: /dev/fuse");
+  if (source === undefined) throw field.error('the device has no source; add a line such as "source: /dev/fuse"');
   // `docker compose config` writes a CDI name as both source and target, with the default permissions.
   const isPlain =
     (field.get("target")?.text() ?? source) === source && (field.get("permissions")?.text() ?? "rwm") === "rwm";
   if (isCdiName(source) && isPlain) return source;
-  if (isCdiName(source)) throw field.error("a CDI device takes no target or permissions: remove them");
+  if (isCdiName(source)) throw field.error("a CDI device takes no target or permissions; remove them");
   return [source, field.get("target")?.text() ?? source, field.get("permissions")?.text() ?? "rwm"].join(":");
 }
 
@@ -143,7 +143,7 @@ function readCdiNames(field: Field, service: string, notes: ComposeWarnings): re
   checkKeys(field, GPUS, notes, service, "gpus.");
   const names = field.get("device_ids")?.texts() ?? [];
   if (names.length === 0 || !names.every(isCdiName) || field.get("count")) {
-    throw field.error("the cdi driver takes device names, not a count: use device_ids: [nvidia.com/gpu=all]");
+    throw field.error('the cdi driver takes device names, not a count; use "device_ids: [nvidia.com/gpu=all]"');
   }
   return names;
 }
@@ -152,11 +152,11 @@ function readCdiNames(field: Field, service: string, notes: ComposeWarnings): re
 function readGpus(field: Field, service: string, notes: ComposeWarnings): string | undefined {
   const [first, ...more] = withoutEmpty(field.isList ? field.list().filter((one) => !isCdiRequest(one)) : [field]);
   if (!first) return undefined;
-  if (more.length > 0) throw field.error("only one kind of device can be reserved: use a single entry");
+  if (more.length > 0) throw field.error("only one kind of device can be reserved; use a single entry");
   const request = first.isMapping ? ofDevices(first, service, notes) : first.text();
   if (request === "0") return undefined;
   if (readHostPrivileges({ [GPUS_LABEL]: request }).problem !== undefined) {
-    throw first.error("invalid GPU request: use gpus: all, or a list of one entry with count: 1 or device_ids");
+    throw first.error('invalid GPU request; use "gpus: all", or a list of one entry with "count: 1" or "device_ids:"');
   }
   return request;
 }
@@ -165,7 +165,7 @@ function ofDevices(field: Field, service: string, notes: ComposeWarnings): strin
   checkKeys(field, GPUS, notes, service, "gpus.");
   const capabilities = field.get("capabilities")?.texts() ?? ["gpu"];
   if (!capabilities.some((one) => GPU_CAPABILITIES.includes(one))) {
-    throw field.error("only GPUs can be reserved: use capabilities: [gpu]");
+    throw field.error('only GPUs can be reserved; use "capabilities: [gpu]"');
   }
   for (const one of capabilities)
     if (!GPU_CAPABILITIES.includes(one)) notes.ignore(`gpus.capabilities: ${one}`, service);

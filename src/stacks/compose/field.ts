@@ -98,7 +98,7 @@ export class Field {
       return this.node.items.map((node, at) => new Field(node, at, this));
     }
     if (this.node.kind === "scalar" && orOne) return [this];
-    throw this.error("must be a list: put each entry on its own line, as - ENTRY");
+    throw this.error('must be a list; put each entry on its own line, as "- ENTRY"');
   }
 
   /** Returns the text with its variables filled in; undefined for null. */
@@ -175,7 +175,7 @@ export class Field {
 
   duration(): Duration {
     const duration = readLongDuration(this.text().trim());
-    if (!duration) throw this.wrong("is not a duration: use a number with a unit, such as 500ms, 10s or 1m30s");
+    if (!duration) throw this.wrong("is not a duration; use a number with a unit, such as 500ms, 10s or 1m30s");
     return duration;
   }
 
@@ -185,13 +185,13 @@ export class Field {
     const isDecimal = this.node.kind === "scalar" && this.node.isPlain && /^[1-9]\d*$/.test(text);
     const mode = /^\d{1,5}$/.test(text) ? Number.parseInt(text, isDecimal ? 10 : 8) : Number.NaN;
     if (!(mode <= MAX_MODE) || (!isDecimal && /[89]/.test(text)))
-      throw this.wrong("is not a file mode: use an octal number such as 0400");
+      throw this.wrong("is not a file mode; use an octal number such as 0400");
     return { mode, isDoubtful: isDecimal && /^[4-7][04-7][04-7]$/.test(text) };
   }
 
   bytes(): number {
     const bytes = readSize(this.text().trim());
-    if (bytes === undefined) throw this.wrong("is not a size: use a number with a unit b, k, m, g or t, such as 64M");
+    if (bytes === undefined) throw this.wrong("is not a size; use a number with a unit b, k, m, g or t, such as 64M");
     return bytes;
   }
 
@@ -199,7 +199,7 @@ export class Field {
     const text = this.text().trim();
     // As for Docker, an empty text is no limit.
     const nano = text === "" ? 0 : readCpus(text);
-    if (nano === undefined) throw this.wrong("is not a number of CPUs: use a number such as 0.5 or 2");
+    if (nano === undefined) throw this.wrong("is not a number of CPUs; use a number such as 0.5 or 2");
     return nano;
   }
 
@@ -212,7 +212,7 @@ export class Field {
     }
     for (const field of this.list()) {
       if (field.isMapping)
-        throw field.error("the entry must not be a mapping: use - KEY=VALUE, or KEY: VALUE without the dash");
+        throw field.error('the entry must not be a mapping; write "- KEY=VALUE", or "KEY: VALUE" without the dash');
       const text = field.text();
       const at = text.indexOf("=");
       const key = at < 0 ? text : text.slice(0, at);
@@ -237,7 +237,7 @@ export class Field {
   #entries(): ReadonlyMap<string, Node> {
     if (this.node.kind === "mapping") return this.node.entries;
     if (this.isNull) return NO_ENTRIES;
-    throw this.error("must be a mapping: indent its keys below it, as KEY: VALUE");
+    throw this.error('must be a mapping; indent its keys below it, as "KEY: VALUE"');
   }
 }
 

@@ -40,8 +40,8 @@ export function loadImages(given: StackRequest): ImagesOfStack {
   const { meaning } = given;
   const why = meaning ? "neither the environment nor .env has it" : "--images-only does not read .env";
   const whenUnset: WhenUnset = (name, isBare) => {
-    if (!isBare) throw new VariableError(`needs the variable ${name}: set it, since ${why}`);
-    notes.warn(`the build argument ${name} is not set and is left out: ${why}`);
+    if (!isBare) throw new VariableError(`needs the variable ${name}, but ${why}; set the variable in the environment`);
+    notes.warn(`the build argument ${name} is not set and is left out, because ${why}`);
     return undefined;
   };
   const request = { whenUnset, ...given, imagesOnly: true };

@@ -91,6 +91,6 @@ export function checkKeys(
       continue;
     }
     const near = [...read, ...ignored].find((known) => isNear(key, known));
-    throw field.child(key)!.error(`unknown key${near === undefined ? "" : `: did you mean ${near}?`}`);
+    throw field.child(key)!.error(`unknown key${near === undefined ? "" : `; did you mean ${near}?`}`);
   }
 }

@@ -41,14 +41,14 @@ function readKey(service: Field, key: HookKey, name: string, notes: ComposeWarni
   const field = service.get(key);
   if (!field || field.list().length === 0) return undefined;
   if (service.get("labels")?.pairs().has(HOOK_LABEL[key])) {
-    throw field.error(`the label ${HOOK_LABEL[key]} also defines hooks: remove one of the two`);
+    throw field.error(`the label ${HOOK_LABEL[key]} also defines hooks; remove either the label or this key`);
   }
   const hooks = field.list().map((hook) => {
-    if (!hook.isMapping) throw hook.error("a hook must be a mapping: use - command: COMMAND");
+    if (!hook.isMapping) throw hook.error('a hook must be a mapping; write "- command: COMMAND"');
     checkKeys(hook, HOOK, notes, name, `${key}.`);
     const privileged = hook.get("privileged");
     if (privileged?.flag() && service.get(PROCESS_KEY)?.flag()) {
-      throw privileged.error("the key is only for containers: use user: root");
+      throw privileged.error('the key is only for containers, and this service is a process; use "user: root" instead');
     }
     return {
       command: hook.get("command")?.words(),

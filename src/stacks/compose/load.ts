@@ -39,7 +39,7 @@ function stackOf(request: StackRequest, files: StackFiles, notes: ComposeWarning
   for (const [key, field] of root.entries()) {
     const isKnown = ROOT.read.has(key) || ROOT.ignored.has(key) || key.startsWith("x-");
     if (isKnown || !field.isMapping || !field.child("image")) continue;
-    throw field.error("a service must be defined under services: indent it there");
+    throw field.error('a service must be defined under "services:"; indent it there');
   }
   checkKeys(root, ROOT, notes, "the file");
   const name = stackName(request, files);
@@ -115,7 +115,9 @@ function stackOf(request: StackRequest, files: StackFiles, notes: ComposeWarning
 export function stackName(request: StackRequest, { root }: StackFiles): string {
   const name = request.name ?? root.get("name")?.text();
   if (name !== undefined) return name;
-  throw new StackFileError(`${request.files[0]}: the stack has no name: add name: NAME, or pass it as an argument`);
+  throw new StackFileError(
+    `${request.files[0]}: the stack has no name; pass a name as an argument, or add "name: NAME" at the top of the file`,
+  );
 }
 
 /** Lists the services of the enabled profiles. @throws StackFileError when there is none */
@@ -123,7 +125,7 @@ export function wantedServices(request: StackRequest, { root, variables }: Stack
   const profiles = request.profiles ?? variables.get("COMPOSE_PROFILES")?.split(",") ?? [];
   const services = (root.get("services")?.entries() ?? []).filter(([, service]) => isWanted(service, profiles));
   if (services.length > 0) return services;
-  throw new StackFileError(`${request.files[0]}: no services are defined: add at least one under services:`);
+  throw new StackFileError(`${request.files[0]}: no services are defined; add at least one under "services:"`);
 }
 
 function inactiveNames(root: Field, active: readonly StackService[], names: StackNames): readonly string[] {

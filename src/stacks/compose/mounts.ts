@@ -114,13 +114,13 @@ export function withSharedMemory(mounts: Mount[], service: Field, name: string, 
 function readShort(field: Field, context: MountContext): Mount {
   const text = field.text().trim();
   if (DRIVE.test(text) && (text[2] === "\\" || text.split(":").length > 2)) {
-    throw field.wrong("is a Windows path: use the path on the Linux nodes");
+    throw field.wrong("is a Windows path; use the path on the Linux nodes");
   }
   const [first = "", second, optionText, ...rest] = text.split(":");
   const target = second ?? first;
-  if (rest.length > 0 || !target.startsWith("/")) throw field.wrong(`is not a valid mount: ${SYNTAX_HINT}`);
+  if (rest.length > 0 || !target.startsWith("/")) throw field.wrong(`is not a valid mount; ${SYNTAX_HINT}`);
   const source = second === undefined ? "" : first;
-  if (second !== undefined && source === "") throw field.wrong(`is not a valid mount: ${SYNTAX_HINT}`);
+  if (second !== undefined && source === "") throw field.wrong(`is not a valid mount; ${SYNTAX_HINT}`);
   const options = (optionText ?? "").split(",");
   const path = isPath(source) ? pathOf(source, field, context) : undefined;
   const isOfHost = !context.projectPaths || (path !== undefined && !context.projectPaths.has(path));
@@ -157,7 +157,7 @@ function readLong(field: Field, context: MountContext): Mount {
   if (kind === "image") return readImage(field);
   const type = field.get("type")?.oneOf(TYPES) ?? Type.VOLUME;
   const target = field.get("target")?.text();
-  if (target === undefined) throw field.error("the mount has no target: add target: /data");
+  if (target === undefined) throw field.error('the mount has no target; add a line such as "target: /data"');
   const source = field.get("source")?.text() ?? "";
   const common = {
     target,
@@ -165,7 +165,7 @@ function readLong(field: Field, context: MountContext): Mount {
     consistency: field.get("consistency")?.oneOf(CONSISTENCIES) ?? Consistency.DEFAULT,
   };
   if (type === Type.TMPFS) {
-    if (source !== "") throw field.error("a tmpfs mount takes no source: remove it");
+    if (source !== "") throw field.error('a tmpfs mount takes no source; remove "source:"');
     const options = field.get("tmpfs");
     if (options) checkKeys(options, TMPFS_OPTIONS, notes, service, "volumes.tmpfs.");
     const size = options?.get("size")?.bytes() ?? 0;
@@ -177,7 +177,7 @@ function readLong(field: Field, context: MountContext): Mount {
     });
   }
   if (type === Type.BIND) {
-    if (source === "") throw field.error("the mount has no source: add source: /data");
+    if (source === "") throw field.error('the mount has no source; add a line such as "source: /data"');
     const path = pathOf(source, field.get("source")!, context);
     return MountCodec.fromPartial({
       ...common,
@@ -240,7 +240,7 @@ function readImage(field: Field): Mount {
 /** Reads an entry of `tmpfs`: `/run` or `/run:size=64m,mode=1777`. */
 function readTmpfs(field: Field, { notes, service }: MountContext): Mount {
   const [target = "", optionText = ""] = field.text().split(":");
-  if (!target.startsWith("/")) throw field.wrong("is not a valid tmpfs mount: use /run, or /run:size=64m");
+  if (!target.startsWith("/")) throw field.wrong("is not a valid tmpfs mount; use /run, or /run:size=64m");
   const written = optionText.split(",").filter((one) => one !== "");
   const options = written.filter((one) => !TMPFS_IGNORED.test(one));
   for (const one of written) if (!options.includes(one)) notes.ignore(`the tmpfs option ${one}`, service);
@@ -248,15 +248,15 @@ function readTmpfs(field: Field, { notes, service }: MountContext): Mount {
   const mode = options.find((one) => one.startsWith("mode="))?.slice("mode=".length);
   const sizeBytes = size === undefined ? 0 : readSize(size);
   if (sizeBytes === undefined || (mode !== undefined && !/^0*[0-7]{3,4}$/.test(mode))) {
-    throw field.wrong("has an invalid size or mode: use /run:size=64m,mode=1777");
+    throw field.wrong("has an invalid size or mode; use /run:size=64m,mode=1777");
   }
   const owner = options.filter((one) => /^[ug]id=/.test(one));
   if (!owner.every(isOwnerOption))
-    throw field.wrong("has an invalid uid or gid: use numbers, as in /run:uid=1000,gid=1000");
+    throw field.wrong("has an invalid uid or gid; use numbers, as in /run:uid=1000,gid=1000");
   const unknown = options.find((one) => !TMPFS_READ.test(one));
   if (unknown !== undefined) {
     throw field.wrong(
-      `has the unsupported option ${unknown}: use size=, mode=, uid=, gid=, ro, rw, exec, noexec, nosuid, nodev`,
+      `has the unsupported option ${unknown}; use size=, mode=, uid=, gid=, ro, rw, exec, noexec, nosuid, nodev`,
     );
   }
   // Of two opposite options the later one counts, as for mount(8).
@@ -299,7 +299,7 @@ function volumeMount(
   const volume = volumes?.child(source);
   if (!volume) {
     throw field.error(
-      `volume ${source} is not defined: add ${source}: under volumes:, or use ./${source} for a directory`,
+      `volume ${source} is not defined; add "${source}:" under the top-level key "volumes:", or write ./${source} if you mean a directory`,
     );
   }
   checkKeys(volume, VOLUME, notes, source, "volumes.");
@@ -339,7 +339,7 @@ export function pathOf(source: string, field: Field, context: MountContext): str
   const variable = /^(?:\$\{\w+:?-)?\$\{?(PWD|HOME)\b/.exec(raw ?? "")?.[1];
   const start = variable && field.node.source.variables.get(variable);
   if (context.projectPaths && variable && !start && /^\$\{?\w+\}?[/:]/.test(raw!)) {
-    throw field.wrong(`needs ${variable}, which is not set: use a path that begins with ./`);
+    throw field.wrong(`needs ${variable}, which is not set; use a path that begins with ./`);
   }
   if (!source.startsWith("/")) context.projectPaths?.set(path, source);
   else if (start && isWithin(source, cleanPath(start))) {
@@ -350,9 +350,9 @@ export function pathOf(source: string, field: Field, context: MountContext): str
 
 /** Returns the path on the nodes. A relative one begins in the folder of the first file, on whichever host that was. */
 function resolvedPath(source: string, field: Field, { home }: MountContext): string {
-  if (DRIVE.test(source)) throw field.wrong("is a Windows path: use the path on the Linux nodes");
+  if (DRIVE.test(source)) throw field.wrong("is a Windows path; use the path on the Linux nodes");
   if (source.startsWith("/")) return source;
   if (!/^~(?:\/|$)/.test(source)) return absolutePath(source, field.node.source.directory);
-  if (home === undefined) throw field.wrong("needs HOME, which is not set: use an absolute path");
+  if (home === undefined) throw field.wrong("needs HOME, which is not set; use an absolute path");
   return posix.join(home, source.slice(1));
 }

@@ -45,7 +45,7 @@ export class StackNames {
     const whole = this.fit(this.of(name));
     if (isValid(whole)) return whole;
     throw field.error(
-      `invalid service name ${whole}: use up to ${MAX_NAME_LENGTH} letters, digits, - and _, with a letter or digit at the end`,
+      `invalid service name ${whole}; use up to ${MAX_NAME_LENGTH} letters, digits, - and _, with a letter or digit at the end`,
     );
   }
 }

@@ -53,7 +53,9 @@ export class Networks {
       const aliases = options?.get("aliases")?.texts("orOne") ?? [];
       const isLocal = NODE_LOCAL_NETWORKS.includes(target);
       if (isLocal && aliases.length > 0) {
-        this.#notes.warn(`service ${service}: aliases have no effect: network ${target} has no service discovery`);
+        this.#notes.warn(
+          `service ${service}: aliases have no effect, because network ${target} has no service discovery`,
+        );
       }
       return {
         target,
@@ -120,7 +122,7 @@ export class Networks {
     const found = this.#section?.child(key);
     if (key === "") throw field!.wrong("is not a valid network name");
     if (!found && key !== DEFAULT) {
-      throw field!.error(`network ${key} is not defined: add ${key}: under the top-level networks:`);
+      throw field!.error(`network ${key} is not defined; add "${key}:" under the top-level key "networks:"`);
     }
     const written = found && externalName(found, key);
     const external = written && this.#fit(written, found);
@@ -136,7 +138,8 @@ export class Networks {
   #fit(written: string, field: Field | undefined): string {
     const name = this.#names.fit(written);
     const first = getOrAdd(this.#written, name, () => written);
-    if (field && first !== written) throw field.error(`${first} and ${written} are one name in a cluster: rename one`);
+    if (field && first !== written)
+      throw field.error(`${first} and ${written} count as the same name in a cluster; rename one of them`);
     return name;
   }
 

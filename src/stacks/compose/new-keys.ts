@@ -30,7 +30,7 @@ export function readNewKeys(service: Field, name: string, context: StackContext)
   }
   const size = service.textOf("shm_size");
   const bytes = size === "" ? 0 : readSize(size);
-  if (bytes !== 0) add("shm_size", bytes ? undefined : "is not a size: use a number with a unit, such as 256M");
+  if (bytes !== 0) add("shm_size", bytes ? undefined : "is not a size; use a number with a unit, such as 256M");
   const targets =
     service
       .get("tmpfs")
@@ -39,15 +39,18 @@ export function readNewKeys(service: Field, name: string, context: StackContext)
   if (targets.length > 0) found.push({ key: "tmpfs", targets });
   if (isSet(service.get("oom_score_adj"))) add("oom_score_adj");
   if (isSet(service.get("volumes_from"))) {
-    add("volumes_from", "has no effect, so data would be lost with the container: list the volumes under volumes:");
+    add("volumes_from", 'has no effect, so data would be lost with the container; list the volumes under "volumes:"');
   }
   if (!["", "local"].includes(service.textOf("volume_driver"))) {
-    add("volume_driver", "has no effect, so data would stay on the node: set driver: under the top-level volumes:");
+    add(
+      "volume_driver",
+      'has no effect, so data would stay on the node; set "driver:" for each volume under the top-level key "volumes:"',
+    );
   }
   if (!ORDINARY_RUNTIMES.includes(service.textOf("runtime"))) {
     add(
       "runtime",
-      "has no effect, so the container would lack its isolation: make it the default runtime of some nodes' engines, and use a constraint",
+      "has no effect, so the container would run without that runtime's isolation; make it Docker's default runtime on some nodes, and place the service there with a constraint",
     );
   }
   return [...found, ...newHookKeys(service, name, context.notes)];
@@ -68,30 +71,31 @@ function namesOnlyHost(service: Field, name: string, { networks }: StackContext)
 function sidecarProblem(service: Field, { services }: StackContext): string | undefined {
   const owner = ownerKey(service)!;
   if (!services?.child(owner))
-    return `names no service of this file, so traffic would bypass ${owner}: add that service`;
+    return `names no service of this file, so traffic would bypass ${owner}; add that service`;
   if (service.get(PROCESS_KEY)?.flag()) return "is only for containers";
   const own = ["networks", "ports"].find((key) => isSet(service.get(key)));
-  return own && `cannot be combined with ${own}: move them to ${owner}`;
+  return own && `cannot be combined with ${own}; move them to ${owner}`;
 }
 
 function networkModeProblem(mode: string, service: Field, name: string, context: StackContext): string | undefined {
   if (ownerKey(service) !== undefined) return sidecarProblem(service, context);
   const [, other] = /^container:(.*)$/.exec(mode) ?? [];
   if (other !== undefined) {
-    return `has no effect in a cluster, so traffic would bypass ${other}: write service: and the name of its service`;
+    return `has no effect in a cluster, so traffic would bypass ${other}; write "service:NAME", with the name of that container's service`;
   }
   if (mode !== "host" && mode !== "none")
-    return "is not host, none, bridge or service:NAME: list other networks under networks:";
-  if (isSet(service.get("networks"))) return "cannot be combined with networks: remove one of the two keys";
+    return 'is not host, none, bridge or service:NAME; list other networks under "networks:"';
+  if (isSet(service.get("networks"))) return "cannot be combined with networks; remove one of the two keys";
   const labels = service.get("deploy")?.get("labels");
   if (mode === "none") {
     const isReached = isSet(service.get("ports")) || labels?.pairs().has(HTTP_HOST_LABEL);
-    return isReached ? "cannot be combined with ports or an HTTPS route: remove one of the two" : undefined;
+    return isReached ? "cannot be combined with ports or an HTTPS route; remove one of the two" : undefined;
   }
-  if (service.get(PROCESS_KEY)?.flag()) return "is only for containers: publish the ports of a process";
+  if (service.get(PROCESS_KEY)?.flag())
+    return 'is only for containers, and this service is a process; publish its ports under "ports:" instead';
   const unclaimed = { notes: context.notes, publishedPorts: new PublishedPorts() };
   const published = readPorts(service.get("ports"), { service: name, hasAddress: true, labels }, unclaimed);
   return PUBLISH_LABEL in published.labels || labels?.pairs().has(PUBLISH_LABEL)
-    ? "would open the ports on all addresses: remove ports, and set the address in the program itself"
+    ? "would open the ports on all addresses; remove ports, and set the address in the program itself"
     : undefined;
 }

@@ -36,16 +36,16 @@ const STRING_TAG = "tag:yaml.org,2002:str";
 
 export const TOO_LARGE = `it is larger than ${MAX_FILE_BYTES >> 20} MiB, the limit for the files of a stack`;
 const TOO_DEEP = `nested more than ${MAX_DEPTH} levels deep`;
-const SECOND_DOCUMENT = "a second YAML document starts here and is ignored: use one document per file";
-const NO_YAML = "invalid YAML: quote the value, or check the syntax of the line";
+const SECOND_DOCUMENT = "a second YAML document starts here and is ignored; use one document per file";
+const NO_YAML = "invalid YAML; quote the value, or check the syntax of the line";
 /** The messages for parser errors. The parser's own messages quote the file, which may contain secrets. */
 const ADVICE: { readonly [code in ErrorCode]?: string } = {
-  TAB_AS_INDENT: "the line is indented with a tab: YAML allows only spaces",
-  BAD_INDENT: "bad indentation: the keys of a mapping and the entries of a list must start in the same column",
-  MULTILINE_IMPLICIT_KEY: "a key has no colon, or a value continues where a key is expected: use KEY: VALUE",
-  BLOCK_AS_IMPLICIT_KEY: "the line has two colons: quote the value",
-  BAD_SCALAR_START: "the value starts with a reserved YAML character: quote it",
-  BAD_DQ_ESCAPE: "unknown escape sequence in double quotes: use \\\\ or single quotes",
+  TAB_AS_INDENT: "the line is indented with a tab, but YAML allows only spaces",
+  BAD_INDENT: "bad indentation; the keys of a mapping and the entries of a list must start in the same column",
+  MULTILINE_IMPLICIT_KEY: 'a key has no colon, or a value continues where a key is expected; write "KEY: VALUE"',
+  BLOCK_AS_IMPLICIT_KEY: "the line has two colons; quote the value",
+  BAD_SCALAR_START: "the value starts with a reserved YAML character; quote it",
+  BAD_DQ_ESCAPE: "unknown escape sequence in double quotes; use \\\\ or single quotes",
   MISSING_CHAR: "a colon, a comma, a bracket or a closing quote is missing, in this line or above",
   RESOURCE_EXHAUSTION: TOO_DEEP,
 };
@@ -78,7 +78,7 @@ export function parseDocuments(
   const decoded = decodeText(bytes);
   if ("badLine" in decoded) {
     throw new StackFileError(
-      `${origin.name}:${decoded.badLine}: the line is neither UTF-8 nor UTF-16: save the file as UTF-8`,
+      `${origin.name}:${decoded.badLine}: the line is neither UTF-8 nor UTF-16; save the file as UTF-8`,
     );
   }
   const text = decoded.text.replace(/\r\n?/g, "\n");
@@ -112,7 +112,7 @@ function checkSyntax(document: Document, text: string, source: Source): void {
   const unclosed = error.message.endsWith("quote") ? undefined : unclosedBracket(document, text, offset);
   if (unclosed !== undefined) {
     const [opening, closing] = text[unclosed] === "[" ? "[]" : "{}";
-    const reason = `the ${opening} in this line is not closed: add ${closing}, or indent the lines that continue it`;
+    const reason = `the ${opening} in this line is not closed; add ${closing}, or indent the lines that continue it`;
     throw errorAt({ source, offset: unclosed }, "", reason);
   }
   // An entry that is indented too little is taken for a key.
@@ -127,7 +127,7 @@ function* tokensOf(text: string, source: Source): Generator<CST.Token, void> {
   for (const lexeme of new Lexer().lex(text)) {
     count += DENSE_TOKENS.has(lexeme) ? DENSE_WEIGHT : 1;
     if (count > MAX_TOKENS) {
-      const reason = `the file has more than ${MAX_TOKENS} YAML tokens, about 60,000 lines: split it with include`;
+      const reason = `the file has more than ${MAX_TOKENS} YAML tokens, about 60,000 lines; move parts of it to other files, and list those under "include:"`;
       throw errorAt({ source, offset: parser.offset }, "", reason);
     }
     yield* parser.next(lexeme);
@@ -161,9 +161,9 @@ function whyBroken(text: string, offset: number): string | undefined {
     .slice(0, end < 0 ? text.length : end)
     .split("\n")
     .slice(-2);
-  if (lines.some((line) => /^\s*(?:```|~~~)/.test(line))) return "the line is a Markdown code fence: remove it";
+  if (lines.some((line) => /^\s*(?:```|~~~)/.test(line))) return "the line is a Markdown code fence; remove it";
   if (!lines.some((line) => ODD_SPACES.test(line))) return undefined;
-  return "this line or the one above has a non-breaking space, as copied from web pages: use a normal space";
+  return "this line or the one above has a non-breaking space, as copied from web pages; use a normal space";
 }
 
 function lineStartsOf(text: string): number[] {
@@ -247,7 +247,7 @@ class Reader {
         : { kind: "scalar", source: this.#source, offset, raw: undefined, isPlain: true };
       const isMerge = key === MERGE_KEY && isScalar(keyNode) && keyNode.type === "PLAIN";
       if (isMerge) merged.push(...this.#toMerge(node));
-      else if (entries.has(key)) throw this.#error(offset, "duplicate key: remove one");
+      else if (entries.has(key)) throw this.#error(offset, "duplicate key; remove one");
       else entries.set(key, node);
       this.#path.pop();
     }
@@ -260,7 +260,7 @@ class Reader {
   #readKey(node: YamlNode, offset: number): string {
     const alias = isAlias(node) ? this.read(node) : undefined;
     const key = isScalar(node) ? String(node.source ?? "") : alias?.kind === "scalar" ? alias.raw : undefined;
-    if (key === undefined) throw this.#error(offset, "a key must be a string: use KEY: VALUE");
+    if (key === undefined) throw this.#error(offset, 'a key must be a string; write "KEY: VALUE"');
     this.#count(key.length + 1, offset);
     return key;
   }
@@ -268,7 +268,8 @@ class Reader {
   #toMerge(node: Node): readonly Mapping[] {
     const nodes = node.kind === "list" ? node.items : [node];
     return nodes.map((one) => {
-      if (one.kind !== "mapping") throw errorAt(one, this.#pathText(), "only mappings can be merged: use <<: *ANCHOR");
+      if (one.kind !== "mapping")
+        throw errorAt(one, this.#pathText(), 'only mappings can be merged; write "<<: *ANCHOR"');
       return one;
     });
   }

@@ -73,7 +73,9 @@ export class Payloads {
       if (externalName(field, key) !== undefined || except.includes(key)) return [];
       const name = this.#nameOf(key, field);
       if (!isValid(name)) {
-        throw field.error(`invalid ${this.#kind} name ${name}: use up to ${MAX_NAME} letters, digits, -, _ and .`);
+        throw field.error(
+          `invalid ${this.#kind} name ${name}; use up to ${MAX_NAME} letters, digits, dots, hyphens and underscores`,
+        );
       }
       const templating = field.get("template_driver")?.text();
       const driver = field.get("driver")?.text();
@@ -99,7 +101,7 @@ export class Payloads {
     for (const one of field?.list() ?? []) {
       if (one.isMapping) checkKeys(one, FILE_REFERENCE, this.#notes, service, `${this.#kind}s.`);
       const source = (one.isMapping ? one.get("source") : one)?.text();
-      if (source === undefined) throw one.error(`the ${this.#kind} has no source: add source: NAME`);
+      if (source === undefined) throw one.error(`the ${this.#kind} has no source; add "source: NAME"`);
       const get = (key: string) => (one.isMapping ? one.get(key) : undefined);
       const file = {
         name: get("target")?.text() ?? source,
@@ -134,7 +136,9 @@ export class Payloads {
     if (source === "") throw field.wrong(`is not a valid ${this.#kind} name`);
     if (!found) {
       const section = `${this.#kind}s:`;
-      throw field.error(`${this.#kind} ${source} is not defined: add ${source}: under the top-level ${section}`);
+      throw field.error(
+        `${this.#kind} ${source} is not defined; add "${source}:" under the top-level key "${section}"`,
+      );
     }
     this.#used.add(source);
     const external = externalName(found, source);
@@ -152,7 +156,9 @@ export class Payloads {
     const { mode, isDoubtful } = field.fileMode();
     if (isDoubtful) {
       const octal = mode.toString(8).padStart(4, "0");
-      this.#notes.warn(`service ${service}: mode ${mode} is a decimal number, which is ${octal}: use 0${mode}`);
+      this.#notes.warn(
+        `service ${service}: mode ${mode} is read as a decimal number, which gives the permissions ${octal}; for an octal mode, write 0${mode}`,
+      );
     }
     return mode;
   }
@@ -199,6 +205,8 @@ export class Payloads {
       return Buffer.from(value);
     }
     if (content) return Buffer.from(content.text());
-    throw field.error(`the ${this.#kind} has no content: add file: PATH, or external: true if it already exists`);
+    throw field.error(
+      `the ${this.#kind} has no content; add "file: PATH", or "external: true" if it already exists in the cluster`,
+    );
   }
 }

@@ -44,7 +44,9 @@ export class PublishedPorts {
     if (owner && !isShared) {
       const reason = `port ${key} is already published by service ${owner.service}`;
       if (!this.#notes) throw field.error(reason);
-      this.#notes.refuse(field.error(`${reason}: use another port, even on another address`));
+      this.#notes.refuse(
+        field.error(`${reason}; two services cannot share a port, even on different addresses; use another port`),
+      );
     }
     this.#owners.set(key, { service, mode });
   }
@@ -82,13 +84,15 @@ export function readPorts(
       const named = getOrAdd(addresses, portKey(port), () => []);
       named.push(asked.address ?? "");
       if (named.includes("") && !named.every(isEveryAddress)) {
-        throw one.error(`port ${portKey(port)} is published both with and without an address: remove one of them`);
+        throw one.error(`port ${portKey(port)} is published both with and without an address; remove one of them`);
       }
       const key = [port.targetPort, port.publishedPort, port.protocol, port.publishMode].join();
       // A later file may name the same port again.
       if (ports.has(key)) continue;
       if (port.publishMode === PublishMode.INGRESS && !hasAddress) {
-        throw one.error("endpoint_mode: dnsrr does not support ingress ports: use target, published and mode: host");
+        throw one.error(
+          '"endpoint_mode: dnsrr" does not support ingress ports; write the port with "target:", "published:" and "mode: host"',
+        );
       }
       publishedPorts.claim(port, service, one);
       ports.set(key, port);
@@ -120,12 +124,12 @@ function readLong(field: Field, service: string, notes: ComposeWarnings): AskedP
   const hostIp = field.get("host_ip");
   const address = hostIp?.text().trim() ? parseHostAddress(hostIp.text(), hostIp) : undefined;
   const target = field.get("target");
-  if (!target) throw field.error("the port has no target: add target: 80");
+  if (!target) throw field.error('the port has no target; add a line such as "target: 80"');
   const published = field.get("published");
   const publishedPorts = published ? portRange(published.text().trim() || "0", 0) : [0];
-  if (!publishedPorts) throw published!.wrong("is not a port: use a number such as 8080");
+  if (!publishedPorts) throw published!.wrong("is not a port; use a number such as 8080");
   if (publishedPorts.length > 1 && !field.node.source.variables.meaning) {
-    throw published!.wrong("is a range: the long syntax takes a single port");
+    throw published!.wrong("is a range, but the long syntax takes a single port");
   }
   return publishedPorts.map((publishedPort) => ({
     name: field.get("name")?.text() ?? "",

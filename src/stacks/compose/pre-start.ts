@@ -18,7 +18,7 @@ export function readPreStartLabel(service: Field, name: string, notes: ComposeWa
   const steps = field?.list().map((step) => readStep(step, name, notes)) ?? [];
   if (!field || steps.length === 0) return {};
   if (service.get("deploy")?.get("labels")?.pairs().has(PRE_START_LABEL)) {
-    throw field.error(`the label ${PRE_START_LABEL} also defines steps: remove one of the two`);
+    throw field.error(`the label ${PRE_START_LABEL} also defines steps; remove either the label or this key`);
   }
   const text = writePreStart(steps);
   try {
@@ -30,11 +30,13 @@ export function readPreStartLabel(service: Field, name: string, notes: ComposeWa
 }
 
 function readStep(step: Field, service: string, notes: ComposeWarnings): PreStartStep {
-  if (!step.isMapping) throw step.error("a step must be a mapping: use - command: COMMAND");
+  if (!step.isMapping) throw step.error('a step must be a mapping; write "- command: COMMAND"');
   checkKeys(step, STEP, notes, service, "pre_start.");
   const perReplica = step.get("per_replica");
   if (perReplica?.flag()) {
-    throw perReplica.error("a step runs once for the service, not for each replica: do this in the image's entrypoint");
+    throw perReplica.error(
+      "a step runs once for the service, not for each replica; to run a command in each replica, use the image's entrypoint",
+    );
   }
   return {
     command: step.get("command")?.words(),

@@ -30,7 +30,7 @@ export function readProcess(
     notes.ignore("deploy.resources.reservations.devices of a process", name);
   }
   const command = [...container.command, ...container.args];
-  if (command.length === 0) throw service.error("the service has no command: add command: PROGRAM ARGUMENTS");
+  if (command.length === 0) throw service.error('the service has no command; add "command: PROGRAM ARGUMENTS"');
   const { dnsConfig, env, healthcheck } = container;
   return processRuntime(
     ProcessSpec.fromPartial({

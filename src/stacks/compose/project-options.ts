@@ -15,14 +15,16 @@ export function readProjectOptions(
   notes: ComposeWarnings,
 ): Pick<Stack, "options"> {
   for (const [key, field] of root.entries()) {
-    if (KEYS.includes(key) && !meaning) notes.warn(`${key} has no effect here: only "tsctl up" reads it`);
+    if (KEYS.includes(key) && !meaning) notes.warn(`${key} has no effect here, because only "tsctl up" reads it`);
     // A mapping may be there for its anchor.
     if (key.startsWith("x-tswarm") && !KEYS.includes(key) && field.node.kind === "scalar")
-      notes.warn(`${key} has no effect: the keys at the top of a file are ${KEYS.join(" and ")}`);
+      notes.warn(
+        `${key} is unknown and has no effect; the known x-tswarm keys at the top of a file are ${KEYS.join(" and ")}`,
+      );
   }
   for (const [name, service] of root.get("services")?.entries() ?? []) {
     const misplaced = service.isMapping && KEYS.find((key) => service.child(key));
-    if (misplaced) notes.warn(`service ${name}: ${misplaced} has no effect: move it to the top of the file`);
+    if (misplaced) notes.warn(`service ${name}: ${misplaced} has no effect; move it to the top of the file`);
   }
   if (!meaning || !KEYS.some((key) => root.get(key))) return {};
   return { options: { defaults: root.get(DEFAULTS_KEY)?.oneOf(DEFAULTS), rollsBack: root.get(ROLLBACK_KEY)?.flag() } };

@@ -210,7 +210,7 @@ export class ProjectReader {
     if (depth >= MAX_CHAIN) throw include.error(`more than ${MAX_CHAIN} files include or extend each other`);
     const paths = (include.isMapping ? include.get("path") : include)?.texts("orOne") ?? [];
     const [first] = paths;
-    if (first === undefined) throw include.error("path is required: add - path: FILE");
+    if (first === undefined) throw include.error('path is required; add "- path: FILE"');
     const { directory: from, name: parent } = include.node.source;
     const given = include.isMapping ? include.get("project_directory")?.text() : undefined;
     const directory = given === undefined ? posix.dirname(absolutePath(first, from)) : absolutePath(given, from);
@@ -240,7 +240,7 @@ export class ProjectReader {
     if (depth >= MAX_CHAIN) throw how.error(`more than ${MAX_CHAIN} services extend each other`);
     const file = how.isMapping ? how.get("file") : undefined;
     const name = (how.isMapping ? how.get("service") : how)?.text();
-    if (name === undefined) throw how.error("service is required: add service: NAME");
+    if (name === undefined) throw how.error('service is required; add "service: NAME"');
     const other = file ? this.#fileOf(file) : root;
     const base = other && new Field(other, "").get("services")?.get(name)?.node;
     if (base?.kind !== "mapping") throw how.error(`service ${name} is not defined${file ? ` in ${file.text()}` : ""}`);
@@ -305,7 +305,7 @@ function withEntry(mapping: Mapping, key: string, value: Node): Mapping {
 }
 
 function notCompose(name: string): StackFileError {
-  return new StackFileError(`${name}: not a Compose file: it has no top-level services:`);
+  return new StackFileError(`${name}: not a Compose file, because it has no top-level key "services:"`);
 }
 
 function isAbsent(error: unknown): boolean {

@@ -38,7 +38,7 @@ const CONDITIONS = {
 
 export function readService(name: string, written: Field, context: StackContext): StackService {
   const { notes, names, networks } = context;
-  if (!written.isMapping) throw written.error("the service is empty: add image: NAME under it, indented");
+  if (!written.isMapping) throw written.error('the service is empty; add "image: NAME" under it, indented');
   const newKeys = readNewKeys(written, name, context);
   const refused = newKeys.filter(({ refusal }) => refusal !== undefined);
   for (const { refusal } of refused) {
@@ -48,7 +48,7 @@ export function readService(name: string, written: Field, context: StackContext)
   const service = written.without(refused.map(({ key }) => key));
   for (const [key, field] of service.entries()) {
     if (DEPLOY.read.has(key) && !SERVICE.read.has(key))
-      throw field.error("the key belongs under deploy: indent it there");
+      throw field.error('the key belongs under "deploy:"; indent it there');
   }
   checkKeys(service, SERVICE, notes, name);
   const deploy = service.get("deploy");
@@ -137,7 +137,9 @@ function readNetworkMode(
   if (mode === "bridge") notes.ignore("network_mode: bridge", name);
   if (mode === "" || !newKeys.some(({ key }) => key === "network_mode")) return undefined;
   if (service.get("ports")?.list("orOne").length) {
-    notes.warn(`service ${name}: ports have no effect with network_mode: host: the program listens on the node itself`);
+    notes.warn(
+      `service ${name}: ports have no effect with "network_mode: host"; the program listens on the node itself`,
+    );
   }
   return mode as NetworkMode;
 }
@@ -152,16 +154,17 @@ function warnOfProxyLabels(
   const isForProxy = (label: string) => label.startsWith("traefik.");
   if (!Object.keys(labels).some(isForProxy)) return;
   if (Object.keys(deploy?.get("labels")?.labels() ?? {}).some(isForProxy)) return;
-  notes.warn(`service ${name}: Traefik does not read container labels in swarm mode: move them under deploy: labels:`);
+  notes.warn(`service ${name}: Traefik does not read container labels in swarm mode; move the labels to deploy.labels`);
 }
 
 /** Reads the image. A build without one is named after its service. @returns the text in the file, and the reference with a tag */
 export function readImage(service: Field, fullName: string): { readonly written: string; readonly reference: string } {
   const field = service.get("image");
   if (!field) {
-    if (!service.get("build")) throw service.error("the service has no image: add image: NAME");
+    if (!service.get("build")) throw service.error('the service has no image; add "image: NAME"');
     const reference = `${CLUSTER_DOMAIN}/${fullName.toLowerCase()}:latest`;
-    if (!parseImage(reference)) throw service.error(`${fullName} cannot be the name of its image: add image: NAME`);
+    if (!parseImage(reference))
+      throw service.error(`${fullName} is not valid as the name of the built image; add "image: NAME"`);
     return { written: reference, reference };
   }
   const written = field.text().trim();

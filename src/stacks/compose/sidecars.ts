@@ -30,7 +30,7 @@ export function withSidecars(services: readonly StackService[], section: Field):
     // A label that is written out is checked by the managers.
     if (key === undefined) return joined;
     const owner = services.find(({ name }) => name === key);
-    if (!owner) throw field.wrong("names a service that is not deployed: enable its profile");
+    if (!owner) throw field.wrong("names a service that is not deployed; enable that service's profile");
     if (ownerName(owner.spec.task) !== undefined) throw field.wrong("names a service without a network of its own");
     if (!isDeepStrictEqual(owner.spec.mode, service.spec.mode)) {
       throw field.wrong(`needs the same mode and number of replicas as ${key}`);

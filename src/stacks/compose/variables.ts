@@ -79,7 +79,7 @@ export class Variables {
         from = at + 2;
       } else if (next === "{") {
         const end = (this.meaning ? composeClosingBrace : closingBrace)(text, at + 2);
-        if (end < 0) throw new VariableError("has an unclosed variable reference: use $$ for a literal $");
+        if (end < 0) throw new VariableError("has an unclosed variable reference; use $$ for a literal $");
         filled += this.#expand(text.slice(at + 2, end), depth);
         from = end + 1;
       } else {
@@ -90,7 +90,7 @@ export class Variables {
         from = at + 1 + (name?.length ?? 0);
       }
       if (filled.length > text.length + MAX_GROWTH)
-        throw new VariableError("grows by more than 1 MiB when its variables are filled in: shorten their values");
+        throw new VariableError("grows by more than 1 MiB when its variables are filled in; shorten their values");
     }
     return filled + text.slice(from);
   }
@@ -100,7 +100,7 @@ export class Variables {
     const rest = inside.slice(name?.length ?? 0);
     const operator = OPERATORS.find((one) => rest.startsWith(one));
     if (name === undefined || (rest !== "" && operator === undefined)) {
-      throw new VariableError("has a variable reference without a name: use $$ for a literal $");
+      throw new VariableError("has a variable reference without a name; use $$ for a literal $");
     }
     if (operator === undefined) return this.#valueOf(name);
     const value = this.get(name);

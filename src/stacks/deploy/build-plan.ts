@@ -65,7 +65,7 @@ export function planBuilds(
       const other = known.find((one) => one.name === base.service);
       if (!other)
         throw new ClientError(
-          `service ${name}: additional_contexts names ${base.service}, which is not a service of the stack with build:`,
+          `service ${name}: additional_contexts names ${base.service}, but the stack has no such service with a "build:" key`,
         );
       visit(other, [...path, name]);
       return `--build-context=${base.name}=docker-image://${tagOf(other)}`;
@@ -74,7 +74,7 @@ export function planBuilds(
     const tag = tagOf(service);
     const fullName = pushedName(tag);
     if (fullName === undefined)
-      throw new ClientError(`service ${name}: a build cannot be named ${tag}: use a name and a tag, such as app:1`);
+      throw new ClientError(`service ${name}: a build cannot be named ${tag}; use a name and a tag, such as app:1`);
     const users = stack.services.filter(
       (one) => pushedName(imageOf(one)) === fullName || builderOf(stack, imageOf(one))?.name === name,
     );
@@ -86,7 +86,7 @@ export function planBuilds(
     const rival = builds.find((one) => one !== same && one.tags.some((other) => pushedName(other) === fullName));
     if (rival) {
       throw new ClientError(
-        `services ${rival.services[0]} and ${name} build different images named ${tag}: give each its own image:`,
+        `services ${rival.services[0]} and ${name} build different images named ${tag}; give each service its own name under "image:"`,
       );
     }
     if (!same) {
@@ -133,13 +133,13 @@ function choosePlatform(
     const has = [...new Set(platformsOf(nodes))].join(" and ");
     const shared = users.length > 1 ? ` all of ${users.map(({ name }) => name).join(", ")}` : " it";
     throw new ClientError(
-      `service ${service.name}: no platform of the nodes (${has}) suits${shared}: check platform:, build.platforms and the constraints`,
+      `service ${service.name}: none of the nodes' platforms (${has}) is allowed for${shared}; check "platform:", build.platforms and the placement constraints`,
     );
   }
   if (choices.length > 1) {
     const rest = choices.filter((one) => one !== chosen).join(" or ");
     warn(
-      `service ${service.name} is built for ${chosen} only, so it does not run on nodes with ${rest}: choose with platform:`,
+      `service ${service.name} is built for ${chosen} only, so it does not run on nodes with ${rest}; to choose the platform, set "platform:"`,
     );
   }
   return chosen;

@@ -67,7 +67,9 @@ export function chooseOwnImages(stack: Stack, { live, kept, built, resolve }: Ow
     // The service keeps its image, since the last push may be a build that was rolled back.
     const wouldBuild = stack.meaning && service.build;
     if (running && found && running.image !== found.image && !wouldBuild)
-      notes.add(`service ${name} keeps its image, which is not the last one pushed: --build builds and deploys it`);
+      notes.add(
+        `service ${name} keeps its current image, although another was pushed last; to build and deploy the image, add --build`,
+      );
     return running ?? found;
   };
   // Only a dry run of `up` reads a build without making it.
@@ -101,13 +103,13 @@ export function chooseOwnImages(stack: Stack, { live, kept, built, resolve }: Ow
   });
   if (unbuilt.alone.length > 0) {
     throw new ClientError(
-      `the cluster has no image for ${unbuilt.alone.join(", ")} yet: run ${stack.meaning ? '"tsctl up" without --no-build, or "tsctl build"' : '"tsctl stack deploy" with --build'}`,
+      `the cluster has no image for ${unbuilt.alone.join(", ")} yet; ${stack.meaning ? 'leave out --no-build, or first run "tsctl build"' : "to build images, add --build"}`,
     );
   }
   const warnings =
     unbuilt.named.length === 0 || stack.meaning
       ? []
-      : [`build has no effect without --build (${unbuilt.named.join(", ")})`];
+      : [`"build:" has no effect without --build (${unbuilt.named.join(", ")})`];
   return { stack: { ...stack, services }, images, unbuilt: toBuild, notes: [...notes], warnings };
 }
 

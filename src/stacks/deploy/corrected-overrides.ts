@@ -43,22 +43,25 @@ export function correctionObstacles(
       const { key, position, former } = correction;
       if (present && !isChanged(correction, present, spec)) return [];
       if (!former) {
-        const text = `service ${name} would gain the logging options before ${position}, which 0.5.0 dropped`;
+        const text = `service ${name} would gain the logging options before ${position}, which tswarm 0.5.0 ignored`;
         return present
-          ? `${text}: write "logging: !override" there to stay without them, or add ${OVERRIDES_FLAG}`
+          ? `${text}; to stay without these options, write "logging: !override" there; to apply them, add ${OVERRIDES_FLAG}`
           : [];
       }
       const had = present ? mountText(present, key) : leftBehind(former, spec, stack, withData);
       if (had === undefined) return [];
-      return `service ${name} ${present ? "has" : "had"} ${had} at ${key}, and the mount in ${position}, which 0.5.0 ignored, would replace that by ${mountText(spec, key)}: remove that mount to stay on the present data, or add ${OVERRIDES_FLAG}, which copies nothing`;
+      return `service ${name} ${present ? "has" : "had"} ${had} at ${key}, and would get ${mountText(spec, key)} instead; the cause is the mount in ${position}, which tswarm 0.5.0 ignored; to keep the present data, remove that mount; to switch without copying any data, add ${OVERRIDES_FLAG}`;
     });
     if (!formerReading) return obstacles;
     const changes = present
       ? changedFields(formerReading, present, spec)
       : mountsOf(formerReading.specs[0]).flatMap((mount) => leftBehind(mount, spec, stack, withData) ?? []);
     if (changes.length === 0) return obstacles;
-    const text = `service ${name} would ${present ? "change" : "no longer use"} ${shortList(changes)}, because 0.5.0 read ${formerReading.positions} differently`;
-    return [...obstacles, `${text}: edit the files to stay as it is, or add ${OVERRIDES_FLAG}`];
+    const text = `service ${name} would ${present ? "change" : "no longer use"} ${shortList(changes)}, because tswarm 0.5.0 read ${formerReading.positions} differently`;
+    return [
+      ...obstacles,
+      `${text}; to keep the service as it is, edit the Compose files; to accept the change, add ${OVERRIDES_FLAG}`,
+    ];
   });
 }
 

@@ -47,7 +47,7 @@ export async function leftData(
       const newService = newServices[at];
       // The plan of handovers warns of a database that is renamed, also on a bind mount.
       if (!newService || isSameDatabase(service.spec, newService.wanted.spec, name)) return [];
-      return `service ${newService.name} does not get the data of ${nameOf(service)}, which stays in volume ${name} on ${where}: to rename a service, keep that mount`;
+      return `service ${newService.name} does not get the data of ${nameOf(service)}; the data stays in volume ${name} on ${where}; if you are renaming the service, mount the same volume under the new name`;
     }),
     notes: left.filter((_, at) => isPruned && !newServices[at]).map(stayingText),
   };
@@ -77,7 +77,7 @@ function leftByFormerServices(plan: StackPlan, kept: ReadonlySet<string>, facts:
     ({ stack, name }) => stack === plan.stack && !named.has(name) && !isPutAside(name),
   );
   return [...groupBy(copies, ({ name }) => name)].map(
-    ([name, own]) => `no service mounts volume ${name} of this stack any more: its data stays on ${nodesText(own)}`,
+    ([name, own]) => `no service mounts volume ${name} of this stack any more; its data stays on ${nodesText(own)}`,
   );
 }
 

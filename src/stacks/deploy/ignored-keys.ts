@@ -44,8 +44,8 @@ export function ignoredKeys(
         service: wanted.name,
         key,
         warning: refusal
-          ? `${refusal}; the existing service ${name} goes on without it`
-          : `service ${name} goes on without ${key}, which was ignored so far: ${APPLY_FLAG} applies it and replaces the tasks`,
+          ? `${refusal}; the existing service ${name} keeps running without this key`
+          : `service ${name} keeps running without ${key}, which was ignored until now; to apply the key, which replaces the tasks, add ${APPLY_FLAG}`,
       }));
   });
 }

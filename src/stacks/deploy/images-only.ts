@@ -20,7 +20,7 @@ export function withNewImages({ name, services, warnings }: ImagesOfStack, live:
   const obstacles = services.flatMap((one) => obstacleOf(one, specs.get(one.name)) ?? []);
   if (obstacles.length > 0) {
     throw new ClientError(
-      `nothing was changed: ${obstacles.join("; ")}; --images-only changes only images, so deploy once without it, with full access`,
+      `nothing was changed: ${obstacles.join("; ")}; with --images-only, only images can change; deploy once without that flag, from a login with full access`,
     );
   }
   const dependencies = ({ dependsOn }: ImagesOfService, spec: ServiceSpec): readonly Dependency[] => [
@@ -51,12 +51,12 @@ export function withNewImages({ name, services, warnings }: ImagesOfStack, live:
 
 function obstacleOf(wanted: ImagesOfService, spec: ServiceSpec | undefined): string | undefined {
   const service = `the service ${wanted.fullName}`;
-  if (!spec) return `${service} does not exist, or this certificate does not cover it`;
+  if (!spec) return `${service} does not exist, or your client certificate gives no access to it`;
   if (!wanted.image) return undefined;
   const container = containerOf(spec.task);
   if (!container) return `${service} runs no container`;
   if (wanted.stepImages.some(Boolean) && wanted.stepImages.length !== stepsOf(spec).length)
-    return `${service} has other pre_start steps than the files`;
+    return `${service} has different pre_start steps than the Compose files`;
   const mounted = container.mounts.filter(isImageMount).map(({ target }) => target);
   const missing = [...wanted.mountedImages.keys()].find((target) => !mounted.includes(target));
   return missing === undefined ? undefined : `${service} mounts no image at ${missing}`;

@@ -271,7 +271,8 @@ export class ImageLookUps {
     const { env, withAuth, warn } = this.#options;
     try {
       const credentials = await credentialsFor(domain, env);
-      if (!credentials && withAuth) warn(`no credentials for ${domain} to send to nodes: run docker login ${domain}`);
+      if (!credentials && withAuth)
+        warn(`no credentials for ${domain} to send to nodes; to log in, run "docker login ${domain}"`);
       return credentials;
     } catch (error) {
       if (withAuth) throw new ClientError(`credentials for ${domain} cannot be read: ${(error as Error).message}`);

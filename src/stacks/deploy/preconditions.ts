@@ -27,7 +27,7 @@ function* missing({ external }: Stack, live: LiveObjects): Iterable<string> {
     for (const name of external[`${kind}s`]) {
       if (present.has(name)) continue;
       const refusal = kind === "network" && external.refusals?.get(name);
-      yield refusal || `the external ${kind} ${name} does not exist: create it with tsctl ${kind} create ${name}`;
+      yield refusal || `the external ${kind} ${name} does not exist; create it with "tsctl ${kind} create ${name}"`;
     }
   }
 }
@@ -43,8 +43,8 @@ function* nameConflicts(stack: Stack, live: LiveObjects): Iterable<string> {
       const owner =
         stackOf(other) === undefined ? "does not belong to a stack" : `belongs to the stack ${stackOf(other)}`;
       const remedy =
-        kind === "service" ? "give the stack another name" : "declare it external, or give it another name";
-      yield `the ${kind} ${name} already exists and ${owner}: ${remedy}`;
+        kind === "service" ? "give the stack another name" : 'add "external: true" to use it, or give it another name';
+      yield `the ${kind} ${name} already exists and ${owner}; ${remedy}`;
     }
   }
 }
@@ -62,6 +62,6 @@ function* modeChanges(stack: Stack, live: LiveObjects): Iterable<string> {
     const before = live.services.find((one) => nameOf(one) === name)?.spec?.mode?.$case;
     const after = spec.mode?.$case;
     if (before === undefined || after === undefined || before === after) continue;
-    yield `the service ${name} is ${MODES[before]} and cannot become ${MODES[after]}: remove it first with tsctl service rm ${name}`;
+    yield `the service ${name} is ${MODES[before]} and cannot become ${MODES[after]}; to remove the service first, run "tsctl service rm ${name}"`;
   }
 }

@@ -69,7 +69,7 @@ export function renameWarning(stack: string, former: FormerStack, targetFlags: r
   const named = former.volumes.slice(0, MAX_NAMED);
   const more = former.volumes.length > MAX_NAMED ? `, and likewise for ${former.volumes.length - MAX_NAMED} more` : "";
   const first = former.isDeployed ? `remove stack ${former.name} and ` : "";
-  const start = `stack ${stack} starts with empty volumes; if it is stack ${former.name} renamed, ${first}`;
+  const start = `stack ${stack} starts with empty volumes; if you have renamed stack ${former.name}, ${first}`;
   if (targetFlags) {
     const commands = named.flatMap(({ from, to }) => [
       tsctl("backup create", from, ...targetFlags),
@@ -84,7 +84,7 @@ export function renameWarning(stack: string, former: FormerStack, targetFlags: r
 /** A project of `up` is named after its folder, and some of its volumes stand for paths, which have no key `name`. */
 export function renamedProjectWarning(stack: string, { name, volumes }: FormerStack): string {
   const left = nameList(volumes.map(({ from }) => from));
-  return `stack ${stack} starts with empty volumes; if it is project ${name} renamed, its data stays in ${left}: to use that, run "${tsctl("down -p", stack)}", and keep the former name with "name: ${name}" at the top of the file`;
+  return `stack ${stack} starts with empty volumes; if you have renamed project ${name}, its data is still in ${left}; to use that data, write "name: ${name}" at the top of the Compose file, and run "${tsctl("down -p", stack)}" before you deploy again`;
 }
 
 function perSlotName(name: string): string {

@@ -13,7 +13,9 @@ export function planKept(layout: Omit<FolderLayout, "kept">): Pick<PathsRecord, 
   const given = keeps.map((path) => {
     const name = pathName(path, checkout, storeAt(path, stores)?.name.startsWith("~"));
     if (!storeAt(path, stores)?.inPlace && !inPlace.some((store) => isWithin(store.path, path))) {
-      issues.obstacles.push(`--keep ${name}: this flag is only for a path that stays where it is on a node`);
+      issues.obstacles.push(
+        `--keep ${name} has no effect, because the flag is only for paths that are mounted from a node's own disk`,
+      );
     }
     return name;
   });

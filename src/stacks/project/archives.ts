@@ -92,9 +92,9 @@ export class Archives {
       if (!(error instanceof ArchiveError)) throw error;
       const advice =
         role === "once"
-          ? `use --start-empty ${root.name} and "tsctl cp", or run "tsctl up" on a node that has them`
-          : "mount less, put them into the image, or mount an absolute path of a node";
-      this.#obstacles.push(`with ${root.name}, the files to send ${error.message}: ${advice}`);
+          ? `add --start-empty ${root.name} and copy the files with "tsctl cp" afterwards, or deploy from a node that has the files`
+          : "mount fewer files, put the files into the image, or mount an absolute path of a node";
+      this.#obstacles.push(`cannot send ${root.name}, because the project's mounted files ${error.message}; ${advice}`);
       return undefined;
     }
   }
@@ -124,12 +124,12 @@ export class Archives {
     const path = posix.relative(root.path, entry.path);
     const data = kind === "folder" ? Buffer.alloc(0) : checkout.read(entry);
     if (!data || kind === "unreadable" || kind === "special") {
-      throw new ArchiveError(`include ${shownPath(path) || root.name}, which you may not read`);
+      throw new ArchiveError(`include ${shownPath(path) || root.name}, which you have no permission to read`);
     }
     const [older] = this.#project.facts.utf8OnlyNodes ?? [];
     if (older && hasRawBytes(path))
       throw new ArchiveError(
-        `include ${shownPath(path)}, whose name is not UTF-8, so node ${older} needs "tsctl upgrade" first`,
+        `include ${shownPath(path)}, whose name is not UTF-8; for such names, first upgrade node ${older} with "tsctl upgrade"`,
       );
     // Git leaves this bit to each user's umask. It is dropped, so that all checkouts give the same archive.
     const isOfUmask =

@@ -64,7 +64,7 @@ function outcomeOf({ followed, problem, edited, conflicts, removed }: FilesCompa
   const { use, isInPlace, mountsCheckout, named, isLeftOut, nodeName } = followed;
   const none = { followed, replaced: [], changed: [], obstacles: [], warnings: [] };
   if (problem !== undefined) {
-    const text = `${use.name} was not compared with the files on node ${nodeName}, which stay as they are: ${problem}`;
+    const text = `${use.name} was not compared with the files on node ${nodeName}, so the node's files stay unchanged: ${problem}`;
     return { ...none, [named.length > 0 && isInPlace && !mountsCheckout ? "obstacles" : "warnings"]: [text] };
   }
   const isCompared = (path: string): boolean => !isLeftOut(path);
@@ -73,11 +73,11 @@ function outcomeOf({ followed, problem, edited, conflicts, removed }: FilesCompa
   const replaced = conflicts.filter((path) => named.includes(path));
   const open = conflicts.filter((path) => !named.includes(path));
   if (followed.hasMoved && open.length > 0) {
-    const advice = `to replace it with yours, add --follow ${quote(use.name)}`;
-    return { ...none, warnings: [`${use.name} was restored on node ${nodeName}, and stays as it is there: ${advice}`] };
+    const advice = `to replace the node's version with yours, add --follow ${quote(use.name)}`;
+    return { ...none, warnings: [`${use.name} was restored on node ${nodeName}, and is not updated there; ${advice}`] };
   }
   const strays = removed.filter(isCompared).map((path) => nameIn(followed, path));
-  const stray = `${shortList(strays)} left the project, and stays on node ${nodeName}: remove it there, or add --keep ${quote(strays[0]!)}`;
+  const stray = `${shortList(strays)} is no longer in the project, but still exists on node ${nodeName}; delete it on the node, or mark it as data with --keep ${quote(strays[0]!)}`;
   return {
     followed,
     replaced,
@@ -92,13 +92,13 @@ function conflictText(followed: FollowedFiles, paths: readonly string[]): string
   const names = paths.map((path) => nameIn(followed, path));
   const first = quote(names[0]!);
   const each = names.length > 1 ? "for each, " : "";
-  const replace = `--follow ${first} to replace it and keep a copy`;
+  const replace = `--follow ${first} to overwrite that version with yours (a copy is saved)`;
   if (isInPlace) {
-    return `your ${shortList(names)} differs from node ${nodeName}, where the application may have written: ${each}add --keep ${first} to leave it to the node, or ${replace}`;
+    return `your ${shortList(names)} differs from the version on node ${nodeName}; the application may have changed it there; ${each}add --keep ${first} to keep the node's version, or ${replace}`;
   }
   const copy = `tsctl cp ${quote(`${use.service.name}:${posix.join(use.mount.target, paths[0]!)}`)} ${first}`;
   const before = isDeployed ? "" : 'run "tsctl up" without your change, and then ';
-  return `both the project and the application have changed ${shortList(names)}: ${each}${before}take the application's version with "${copy}", or add ${replace}`;
+  return `both the project and the application have changed ${shortList(names)}; ${each}${before}take the application's version with "${copy}", or add ${replace}`;
 }
 
 function changeLines({ followed, changed, replaced }: ComparisonOutcome): PathLine[] {
@@ -106,7 +106,7 @@ function changeLines({ followed, changed, replaced }: ComparisonOutcome): PathLi
   const lines = replaced.map((path): PathLine => [nameIn(followed, path), `is replaced on node ${followed.nodeName}`]);
   if (edited.length === 0 || !followed.isDeployed) return lines;
   const others = edited.length > 1 ? ` with ${edited.length - 1} more` : "";
-  return [...lines, [edited[0]!, `has changed${others}, so its tasks restart; --keep marks it as data`]];
+  return [...lines, [edited[0]!, `has changed${others}, so its tasks restart; if it is data, add --keep`]];
 }
 
 function withEditCount(service: StackService, count: number): StackService {

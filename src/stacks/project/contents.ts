@@ -63,7 +63,7 @@ export function planContent(root: NamedPath, layout: FolderLayout): PathContent 
   const once = copyOnceArchive(stored, layout);
   const notes = [
     place,
-    follow && !follow.files && "the project's files in it stay as deployed",
+    follow && !follow.files && "the project's files in it are not updated",
     fileCount(follow) > 0 && `${counted(fileCount(follow), "file")} updated at each deployment`,
     !store.hasData && fileCount(once) > 0 && `${counted(fileCount(once), "file")} copied once`,
     !store.hasData && fileCount(follow) + fileCount(once) === 0 && store.decision !== "copy-once" && "starts empty",
@@ -121,7 +121,7 @@ function readOnlyContent(root: NamedPath, layout: FolderLayout): PathContent {
   // Another checkout may lack what git ignores, such as keys, and must not remove it from the tasks.
   if (deployed && !exists) return { archives: { readOnly: deployed }, text: "missing here, stays as deployed" };
   if (name.startsWith("~") && exists && decisionFor(path, layout) !== "follow") {
-    if (deployed) return { archives: { readOnly: deployed }, text: "stays as deployed, unless you add --follow" };
+    if (deployed) return { archives: { readOnly: deployed }, text: "is not updated, unless you add --follow" };
     issues.questions.push({ path, name, reason: "is in your home folder, not in the project", choices: ["follow"] });
     return { archives: {}, text: "" };
   }

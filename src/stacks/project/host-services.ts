@@ -81,7 +81,7 @@ export function planHostServices(stack: Stack, facts: HostFacts, hostNetworkId: 
     if (!facts.isNew) {
       if (possible.length <= 1) return { service, key, node: possible[0] };
       const place = present ? `leave node ${nodeName(present)}` : "move to another node";
-      const warning = `${service.name} uses ${key}, and may ${place} whenever its task is replaced: to keep it, give it a constraint, or add "${DEFAULTS_KEY}: ${NEW_DEFAULTS}" to the file`;
+      const warning = `${service.name} uses ${key}, and may ${place} whenever its task is replaced; to keep the service on one node, give it a placement constraint, or add "${DEFAULTS_KEY}: ${NEW_DEFAULTS}" to the file`;
       return { service, key, warning };
     }
     const node = bestNode(possible, (node) => [
@@ -116,7 +116,7 @@ function hasConstraints({ spec }: StackService): boolean {
 
 function whyLeft(node: Node, possible: readonly Node[]): string {
   const isDrained = possible.includes(node) && node.spec?.availability === Availability.DRAIN;
-  return isDrained ? `${nodeName(node)} is drained` : "its constraints, devices or data require that";
+  return isDrained ? `${nodeName(node)} is drained` : "its constraints, devices or data require another node";
 }
 
 /**

@@ -43,7 +43,7 @@ export async function updateOnNode(
     const copies = await withSubject(names, replaceProjectFiles(connection, stack, { ...followed, files }));
     const where = isInPlace ? posix.join(directoryOf(place.volume)!, copies) : `${copies} of volume ${place.volume}`;
     if (copies)
-      report(`replaced ${names} on node ${nodeName}, which no rollback undoes; the former content is in ${where}`);
+      report(`replaced ${names} on node ${nodeName}; a rollback does not undo this; the former content is in ${where}`);
   }
   if (!isInPlace) return;
   const request = filesRequest(stack, followed);

@@ -114,11 +114,11 @@ export function planOneNode(stack: Stack, watcher: NodeWatcher, facts: OneNodeFa
   const spread = stack.services.filter((one) => !together.includes(one)).map(({ name }) => name);
   const through = binds(watcher.spec, SOCKET) ? "Docker's socket" : "the host's files";
   const reason = `${watcher.name} sees only its own node through ${through}`;
-  const except = spread.length > 0 ? `; deploy keys spread ${shortList(spread)}` : "";
+  const except = spread.length > 0 ? `; the "deploy:" settings of ${shortList(spread)} allow other nodes` : "";
   const remedy =
     constrained.length < candidates.length
-      ? `their constraints, devices or data are elsewhere than on node ${nodeName(node)}`
-      : '"tsctl down" and "tsctl up" keep the project on one node';
+      ? `their constraints, devices or data keep them off node ${nodeName(node)}`
+      : 'to bring the project onto one node, run "tsctl down" and then "tsctl up"';
   const isOwn = stack.services.some((one) => one === watcher);
   const loose = isOwn || !mayLeave(watcher) ? apart : [watcher.name, ...apart];
   return {
@@ -128,7 +128,7 @@ export function planOneNode(stack: Stack, watcher: NodeWatcher, facts: OneNodeFa
     },
     ...(constrained.length > 0 &&
       loose.length === 0 && { line: `${stack.name} runs on node ${nodeName(node)}: ${reason}${except}` }),
-    ...(loose.length > 0 && { warning: `${reason}, and ${shortList(loose)} may run on another: ${remedy}` }),
+    ...(loose.length > 0 && { warning: `${reason}, and ${shortList(loose)} may run on another node; ${remedy}` }),
   };
 }
 

@@ -54,7 +54,7 @@ export class OwnerPlanner {
     const unowned = hidden.filter(({ owner }) => !owner);
     for (const file of unowned.slice(0, MAX_NAMED)) {
       const readers = file.mode & 0o040 ? "owner and group" : "owner";
-      this.lines.push([nameOf(file), `only its ${readers} can read it; it goes to the container's user`]);
+      this.lines.push([nameOf(file), `only its ${readers} can read it, so the container's user becomes its owner`]);
     }
     if (unowned.length > MAX_NAMED)
       this.lines.push([sent.name, `the same goes for ${unowned.length - MAX_NAMED} more`]);
@@ -62,7 +62,7 @@ export class OwnerPlanner {
     const owned = hidden.filter(({ owner }) => owner?.uid || owner?.gid).map(nameOf);
     if (older.length > 0 && owned.length > 0)
       this.warnings.push(
-        `node ${shortList(older)} is too old to keep the owner of ${shortList(owned)}: run "tsctl upgrade"`,
+        `node ${shortList(older)} runs a tswarm that is too old to keep the owner of ${shortList(owned)}; run "tsctl upgrade"`,
       );
     return given;
   }
@@ -89,7 +89,7 @@ export class OwnerPlanner {
       this.#kept.set(key, { nodeId, directory, files: rows });
       if (files.length > MAX_KEPT) {
         this.warnings.push(
-          `${name} has more than ${MAX_KEPT} files that are private or have their own owner, and other checkouts will not keep them all: deploy only from ${directory}${onNodeText(facts, nodeId)}`,
+          `${name} has more than ${MAX_KEPT} files that are private or have their own owner; a deployment from another folder would lose some of these owners and permissions; deploy only from ${directory}${onNodeText(facts, nodeId)}`,
         );
       }
       return files;
@@ -99,7 +99,7 @@ export class OwnerPlanner {
       const files = isHere(inPlace) ? own : inPlace.mounted?.get(source)?.files;
       if (files) return keep(inPlace, files);
       this.warnings.push(
-        `the owners of ${name}${onNodeText(facts, inPlace.nodeId)} are unknown, so it loses them: run "tsctl upgrade", or take over in ${inPlace.directory} there`,
+        `the owners of ${name}${onNodeText(facts, inPlace.nodeId)} cannot be read, so the files lose their owners; to keep the owners, first run "tsctl upgrade", or deploy from ${inPlace.directory} on that node`,
       );
     } else if (ownNodeId && (takesOwners || (before ? isHere(before) : !isDeployed))) {
       return keep({ nodeId: ownNodeId, directory: checkout.directory }, own);
@@ -107,7 +107,7 @@ export class OwnerPlanner {
     const kept = this.recordedFor(key ?? "");
     if (ownNodeId && own.some((one) => isPrivate(one) && !kept.some((other) => isDeepStrictEqual(one, other)))) {
       const origin = before ? `of ${before.directory}${onNodeText(facts, before.nodeId)}` : "that it was deployed with";
-      this.lines.push([name, `keeps the owners ${origin}; ${OWNERS_FLAG} sends these`]);
+      this.lines.push([name, `keeps the owners ${origin}; to use this folder's owners, add ${OWNERS_FLAG}`]);
     }
     return kept;
   }

@@ -209,34 +209,38 @@ function findInPlace(
   // An empty directory is used in place only if a container mounts it, and so may still write there.
   if (state === "empty" ? !isUsed : !PRESENT.includes(state)) {
     if (isUsed && silentNodes(facts).includes(nodeId))
-      obstacles.push(`${name} may have data${onNodeText(facts, nodeId)}, which does not answer: try again`);
+      obstacles.push(
+        `${name} may have data${onNodeText(facts, nodeId)}, which does not answer; try again when the node is back`,
+      );
     return undefined;
   }
   const pinned = facts.pins.get(directoryVolumeName(source))?.nodeId;
   const isPinned = state === "data" || state === "empty";
   if (pinned && pinned !== nodeId) {
     const choice = `"tsctl volume pin ${directoryVolumeName(source)} --node NODE"`;
-    obstacles.push(`${name} is ${source}, which several nodes have: choose the one with the data by ${choice}`);
+    obstacles.push(
+      `${name} is ${source}, which exists on several nodes; to choose the node that has the data, run ${choice}`,
+    );
   }
   return { inPlace: { nodeId: pinned || nodeId, source, isPinned }, isFile: state === "file" };
 }
 
 /** Says where the data of a store was, and what can be done. */
 function goneText({ inPlace, volume }: PathStore, facts: PathFacts): string {
-  const anew = `add ${EMPTY_VOLUMES_FLAG} to start it anew`;
+  const anew = `add ${EMPTY_VOLUMES_FLAG} to start without that data`;
   const restore = `restore a backup with "tsctl backup restore ${volume}"`;
-  if (!inPlace) return `volume ${volume}, which no reachable node has: ${restore}, or ${anew}`;
+  if (!inPlace) return `volume ${volume}, which no reachable node has; ${restore}, or ${anew}`;
   const node = facts.nodeNames.get(nodeOfPlace(inPlace, facts.pins));
-  const own = `add ${EMPTY_VOLUMES_FLAG} to go on with what this folder has`;
+  const own = `add ${EMPTY_VOLUMES_FLAG} to use the files in this folder instead`;
   switch (facts.unused?.get(volume)) {
     case "missing":
-      return `${inPlace.source}, which node ${node} no longer has: put it back, or ${own}`;
+      return `${inPlace.source}, which node ${node} no longer has; put the data back there, or ${own}`;
     case "duplicated":
-      return `${inPlace.source}, but this folder has its own: run "tsctl up" in that project, give this one another name with --project-name, or ${own}`;
+      return `${inPlace.source}, but this folder has its own copy; run "tsctl up" in the original folder, or give this project another name with --project-name, or ${own}`;
     case "unpinned":
-      return `${inPlace.source}, which is no longer pinned: run "tsctl volume pin ${volume} --node ${node}", or ${anew}`;
+      return `${inPlace.source}, which is no longer pinned to its node; run "tsctl volume pin ${volume} --node ${node}", or ${anew}`;
     default:
-      return `${inPlace.source}, on a node that was removed: copy it into the project, and ${anew}`;
+      return `${inPlace.source}, on a node that was removed; copy the data into the project, and ${anew}`;
   }
 }
 
@@ -255,12 +259,14 @@ function decide(
   }
   const kind = checkout.entry(path)?.kind;
   if (kind === (isFile ? "folder" : "file")) {
-    const advice = inPlace ? "give it another name" : `give it another name, and the data stays in volume ${volume}`;
-    issues.obstacles.push(`${name} is a ${kind} here, and a ${isFile ? "file" : "folder"} in the cluster: ${advice}`);
+    const advice = inPlace ? "give it another name" : `give it another name; the old data stays in volume ${volume}`;
+    issues.obstacles.push(`${name} is a ${kind} here, and a ${isFile ? "file" : "folder"} in the cluster; ${advice}`);
   }
   const own = project.decisions.get(path);
   if (own === "copy-once" && hasData && store.decision !== own) {
-    issues.obstacles.push(`${name} is in use, and a copy would mix with its data: add files with "tsctl cp"`);
+    issues.obstacles.push(
+      `${name} already has data in the cluster, so --copy-once would mix your files into that data; to add files, use "tsctl cp"`,
+    );
   }
   if (own ?? store.decision) return own ?? store.decision;
   const isPersonal = name.startsWith("~");

@@ -57,10 +57,12 @@ export function findUses(
     const path = checkout.real(mount.source);
     const kind = checkout.entry(path)?.kind;
     const problem = [
-      !isWithin(path, top) && `leads out of the project, to ${path}: copy the files into the project`,
-      kind === "link" && "is a link that leads nowhere: repair it",
-      kind === "special" && "is a socket or a device: mount its folder",
-      !containerOf(service.spec.task) && `cannot be sent to the process ${service.name}: use configs or a volume`,
+      !isWithin(path, top) &&
+        `leads out of the project through a symbolic link, to ${path}; copy the files into the project`,
+      kind === "link" && "is a broken symbolic link; repair the link",
+      kind === "special" && "is a socket or a device, which cannot be sent to a node; mount its folder",
+      !containerOf(service.spec.task) &&
+        `cannot be sent to service ${service.name}, which is a process; use configs or a volume`,
     ].find(Boolean);
     if (!problem) return { service, mount, bound, path, name: pathName(path, checkout, isOfHome) };
     obstacles.push(`${name} ${problem}, or mount an absolute path of the node`);

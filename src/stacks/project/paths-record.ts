@@ -79,7 +79,9 @@ export function pathsIn(config: Config | undefined): PathsRecord {
   const { name, labels } = config.spec!.annotations!;
   const found = jsonOf(labels[PATHS_LABEL] ?? "") as PathsRecord | undefined;
   if (Array.isArray(found?.paths)) return found;
-  throw new ClientError(`config ${name} does not say where the project's data is: restore its label, or remove it`);
+  throw new ClientError(
+    `config ${name} is damaged, so tsctl cannot tell where the project's data is; restore the config's label, or remove the config`,
+  );
 }
 
 /** Returns the text of a further label, which {@link writeLabel} has stored. */
@@ -135,6 +137,6 @@ export async function writePaths(
   if (isDeepStrictEqual(JSON.parse(wanted), pathsIn(before))) return;
   await writeLabel(connection, stack, PATHS_LABEL, (text = NO_PATHS) => {
     if (text === wanted || text === (labelIn(before, PATHS_LABEL) ?? NO_PATHS)) return wanted;
-    throw new ClientError(`another deployment has changed the paths of ${stack} meanwhile: run the command again`);
+    throw new ClientError(`another deployment has just changed the mounted paths of ${stack}; run the command again`);
   });
 }

@@ -31,7 +31,7 @@ export function planPayloadOwners(
     if (users.length === 0 || entry?.kind !== "file") return [];
     const name = pathName(source.path, checkout);
     if (inPlace && !isWithin(checkout.real(source.path), checkout.directory))
-      owners.lines.push([name, `is copied into a ${source.kind}, so a change needs "tsctl up"`]);
+      owners.lines.push([name, `is copied into a ${source.kind}, so changes take effect only with "tsctl up"`]);
     const own = owners.find({
       name,
       key,

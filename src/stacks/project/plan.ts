@@ -74,7 +74,7 @@ export function planFolder(stack: Stack, given: Omit<FolderInput, "stack" | "hid
   const owners = new OwnerPlanner(project);
   if (given.takesOwners && !given.ownNodeId)
     issues.obstacles.push(
-      `${OWNERS_FLAG}: the ids of this machine mean nothing on a node: run the command on a manager`,
+      `${OWNERS_FLAG} cannot be used here, because this machine's user and group IDs do not apply on the nodes; run the command on a manager`,
     );
   const shared = { ...project, stores, issues, archives: new Archives(project, issues.obstacles, owners) };
   const kept = planKept(shared);
@@ -243,7 +243,7 @@ function* pathObstacles(layout: FolderLayout, contents: ReadonlyMap<string, Path
     const { readOnly } = contents.get(name)!.archives;
     const isKnown = storeAt(path, stores)?.hasData || (readOnly && !readOnly.files);
     if (!isKnown && !mount.bindOptions?.createmountpoint && !checkout.entry(path)) {
-      yield `${name} does not exist: create it, or remove "create_host_path: false" from its mount`;
+      yield `${name} does not exist; create it, or remove "create_host_path: false" from its mount`;
     }
   }
   const compared = new Set(
@@ -253,14 +253,16 @@ function* pathObstacles(layout: FolderLayout, contents: ReadonlyMap<string, Path
     if (decision === "follow" && namedFiles(path, layout).includes(path)) {
       if (compared.has(path)) continue;
       if (storeAt(path, stores)?.inPlace) {
-        yield `--follow ${pathName(path, checkout)}: it cannot be sent to its node, so copy it there yourself`;
+        yield `--follow ${pathName(path, checkout)}: the file cannot be sent to its node; copy the file there yourself`;
         continue;
       }
     }
     const readOnlyUses = decision === "follow" ? uses.filter((use) => !storeAt(use.path, stores)) : [];
     if ([...stores, ...readOnlyUses].some((one) => isWithin(one.path, path))) continue;
     const outer = storeAt(path, stores)?.name;
-    const reason = outer ? `it is a part of ${outer}: name that` : "no service mounts it writable";
+    const reason = outer
+      ? `the path is inside ${outer}; give that folder to the flag instead`
+      : "no service mounts it writable";
     yield `--${decision} ${pathName(path, checkout)}: ${reason}`;
   }
 }
@@ -271,7 +273,7 @@ function* pathWarnings(stack: Stack, layout: FolderLayout): Generator<string> {
     const store = storeAt(path, stores);
     const labels = Object.keys(bound?.volumeOptions?.labels ?? {}).filter((key) => key !== STACK_LABEL);
     if (labels.length > 0 && (!store || store.inPlace))
-      yield `${name} does not become a volume, so the labels of ${bound!.source} have no effect: move those for backups to deploy.labels of service ${service.name}`;
+      yield `${name} does not become a volume, so the labels of ${bound!.source} have no effect; move any backup labels to deploy.labels of service ${service.name}`;
     if (!store && !checkout.entry(path) && !archives.deployed("readOnly", { path, name }))
       yield `${name} does not exist, so service ${service.name} gets an empty folder`;
     if (store && !store.inPlace && isPerNode(service))
@@ -281,10 +283,10 @@ function* pathWarnings(stack: Stack, layout: FolderLayout): Generator<string> {
     const origin = facts.origins.get(path);
     const isBeside = inPlace && !isFile && origin?.nodeId === nodeId && origin.source !== inPlace.source;
     if (isBeside && firstUntracked(path, [], layout))
-      yield `the stack uses ${inPlace.source}, and not the files in this folder's ${name}: if this is another project, add --project-name`;
+      yield `the stack uses ${inPlace.source}, and not the files in this folder's ${name}; if this is another project, give it its own name with --project-name`;
   }
   for (const { source } of stack.services.flatMap((service) => hostBinds(stack, service))) {
     if (!isWithin(source, checkout.directory) || nodesWith(facts, source, "data", "empty", "file").length > 0) continue;
-    yield `${source} is absolute, so it is a path of the node: write ${pathName(source, checkout)} for the project's files`;
+    yield `${source} is an absolute path, so it is looked up on the node and not sent from here; to mount the project's files, write ${pathName(source, checkout)}`;
   }
 }

@@ -43,16 +43,17 @@ export function planPull(stack: Stack, use: ImageUse, facts: PullFacts): PullSte
   if (builder?.buildKey === "alone") return { change: isRejected && !service.buildKey ? AGAIN : change };
   if (service.source === "build") return { change };
   if (stack.services.some((one) => one.build && pushedName(imageOf(one)) === pushedName(text)))
-    return without(`since up builds ${text}: add --no-build`);
+    return without(`since "tsctl up" builds ${text}; to pull instead, add --no-build`);
   // For an image that can be built too, --pull chooses the registry's. In a new project, a policy does so too.
   const prefersRegistry = pull === "always" || (service.source === "pull" && isDue);
   if (isOfCluster && !(builder && prefersRegistry)) return { change: change ?? (isDue ? AGAIN : undefined) };
-  if (policy === "never") return without("since it has pull_policy: never");
+  if (policy === "never") return without('since the service has "pull_policy: never"');
   if (keepsImages) return { change: change ?? (isDue ? AGAIN : undefined) };
-  if (copied) return without(`since it runs the cluster's copy of ${text}: add --keep-images`);
+  if (copied)
+    return without(`since the service runs the cluster's copy of ${text}; to refresh that copy, add --keep-images`);
   // Whether such a task has the newest image is unknown, and an unchanged `up` must not replace it.
   if (isDue && !prefersRegistry && running && !running.image.includes("@"))
-    return without("since its image has no digest: run once with --pull always");
+    return without("since the service's image was deployed without a digest; deploy once with --pull always");
   if (pull === "never") return { change, find: running ? undefined : "nodes" };
   // Unless it gets a digest now, the leader leaves a tag with a policy as it is.
   if (isDue || (!running && policy && resolve !== "never")) return { change, find: "newest" };

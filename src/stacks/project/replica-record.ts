@@ -17,7 +17,7 @@ export function earlierMounts(config: Config | undefined, deployed: readonly Ser
   const recorded = read(labelIn(config, REPLICA_VOLUMES_LABEL));
   if (recorded) return merged(recorded, deployed);
   const name = config!.spec!.annotations!.name;
-  throw new ClientError(`the label ${REPLICA_VOLUMES_LABEL} of config ${name} is damaged: restore it, or remove it`);
+  throw new ClientError(`the label ${REPLICA_VOLUMES_LABEL} of config ${name} is damaged; restore or remove the label`);
 }
 
 /** @throws ClientError */

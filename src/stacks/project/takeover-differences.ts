@@ -28,6 +28,8 @@ export function takeoverDifferences(
   });
   const there = `${source}${onNodeText(facts, inPlace.nodeId)}`;
   return differing.length > 0
-    ? [`${shortList(differing)} is missing here or differs from ${there}, and the tasks get yours: compare them first`]
+    ? [
+        `${shortList(differing)} is missing here or differs from ${there}; the tasks will get this folder's version, so compare the two first`,
+      ]
     : [];
 }

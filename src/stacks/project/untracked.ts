@@ -21,7 +21,7 @@ export function planUntracked(
     if (example) return [[name, example.path]];
     if (before && !decisionFor(folder, project)) {
       obstacles.push(
-        `${name} was deployed with files that git does not track, such as ${before}, and has none here: copy them here, or add --follow ${name} to remove them`,
+        `${name} was deployed with files that git does not track, such as ${before}, but this folder has no such files; copy the files here, or add --follow ${name} to remove them from the deployment`,
       );
     }
     return [];

@@ -38,7 +38,7 @@ export function subnetsOf({ networks }: Stack): Record<string, string> {
 export function withBridges(plan: TakeoverPlan, stack: Stack, facts: NetworkFacts): Stack {
   if (!plan.surroundings) {
     const names = stack.networks.flatMap((spec) => (subnetOf(spec) || isLanNetwork(spec) ? [] : nameOf({ spec })));
-    const text = `network ${shortList(names)} gets another subnet, since node ${plan.node} or a manager is too old to tell the present one: run "tsctl upgrade", or write it under ipam`;
+    const text = `network ${shortList(names)} gets another subnet, since node ${plan.node} or a manager is too old to report the present subnet; to keep the subnet, first run "tsctl upgrade", or write it under "ipam:"`;
     return names.length > 0 ? warned(stack, [text]) : stack;
   }
   const warnings: string[] = [];
@@ -49,24 +49,24 @@ export function withBridges(plan: TakeoverPlan, stack: Stack, facts: NetworkFact
     if (subnet !== OF_NEW_NODES || user || subnetsOf(stack)[name]) kept[name] = subnet;
     else {
       warnings.push(
-        `network ${name} does not keep ${subnet}, which a node that joins would take for itself: if a program relies on it, write it under ipam, and join nodes with --gateway-subnet`,
+        `network ${name} does not keep ${subnet}, because new nodes use that subnet for their gateway bridge; if a program relies on the subnet, write it under "ipam:", and join new nodes with --gateway-subnet`,
       );
     }
     if (kept[name] === OF_NEW_NODES && user)
       warnings.push(
-        `${user} has ${subnet}, which a node that joins would take for itself: join nodes with --gateway-subnet`,
+        `${user} contains ${subnet}, which new nodes would use for their gateway bridge; join new nodes with another subnet in --gateway-subnet`,
       );
     const ofHost = whereIs(gateway);
     if (ofHost) {
       warnings.push(
-        `${ofHost} has ${gateway}, which will be neither the host nor a caller: reach the host by a name with host-gateway in extra_hosts`,
+        `${ofHost} contains ${gateway}, the host's address on Compose's network; after the takeover, that address no longer leads to the host, and no connection comes from it; to connect to the host, map a name to host-gateway in extra_hosts`,
       );
     }
     for (const container of bridge.members) {
       const where = whereIs(container.address);
       if (where)
         warnings.push(
-          `${where} has ${container.address}, the address of ${container.name}, which no task keeps: write a name there`,
+          `${where} contains ${container.address}, the address of ${container.name}; tasks get new addresses, so write the service's name there`,
         );
     }
   }
@@ -87,7 +87,7 @@ export function withSubnets(
     if (!subnet || own === subnet || isLanNetwork(spec)) return spec;
     const reason = own ? `the files have ${own}` : subnetProblem(name, subnet, nodeId, facts);
     if (reason) {
-      warnings.push(`network ${name} does not keep ${subnet}, since ${reason}: correct the settings that rely on it`);
+      warnings.push(`network ${name} does not keep ${subnet}, since ${reason}; correct the settings that rely on it`);
       return spec;
     }
     const configs = [IPAMConfig.fromPartial({ family: Family.IPV4, subnet }), ...(spec.ipam?.configs ?? [])];
@@ -102,7 +102,7 @@ export function networkLines(plan: TakeoverPlan, stack: Stack): readonly string[
   return bridgesOf(plan, stack).flatMap(({ name, subnet, gateway }) => [
     `  network ${name} ${subnetsOf(stack)[name] === subnet ? "keeps" : "loses"} ${subnet}; tasks get new addresses`,
     ...(gateway ? [`    ${gateway} is no longer the host`] : []),
-    ...(gateway && isPublished ? ["    the node's own callers of a published port come from another subnet"] : []),
+    ...(gateway && isPublished ? ["    connections from the node to a published port come from another subnet"] : []),
   ]);
 }
 
@@ -119,20 +119,24 @@ export function withSharedBridges(stack: Stack, { found, networks }: NetworkFact
       if (networks.some((one) => nameOf(one) === name)) {
         if (others) {
           warnings.push(
-            `network ${name} exists twice: the tasks get the cluster's, and are cut off from ${others} on Docker's bridge on node ${node} until you take those over`,
+            `network ${name} exists both in the cluster and as a Docker bridge on node ${node}; the tasks use the cluster's network; they cannot connect to ${others} until you take over those containers too`,
           );
         }
       } else if (bridge.project) {
         refusals.set(
           name,
-          `${what}: first take over ${bridge.project}, which creates it in the cluster; what stays on the bridge is cut off from the tasks`,
+          `${what}; first run "tsctl up" in project ${bridge.project}, which creates the network in the cluster; containers that stay on the bridge cannot connect to the tasks`,
         );
       } else if (others) {
         refusals.set(
           name,
-          `${what}. "${create}" makes a second network, cut off from ${others}: create it when you can take over all projects on the bridge, one after the other`,
+          `${what}; a cluster network of that name cannot connect to ${others}; when you are ready to take over all projects on the bridge, one after the other, run "${create}"`,
         );
-      } else refusals.set(name, `${what}: no other container runs on it, so give the cluster its own with "${create}"`);
+      } else
+        refusals.set(
+          name,
+          `${what}; no other container uses the bridge; to create the network in the cluster, run "${create}"`,
+        );
     }
   }
   return warned(refusals.size > 0 ? { ...stack, external: { ...stack.external, refusals } } : stack, warnings);

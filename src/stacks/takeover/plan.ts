@@ -79,10 +79,12 @@ export function planTakeover(stack: Stack, facts: TakeoverFacts): TakeoverPlan |
   const obstacles = [
     ...others.map(
       (other) =>
-        `nodes ${node} and ${other.node} both have containers of ${stack.name}: remove those that do not count with "docker compose -p ${stack.name} down"`,
+        `nodes ${node} and ${other.node} both have containers of ${stack.name}; on the node whose containers you do not need, run "docker compose -p ${stack.name} down"`,
     ),
     ...(facts.isDeployed && !begun
-      ? [`the stack ${stack.name} is deployed already: to take over from node ${node}, first run "tsctl down"`]
+      ? [
+          `the stack ${stack.name} is deployed already; to replace it with Compose's containers on node ${node}, first run "tsctl down"`,
+        ]
       : []),
     ...project.containers.flatMap((one) => strayObstacle(one, stack) ?? []),
     ...stack.services.flatMap((service) => serviceObstacle(service, of(service)) ?? []),
@@ -103,7 +105,8 @@ export function planTakeover(stack: Stack, facts: TakeoverFacts): TakeoverPlan |
     warnings: [
       ...stack.services.flatMap((service) => differences(service, of(service))),
       ...neighbours.map(
-        (name) => `container ${name} is on a network of Compose, and will not reach the services there`,
+        (name) =>
+          `container ${name} is on one of the project's networks, and can no longer connect to the services after the takeover`,
       ),
     ],
   };
@@ -138,19 +141,20 @@ function anonymous({ mounts }: ProjectContainer): ProjectContainer["mounts"] {
 
 function strayObstacle({ name, service, isRunning, isOneOff }: ProjectContainer, stack: Stack): string | undefined {
   if (!isRunning) return undefined;
-  if (isOneOff) return `container ${name} of "docker compose run" is running: wait for its end, or stop it`;
+  if (isOneOff)
+    return `container ${name} of "docker compose run" is running; wait until the container ends, or stop it`;
   if (stack.services.some((one) => one.name === service)) return undefined;
-  return `container ${name} is running, and the files have no service ${service}: add its --profile or --file, or stop it`;
+  return `container ${name} is running, but the Compose files have no service ${service}; add the --profile or --file that defines the service, or stop the container`;
 }
 
 function serviceObstacle({ name }: StackService, containers: readonly ProjectContainer[]): string | undefined {
   const differ = (key: (container: ProjectContainer) => string) => new Set(containers.map(key)).size > 1;
   const recreate = `first run "docker compose up -d ${name}"`;
   if (containers.some(({ imageId }) => imageId === ""))
-    return `service ${name}: its container's image is gone: ${recreate}`;
-  if (differ(({ imageId }) => imageId)) return `service ${name}: its containers run different images: ${recreate}`;
+    return `service ${name}: its container's image was deleted; ${recreate}`;
+  if (differ(({ imageId }) => imageId)) return `service ${name}: its containers run different images; ${recreate}`;
   if (!differ((one) => JSON.stringify(anonymous(one)))) return undefined;
-  return `service ${name}: each of its containers has its own anonymous volumes: first run "docker compose scale ${name}=1"`;
+  return `service ${name}: each of its containers has its own anonymous volumes; first run "docker compose scale ${name}=1"`;
 }
 
 /** A checkout on another machine often lacks the server's .env. */
@@ -161,9 +165,11 @@ function differences({ name, spec }: StackService, containers: readonly ProjectC
   const changed = containerOf(spec.task)?.env.filter((one) => /=(?!.*\{\{)/s.test(one) && !first.env.includes(one));
   const variables = changed?.map((one) => one.split("=")[0]).join(", ");
   return [
-    ...(variables ? [`service ${name} gets other values than its container has: ${variables}`] : []),
+    ...(variables
+      ? [`service ${name} gets different values than its running container for these variables: ${variables}`]
+      : []),
     ...((tasksAtOnce(spec) ?? 1) < containers.length
-      ? [`service ${name} gets fewer tasks than its ${containers.length} containers: set deploy.replicas`]
+      ? [`service ${name} gets fewer tasks than its ${containers.length} containers; set deploy.replicas`]
       : []),
   ];
 }
@@ -185,7 +191,7 @@ export function lostHostnames({ record }: TakeoverPlan, stack: Stack, nodes: rea
   return stack.services.flatMap((service) => {
     const takenContainers = record.hostnames.find((one) => one.service === nameOf(service));
     if (!takenContainers || !keepsHostname(service.spec.task, service.spec.annotations)) return [];
-    return `service ${service.name}: manager ${nodeName(older)} is too old to keep its host name, under which it may have data: run "tsctl upgrade", or set "hostname: ${takenContainers.hostname}"`;
+    return `service ${service.name}: manager ${nodeName(older)} is too old to keep the container's host name; the application may store its data under that name; run "tsctl upgrade", or set "hostname: ${takenContainers.hostname}"`;
   });
 }
 
@@ -198,7 +204,7 @@ export function strandedData(plan: TakeoverPlan, stack: Stack, pins: readonly Vo
       const mount = mountAt(container?.mounts ?? [], target);
       const part = projectMounts(container).find((one) => cleanPath(one.target) === cleanPath(target))?.subpath ?? "";
       if (mount && cleanPath(`${mount.source}/${part}`) === cleanPath(source)) return [];
-      return `service ${name}: its container has ${source} at ${target}, and its tasks would have ${mount?.source || "nothing"}: mount the same, or first apply the files with "docker compose up -d"`;
+      return `service ${name}: its container has ${source} at ${target}, and its tasks would have ${mount?.source || "nothing"}; mount the same source in the Compose file; otherwise, to apply the changed file to the container first, run "docker compose up -d"`;
     });
   });
   const names = pinnedVolumes(stack.services);
@@ -206,7 +212,7 @@ export function strandedData(plan: TakeoverPlan, stack: Stack, pins: readonly Vo
   return unmounted.concat(
     elsewhere.map(
       ({ name, nodeName }) =>
-        `volume ${name} is pinned to node ${nodeName}: to use the containers' copy, run "tsctl volume pin ${name} --node ${plan.node}"`,
+        `volume ${name} is pinned to node ${nodeName}; to use the containers' copy, run "tsctl volume pin ${name} --node ${plan.node}"`,
     ),
   );
 }

@@ -11,7 +11,7 @@ export interface Admission {
 }
 
 const MAY_BE_PRIVATE =
-  "its Traefik may serve only a private network, but the HTTPS proxy serves every route on all of its nodes";
+  "the Traefik that serves it may be on a private network only, but the HTTPS proxy would serve the route on all of its nodes";
 
 export function admissionsOf(sources: readonly Source[], variables: KeptVariables): ReadonlyMap<Source, Admission> {
   const settings = ({ startup }: Source, pattern: RegExp) =>

@@ -68,7 +68,12 @@ export function convert(input: Input, assumptions: Assumptions): Conversion {
   for (const router of config.routers.filter((one) => isInternal(one) && !served.has(one)))
     add(router.source, "remark", router, "is skipped, since it leads to Traefik itself");
   for (const router of config.routers.filter(isDropped))
-    add(router.source, "remark", router, "is skipped, as by Traefik, since it names none of its several services");
+    add(
+      router.source,
+      "remark",
+      router,
+      "is skipped, as Traefik skips it, since the labels define several Traefik services and the router names none",
+    );
   for (const [{ router, owner }, why] of leftOut)
     add(owner, "missing", router, `is ${served.has(router) ? "partly " : ""}left out: ${why}`);
   for (const { router, owner } of unused.filter((one) => !isInternal(one.router)))
@@ -78,7 +83,7 @@ export function convert(input: Input, assumptions: Assumptions): Conversion {
       router.source,
       "missing",
       router,
-      `is left out: its route belongs to the service ${owner?.name}: convert that too`,
+      `is left out, since its route belongs to the service ${owner?.name}; convert that service too`,
     );
   const notes = context.entryPoints.unknownNames.map(
     (name): Note => ({ kind: "missing", text: `--public-entry-point ${name}: Traefik has no such entry point` }),
@@ -93,7 +98,10 @@ export function convert(input: Input, assumptions: Assumptions): Conversion {
     else if (source.pairs.some(([key]) => isOfPart(key))) {
       if (skippedBy === "enable") note("remark", "it is skipped, since traefik.enable is not true");
       else
-        note("missing", "it is left out, since it fails Traefik's constraints: another Traefik may serve it privately");
+        note(
+          "missing",
+          "it is left out, since it does not match Traefik's constraints; another Traefik may serve it privately",
+        );
     }
     for (const { kind, text } of notesBySource.get(source) ?? []) note(kind, text);
     if (refusal) note("missing", `its routers are left out: ${refusal}`);
@@ -108,7 +116,8 @@ export function convert(input: Input, assumptions: Assumptions): Conversion {
       for (const text of missing) note("missing", text);
       for (const text of remarks) note("remark", `router ${router.name}: ${text}`);
     }
-    if (subject.hasRoutes) note("remark", "it has labels of routes already: remove those that these do not replace");
+    if (subject.hasRoutes)
+      note("remark", "it already has route labels; remove the old labels that the new ones do not replace");
     printed.push(...own);
     return { subject, labels };
   });
@@ -117,7 +126,7 @@ export function convert(input: Input, assumptions: Assumptions): Conversion {
   );
   const remarks = [
     ...(usesDns
-      ? ['Traefik gets certificates by DNS: for the same, see --dns-provider of "tsctl ingress enable"']
+      ? ['Traefik gets certificates by DNS challenges; to do the same, see --dns-provider of "tsctl ingress enable"']
       : []),
     ...(variables.used.size > 0
       ? [`the result depends on the present values of ${[...variables.used].join(", ")}`]
@@ -198,7 +207,7 @@ function fileNotes(input: Input, { routes, leftOut }: Settled, subjects: readonl
   const shown = new Set<Source | undefined>(subjects.map(({ source }) => source));
   const elsewhere = routes.filter(({ router, owner }) => router.source.isFile && owner && !shown.has(owner));
   if (!input.hasFileRouters) {
-    const text = "Traefik's files have routers too: name no service to convert them";
+    const text = "Traefik's files have routers too; to convert those, run the command without a service name";
     return elsewhere.length > 0 ? [...notes, { kind: "remark", text }] : notes;
   }
   for (const [{ router, owner }, why] of leftOut) {
@@ -206,7 +215,7 @@ function fileNotes(input: Input, { routes, leftOut }: Settled, subjects: readonl
       notes.push({ kind: "missing", text: `${router.source.name}: router ${router.name} is left out: ${why}` });
   }
   for (const { router, owner } of elsewhere) {
-    const text = `${router.source.name}: the route of the router ${router.name} belongs to the service ${owner?.name}: convert that too`;
+    const text = `${router.source.name}: the route of the router ${router.name} belongs to the service ${owner?.name}; convert that service too`;
     notes.push({ kind: "remark", text });
   }
   for (const { name, isFile, pairs } of input.sources) {
@@ -215,7 +224,7 @@ function fileNotes(input: Input, { routes, leftOut }: Settled, subjects: readonl
   }
   if (routes.some(({ owner }) => subjects.some(({ source, isNew }) => isNew && source === owner))) {
     const text = "the services route-… run no task, and only carry the routers of Traefik's files";
-    notes.push({ kind: "remark", text: input.isCompose ? `${text}: keep them in one stack only` : text });
+    notes.push({ kind: "remark", text: input.isCompose ? `${text}; keep these services in one stack only` : text });
   }
   return notes;
 }
@@ -229,7 +238,7 @@ function labelNotes({ pairs }: Source, isRouted: boolean): readonly Note[] {
     if (protocol)
       return {
         kind: "missing",
-        text: `its routers for ${protocol.toUpperCase()} have no equivalent: publish the port instead`,
+        text: `its routers for ${protocol.toUpperCase()} have no equivalent; publish the port instead`,
       };
     if (VERSION_1.test(key)) return { kind: "missing", text: "it has labels of Traefik 1, which are not converted" };
     if (/^https?\./i.test(key)) return { kind: "missing", text: `the label traefik.${key} is unknown` };

@@ -110,10 +110,14 @@ export class Destinations {
       const transport = option("serverstransport")?.toLowerCase().replace(/@.*/s, "") ?? "";
       if (scheme === "https" && this.#unverified.has(transport)) keys.set("upstream-verify", "false");
       else if (scheme === "https" && isIP(host))
-        missing.push(`the certificate of ${host} cannot be checked: write its name, or set upstream-verify=false`);
-      if (host.endsWith(".docker.internal")) missing.push(`the nodes do not know ${host}: write an address`);
+        missing.push(
+          `the certificate of ${host} cannot be checked; write a host name instead of the address, or set upstream-verify=false`,
+        );
+      if (host.endsWith(".docker.internal")) missing.push(`the nodes cannot resolve ${host}; write an IP address`);
       else if (/^[\w-]+$/.test(variables.shown(host)))
-        remarks.push(`each node must resolve ${host}; if that is a service, move the labels to it, with a port`);
+        remarks.push(
+          `each node must resolve ${host}; if that name is a service, move the labels to that service, and give them a port`,
+        );
     } else if (port !== undefined && ["http", "h2c", "https"].includes(scheme)) {
       keys.set("port", port);
       if (scheme !== "http") keys.set("protocol", scheme);
@@ -123,7 +127,7 @@ export class Destinations {
       remarks.push("the HTTPS proxy relies on the health check of the service instead of loadbalancer.healthcheck");
     if (has("sticky"))
       remarks.push(
-        "the HTTPS proxy sets no sticky cookie: --load-balancer-algorithm source-hash keeps a client with one task",
+        "the HTTPS proxy sets no sticky cookie; to keep a client with one task, use --load-balancer-algorithm source-hash",
       );
     if (has("serverstransport")) remarks.push("its serversTransport is left out, apart from insecureSkipVerify");
     const faults = service.options.has(TEMPLATE_OPTION) ? [`its service ${service.name} has a Go template`] : [];

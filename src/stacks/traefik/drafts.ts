@@ -108,7 +108,7 @@ function draftsAt(context: Context, router: Part, listener: Listener): readonly 
     ...clashes.map((key) => `its middlewares need ${key} twice`),
     ...(listener.fault ? [listener.fault] : []),
     ...context.admissions.get(source)!.faults,
-    ...(context.clashing.has(router) ? ["another router has its name, so Traefik may serve neither"] : []),
+    ...(context.clashing.has(router) ? ["another router has the same name, so Traefik may serve neither"] : []),
     ...(listener.isPlain && isRedirected ? ["it redirects to HTTPS, but no router for HTTPS was found"] : []),
     ...unknown.map((key) => (key === TEMPLATE_OPTION ? "it has a Go template" : `its option ${key} has no equivalent`)),
     ...destination.faults,

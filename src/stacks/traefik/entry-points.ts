@@ -44,7 +44,7 @@ interface EntryPoint {
 
 const PRIVATE_NAME = /internal|private|vpn|tailscale|wireguard|(?<![a-z])(?:lan|local|int)(?![a-z])/;
 const PUBLIC_NAME = /https|secure|ext|public|wan|internet|tunnel|cloudflare/;
-const NAME_IT = "if it is public, name it with --public-entry-point";
+const NAME_IT = "if the entry point is public, name it with --public-entry-point";
 
 export class EntryPoints {
   /** What is not known about Traefik, unless the user has accepted that. */
@@ -132,13 +132,13 @@ export class EntryPoints {
     if (odd !== undefined) fault = `its entry point ${name} is on ${odd}, which is no IP address`;
     else if (isPublic) fault = undefined;
     else if (fitting.length === 0 && isPlain && sockets.some((one) => one.port === 443))
-      fault = `neither it nor its entry point ${name} has the option tls, so Traefik does not serve it by HTTPS`;
+      fault = `neither the router nor its entry point ${name} has the option tls, so Traefik does not serve it by HTTPS`;
     else if (fitting.length === 0)
-      fault = `its entry point ${name} may not be public, since it is not published for ${scheme} on port ${port}: ${NAME_IT}`;
+      fault = `its entry point ${name} may not be public, since it is not published for ${scheme} on port ${port}; ${NAME_IT}`;
     else if (!addresses && this.#rivals.length > 0)
-      fault = `the internet may reach only one of the entry points ${this.#rivals.join(", ")}: name those that it reaches with --public-entry-point`;
+      fault = `the internet may reach only one of the entry points ${this.#rivals.join(", ")}; name the public ones with --public-entry-point`;
     else if (!addresses && (this.#public.length > 0 || PRIVATE_NAME.test(name)))
-      fault = `its entry point ${name} may not be public: ${NAME_IT}`;
+      fault = `its entry point ${name} may not be public; ${NAME_IT}`;
     return {
       id: `${name} ${scheme} ${addresses}`,
       isPlain: isPlain && !fault,

@@ -10,7 +10,7 @@ const OPTIONS = [
   {
     option: "forwardedHeaders",
     flag: "--trusted-proxy",
-    difference: "address lists then check the client that these proxies name",
+    difference: "allow lists then check the client address that these proxies forward",
     // Traefik's address lists ignore these headers, so nothing that they protect depends on the setting.
     kindForAll: "remark",
   },
@@ -40,7 +40,7 @@ export function frontNotes(startup: readonly Pair[]): readonly FrontNote[] {
       const setting = `${option}.${isInsecure ? "insecure" : `trustedIPs=${wide}`}`;
       const senders = [...listed.filter((one) => !EVERYBODY.test(one)), "ADDRESS"];
       const advice = `run ${command(senders)} with only the addresses of your load balancer`;
-      return { kind: kindForAll, text: `Traefik's ${setting} lets any client choose its address: instead, ${advice}` };
+      return { kind: kindForAll, text: `Traefik's ${setting} lets any client choose its address; instead, ${advice}` };
     }
     if (listed.length === 0) return [];
     const text = `for Traefik's ${option}.trustedIPs, run ${command(listed)}; unlike in Traefik, ${difference}`;

@@ -28,7 +28,7 @@ export class KeptVariables extends Variables {
       if (index < end) continue;
       kept += text.slice(end, index);
       end = start === "${" ? closingBrace(text, index + 2) + 1 : index + start.length;
-      if (end === 0) throw new VariableError("has an unclosed variable reference: use $$ for a literal $");
+      if (end === 0) throw new VariableError("has an unclosed variable reference; use $$ for a literal $");
       const reference = start === "${" ? text.slice(index, end) : `\${${start.slice(1)}}`;
       if (start !== "$$" && !this.#references.includes(reference)) this.#references.push(reference);
       kept += start === "$$" ? "$" : `tsvar${this.#references.indexOf(reference)}x`;

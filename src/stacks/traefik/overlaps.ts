@@ -97,7 +97,7 @@ class OverlapResolver {
       if (chosen && !chosen.keys.has("deny")) {
         const route = { ...chosen, ...site, keys: keys(chosen) };
         const isMoved = chosen.path !== site.path || (chosen.keys.has("redirect") && chosen.host !== host);
-        const text = `it takes ${host}${site.path} too, where a route cannot change the path as it does`;
+        const text = `it matches ${host}${site.path} too, where a route cannot rewrite the path in the same way`;
         routes.set(region, isMoved && movesPrefix(chosen) ? this.#closed(route, text) : route);
       } else if (parent ? !parent.keys.has("deny") : wildcard.length > 0) {
         const base = parent ?? named;

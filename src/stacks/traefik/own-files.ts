@@ -34,9 +34,7 @@ export function fileSource(
   const dynamic = pairs.filter(([key]) => /^(?:http|tls|tcp|udp)(?:\.|$)/.test(key));
   const isOther = startup.length + dynamic.length === 0 && pairs.length > 0;
   if (isToml(path) && pairs.some(([key]) => /^(?:frontends|backends|defaultentrypoints)(?:\.|$)/i.test(key)))
-    throw new StackFileError(
-      `cannot read ${name}: it has settings of Traefik 1: move to those of Traefik 2 or 3 first`,
-    );
+    throw new StackFileError(`cannot read ${name}: it has settings of Traefik 1; convert them to Traefik 2 or 3 first`);
   if (isToml(path) && isOther)
     throw new StackFileError(`cannot read ${name}: it has no entry points, providers or routers of Traefik 2 or 3`);
   return isOther ? undefined : { name, isFile: true, pairs: dynamic, startup };

@@ -86,7 +86,7 @@ export class Policies {
     const service = host && serviceAt(host);
     if (service) settings.set("forward-auth", scheme + service + rest);
     else if (host)
-      remarks.push(`asks ${host}: write the full name of that service, such as STACK_${host}, and give it a route`);
+      remarks.push(`asks ${host}; write the full name of that service, such as STACK_${host}, and give it a route`);
     for (const [key, value] of settings) {
       if (!settingProblem(key, variables.sample(key, value))) continue;
       // The value may have a password in it.
@@ -96,7 +96,7 @@ export class Policies {
     if (!users || !secret) return [];
     const lines = `printf '%s\\n' ${users.lines.map((line) => variables.forShell(line)).join(" ")}`;
     if (users.file === undefined) return [`${lines} | tsctl secret create ${secret} -`];
-    remarks.push(`has its users in ${users.file} of Traefik's container: copy that file for the secret ${secret}`);
+    remarks.push(`has its users in ${users.file} of Traefik's container; copy that file for the secret ${secret}`);
     const file = variables.forShell(users.file);
     return [
       users.lines.length > 0
@@ -115,7 +115,7 @@ export function orderFaults(members: readonly Middleware[]): readonly string[] {
       .slice(at + 1)
       .find((one) => (one.settings.has("forward-auth") && changes("")) || (one.users && changes("authorization")));
     return check
-      ? `the middleware ${name} changes request headers before ${check.name} checks them, which a route does after`
+      ? `the middleware ${name} changes request headers before ${check.name} checks them, but a route changes them only after the check`
       : [];
   });
 }

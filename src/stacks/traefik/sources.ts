@@ -141,7 +141,8 @@ class FileReader {
   services(names: readonly string[]): readonly Subject[] {
     const project = { names, from: this.#directory, directory: this.#folderOf(names[0]), variables: this.variables };
     const services = new Field(this.#read(project), "").get("services");
-    if (!services) throw new StackFileError(`${names[0]}: not a Compose file: it has no top-level services:`);
+    if (!services)
+      throw new StackFileError(`${names[0]}: not a Compose file, because it has no top-level key "services:"`);
     return services.entries().map(([name, service]) => {
       const own = service.get("deploy")?.get("labels");
       const labels = { ...service.get("labels")?.labels(), ...own?.labels() };

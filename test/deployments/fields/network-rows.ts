@@ -2,7 +2,7 @@
 import { match } from "node:assert";
 import { BUSYBOX, inContainer, inDeploy, inTask, isLocal, type Row, type Seen, type Setting } from "./row.js";
 
-const NO_ALIAS = /alias.* no effect: network (?:host|bridge) has no service discovery/;
+const NO_ALIAS = /alias.* no effect, because network (?:host|bridge) has no service discovery/;
 
 export function nameRows(setting: Setting): readonly Row[] {
   const { network, nodeAddress, tag, way } = setting;
@@ -138,7 +138,7 @@ export function portRows(setting: Setting): readonly Row[] {
     {
       fields,
       ...publish(0, port, "host"),
-      warned: !isLocal(setting) && /in host mode it needs a published port/,
+      warned: !isLocal(setting) && /in host mode, a port needs a published port/,
       async check(seen) {
         if (network === "host") return serves(seen, port);
         const text = await seen.tsctl("service", "ps", "--format", "{{.Ports}}", seen.name);

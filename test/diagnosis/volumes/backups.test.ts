@@ -80,7 +80,7 @@ const CASES: Readonly<Record<string, Case>> = {
     { schedule: "", next: undefined, isOld: true, isOverdue: true },
     "overdue",
     "0 1",
-    `its backup is overdue | ${LAST}, and there is no schedule: set the label tswarm.backup.schedule, to "off" if the data needs no backup | tsctl backup create data --target s3`,
+    `its backup is overdue | ${LAST}, and there is no schedule; set the label tswarm.backup.schedule to a cron expression, or to "off" if the data needs no backup | tsctl backup create data --target s3`,
   ],
   "labels that cannot be followed": [
     { problem: "there is no target nas" },
@@ -92,13 +92,13 @@ const CASES: Readonly<Record<string, Case>> = {
     { last: { ...DUMP, bytes: 20 }, shrinkage: { before: { ...DUMP, id: "0a0b0c0d", time: ago(27 * 3600) } } },
     "shrunk",
     "1 0",
-    'its backup has shrunk to less than a tenth | the last backup has 20 bytes, while backup 0a0b0c0d of 2027-01-14T05:00:00Z has 3 MiB: check the dump command; if the size is right, run "tsctl backup create data --accept-size" | tsctl backup ls data',
+    'its backup has shrunk to less than a tenth | the last backup has 20 bytes, while backup 0a0b0c0d of 2027-01-14T05:00:00Z has 3 MiB; check the dump command; if the size is right, run "tsctl backup create data --accept-size" | tsctl backup ls data',
   ],
   "an empty backup": [
     { last: { ...SNAPSHOT, bytes: 0 }, shrinkage: { before: undefined } },
     "empty",
     "1 0",
-    'its backup is empty | the last backup is empty: check where the service writes; if the size is right, run "tsctl backup create data --accept-size" | tsctl backup ls data',
+    'its backup is empty | the last backup is empty; check where the service writes; if the size is right, run "tsctl backup create data --accept-size" | tsctl backup ls data',
   ],
   "damage to the last backup": [
     damaged(SNAPSHOT.id),
@@ -110,7 +110,7 @@ const CASES: Readonly<Record<string, Case>> = {
     damaged("0a0b0c0d"),
     "damaged",
     "1 0",
-    "its backups are damaged | a file is missing; backup 0a0b0c0d cannot be restored; the newest is whole; --remove-damaged removes the damaged ones | tsctl backup verify data",
+    "its backups are damaged | a file is missing; backup 0a0b0c0d cannot be restored; the newest backup is intact; to remove the damaged backups, add --remove-damaged | tsctl backup verify data",
   ],
   "a retention that fails": [
     { run: run(Phase.DONE, { error: "the repository is locked" }) },

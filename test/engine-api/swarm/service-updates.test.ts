@@ -181,7 +181,7 @@ test("a client that drops the address of a port does not open it, and a rollback
   await create(database("127.0.0.1:5432"));
   const refused = await update(database());
   t.is(refused.status, 400);
-  t.regex(String(refused.body), /would open on all addresses: .* tswarm.publish-on=127.0.0.1:5432\/tcp, or /);
+  t.regex(String(refused.body), /would open on all addresses; .* tswarm.publish-on=127.0.0.1:5432\/tcp; to open /);
   t.like(await update(database("0.0.0.0:5432")), warned);
   t.like(await update(database("127.0.0.1:5432")), { body: { Warnings: null } });
   t.like(await update(database("127.0.0.1:5432"), "previous"), warned);
@@ -203,7 +203,7 @@ test("a client drops a list of addresses only with tswarm.may-drop", async (t) =
   await create(database({ "tswarm.allow-from": "10.0.0.1", "tswarm.allow-to": "none" }));
   const refused = await update({ "tswarm.may-drop": "allow-to" });
   t.is(refused.status, 400);
-  t.regex(String(refused.body), /would lose the label tswarm.allow-from: .* tswarm.may-drop=allow-to,allow-from /);
+  t.regex(String(refused.body), /would lose the label tswarm.allow-from; .* tswarm.may-drop=allow-to,allow-from /);
   const { body } = await update({ "tswarm.may-drop": "allow-to", "tswarm.allow-from": "10.0.0.0/31" });
   t.deepEqual(
     (body as { Warnings: readonly string[] }).Warnings.map((text) => text.split(":")[0]),

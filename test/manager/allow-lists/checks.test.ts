@@ -19,8 +19,8 @@ test("a list that is wrong, or would not hold, is refused", async (t) => {
   const owner = database({}, [], inContainer({}));
   await cluster.createService({ ...owner, annotations: { ...owner.annotations!, name: "vpn" } });
   for (const [spec, text] of [
-    [database({ [FROM]: "" }), /^label tswarm.allow-from: it is empty/],
-    [database({ [TO]: "example" }), /^label tswarm.allow-to: "example" is no full host name/],
+    [database({ [FROM]: "" }), /^label tswarm.allow-from: the list is empty/],
+    [database({ [TO]: "example" }), /^label tswarm.allow-to: "example" is not a full host name/],
     [database({ [FROM]: "example.com" }), /^label tswarm.allow-from: "example.com" is a name/],
     [database({ [FROM]: "10.0.0.1:5433" }), /"10.0.0.1:5433" names no published port/],
     [database({ [FROM]: "10.0.0.1:5432/udp" }), /names no published port/],
@@ -29,8 +29,8 @@ test("a list that is wrong, or would not hold, is refused", async (t) => {
     [database({ [FROM]: "10.0.0.1,none:5432" }), /"none:5432" closes nothing/],
     [database({ [TO]: "none,public:443" }), /"none" cannot stand beside other entries/],
     [database({ [FROM]: LONG, [TO]: LONG }), /may have 256 KiB together/],
-    [database({ "tswarm.allow_from": "none" }), /is unknown: did you mean tswarm.allow-from/],
-    [database({ "tswarm.allowed-destinations": "none" }), /is unknown: use tswarm.allow-from, tswarm.allow-to/],
+    [database({ "tswarm.allow_from": "none" }), /is unknown; did you mean tswarm.allow-from/],
+    [database({ "tswarm.allowed-destinations": "none" }), /is unknown; use tswarm.allow-from, tswarm.allow-to/],
     [database({ "tswarm.node-addresses": "" }), /only tswarm sets it/],
     [database({ "tswarm.proxy-ports": "22/tcp" }), /only tswarm sets it/],
     [database({}, [], inContainer({ [TO]: "none" })), /has no effect on a container/],

@@ -118,9 +118,9 @@ test("labels are read", (t) => {
 test("bad labels are refused by name", (t) => {
   const cases = [
     [{ "": "true" }, /^label tswarm.backup is unknown/],
-    [{ ".timezone": "UTC" }, /^label tswarm.backup.timezone is unknown: did you mean .*\.time-zone/],
+    [{ ".timezone": "UTC" }, /^label tswarm.backup.timezone is unknown; did you mean .*\.time-zone/],
     [{ ".schedule": " " }, /schedule: the value is empty$/],
-    [{ ".target": "s3:host/bucket" }, /target: the value is not the name of a target/],
+    [{ ".target": "s3:host/bucket" }, /target: the value is not the name of a backup target/],
     [{ ".keep": "daily=0" }, /keep: "daily=0" is not/],
     [{ ".keep": "daily=1,daily=2" }, /keep: daily is given twice$/],
     [{ ".live": "yes" }, /live: "yes" is not true or false$/],

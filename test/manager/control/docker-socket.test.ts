@@ -145,10 +145,10 @@ test("labels about the socket take effect or are refused", async (t) => {
   for (const [spec, message] of [
     [service({ [SOCKET]: "docker" }), /^label com.tswarm.docker-socket: "docker" is not tswarm or engine$/],
     [service({ [READ_ONLY]: "yes" }), /"yes" is not true or false$/],
-    [service({ [`${SOCKET}.readonly`]: "true" }), /docker-socket.readonly is unknown: did you mean/],
-    [service({ [READ_ONLY]: "true" }, "/run/tswarm/docker.sock"), /has no effect: mount \/var\/run\/docker.sock/],
+    [service({ [`${SOCKET}.readonly`]: "true" }), /docker-socket.readonly is unknown; did you mean/],
+    [service({ [READ_ONLY]: "true" }, "/run/tswarm/docker.sock"), /has no effect; mount \/var\/run\/docker.sock/],
     [service({ [SOCKET]: "engine", [READ_ONLY]: "true" }), /the engine's own socket cannot be read-only/],
-    [{ ...service(), annotations }, /has no effect on a service: set it on the container/],
+    [{ ...service(), annotations }, /has no effect on a service; set it on the container/],
   ] as const) {
     await refusedAs(t, cluster.createService(spec), status.INVALID_ARGUMENT, message);
   }

@@ -57,12 +57,12 @@ const WARNED: readonly (readonly [service: PartialServiceSpec, text: RegExp])[] 
   ],
   [
     { task: { networks: on("vault") }, endpoint: port(HOST) },
-    /^port 80 is not published: all networks .* are internal/,
+    /^port 80 is not published, because all networks .* are internal/,
   ],
-  [{ endpoint: port(HOST, 0) }, /^port 80 is not published: in host mode it needs a published port/],
+  [{ endpoint: port(HOST, 0) }, /^port 80 is not published; in host mode, a port needs a published port/],
   [
     { task: { runtime: CONTAINER, networks: [{ target: "bridge", aliases: ["db"] }] } },
-    /^the alias db has no effect: network bridge/,
+    /^the alias db has no effect, because network bridge/,
   ],
   [{ task: { networks: [{ target: "shop", addresses: ["10.0.0.9"] }] } }, /^the static address 10.0.0.9 has no effect/],
   [
@@ -71,7 +71,7 @@ const WARNED: readonly (readonly [service: PartialServiceSpec, text: RegExp])[] 
   ],
   [
     { task: { runtime: withSysctls({ "net.ipv4.conf.all.arp_ignore": "1", "net.ipv4.conf.all.rp_filter": "1" }) } },
-    /^the sysctl net.ipv4.conf.all.rp_filter has no effect: nodes keep it at 0/,
+    /^the sysctl net.ipv4.conf.all.rp_filter has no effect; nodes keep it at 0/,
   ],
   [
     { task: { placement: { preferences: [spread("node.labels.zone"), spread("zone")] } } },
@@ -115,7 +115,7 @@ test("tsctl warns of a setting that has no effect on the service's network", asy
   const flags = "--detach --name db --network vault --publish published=80,target=80,mode=host -- sleep 1";
   const { status, stderr } = await execute(["-s", cluster.socket, "service", "create", ...flags.split(" ")]);
   t.is(status, 0);
-  t.regex(stderr, /port 80 is not published: all networks of the service are internal/);
+  t.regex(stderr, /port 80 is not published, because all networks of the service are internal/);
 });
 
 test("services on host and bridge", async (t) => {

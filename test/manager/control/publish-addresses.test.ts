@@ -39,8 +39,8 @@ test("no mistake leaves the port open, and a stored one does not keep the servic
     }) as PartialServiceSpec;
   const refused = [
     [database({ [PUBLISH_LABEL]: "5432" }), /^label tswarm.publish-on: "5432" is not ADDRESS:PORT/],
-    [database(ONLY, 5433), /does not publish: it has 5433\/tcp$/],
-    [database({ "tswarm.publish_on": "127.0.0.1:5432" }), /is unknown: did you mean tswarm.publish-on/],
+    [database(ONLY, 5433), /does not publish; it has 5433\/tcp$/],
+    [database({ "tswarm.publish_on": "127.0.0.1:5432" }), /is unknown; did you mean tswarm.publish-on/],
     [database({}, 5432, inContainer(ONLY)), /has no effect on a container/],
     [database(ONLY, 5432, inContainer({}, "host")), /ports on network host cannot be limited/],
     [database(ONLY, 5432, inContainer({}, "bridge")), /ports on network bridge cannot be limited/],

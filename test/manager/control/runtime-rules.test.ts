@@ -93,7 +93,7 @@ const REFUSED: readonly (readonly [what: string, spec: PartialServiceSpec, text:
   [
     "a target that climbs",
     process({ secrets: [secret("s", file("../x"))] }),
-    'secret s: the target "../x" is not a clean path: it must not contain empty, . or .. components',
+    'secret s: the target "../x" is not a clean path, because it has an empty, . or .. component',
   ],
   [
     "a user by name",
@@ -128,13 +128,13 @@ const REFUSED: readonly (readonly [what: string, spec: PartialServiceSpec, text:
   [
     "a way out of a volume",
     mount({ type: 1, source: "data", volumeOptions: { subpath: ".." } }),
-    'ProcessSpec: mount /mnt: the subpath ".." is not a clean path: it must not contain empty, . or .. components',
+    'ProcessSpec: mount /mnt: the subpath ".." is not a clean path, because it has an empty, . or .. component',
   ],
   ["a relative mount", mount({ target: "mnt" }), 'ProcessSpec: the mount target "mnt" is not an absolute path'],
   [
     "a mount that climbs",
     mount({ target: "/a/../b" }),
-    'ProcessSpec: the mount target "/a/../b" is not a clean path: it must not contain empty, . or .. components',
+    'ProcessSpec: the mount target "/a/../b" is not a clean path, because it has an empty, . or .. component',
   ],
   ["a relative source", mount({ source: "srv" }), 'ProcessSpec: mount /mnt: the source "srv" is not an absolute path'],
   ["a tmpfs of something", mount({ type: 2 }), "ProcessSpec: mount /mnt: a tmpfs mount cannot have a source"],

@@ -93,7 +93,7 @@ for (const [runtime, base] of Object.entries(RUNTIMES)) {
       [{ secretEnv: ["A=nul"] }, /secret shop_nul, which contains a NUL byte/],
       [{ secretEnv: ["A=large"] }, /is larger than 64 KiB/],
       [{ secretEnv: ["A=binary"] }, /is not UTF-8 text/],
-      [{ label: ["com.tswarm.secret-env.A=good"] }, /has no effect on a service: set it on the container/],
+      [{ label: ["com.tswarm.secret-env.A=good"] }, /has no effect on a service; set it on the container/],
       [{ label: ["tswarm.secret_env.A=good"] }, /is unknown/],
     ] as const) {
       await refusedAs(t, create(flags), status.INVALID_ARGUMENT, message);

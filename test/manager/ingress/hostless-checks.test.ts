@@ -44,7 +44,7 @@ test("the check of a route to the host localhost belongs to that route", (t) => 
 
 for (const [labels, message] of Object.entries({
   "port=8000": /^label tswarm.http.host is missing/,
-  "check=/up": /^label tswarm.http.port is missing: a check needs it/,
+  "check=/up": /^label tswarm.http.port is missing; a check needs a port/,
   [`${CHECKED} path=/api`]: /^label tswarm.http.host is missing/,
   [`${CHECKED} allow=10.0.0.0/8`]: /^label tswarm.http.host is missing/,
   [`${CHECKED} routes.admin.host=a.test`]: /^label tswarm.http.host is missing/,

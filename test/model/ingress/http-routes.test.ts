@@ -128,13 +128,13 @@ for (const [name, texts] of Object.entries(REFUSED)) {
 
 test("labels that are missing, unknown or do not fit together are named", (t) => {
   const cases = [
-    [{ port: undefined }, /^label tswarm.http.port is missing: /],
-    [{ host: undefined }, /^label tswarm.http.host is missing: /],
-    [{ hosts: "a.com" }, /^label tswarm.http.hosts is unknown: did you mean tswarm.http.host\?$/],
+    [{ port: undefined }, /^label tswarm.http.port is missing; /],
+    [{ host: undefined }, /^label tswarm.http.host is missing; /],
+    [{ hosts: "a.com" }, /^label tswarm.http.hosts is unknown; did you mean tswarm.http.host\?$/],
     [{ ["x".repeat(1e6)]: "" }, /^label .{80} is unknown/],
     [
       { "routes.api.prot": "81" },
-      /^label tswarm.http.routes.api.prot is unknown: did you mean tswarm.http.routes.api.port/,
+      /^label tswarm.http.routes.api.prot is unknown; did you mean tswarm.http.routes.api.port/,
     ],
     [{ "routes.api": "81" }, /^label tswarm.http.routes.api: write a name .* as in tswarm.http.routes.api.path$/],
     [{ "routes.a b.path": "/a" }, /write a name of letters/],
@@ -144,7 +144,7 @@ test("labels that are missing, unknown or do not fit together are named", (t) =>
       { "routes.api.path": "/a", "routes.api.certificate": "none" },
       /another route gives the host .* the certificate acme/,
     ],
-    [{ upstream: "http://10.1.1.1" }, /a route has a port or an upstream/],
+    [{ upstream: "http://10.1.1.1" }, /a route cannot have both a port and an upstream/],
     [{ "redirect-status": "302" }, /redirect-status has no effect without redirect/],
     [{ redirect: "https://shop.example.com" }, /would redirect to itself/],
     [{ cors: "*", "cors-credentials": "true" }, /would let every site act for a user/],

@@ -24,12 +24,12 @@ const many = (length: number, entry: (number: number) => string) =>
   Array.from({ length }, (_, at) => entry(at + 1)).join();
 
 for (const [label, text, problem] of [
-  [FROM, " , ", /it is empty/],
+  [FROM, " , ", /the list is empty/],
   [FROM, "office.example.com", /"office.example.com" is a name/],
   [FROM, "host-gateway", /is a name/],
-  [TO, "db:5432", /is no full host name/],
+  [TO, "db:5432", /is not a full host name/],
   [TO, "localhost:5432", /write host-gateway/],
-  [TO, "“api.example”", /quotes or invisible characters: write api\.example$/],
+  [TO, "“api.example”", /quotes or invisible characters; write api\.example$/],
   [TO, "api.example\u200b", /"api\.example\\u200b" has quotes or invisible/],
   [TO, "https://api.example.com/v1", /is a URL/],
   [TO, "api.*.example.com", /misplaced \*/],
@@ -56,9 +56,9 @@ for (const [label, text, problem] of [
   [FROM, "2001:db8::/32:53", /is not an address or a prefix/],
   [FROM, "fe80::1%eth0", /is not an address or a prefix/],
   [FROM, "192.0.2.7/tcp", /is not an address or a prefix/],
-  [FROM, "192.0.2.7/24", /has host bits set: use 192.0.2.0\/24/],
-  [FROM, "0.0.0.0", /write 0.0.0.0\/0 for all/],
-  [FROM, "::", /write ::\/0 for all/],
+  [FROM, "192.0.2.7/24", /has host bits set; use 192.0.2.0\/24/],
+  [FROM, "0.0.0.0", /for all addresses, write 0.0.0.0\/0/],
+  [FROM, "::", /for all addresses, write ::\/0/],
   [FROM, "::ffff:192.0.2.7", /is an IPv4 address/],
   [FROM, "public", /is only for destinations/],
   [TO, "none:53", /takes no port/],

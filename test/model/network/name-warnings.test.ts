@@ -15,7 +15,7 @@ function spec(list: string, flags: object = {}): ServiceSpec {
 
 for (const [list, flags, warning] of [
   ["a.example", {}, /^$/],
-  ["a.example", { capAdd: ["NET_ADMIN"] }, /open no address, as a task with NET_ADMIN/],
+  ["a.example", { capAdd: ["NET_ADMIN"] }, /allow no connections, as a task with NET_ADMIN/],
   ["a.example", { capAdd: ["ALL"] }, /NET_ADMIN/],
   ["public,host-gateway", { capAdd: ["NET_ADMIN"], dns: ["127.0.0.1"] }, /^$/],
   ["a.example", { dns: ["127.0.0.1", "::1"] }, /on the task's loopback: [^\n]*$/],
@@ -23,8 +23,8 @@ for (const [list, flags, warning] of [
   ["a.example", { dns: ["127.0.0.1", "192.0.2.53"] }, /^$/],
   ["a.example", { dns: ["127.0.0.1", "10.0.1.53"] }, /^[^\n]* on the service's own networks/],
   ["a.example", { dns: ["10.0.1.53", "10.0.2.53"] }, /^$/],
-  ["a.example:443", { host: ["A.example:192.0.2.7"] }, /no address for a.example, .*: add 192.0.2.7:443$/],
-  ["*.example:443", { host: ["a.example:2001:db8::7"] }, /no address for a.example, .*: add \[2001:db8::7\]:443$/],
+  ["a.example:443", { host: ["A.example:192.0.2.7"] }, /does not allow a.example, .*; add 192.0.2.7:443$/],
+  ["*.example:443", { host: ["a.example:2001:db8::7"] }, /does not allow a.example, .*; add \[2001:db8::7\]:443$/],
   ["a.example", { host: ["a.example:host-gateway"] }, /: add host-gateway$/],
   ["a.example:443,host-gateway", { host: ["a.example:host-gateway"] }, /^$/],
   ["*.example:443,192.0.2.0/24", { host: ["a.example:192.0.2.7"] }, /^$/],

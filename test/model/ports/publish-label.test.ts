@@ -60,7 +60,7 @@ const WRONG: readonly (readonly [label: string, problem: RegExp])[] = [
   ["localhost:53", /use 127.0.0.1/],
   ["10.0.0.5/24:53", /has host bits set: use 10.0.0.0\/24/],
   ["wg0:53/icmp", /unknown protocol/],
-  ["wg0:53,wg0:80", /"wg0:80" names a port that the service does not publish: it has 53\/tcp, 53\/udp, 54\/tcp, ::80/],
+  ["wg0:53,wg0:80", /"wg0:80" names a port that the service does not publish; it has 53\/tcp, 53\/udp, 54\/tcp, ::80/],
   ["wg0:53-55", /does not publish/],
   ["wg0:54/udp", /does not publish/],
   ["wg0:54:81", /does not publish/],

@@ -46,7 +46,7 @@ test("cron: what is invalid is refused with its cause", (t) => {
     ["0 0 30 2 *", "", /no date matches it$/],
     ["@reboot", "", /use @hourly, /],
     ["@every 10ms", "", /whole seconds/],
-    ["CRON_TZ=UTC 0 3 * * *", "", /the time zone is a setting of its own$/],
+    ["CRON_TZ=UTC 0 3 * * *", "", /the time zone must be set separately$/],
     ["@daily", "Berlin", /^"Berlin" is not a time zone/],
     ["@daily", "+01:00", /is not a time zone/],
   ];

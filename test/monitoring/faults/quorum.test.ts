@@ -67,7 +67,7 @@ test.serial("why names two dead managers of three, also after a restart, and its
     await says("why", ...lost, /host4: alive by gossip/);
 
     const reopen = cluster.block("host1", { port: GOSSIP_PORT });
-    await says("why", ...lost, /host4: unknown \(its host answers, but not by gossip\)/);
+    await says("why", ...lost, /host4: unknown \(its host answers, but its agent answers no gossip heartbeats\)/);
     reopen();
 
     const [wayOut] = /tsctl init [\w-]+/.exec(page.replace(/\s+/g, " "))!;

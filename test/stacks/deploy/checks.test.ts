@@ -6,6 +6,7 @@ import test, { type ExecutionContext } from "ava";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import { SecretSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { PlannerService } from "../../../src/api/generated/tswarm/v1/planner.js";
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { containerOf } from "../../../src/model/workload.js";
 import type { Connection } from "../../../src/operations/connection.js";
 import { readLiveObjects } from "../../../src/rollout/plan/live-stack.js";
@@ -94,7 +95,9 @@ test("an existing stack gains a privilege only with the flag", async (t) => {
   });
   const refused = await stack("deploy", loose);
   t.is(refused.status, 1);
-  t.true(refused.stderr.startsWith(`tsctl: nothing was changed: ${gains}; to grant that, add --allow-privileges`));
+  t.true(
+    oneLine(refused.stderr).startsWith(`tsctl: nothing was changed: ${gains}; to grant that, add --allow-privileges`),
+  );
   t.is(web().labels["com.tswarm.privileged"], undefined);
   const added = await stack("deploy", `services: { web: { image: a }, more: { image: a, privileged: true } }`);
   t.regex(added.stderr, /nothing was changed: service shop_more gains privileged/);

@@ -23,7 +23,7 @@ const file = (keys: string) =>
 /** Keys, and the networks, the number of ports and the warning that follow. */
 const MODES: readonly (readonly [keys: string, networks: string, ports: number, warning: RegExp])[] = [
   ["network_mode: host", "host", 0, /^$/],
-  ["network_mode: host, ports: ['80:80']", "host", 0, /ports have no effect with network_mode: host/],
+  ["network_mode: host, ports: ['80:80']", "host", 0, /ports have no effect with "network_mode: host"/],
   ["network_mode: host, networks: [node], ports: [{ target: 80, mode: host }]", "host", 1, /^$/],
   ["network_mode: none, networks: []", "shop_web-none", 0, /^$/],
   ["network_mode: bridge, ports: ['80:80']", "shop_default", 1, /no effect in a cluster: network_mode: bridge/],
@@ -46,7 +46,7 @@ for (const [keys, networks, ports, warning] of MODES) {
 const REFUSED: readonly (readonly [keys: string, reason: RegExp])[] = [
   ["network_mode: 'service:vpn'", /network_mode: "service:vpn" names no service of this file, .*bypass vpn/],
   ["network_mode: 'container:vpn'", /bypass vpn/],
-  ["network_mode: lan", /list other networks under networks/],
+  ["network_mode: lan", /list other networks under "networks:"/],
   ["network_mode: host, networks: [back]", /cannot be combined with networks/],
   ["network_mode: none, ports: [80]", /cannot be combined with ports/],
   ["network_mode: none, deploy: { labels: { tswarm.http.host: example.org } }", /an HTTPS route/],
@@ -55,7 +55,7 @@ const REFUSED: readonly (readonly [keys: string, reason: RegExp])[] = [
   ["shm_size: much", /"much" is not a size/],
   ["volumes_from: [db]", /data would be lost/],
   ["volume_driver: nfs", /data would stay on the node/],
-  ["runtime: runsc", /lack its isolation/],
+  ["runtime: runsc", /without that runtime's isolation/],
 ];
 
 for (const [keys, reason] of REFUSED) {
@@ -64,7 +64,10 @@ for (const [keys, reason] of REFUSED) {
     t.regex(stack.services[0]?.newKeys?.[0]?.refusal ?? "", reason);
     t.regex(stack.warnings.join("\n"), reason);
     t.is(ignoredKeys(stack, EMPTY, () => true).length, 0);
-    t.regex(ignoredKeys(stack, deployed(stack), () => false)[0]!.warning, /existing service shop_web goes on without/);
+    t.regex(
+      ignoredKeys(stack, deployed(stack), () => false)[0]!.warning,
+      /existing service shop_web keeps running without/,
+    );
   });
 }
 
@@ -130,8 +133,11 @@ test("an existing service gains a key only with the flag, and then keeps it", as
   const { spec } = web();
   const KEYS = "ports: ['80:80'], shm_size: 1g, network_mode: host";
   for (const [keys, warning] of [
-    [KEYS, /^(?:tsctl: warning: service shop_web goes on without \w+, .*--apply-ignored-keys.*\n){2}nothing to change/],
-    [`ports: ['80:80'], ${VPN}`, /^tsctl: warning: .*bypass vpn.*goes on without it\nnothing to change/],
+    [
+      KEYS,
+      /^(?:tsctl: warning: service shop_web keeps running without \w+, .*--apply-ignored-keys.*\n){2}nothing to change/,
+    ],
+    [`ports: ['80:80'], ${VPN}`, /^tsctl: warning: .*bypass vpn.*keeps running without this key\nnothing to change/],
   ] as const) {
     const { status, stderr } = await deploy(keys);
     t.is(status, 0);

@@ -64,10 +64,16 @@ test("what needs more than a new image is refused before the first change", asyn
   const { laptop, pipeline } = await start(t);
   const TAG = { TAG: "two" };
   for (const [text, env, flags, status, message] of [
-    [SHOP, {}, "", 2, /:3: services.web.image: the value needs the variable TAG: set it, since --images-only does not/],
+    [SHOP, {}, "", 2, /:3: services.web.image: the value needs the variable TAG, but --images-only does not/],
     [SHOP.replace('"db:1"', "db, build: { args: [A=$PW] }"), TAG, " --build", 2, /build.args\[0\]: .* variable PW/],
-    [SHOP.replace("  db:", "  new:"), TAG, "", 1, /shop_new does not exist.*deploy once without it/],
-    [SHOP.replace(", { command: warm }", ""), TAG, "", 1, /shop_web has other pre_start steps than the files/],
+    [SHOP.replace("  db:", "  new:"), TAG, "", 1, /shop_new does not exist.*deploy once without that flag/],
+    [
+      SHOP.replace(", { command: warm }", ""),
+      TAG,
+      "",
+      1,
+      /shop_web has different pre_start steps than the Compose files/,
+    ],
     [SHOP.replace("/assets", "/other"), TAG, "", 1, /shop_web mounts no image at \/other/],
     [SHOP, TAG, " --prune", 2, /--prune: cannot be combined with --images-only/],
     [SHOP, TAG, " --apply-ignored-keys", 2, /--apply-ignored-keys: cannot be combined with --images-only/],

@@ -218,8 +218,8 @@ test("all conflicts are reported before the first change", (t) => {
   );
   t.throws(() => checkConflicts(stack, EMPTY), {
     message:
-      "nothing was changed: the external network proxy does not exist: create it with tsctl network create proxy; " +
-      "the external secret key does not exist: create it with tsctl secret create key",
+      'nothing was changed: the external network proxy does not exist; create it with "tsctl network create proxy"; ' +
+      'the external secret key does not exist; create it with "tsctl secret create key"',
   });
   const live = deployed(shop());
   const other = live.services.map((one) => ({
@@ -227,7 +227,7 @@ test("all conflicts are reported before the first change", (t) => {
     spec: { ...one.spec!, annotations: { name: "shop_web", labels: {}, indices: [] } },
   }));
   t.throws(() => checkConflicts(shop(), { ...EMPTY, services: other }), {
-    message: /the service shop_web already exists and does not belong to a stack: give the stack another name$/,
+    message: /the service shop_web already exists and does not belong to a stack; give the stack another name$/,
   });
   t.throws(() => checkConflicts(shop(SHOP.replace("replicas: 2", "mode: global")), live), {
     message: /the service shop_web is replicated and cannot become global: remove it first/,

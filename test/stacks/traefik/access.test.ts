@@ -142,7 +142,7 @@ const CASES: Readonly<Record<string, Case>> = {
     web: [A],
     flags: [...USUAL, "providers.swarm.constraints=Label(`zone`, `inner`)"],
     gives: "",
-    lacks: /fails Traefik's constraints/,
+    lacks: /does not match Traefik's constraints/,
   },
   "a constraint holds": {
     web: [A],
@@ -247,7 +247,11 @@ const CASES: Readonly<Record<string, Case>> = {
     gives: `${MAIN} routes.a.path=/admin routes.a.path-match=starts-with routes.a.policy=unconverted-a`,
     lacks: /belongs to the router b/,
   },
-  "two routers of one name": { web: [A], foreign: ["a.rule=Host(`b.test`)"], ...closed(/another router has its name/) },
+  "two routers of one name": {
+    web: [A],
+    foreign: ["a.rule=Host(`b.test`)"],
+    ...closed(/another router has the same name/),
+  },
 };
 
 function conversionOf({

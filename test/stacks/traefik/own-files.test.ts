@@ -66,7 +66,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "a router with its access rule": {
     file: site("      middlewares: [lan]"),
     gives: { web: WEB, "route-nas": `${NAS} policy=lan` },
-    remarks: /keep them in one stack only/,
+    remarks: /keep these services in one stack only/,
   },
   "a URL that names a service": {
     file: site("", "http://traefik:8080"),

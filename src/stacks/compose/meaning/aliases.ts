@@ -35,7 +35,11 @@ export function withAliases(services: readonly StackService[], section: Field, c
       const rival = rivalFor(alias);
       const numbered = [`${service}-1`, `${names.stack}-${service}-1`].filter((one) => !rivalFor(one));
       if (rival && alias !== service) {
-        notes.refuse(field.error(`${alias} also names ${rival.name}, and names hold for a whole network: use another`));
+        notes.refuse(
+          field.error(
+            `${alias} also names ${rival.name}; in a cluster, a name applies to the whole network; choose another alias`,
+          ),
+        );
         continue;
       }
       for (const { aliases } of near.filter((one) => one.name === service)) {

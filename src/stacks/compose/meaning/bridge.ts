@@ -13,12 +13,13 @@ export function asOverlay(spec: NetworkSpec, key: string, network: Field, notes:
   const driver = network.textOf("driver");
   if (driver === "overlay" || isLanNetwork(spec)) return spec;
   if (!["", "default", "bridge"].includes(driver)) {
-    notes.refuse(network.get("driver")!.wrong("is not available: use bridge, overlay, macvlan or ipvlan"));
+    notes.refuse(network.get("driver")!.wrong("is not available; use bridge, overlay, macvlan or ipvlan"));
   }
   const options: Record<string, string> = {};
   for (const [name, { value = "", field }] of network.get("driver_opts")?.pairs() ?? []) {
     const edit = editOfRestriction(name, value);
-    if (edit) notes.refuse(field.error(`a cluster's network lacks this restriction: remove it, and ${edit}`));
+    if (edit)
+      notes.refuse(field.error(`a cluster's network cannot enforce this option; remove the option, and ${edit}`));
     // The MTU of a bridge leaves no room for the tunnel, and nodes find the right one themselves.
     else if (OF_BRIDGES.test(name) || name === MTU_OPTION) notes.ignore(name, key);
     else options[name] = value;
@@ -34,7 +35,7 @@ function editOfRestriction(name: string, value: string): string | undefined {
     case "enable_icc":
       return isOff ? "give each service its own network" : undefined;
     case "enable_ip_masquerade":
-      return isOff ? "write internal: true" : undefined;
+      return isOff ? 'write "internal: true"' : undefined;
     case "host_binding_ipv4":
       return isEveryAddress(value) ? undefined : `write the address before each port, as in ${value}:8080:80`;
     default:

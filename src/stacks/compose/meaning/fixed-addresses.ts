@@ -22,13 +22,17 @@ export function checkFixedAddresses(stack: Stack, section: Field, { networks, no
       ["ipv4_address", "ipv6_address"].flatMap((kind) => {
         const address = options.textOf(kind);
         if (address === "") return [];
-        const fixed = { service, address, refusal: options.get(kind)!.error("a task has no fixed address").message };
+        const fixed = {
+          service,
+          address,
+          refusal: options.get(kind)!.error("a task cannot have a fixed IP address").message,
+        };
         const network = stack.networks.find((one) => one.annotations?.name === networks.nameOfUsed(key, options));
         const [message] =
           network && !isLanNetwork(network)
             ? relianceOn([fixed], contentsOf(stack))
             : [
-                `${fixed.refusal}, but others on ${key} may use it: remove it, and give them a name or a published port`,
+                `${fixed.refusal}, but others on network ${key} may rely on this one; remove the address, and let them connect by name or through a published port`,
               ];
         if (message === undefined) return fixed;
         notes.refuse({ message });
@@ -44,9 +48,9 @@ export function relianceOn(addresses: readonly FixedAddress[], contents: readonl
     const user = mentionOf(address, contents);
     if (!user) return [];
     const edit = user.where.endsWith(".dns")
-      ? "remove it from the dns of each service"
-      : `write the name ${service} there`;
-    return `${refusal}, but ${user.where} has ${address}: ${edit}`;
+      ? 'remove the address from "dns:" of each service'
+      : `replace the address there with the name ${service}`;
+    return `${refusal}, but ${user.where} contains ${address}; ${edit}`;
   });
 }
 

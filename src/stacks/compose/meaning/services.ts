@@ -34,7 +34,7 @@ export function keysToRead(service: Field, name: string, { notes, networks }: St
   if (readUpPolicy(service)) left.push("pull_policy");
   else if (!PLAIN_POLICIES.includes(policy)) {
     const valid = "always, missing, never, build, daily, weekly, or a period such as every_12h";
-    notes.warn(`service ${name}: the pull_policy "${policy}" is unknown and has no effect: use ${valid}`);
+    notes.warn(`service ${name}: the pull_policy "${policy}" is unknown and has no effect; use ${valid}`);
     left.push("pull_policy");
   }
   if (service.get("ports") && !service.get("network_mode") && networks.areInternal(service.get("networks"))) {
@@ -43,7 +43,10 @@ export function keysToRead(service: Field, name: string, { notes, networks }: St
   }
   for (const key of ["entrypoint", "command"]) {
     const operator = service.get(key)?.isList ? undefined : splitAsCompose(service.textOf(key))?.operator;
-    if (operator) notes.warn(`service ${name}: as with Compose, the ${key} ends before ${operator}: use sh -c '…'`);
+    if (operator)
+      notes.warn(
+        `service ${name}: as with Compose, the ${key} ends before ${operator}, because no shell runs it; to run all of it, use sh -c '…'`,
+      );
   }
   const dependencies = service.get("depends_on");
   if (dependencies?.isMapping && dependencies.entries().some(([, how]) => how.get("restart")?.flag())) {
@@ -56,17 +59,27 @@ export function keysToRead(service: Field, name: string, { notes, networks }: St
 function refuseImpossible(service: Field, notes: ComposeWarnings): void {
   for (const key of ["pid", "ipc"]) {
     if (!/^(?:service|container):/.test(service.textOf(key))) continue;
-    notes.refuse(service.get(key)!.error("tasks cannot share this namespace: run both programs in one container"));
+    notes.refuse(
+      service
+        .get(key)!
+        .error("in a cluster, containers cannot share this namespace; run both programs in one container"),
+    );
   }
   for (const mount of service.get("volumes")?.list() ?? []) {
     const paths = mount.isMapping ? mount.textOf("source") + mount.textOf("target") : mount.text();
     if (paths.includes("{{"))
-      notes.refuse(mount.error("a mount's path cannot contain {{: rename it, or mount its parent"));
+      notes.refuse(mount.error('a mount\'s path cannot contain "{{"; rename the path, or mount its parent folder'));
   }
   const socket = service.get("use_api_socket");
-  if (socket?.flag()) notes.refuse(socket.error("the key is not available: mount /var/run/docker.sock under volumes:"));
+  if (socket?.flag())
+    notes.refuse(socket.error('the key is not supported; mount /var/run/docker.sock under "volumes:" instead'));
   for (const { service: other, alias, field } of readLinks(service.get("external_links"))) {
-    if (alias !== other) notes.refuse(field.error(`remove the link, and give ${other} the network alias ${alias}`));
+    if (alias !== other)
+      notes.refuse(
+        field.error(
+          `a link cannot give a container another name in a cluster; remove the link, and give ${other} the network alias ${alias}`,
+        ),
+      );
   }
 }
 
@@ -78,7 +91,9 @@ export function withComposeMeaning(
 ): readonly StackService[] {
   for (const [first, second] of groupBy(services, ({ spec }) => spec.annotations?.name).values()) {
     if (!second) continue;
-    throw section.child(second.name)!.error(`${first!.name} and ${second.name} are one name in a cluster: rename one`);
+    throw section
+      .child(second.name)!
+      .error(`${first!.name} and ${second.name} count as the same name in a cluster; rename one of them`);
   }
   const awaited = services.flatMap(({ dependsOn }) => dependsOn).filter(({ condition }) => condition === "completed");
   // No release has ignored a key of such a stack, so each one applies at once.

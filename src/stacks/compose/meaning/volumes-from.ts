@@ -24,7 +24,7 @@ interface OwnedMount {
   readonly config?: ConfigReference;
 }
 
-const EDIT = "list the volumes under volumes:";
+const EDIT = 'list the volumes under "volumes:"';
 
 /** @param section the services in the file */
 export function withVolumesFrom(
@@ -38,10 +38,13 @@ export function withVolumesFrom(
     const [name, mode] = field.text().split(":");
     const other = services.find((one) => one.name === name);
     const all = other ? mountsOf(other).filter(({ isShared }) => isShared) : [];
-    if (!other) notes.refuse(field.wrong(`is no service of the project: ${EDIT}`));
+    if (!other) notes.refuse(field.wrong(`is not a service of this project; ${EDIT}`));
     else if (!all.some(({ mount }) => mount))
-      notes.refuse(field.wrong(`has no volumes in the file: ${EDIT} of ${name}`));
-    else notes.warn(`volumes_from shares what the file lists for ${name}, and no further VOLUME of its image`);
+      notes.refuse(field.wrong(`has no volumes in the Compose file; ${EDIT} of ${name}`));
+    else
+      notes.warn(
+        `volumes_from shares only the volumes that the Compose file lists for ${name}; a VOLUME that only its image declares is not shared`,
+      );
     return all.map(({ mount, ...one }) => ({
       ...one,
       mount: mount && { ...mount, readonly: mount.readonly || mode === "ro" },

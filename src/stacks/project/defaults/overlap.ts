@@ -74,11 +74,11 @@ export function overlapLine(
   const { name, spec, hasOrder } = service;
   const { order, parallelism } = spec.update ?? DEFAULT_UPDATE;
   if (order === Order.START_FIRST && atMostOneSetting(spec) !== true)
-    return `${name}: the new version starts beside the old one; "${ORDER_KEY}: stop-first" changes that`;
+    return `${name}: the new version starts while the old one still runs; to stop the old one first, set "${ORDER_KEY}: stop-first"`;
   if (replicas === 0 || (parallelism > 0 && (replicas ?? Number.POSITIVE_INFINITY) > parallelism)) return undefined;
   const obstacle = hasOrder && order !== Order.START_FIRST ? undefined : obstacleOf(service, stack, facts);
   const { why, key } = obstacle ?? { why: "its order is stop-first", key: START_FIRST };
-  return `${name}: it will be down for a moment, because ${why}; "${key}" changes that`;
+  return `${name} will be down for a moment, because ${why}; to avoid that, ${key === START_FIRST ? "set" : "change"} "${key}"`;
 }
 
 function obstacleOf(service: StackService, stack: Stack, facts: OverlapFacts): Obstacle | undefined {
@@ -92,7 +92,7 @@ function obstacleOf(service: StackService, stack: Stack, facts: OverlapFacts): O
   if (!service.buildKey) return { why: "the project does not build its image", key: START_FIRST };
   if (!needsRoom(service) || hasRoom(service, facts)) return undefined;
   const key = service.spec.task?.placement?.maxReplicas ? "placement.max_replicas_per_node" : "resources.reservations";
-  return { why: "no node has room for a further task", key: `deploy.${key}` };
+  return { why: "no node has room for an extra task", key: `deploy.${key}` };
 }
 
 function obstacleIn(spec: ServiceSpec, stack: Stack, { networks }: OverlapFacts): Obstacle | undefined {
@@ -103,9 +103,9 @@ function obstacleIn(spec: ServiceSpec, stack: Stack, { networks }: OverlapFacts)
   const [mount] = writableMounts(spec);
   if (atMostOneSetting(spec)) return { why: "it may have only one task at a time", key: AT_MOST_ONE_LABEL };
   if (spec.endpoint?.ports.some(({ publishMode }) => publishMode === PublishMode.HOST))
-    return { why: "it has a port of its host", key: "ports: mode" };
+    return { why: "it publishes a port in host mode", key: "ports: mode" };
   if (serviceNetworks(spec).some(({ target }) => target === "host" || isLanNetwork(networkOf(target))))
-    return { why: "it is on a network of its host", key: START_FIRST };
+    return { why: "it uses the host's network or LAN", key: START_FIRST };
   if (devices.length > 0 || cdiDevices || gpus || spec.task?.resources?.reservations?.generic.length)
     return { why: "it has a device", key: START_FIRST };
   if (mount) return { why: `it can write to ${mount.target}`, key: START_FIRST };

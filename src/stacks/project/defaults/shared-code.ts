@@ -95,7 +95,7 @@ export function skippedStepsWarnings(
     const sharing = left.filter((one) => sharesCode(inFile, one) || ranOneBuild(inFile, one));
     const owner = hasNewCode && sharing.find((one) => imageOf(deployedImage(one)) !== image);
     if (!owner) return [];
-    return `${wanted.name} shares its image with ${owner.name}, whose pre-start steps have not run for this version: "tsctl up ${owner.name} ${wanted.name}" runs them first`;
+    return `${wanted.name} shares its image with ${owner.name}, whose pre-start steps have not run for this version; to run those steps first, run "tsctl up ${owner.name} ${wanted.name}"`;
   });
 }
 
