@@ -81,7 +81,7 @@ const WRONG_NAMES: readonly (readonly [LabelPlace, name: string, "warned" | "ref
   ["service", "tswarm.rehearsal.alow", "warned", "did you mean tswarm.rehearsal.allow\\?"],
   ["service", "tswarm.restart.policy", "warned", "use one of those in docs/labels.md"],
   ["service", "\u00a0\u00a0tswarm.allow-from", "refused", '^label "\\\\u00a0\\\\u00a0tswarm.allow-from" has .*'],
-  ["service", "tswarm.allow\u2011to", "refused", '^label "tswarm.allow\\\\u2011to" has .*: write tswarm.allow-to'],
+  ["service", "tswarm.allow\u2011to", "refused", '^label "tswarm.allow\\\\u2011to" has .*; write tswarm.allow-to'],
   ["service", "\u{e0020}tswarm.allow-to", "refused", '^label "\\\\udb40\\\\udc20tswarm.*'],
   ["service", "-\u00a0tswarm.allow-to", "refused", "write tswarm.allow-to"],
   ["service", "“tswarm.http.routes.api.allow", "refused", "write tswarm.http.routes.api.allow"],
@@ -195,7 +195,7 @@ const NETMASKS: readonly (readonly [name: string, list: string, prefix: string |
 for (const [name, list, prefix] of NETMASKS) {
   test(`${name}=${list} ${prefix ? `is refused in favour of ${prefix}` : "has no netmask"}`, (t) => {
     const labels: readonly PlacedLabel[] = [["service", `tswarm.${name}`, list]];
-    const advice = clientRefusals(labels).map((text) => text.split(": write ")[1]);
+    const advice = clientRefusals(labels).map((text) => text.split("; write ")[1]);
     t.deepEqual(advice, prefix ? [prefix] : []);
     t.deepEqual(labelFaults(labels, [], LABELS), labelFaults(labels));
     t.deepEqual(labelFaults(labels, labels, LABELS), []);

@@ -147,7 +147,10 @@ test("builds that cannot be made are refused", (t) => {
     ["a: { build: ., platform: linux/s390x }", /none of the nodes' platforms .* is allowed for it/],
     [`a: { build: ., image: app, ${on("a")} }, b: { image: app, ${on("b")} }`, /is allowed for all of a, b/],
     ["a: { build: { additional_contexts: { p: 'service:a' } } }", /cycle: a → a/],
-    ["a: { build: { additional_contexts: { p: 'service:b' } } }, b: { image: b }", /names b, which is not/],
+    [
+      "a: { build: { additional_contexts: { p: 'service:b' } } }, b: { image: b }",
+      /names b, but the stack has no such service/,
+    ],
     [`a: { build: ., image: "app@sha256:${"0".repeat(64)}" }`, /a build cannot be named/],
   ] as const) {
     t.throws(() => planBuilds(load(services), MIXED, []), { message });

@@ -29,7 +29,7 @@ const KEYS: readonly (readonly [keys: string, message: string])[] = [
   ],
   [
     "ports: [80:80/http]",
-    'web.yaml:4: services.web.ports[0]: "80:80/http" has an unknown protocol: use tcp, udp or sctp',
+    'web.yaml:4: services.web.ports[0]: "80:80/http" has an unknown protocol; use tcp, udp or sctp',
   ],
   [
     "ports: [{published: 80}]",
@@ -55,7 +55,7 @@ const KEYS: readonly (readonly [keys: string, message: string])[] = [
   ],
   [
     "deploy: {resources: {limits: {memory: lots}}}",
-    'web.yaml:4: services.web.deploy.resources.limits.memory: "lots" is not a size: use a number with a unit b, k, m, g or t, such as 64M',
+    'web.yaml:4: services.web.deploy.resources.limits.memory: "lots" is not a size; use a number with a unit b, k, m, g or t, such as 64M',
   ],
   [
     "deploy: {placement: {constraints: [node.role=manager]}}",
@@ -85,7 +85,7 @@ const KEYS: readonly (readonly [keys: string, message: string])[] = [
   ["tty: ${TTY}", 'web.yaml:4: services.web.tty: "" (from ${TTY}) is not true or false'],
   [
     "cap_add: [NET]",
-    'web.yaml:4: services.web.cap_add[0]: "NET" is not a capability: use a name such as NET_ADMIN, or ALL',
+    'web.yaml:4: services.web.cap_add[0]: "NET" is not a capability; use a name such as NET_ADMIN, or ALL',
   ],
   ["command: sh -c 'x", "web.yaml:4: services.web.command: the command has an unclosed quote or a trailing backslash"],
   ["image: Nginx", "web.yaml:4: services.web.image: duplicate key; remove one"],
@@ -123,7 +123,7 @@ const FILES: readonly (readonly [text: string, message: string])[] = [
   ],
   [
     "services: {my.web: {image: nginx}}",
-    "web.yaml:1: services.my.web: invalid service name shop_my.web: use up to 63 letters, digits, - and _, with a letter or digit at the end",
+    "web.yaml:1: services.my.web: invalid service name shop_my.web; use up to 63 letters, digits, - and _, with a letter or digit at the end",
   ],
   ["services:\nweb:\n  image: nginx", 'web.yaml:2: web: a service must be defined under "services:"; indent it there'],
   [

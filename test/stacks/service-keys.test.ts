@@ -120,7 +120,7 @@ const REFUSED: readonly (readonly [keys: string, beginning: string])[] = [
     "deploy: {labels: {tswarm.publish-on: '127.0.0.1:81'}}",
     'deploy.labels: label tswarm.publish-on: "127.0.0.1:81" names a port that the service does not publish',
   ],
-  ["devices: [nvidia.com/gpu]", 'devices[0]: "nvidia.com/gpu" is not a device: use /dev/fuse'],
+  ["devices: [nvidia.com/gpu]", 'devices[0]: "nvidia.com/gpu" is not a device; use /dev/fuse'],
   ["devices: [{source: a.com/b=c, target: /dev/a}]", "devices[0]: a CDI device takes no target or permissions"],
   ["gpus: [{driver: cdi, count: 1}]", "gpus[0]: the cdi driver takes device names"],
   ["devices: ['/dev/a,/dev/b']", 'devices[0]: "/dev/a,/dev/b" is not a device'],

@@ -165,6 +165,9 @@ test("the keys at the top of a file are read, and never ignored in silence", (t)
   t.like(load({ services, ...keys }), { options: { defaults: "0.7", rollsBack: false }, warnings: [] });
   t.throws(() => load({ services, "x-tswarm-defaults": "new" }), { message: /0\.6, 0\.7/ });
   t.regex(load({ services, ...keys }, false).warnings.join(), /x-tswarm-rollback has no effect here/);
-  t.regex(load({ services, "x-tswarm-rolback": false }).warnings.join(), /x-tswarm-rolback has no effect/);
+  t.regex(
+    load({ services, "x-tswarm-rolback": false }).warnings.join(),
+    /x-tswarm-rolback is unknown and has no effect/,
+  );
   t.regex(load({ services: { web: { image: "a", ...keys } } }).warnings.join(), /move it to the top/);
 });

@@ -254,7 +254,7 @@ asRoot("files from a node keep their owners, from whichever checkout they are se
   t.is(ownersIn(plan(node, PRIVATE, { ...ON_NODE, ...running(first) }))[1], "htpasswd 0:82 640");
   t.regex(
     plan(node, PRIVATE, { ...ON_NODE, olderNodes: ["old"] }).stack.warnings.join(),
-    /old is too old.*conf\/htpasswd/,
+    /old runs a tswarm that is too old.*conf\/htpasswd/,
   );
 });
 
@@ -294,7 +294,7 @@ asRoot("a takeover from a laptop gets the owners from the node", async (t) => {
   t.deepEqual(plan(node, PRIVATE, { ...ON_NODE, ...running(taken) }).stack.secrets, taken.stack.secrets);
   t.regex(
     plan(laptop, PRIVATE, { ...WITH_KEY, inPlace: place }).stack.warnings.join(),
-    /owners of \.\/conf on node host1 are unknown/,
+    /owners of \.\/conf on node host1 cannot be read/,
   );
 });
 

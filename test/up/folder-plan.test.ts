@@ -157,7 +157,7 @@ test("nothing outside of the project is read through a link", (t) => {
 test("too much is refused, unless it is left out", (t) => {
   const directory = checkoutWith(t, ...MIXED);
   truncateSync(join(directory, "data/db"), 1000 * MAX_PROJECT_BYTES);
-  t.regex(outcome(plan(directory, { a: ["./data:/d:ro"] })).join(), /^with \.\/data, .* larger than 32 MiB/);
+  t.regex(outcome(plan(directory, { a: ["./data:/d:ro"] })).join(), /^cannot send \.\/data, .* larger than 32 MiB/);
   t.regex(outcome(plan(directory, DATA, { says: { data: "copy-once" } })).join(), /32 MiB; add --start-empty/);
   t.deepEqual(plan(directory, DATA, { says: { data: "start-empty" } }).stack.obstacles, []);
 });

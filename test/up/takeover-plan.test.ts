@@ -103,7 +103,7 @@ for (const [obstacle, found, isDeployed = false] of [
   [/nodes a and b both have/, [on("a", {}), on("b", {})]],
   [/is deployed already/, [on("a", {})], true],
   [/c1 of "docker compose run"/, [on("a", {}, { isOneOff: true })]],
-  [/the files have no service cron/, [on("a", {}, { service: "cron" }, { ...STOPPED, service: "old" })]],
+  [/the Compose files have no service cron/, [on("a", {}, { service: "cron" }, { ...STOPPED, service: "old" })]],
   [/image was deleted/, [on("a", { imageId: "" })]],
   [/different images/, [on("a", {}, { imageId: DIGEST })]],
   [/its own anonymous volumes/, [on("a", writing(ANONYMOUS), writing("b".repeat(64)))]],
@@ -221,7 +221,14 @@ for (const [title, prefix, file, facts, isKept, warning] of [
   ],
   ["is left to new nodes", "172.18", PLAIN, {}, false, /does not keep 172.18.0.0\/16/],
   ["is not left to them if it is relied on", "172.18", naming("172.18.0.0/16"), {}, true, /--gateway-subnet/],
-  ["has another gateway", "172.20", naming("172.20.0.1"), {}, true, /^db.environment has 172.20.0.1, which/],
+  [
+    "has another gateway",
+    "172.20",
+    naming("172.20.0.1"),
+    {},
+    true,
+    /^db.environment contains 172.20.0.1, the host's address/,
+  ],
   ["has other addresses", "172.20", naming("172.20.0.2"), {}, true, /the address of c0/],
 ] as const) {
   test(`the subnet that Docker has chosen ${title}`, (t) => {
@@ -245,5 +252,8 @@ test("an external network that is a bridge is not called missing, and a second o
   ] as const) {
     t.throws(() => checkConflicts(shared(more), EMPTY), { message });
   }
-  t.regex(shared({ members }, [overlay("proxy", "10.0.1.0/24")]).warnings.join(), /exists both in the cluster and as a Docker bridge.*traefik/);
+  t.regex(
+    shared({ members }, [overlay("proxy", "10.0.1.0/24")]).warnings.join(),
+    /exists both in the cluster and as a Docker bridge.*traefik/,
+  );
 });

@@ -58,7 +58,7 @@ const WRONG: readonly (readonly [label: string, problem: RegExp])[] = [
   ["127.0.1:53", /is not an IP address/],
   ["eth+:53", /is not an IP address/],
   ["localhost:53", /use 127.0.0.1/],
-  ["10.0.0.5/24:53", /has host bits set: use 10.0.0.0\/24/],
+  ["10.0.0.5/24:53", /has host bits set; use 10.0.0.0\/24/],
   ["wg0:53/icmp", /unknown protocol/],
   ["wg0:53,wg0:80", /"wg0:80" names a port that the service does not publish; it has 53\/tcp, 53\/udp, 54\/tcp, ::80/],
   ["wg0:53-55", /does not publish/],
@@ -161,7 +161,7 @@ test("a change that opens a restricted port is named, and is unasked unless the 
   ] as const;
   for (const [after, subject, label] of cases) {
     t.deepEqual(openingWarnings(before, after), subject ? [`port ${subject} opens on all addresses`] : []);
-    t.is(unaskedOpening(before, after)?.replace(/^.*publish-on=(\S+), or .*$/, "$1"), label);
+    t.is(unaskedOpening(before, after)?.replace(/^.*publish-on=(\S+); to open .*$/, "$1"), label);
   }
   t.deepEqual(openingWarnings(undefined, specOf(undefined)), []);
 });
