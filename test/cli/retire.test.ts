@@ -76,5 +76,5 @@ test("the wait for a task names its cause", (t) => {
     stopDelay(old, [old, next]),
     ": it keeps running until its replacement is ready; the replacement is pending (no room)",
   );
-  t.regex(stopDelay({ ...old, desiredState: TaskState.SHUTDOWN }, []), /it has 10s to exit$/);
+  t.regex(stopDelay({ ...old, desiredState: TaskState.SHUTDOWN }, []), /then has 10s to exit$/);
 });

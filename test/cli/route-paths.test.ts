@@ -58,7 +58,8 @@ test("a loop is refused, within a service and across two, and named when a remov
   const { tsctl, create } = await startCluster(t);
   const refusals = {
     "path=/app redirect=/app/": /would redirect to itself; .* with path-match=exact\n$/,
-    "path=/app path-match=exact redirect=/app": /redirect: it would loop \(a\.test\/app → a\.test\/app\): change/,
+    "path=/app path-match=exact redirect=/app":
+      /redirect: the redirect would loop \(a\.test\/app → a\.test\/app\); change/,
     "redirect=/app/": /it would loop \(a\.test\/ → a\.test\/app\/\): .* or set tswarm\.http\.path-match=exact\n$/,
     "path=/x$ port=80": /to change how the path matches, use path-match\n$/,
     "path-match=prefix port=80": /"prefix" is not segments, exact or starts-with/,

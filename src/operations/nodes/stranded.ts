@@ -39,7 +39,7 @@ async function strandedVolumes(connection: Connection, node: Node, after: NodeSp
   if (isNew && after.availability === Availability.DRAIN) {
     return [
       ...volumeLines(held, name, "will stop and wait for the node"),
-      `to move the volumes to other nodes, run "tsctl node update --availability drain --move-volumes ${name}"; to restart the tasks on this node, run "tsctl node update --availability active ${name}"`,
+      `to move the volumes to other nodes, run "tsctl node update --availability drain --move-volumes ${name}", and to restart the tasks on this node, run "tsctl node update --availability active ${name}"`,
     ];
   }
   const move = (volumes: readonly PinnedVolume[]) => `"tsctl volume move ${argumentFor(volumes)} --to NODE"`;
@@ -57,7 +57,7 @@ async function strandedVolumes(connection: Connection, node: Node, after: NodeSp
   if (!isNew || after.availability !== Availability.PAUSE) return [];
   return [
     ...volumeLines(held, name, "cannot be restarted or updated while the node is paused"),
-    `to resume the node, run "tsctl node update --availability active ${name}"; to move a volume to another node, run ${move(held)}`,
+    `to resume the node, run "tsctl node update --availability active ${name}", and to move a volume to another node, run ${move(held)}`,
   ];
 }
 

@@ -230,7 +230,7 @@ test("all conflicts are reported before the first change", (t) => {
     message: /the service shop_web already exists and does not belong to a stack; give the stack another name$/,
   });
   t.throws(() => checkConflicts(shop(SHOP.replace("replicas: 2", "mode: global")), live), {
-    message: /the service shop_web is replicated and cannot become global: remove it first/,
+    message: /the service shop_web is replicated and cannot become global; to remove the service first/,
   });
   t.notThrows(() => checkConflicts(shop(), live));
 });

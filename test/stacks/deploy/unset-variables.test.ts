@@ -1,7 +1,9 @@
 /** Tests that a variable which is not set changes no running service, against a real manager. */
+
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import { oneLine } from "../../../src/model/text/message-parts.js";
 import { execute } from "../../cli/run.js";
 import { TestCluster } from "../../manager/test-cluster.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
@@ -35,7 +37,7 @@ test("a teammate without .env changes nothing and builds nothing, unless the emp
   t.deepEqual(await stack(`${DEPLOY} --build`, DB.replace("db: {", "web: { build: . }, db: {")), refused);
   const diff = await stack("diff", DB);
   t.is(diff.status, 0);
-  t.true(diff.stderr.startsWith(`tsctl: warning: a deployment would be refused: ${REFUSAL}`));
+  t.true(oneLine(diff.stderr).startsWith(`tsctl: warning: a deployment would be refused: ${REFUSAL}`));
   t.deepEqual(specs(), before);
   t.is((await stack(DEPLOY, DB, { PW: "" })).status, 0);
   t.notDeepEqual(specs(), before);
@@ -85,7 +87,10 @@ test("the refusal names the field, wherever the variable stands", async (t) => {
     t.is(first.status, 0, first.stderr);
     const { status, stderr } = await stack(DEPLOY, text, {}, `s${at}`);
     t.is(status, 1, keys);
-    t.true(stderr.includes(`the variable V is not set, which would change ${field} of service s${at}_web;`), stderr);
-    t.false(stderr.includes(value), stderr);
+    t.true(
+      oneLine(stderr).includes(`the variable V is not set, which would change ${field} of service s${at}_web;`),
+      stderr,
+    );
+    t.false(oneLine(stderr).includes(value), stderr);
   }
 });
