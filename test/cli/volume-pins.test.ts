@@ -1,4 +1,5 @@
 /** Tests what tsctl says about pinned volumes: in lists, before changes, and while it waits. */
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { status } from "@grpc/grpc-js";
@@ -17,6 +18,7 @@ import type { Invocation } from "../../src/cli/invocation.js";
 import { progressDisplay } from "../../src/cli/service/progress/display.js";
 import type { Terminal } from "../../src/cli/terminal.js";
 import { openConnection } from "../../src/client/open-connection.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { assess } from "../../src/operations/convergence/assess.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 import { HOST1, HOST2, id, taskOf } from "./fixtures.js";
@@ -162,7 +164,7 @@ test("changes of a node say what they strand, and succeed", async (t) => {
   const warnings = async (line: string) => {
     const { status, stderr } = await run(t, `node ${line}`);
     t.is(status, 0, line);
-    return stderr.replaceAll("tsctl: warning: ", "");
+    return oneLine(stderr).replaceAll("tsctl: warning: ", "");
   };
   t.is(await warnings("update --label-add disk=ssd host1"), "");
   t.is(await warnings("update --availability drain host2"), "");
