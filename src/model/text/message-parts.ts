@@ -24,17 +24,19 @@ const ENDS_WITH_COMMAND =
 
 /** A clause may begin with the name of a service, a file or a program, which must keep its case. These are no names. */
 const OPENING_WORDS = new Set(
-  `a add after all allow also an another any as ask at attach because before begin behind both bring
-  build but by change check choose close compare connect containers convert copy correct create data
-  define delete deploy did do download drain each earlier edit either else enable end events every
-  exempt find first fix for free from give here however if in indent inside inspect install instead it
-  its join keep label later leave let list look make meanwhile most mount move name neither new no
-  nobody nodes none not nothing now old on once one only open or other others otherwise outside pass
-  promote publish pull push put quote raise remove rename repair repeat replace restart restore resume
-  return roll rotate run save scale see send separate service services set shorten since so some
-  specify start stop such take task tasks that the their then there these they this those to try two
-  type unless unlike until update upgrade use values visitors wait what when where which while with
-  without write you your`.split(/\s+/),
+  `a about add after all allow also an another answer any as ask at attach because before begin behind
+  both bring build but by change check choose close compare connect containers convert copy correct
+  create data define delete deploy did do download drain each earlier edit either else enable end
+  events every exclude exempt fetch find finish first fix for free from give go here however if in
+  indent inside inspect install instead it its join keep label later leave let list log look make
+  meanwhile more most mount move name neither networks new no nobody node nodes none not nothing now
+  old omit on once one only open or other others otherwise outside pass please promote publish pull
+  push put putting quote raise read recreate redirect reinstall remove rename repair repeat replace
+  replication restart restore resume return review revoke roll rotate run save say scale see send
+  separate service services set shorten since so some specify start stop store such switch take task
+  tasks templates test that the their then there these they this those to try two type unless unlike
+  until update upgrade use values visitors wait what when where whether which while with without write
+  you your`.split(/\s+/),
 );
 
 export function messageParts(message: string): MessageParts {
