@@ -51,7 +51,7 @@ async function database(t: ExecutionContext, cluster: Cluster): Promise<void> {
   t.false(await hasRow());
   t.true(await succeeds("INSERT INTO commits VALUES (42)"));
 
-  const named = /task db\.1 has files in an anonymous volume at \S+\/db\/data, which no backup covers/;
+  const named = /task db\.1 has files in an anonymous volume at \S+\/db\/data; no backup covers/;
   await until("why names the service", async () => named.test(await tsctl(cluster, "why --format json")), WAIT);
   t.regex(await tsctl(cluster, "why db --format json"), named);
   t.regex(await tsctl(cluster, "volume backup db"), /db\.1 has files .* the backup does not cover/);
@@ -93,7 +93,7 @@ async function processTask(t: ExecutionContext, cluster: Cluster): Promise<void>
   await tsctl(cluster, "exec own.1 sh -c", "echo row >/srv/rows");
   const { status, stderr } = await cluster.outcomeMeanwhile(["volume", "backup", "own"]);
   t.not(status, 0);
-  t.regex(stderr, /own\.1 has files in an anonymous volume at \/srv, which a stop of the process would delete/);
+  t.regex(stderr, /own\.1 has files in an anonymous volume at \/srv, which would be deleted when the backup stops/);
   t.is(await tsctl(cluster, "exec own.1 cat /srv/rows"), "row\n");
   await tsctl(cluster, "service rm own");
 }

@@ -8,6 +8,7 @@ import { NodeStatus_State } from "../../src/api/generated/docker/swarmkit/v1/typ
 import { draftService } from "../../src/cli/service/spec/create.js";
 import { readServiceUpdate } from "../../src/cli/service/spec/update.js";
 import { CHANGES } from "../../src/manager/features/monitoring/history/lanes.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { checkChange } from "../../src/operations/volumes/check-service.js";
 import { OLDER_AGENT } from "../load-balancer-labels.js";
 import { database, FROM, LONG, report, TO, WITHOUT_NAMES, WITHOUT_NFTABLES } from "../manager/allow-lists/bed.js";
@@ -66,12 +67,12 @@ const EDITS: readonly (readonly [object, object, Record<string, string> | RegExp
   ],
   [{ allowTo: ["a.example,public"] }, { allowToRm: ["a.example:80"] }, /; did you mean a.example\?$/],
   [{ allowTo: ["10.0.0.1:80,10.0.0.1:443"] }, { allowToRm: ["10.0.0.1"] }, /mean 10.0.0.1:80,10.0.0.1:443\?$/],
-  [{}, { allowToAdd: ["example"] }, /^--allow-to-add: "example" is no full host name/],
-  [{ allowFrom: [""] }, {}, /^--allow-from: it is empty/],
+  [{}, { allowToAdd: ["example"] }, /^--allow-to-add: "example" is not a full host name/],
+  [{ allowFrom: [""] }, {}, /^--allow-from: the list is empty/],
   [
     { label: [`${TO}=nonsense`] },
     { allowToAdd: ["public"] },
-    /^label tswarm.allow-to: "nonsense" is no full host name/,
+    /^label tswarm.allow-to: "nonsense" is not a full host name/,
   ],
 ];
 
@@ -112,7 +113,7 @@ test("a changed list warns of a node that is down", async (t) => {
   const lost = { id: "lost", description: { hostname: "far" }, spec: {}, status: { state: NodeStatus_State.DOWN } };
   await cluster.manager.store.update((tx) => void tx.create("node", Node.fromPartial(lost)));
   const { stderr } = await run("service update --detach db --allow-from-rm 10.0.1.1");
-  t.regex(stderr, /the new tswarm.allow-from does not hold on node far until tswarmd is back there/);
+  t.regex(stderr, /the new tswarm.allow-from is not enforced on node far until tswarmd runs there again/);
 });
 
 test("a port that gets a list warns of the nodes that close it", async (t) => {
@@ -125,7 +126,7 @@ test("a port that gets a list warns of the nodes that close it", async (t) => {
     }
   });
   const closed = async (line: string) =>
-    [...(await run(line)).stderr.matchAll(/allow-from closes (.*) for all clients.* needs (\w+)/g)]
+    [...oneLine((await run(line)).stderr).matchAll(/allow-from closes (.*) even for allowed clients.* needs (\w+)/g)]
       .map(([, where, needed]) => `${where}: ${needed}`)
       .sort();
   const onBoth = (port: string) => [`port ${port} on legacy: nf_tables`, `port ${port} on old: tswarm`];
@@ -165,7 +166,10 @@ test("a list of clients warns of what it does not cover", async (t) => {
   const { run } = await startShop(t);
   const { stderr } = await run(`${CREATE} --allow-from 10.0.0.1 -l tswarm.http.host=db.test -l tswarm.http.port=80`);
   t.regex(stderr, /allow-from has no effect, as the service publishes no port/);
-  t.regex(stderr, /allow-from does not apply to route db.test\/: list its clients in tswarm.http.allow/);
+  t.regex(
+    stderr,
+    /allow-from does not apply to route db.test\/; list the route's clients in the label tswarm\.http\.allow/,
+  );
   t.notRegex((await run("service update --detach db --label-add tswarm.http.allow=10.0.0.1")).stderr, /allow-from/);
 });
 
@@ -248,13 +252,13 @@ test("a write warns of a new name, of a wildcard that ends connections, and of n
   t.notRegex(await stderr(deploy(web("a.example:443"))), /allow-to/);
   const wildcard = await stderr(deploy(web("*.example:443")));
   t.regex(wildcard, /allow-to is widened: .* such as \*.example at port 443/);
-  t.regex(wildcard, /\*.example opens an address only when a task looks it up/);
+  t.regex(wildcard, /\*.example allows an address only after a task has looked it up/);
   const pages = cluster.manager.store.view((read) => CHANGES.pages.all(read));
   t.is(pages.flatMap(({ events }) => events).filter(({ action }) => action === "open").length, 1);
-  t.regex(await stderr(deploy(web("*.example:443", { cap_add: ["NET_ADMIN"] }))), /open no address, .* NET_ADMIN/);
+  t.regex(await stderr(deploy(web("*.example:443", { cap_add: ["NET_ADMIN"] }))), /allow no connections, .* NET_ADMIN/);
   const networks = { back: { ipam: { config: [{ subnet: "10.9.0.0/24" }] } } };
   const onOverlay = web("*.example:443", { dns: ["10.9.0.53"], networks: ["back"] });
-  t.regex(await stderr(deploy(onOverlay, "", { networks })), /open no address, .* on the service's own networks/);
+  t.regex(await stderr(deploy(onOverlay, "", { networks })), /allow no connections, .* on the service's own networks/);
   t.regex(await stderr(`${CREATE} --network shop_back --dns 10.9.0.53 --allow-to a.example`), /own networks/);
   t.is(await stderr("service update --detach db --label-add a=b"), "");
 });

@@ -204,7 +204,10 @@ test("an update gives up after repeated version conflicts", async (t) => {
   });
   const outcome = await tsctl(t.context.peer, "service", "scale", "web=5");
   t.is(outcome.status, 1);
-  t.is(outcome.stderr, "tsctl: service web keeps being changed by other clients: gave up after 10 attempts\n");
+  t.is(
+    outcome.stderr,
+    "tsctl: service web keeps being changed by other clients; the command gave up after 10 attempts\n",
+  );
 });
 
 test("the reason why tasks do not start is shown, and Ctrl-C keeps the service", async (t) => {
@@ -236,7 +239,10 @@ test("an update that the cluster pauses fails", async (t) => {
   }));
   const outcome = await tsctl(peer, "service", "update", "web", "--force");
   t.is(outcome.status, 1);
-  t.is(outcome.stderr, "tsctl: the update of service web is paused: task web.1 failed\n");
+  t.is(
+    outcome.stderr,
+    "tsctl: the update of service web failed and is paused\n  The task web.1 failed.\n\n  To see what is wrong:  tsctl why web\n",
+  );
 });
 
 test("a service that is removed while it is waited for", async (t) => {

@@ -63,7 +63,7 @@ test("events and revisions tell who changed what, and never a variable's value",
   t.like(await run("events", "--since", "1m", "--until", "1h"), { status: 2, stdout: "" });
   const unknown = await run("service", "history", "web", "--revision", "3");
   t.is(unknown.status, 1);
-  t.regex(unknown.stderr, /^tsctl: service web has no revision 3: the history keeps 1, 2$/m);
+  t.regex(unknown.stderr, /^tsctl: service web has no revision 3; the history keeps 1, 2$/m);
 });
 
 test("a rollback to a revision keeps a migration's hold, and restarts no task for a forced update", async (t) => {
@@ -121,7 +121,7 @@ test("a revision whose config or network is gone is refused, also when another h
   t.is(status, 1);
   t.regex(
     stderr,
-    new RegExp(`^tsctl: cannot roll back service web to revision 3: its config site, network ${network} were removed`),
+    new RegExp(`^tsctl: cannot roll back service web to revision 3; its config site, network ${network} were removed`),
   );
   t.is(cluster.service(id)!.spec, spec);
   t.regex((await run("service", "rollback", "-d", "--to", "1", "web")).stderr, /changes the replicas from 0 to 1/);

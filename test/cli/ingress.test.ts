@@ -119,7 +119,7 @@ test("the senders of the PROXY protocol reach the nodes, and outlast a client th
   const previous = { ...(await host.call(IngressService.getIngress, {})).settings!, proxyProtocol: undefined };
   await host.call(IngressService.configure, { settings: { ...previous, skipsUrlTest: true }, previous });
   t.regex((await from("lb.test")).stderr, /PROXY protocol sender "lb.test" is not an address/);
-  t.regex((await from("::/0")).stderr, /would let every client choose its address/);
+  t.regex((await from("::/0")).stderr, /would let every client forge its address/);
   t.deepEqual(await stored(), senders);
   const { stderr } = await from("127.0.0.0/8,172.16.0.0/12");
   t.regex(stderr.replace(/\s+/g, " "), /covers .*host2.* the gateway subnet 172.18.0.0\/16 Tasks there can forge/);
@@ -130,7 +130,7 @@ test("the senders of the PROXY protocol reach the nodes, and outlast a client th
 test("enable keeps what it does not name, waits for the nodes, and is recorded with its author", async (t) => {
   const { nodes, tsctl, output, host } = await twoNodes(t);
   t.is(await output("ingress", "inspect"), "Ingress:  disabled\n");
-  t.like(await tsctl("ingress", "enable"), { status: 2, stdout: "" });
+  t.like(await tsctl("ingress", "enable", "--acme-directory", "https://ca.invalid/dir"), { status: 2, stdout: "" });
   t.regex((await tsctl("ingress", "ca")).stderr, /^tsctl: there is no private CA yet/);
   const roots = join(temporaryDirectory(t), "roots.pem");
   const { certificatePem, keyPem } = selfSignedCertificate(
@@ -232,7 +232,7 @@ test("the DNS provider's secret is checked, stays on the managers, and is kept f
     "--dns-secret",
   ];
   const refusals = {
-    none: /names no secret/,
+    none: /must be the name of an existing secret/,
     key: /not the Global API Key/,
     env: /nothing else/,
     given: /service traefik/,
@@ -257,6 +257,15 @@ test("the DNS provider's secret is checked, stays on the managers, and is kept f
   t.is((await stored()).dns, undefined);
   const wildcard = routed("any", 0, { "tswarm.http.host": "*.shop.test", "tswarm.http.certificate": "acme" });
   await t.throwsAsync(host.call(ControlService.createService, wildcard), { message: /needs DNS-01/ });
+});
+
+test("enable needs no email address, and accepts terms of service only with one", async (t) => {
+  const { tsctl, output } = await twoNodes(t);
+  const without = await tsctl("ingress", "enable");
+  t.like(without, { status: 0, stdout: "HTTPS proxy enabled on host1, host2.\n" });
+  t.regex(without.stderr, /only from the private CA and from secrets/);
+  t.notRegex(without.stderr + (await output("ingress", "inspect")), /terms of service|ACME directory/);
+  t.regex((await tsctl(...ENABLE)).stderr, /^Enabling accepts the terms of service/);
 });
 
 test("enable fails when no node matches, or with the problem of a node that does not serve", async (t) => {
@@ -355,7 +364,7 @@ test("a manager of an earlier release is named as the reason", async (t) => {
   t.teardown(() => peer.stop());
   for (const args of [ENABLE, ["ingress", "ls"]]) {
     const stderr =
-      "tsctl: a manager runs an earlier release of tswarm, which has no HTTPS proxy: upgrade all managers first\n";
+      "tsctl: a manager runs an earlier release of tswarm, which has no HTTPS proxy; upgrade all managers first\n";
     t.like(await tsctlOfPeer(peer, ...args), { status: 1, stderr });
   }
 });

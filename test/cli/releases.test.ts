@@ -68,7 +68,7 @@ test("a release has the commit and changes no service, and no change makes no re
   await deploy({ ...pair(1), web: { image: "web:2" } });
   t.deepEqual([service("worker").spec, service("worker").specVersion], [spec, specVersion]);
   await succeed("service scale -d shop_web=2");
-  t.regex((await deploy({ ...pair(1), web: { image: "web:2" } }, "-d -m again")).stderr, /no release for --message/);
+  t.regex((await deploy({ ...pair(1), web: { image: "web:2" } }, "-d -m again")).stderr, /--message is not recorded/);
   t.deepEqual(await history("{{.Commit}}"), [commit, `${commit}+`]);
   t.regex((await history("{{.Author}}"))[0]!, /^\S+ on host1$/);
 });
@@ -251,6 +251,6 @@ test("a manager without releases is named as the reason", async (t) => {
   for (const command of ["history", "rollback"]) {
     const { status, stderr } = await execute(["-s", peer.socket, "stack", command, "shop"]);
     t.is(status, 1);
-    t.regex(stderr, /^tsctl: .* keeps no releases: upgrade all managers first\n$/);
+    t.regex(stderr, /^tsctl: .* keeps no releases; upgrade all managers first\n$/);
   }
 });

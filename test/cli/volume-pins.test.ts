@@ -1,4 +1,5 @@
 /** Tests what tsctl says about pinned volumes: in lists, before changes, and while it waits. */
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { status } from "@grpc/grpc-js";
@@ -17,6 +18,7 @@ import type { Invocation } from "../../src/cli/invocation.js";
 import { progressDisplay } from "../../src/cli/service/progress/display.js";
 import type { Terminal } from "../../src/cli/terminal.js";
 import { openConnection } from "../../src/client/open-connection.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { assess } from "../../src/operations/convergence/assess.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 import { HOST1, HOST2, id, taskOf } from "./fixtures.js";
@@ -147,7 +149,7 @@ test("doctor lists the volumes and services that need the operator", async (t) =
       "warn: volume gone is missing on node host1",
       "warn: volume lost is on node host4, which was removed",
       "warn: volume rows is on node host2, which is drained",
-      "warn: running an older release, which as the leader ignores pins, schedules, backups, routes and the addresses of ports: host2",
+      "warn: an older tswarm runs on host2; while such a manager is the leader, the cluster ignores pinned volumes, schedules, backups, routes and the addresses of published ports",
       "warn: an update of web runs two tasks on one volume",
     ],
   );
@@ -162,7 +164,7 @@ test("changes of a node say what they strand, and succeed", async (t) => {
   const warnings = async (line: string) => {
     const { status, stderr } = await run(t, `node ${line}`);
     t.is(status, 0, line);
-    return stderr.replaceAll("tsctl: warning: ", "");
+    return oneLine(stderr).replaceAll("tsctl: warning: ", "");
   };
   t.is(await warnings("update --label-add disk=ssd host1"), "");
   t.is(await warnings("update --availability drain host2"), "");
@@ -177,7 +179,7 @@ test("changes of a node say what they strand, and succeed", async (t) => {
   );
   t.regex(
     await warnings("rm --force host1"),
-    /^volume idle .*\nvolume rows .* stays pinned.*\n.*volume release.*\n.*may still be writing data for services db, web: .*\n$/,
+    /^volume idle .*\nvolume rows .* stays pinned.*\n.*volume release.*\n.*may still be writing data for services db, web; .*\n$/,
   );
 });
 
@@ -225,7 +227,7 @@ test("all services of a stack are checked before its first change", async (t) =>
   t.deepEqual(JSON.parse((await run(t, `stack diff -c ${file} s --format json`)).stdout).warnings, [
     "service s_a: it waits",
     "service s_b: it waits",
-    'no node has the external volume typo, so it is created empty: "tsctl volume ls" shows the names',
+    'no node has the external volume typo, so it is created empty; to see which volumes exist, run "tsctl volume ls"',
   ]);
   peer.overrides.set("checkService", ({ spec }: { spec: ServiceSpec }) => {
     if (spec.annotations?.name === "s_b") throw new Refusal(status.FAILED_PRECONDITION, "other options");

@@ -136,7 +136,7 @@ async function checkNames(t: ExecutionContext, cluster: Cluster): Promise<void> 
   const causes = {
     "typo.example.net:80": /web asked for typo.example.net, which tswarm.allow-to does not list/,
     [`${listed}:25`]: /but only at port 80, not for port 25/,
-    [`${STRANGER}:80`]: /No look-up of a listed name has given that address/,
+    [`${STRANGER}:80`]: /no DNS look-up of a listed name has returned that address/,
     [`${cluster.host("host1").address}:5432`]: /--allow-to-add host-gateway:5432 web/,
   };
   const checks = Object.entries(causes).map(async ([to, cause]) => {
@@ -188,7 +188,7 @@ async function check(t: ExecutionContext, cluster: Cluster): Promise<void> {
 
   await cluster.stopDaemon("host2", "SIGKILL");
   const unconfirmed = cluster.outcome(["service", "update", "--allow-from-add", "192.0.2.1", "web"]);
-  t.regex(unconfirmed.stderr, /the new tswarm\.allow-from .* hold on (node )?host2 /);
+  t.regex(unconfirmed.stderr, /the new tswarm\.allow-from .* enforced on (node )?host2 /);
   await cluster.startDaemon("host2");
   await cluster.stopDaemon("host1", "SIGKILL");
   t.deepEqual(answers(cluster, STRANGER), [false, false, false]);

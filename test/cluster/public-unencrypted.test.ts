@@ -16,11 +16,11 @@ kernelTest(
       const ingress = () => cluster.control(["network", "inspect", "ingress"]);
       const setting = () => /Default encryption: +(\w+)/.exec(cluster.control(["cluster", "inspect"]))?.[1];
 
-      const message = /no encryption works between them\. IPsec .*host.*\. WireGuard .*host.* --no-encryption /;
+      const message = /no encryption works between them; IPsec .*host.*; WireGuard .*host.* --no-encryption /;
       await t.throwsAsync(settle({ trialMs: 0 }), { message });
       t.is(setting(), "pending");
       t.regex(ingress(), /Encrypt\w+: +.*(IPsec|WireGuard)/i);
-      t.regex(cluster.outcome(["network", "create", "back"]).stderr, /run "tsctl setup" again/);
+      t.regex(cluster.outcome(["network", "create", "back"]).stderr, /repeat your "tsctl setup" command/);
 
       // A run that was killed while it replaced the ingress network has left none.
       cluster.control(["network", "rm", "ingress"]);

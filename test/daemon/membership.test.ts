@@ -51,7 +51,7 @@ test("a corrupt membership file is rejected in one line with a remedy", (t) => {
     writeFileSync(join(path, "membership.json"), text);
     const error = t.throws(() => readMembership(path), {
       name: "MembershipError",
-      message: /membership\.json .*: restore it from a backup/,
+      message: /membership\.json .*; restore the file from a backup/,
     });
     t.false(error?.message.includes("\n"));
   }
@@ -63,7 +63,7 @@ test("the list of other managers excludes every address of this node", (t) => {
 
 test("a stopped manager with peers needs --force to leave", (t) => {
   t.throws(() => checkLeave(MEMBER), {
-    message: /one of the cluster's 2 managers: .*tsctl leave.*--force/,
+    message: /one of the cluster's 2 managers; .*tsctl leave.*--force/,
   });
   t.notThrows(() => checkLeave({ ...MEMBER, managers: [MEMBER.managers[0]!], joinAddresses: [] }));
   t.notThrows(() => checkLeave({ ...MEMBER, role: "worker" }));

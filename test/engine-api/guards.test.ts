@@ -87,7 +87,7 @@ for (const [keys, what] of [
     t.deepEqual(openings(), [warning]);
     t.is(count(await docker.warnings(await deploy(stack(keys)))), 0);
 
-    t.notRegex(await tsctl(await deploy(stack(keys))), /up to date|goes on without/);
+    t.notRegex(await tsctl(await deploy(stack(keys))), /up to date|keeps running without/);
     t.is(count(await tsctl(await deploy(stack()))), 1, "tsctl needs no label");
     t.deepEqual(openings(), [warning, warning]);
   });
@@ -135,7 +135,7 @@ withDocker("a route has the password of the latest deployment, whichever client 
   // This keeps the first version from the clean-up.
   await tsctl("service create --name keeper --replicas 0 --secret shop_users --no-resolve-image --image app");
   await tsctl(await deploy(site, "bob"));
-  await docker.fails(await deploy(site, "anna"), /routes use shop_users.2, which has replaced secret shop_users/);
+  await docker.fails(await deploy(site, "anna"), /secret shop_users was replaced by shop_users.2, which routes use/);
   admits("bob");
   await docker.docker("service rm keeper");
   await docker.docker("secret rm shop_users");
@@ -186,7 +186,7 @@ withDocker("docker deploys a renamed database only with --prune", async (t) => {
   const db = { image: image.replace("app", "postgres:17"), volumes: ["/srv/db:/var/lib/postgresql/data"] };
   await docker.docker(await deploy({ db }));
   await cluster.untilRunning(service("db").id, 1);
-  await docker.fails(await deploy({ pg: db }), /shop_pg would be a second database server on .* shop_db: add --prune/);
+  await docker.fails(await deploy({ pg: db }), /shop_pg would be a second database server on .* shop_db; add --prune/);
   await docker.docker(`${await deploy({ pg: db })} --prune`);
 });
 
@@ -204,21 +204,21 @@ withDocker(
     const both = { db: { image }, web: { image, depends_on: ["db"] } };
     await deploy(both);
     await run(`up -f ${file} -p shop --resolve-image never --verify 0s`);
-    await docker.fails(`${await deploy({ web: { image } })} --prune`, /has Compose's meaning/);
+    await docker.fails(`${await deploy({ web: { image } })} --prune`, /reads files by Compose's rules/);
     await run("service scale -d shop_web=2");
     for (const line of ["why", "why shop"])
       t.regex(
         await run(line),
-        /lacks shop_db of release 1 .* shop_web depends on it.* tsctl stack rollback --to 1 shop/,
+        /is missing shop_db of release 1 .* shop_web depends on it.* tsctl stack rollback --to 1 shop/,
       );
     await run("stack rollback --to 1 shop --yes --verify 0s");
     t.regex(await run("why shop"), /2 of 2 services ready/);
     await run("stack rm -d shop");
-    t.notRegex(await run("why"), /lacks/);
+    t.notRegex(await run("why"), /is missing/);
 
     await deploy(both);
     await run(`stack deploy -c ${file} --resolve-image never --verify 0s shop`);
     await docker.docker(`${await deploy({ web: { image } })} --prune`);
-    t.notRegex(await run("why shop"), /lacks/);
+    t.notRegex(await run("why shop"), /is missing/);
   },
 );

@@ -34,16 +34,16 @@ const ON_SERVICE = "on the service \\(--label, or deploy.labels in Compose\\)";
 const ON_CONTAINER = "on the container \\(--container-label, or labels outside of deploy in Compose\\)";
 
 const WRONG_NAMES: readonly (readonly [LabelPlace, name: string, "warned" | "refused", ending: string])[] = [
-  ["container", "tswarm.backup.schedule", "warned", `has no effect on a container: set it ${ON_SERVICE}`],
+  ["container", "tswarm.backup.schedule", "warned", `has no effect on a container; set it ${ON_SERVICE}`],
   ["container", "tswarm.pre-start", "warned", ON_SERVICE],
   ["container", "tswarm.schedule", "warned", ON_SERVICE],
-  ["mount", "tswarm.at-most-one", "warned", `has no effect on a mount: set it ${ON_SERVICE}`],
+  ["mount", "tswarm.at-most-one", "warned", `has no effect on a mount; set it ${ON_SERVICE}`],
   ["volume", "tswarm.backup.schedule", "warned", ON_SERVICE],
   ["network", "tswarm.http.host", "warned", ON_SERVICE],
   ["node", "tswarm.placement.strategy", "warned", ON_SERVICE],
   ["service", "com.tswarm.privileged", "warned", ON_CONTAINER],
   ["service", "tswarm.load-balancer", "warned", "set it on the cluster"],
-  ["service", "tswarm.pre_start", "warned", "is unknown: did you mean tswarm.pre-start\\?"],
+  ["service", "tswarm.pre_start", "warned", "is unknown; did you mean tswarm.pre-start\\?"],
   ["service", "tswarm.at-most-once", "warned", "did you mean tswarm.at-most-one\\?"],
   ["service", "com.tswarm.backup.schedule", "warned", "did you mean tswarm.backup.schedule\\?"],
   ["service", "io.tswarm.schedule", "warned", "did you mean tswarm.schedule\\?"],
@@ -56,8 +56,8 @@ const WRONG_NAMES: readonly (readonly [LabelPlace, name: string, "warned" | "ref
   ["container", "tswarm.pre_start", "warned", `did you mean tswarm.pre-start ${ON_SERVICE}\\?`],
   ["container", "tswarm.http.hosts", "warned", `did you mean tswarm.http.host ${ON_SERVICE}\\?`],
   ["mount", "tswarm.volume-scope", "warned", "did you mean tswarm.volume.scope\\?"],
-  ["secret", "tswarm.colour", "warned", "is unknown: use one of those in docs/labels.md"],
-  ["service", "tswarm.a\nb", "warned", "^label tswarm.a\\\\nb is unknown: .*"],
+  ["secret", "tswarm.colour", "warned", "is unknown; use one of those in docs/labels.md"],
+  ["service", "tswarm.a\nb", "warned", "^label tswarm.a\\\\nb is unknown; .*"],
   ["service", "tswarm.http.hosts", "refused", "did you mean tswarm.http.host\\?"],
   ["service", "tswarm.schedule.cron", "refused", "use tswarm.schedule, .*"],
   ["mount", "tswarm.backup.cron", "refused", "use tswarm.backup.schedule, .*"],
@@ -81,7 +81,7 @@ const WRONG_NAMES: readonly (readonly [LabelPlace, name: string, "warned" | "ref
   ["service", "tswarm.rehearsal.alow", "warned", "did you mean tswarm.rehearsal.allow\\?"],
   ["service", "tswarm.restart.policy", "warned", "use one of those in docs/labels.md"],
   ["service", "\u00a0\u00a0tswarm.allow-from", "refused", '^label "\\\\u00a0\\\\u00a0tswarm.allow-from" has .*'],
-  ["service", "tswarm.allow\u2011to", "refused", '^label "tswarm.allow\\\\u2011to" has .*: write tswarm.allow-to'],
+  ["service", "tswarm.allow\u2011to", "refused", '^label "tswarm.allow\\\\u2011to" has .*; write tswarm.allow-to'],
   ["service", "\u{e0020}tswarm.allow-to", "refused", '^label "\\\\udb40\\\\udc20tswarm.*'],
   ["service", "-\u00a0tswarm.allow-to", "refused", "write tswarm.allow-to"],
   ["service", "“tswarm.http.routes.api.allow", "refused", "write tswarm.http.routes.api.allow"],
@@ -153,7 +153,7 @@ test("a label is checked by its declaration alone", (t) => {
   t.deepEqual(textsOf("service", "tswarm.colour", "red"), []);
   t.deepEqual(textsOf("service", "tswarm.colour", "pink"), ['label tswarm.colour: "pink" is not red, green or blue']);
   t.deepEqual(textsOf("service", "tswarm.color", "red"), [
-    "label tswarm.color is unknown: did you mean tswarm.colour?",
+    "label tswarm.color is unknown; did you mean tswarm.colour?",
   ]);
 });
 
@@ -195,7 +195,7 @@ const NETMASKS: readonly (readonly [name: string, list: string, prefix: string |
 for (const [name, list, prefix] of NETMASKS) {
   test(`${name}=${list} ${prefix ? `is refused in favour of ${prefix}` : "has no netmask"}`, (t) => {
     const labels: readonly PlacedLabel[] = [["service", `tswarm.${name}`, list]];
-    const advice = clientRefusals(labels).map((text) => text.split(": write ")[1]);
+    const advice = clientRefusals(labels).map((text) => text.split("; write ")[1]);
     t.deepEqual(advice, prefix ? [prefix] : []);
     t.deepEqual(labelFaults(labels, [], LABELS), labelFaults(labels));
     t.deepEqual(labelFaults(labels, labels, LABELS), []);

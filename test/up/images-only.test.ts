@@ -3,6 +3,7 @@ import { chmodSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { systemClock } from "../../src/async/clock.js";
+import { oneLine } from "../../src/model/text/message-parts.js";
 import { containerOf } from "../../src/model/workload.js";
 import { expectStatus } from "../cli/run.js";
 import { WITHOUT_HEARTBEATS } from "../manager/manager-group.js";
@@ -68,12 +69,15 @@ test("a pipeline changes the images, and leaves nothing for the next up", async 
 test("what is more than a change of images is refused, with what to do", async (t) => {
   const { folder, write, admin, pipeline, images } = await start(t);
   write({ "compose.yaml": composeFile("2", "cache: { image: cache }") });
-  t.regex(await pipeline("--images-only", 1), /shop_cache does not exist.*deploy once without it, with full access/);
+  t.regex(
+    await pipeline("--images-only", 1),
+    /shop_cache does not exist.*deploy once without that flag, from a login with full access/,
+  );
   t.regex(await pipeline("--images-only --follow data", 2), /--follow: cannot be combined with --images-only/);
   t.regex(await pipeline("--images-only --remove-orphans", 2), /--remove-orphans: cannot be combined/);
   t.regex(await pipeline("--images-only -p other", 1), /the stack other is not deployed, or this certificate does not/);
   write({ "compose.yaml": composeFile("$TAG") });
-  t.regex(await pipeline("--images-only", 2), /needs the variable TAG: set it, since neither the environment nor/);
+  t.regex(await pipeline("--images-only", 2), /needs the variable TAG, but neither the environment nor/);
   write({ ...PRIVATE, "compose.yaml": composeFile("2").replace("PASSWORD=", "OTHER=") });
   t.regex(await pipeline("", 1), /--images-only/);
   write({ "compose.yaml": composeFile("2") });
@@ -82,7 +86,7 @@ test("what is more than a change of images is refused, with what to do", async (
 
   write({ "swarm.yaml": "services: { web: { image: web:1 } }" });
   await admin(`stack deploy -d --resolve-image never -c ${folder}/swarm.yaml old`);
-  t.regex(await admin(`up --images-only -p old -f ${folder}/swarm.yaml`, 1), /has Swarm's meaning/);
+  t.regex(await admin(`up --images-only -p old -f ${folder}/swarm.yaml`, 1), /reads files by Swarm's rules/);
 });
 
 test("a build or an image does not fall back to the default of a variable that was set", async (t) => {
@@ -93,9 +97,9 @@ test("a build or an image does not fall back to the default of a variable that w
   const args = `{ API: "\${API:-local}", NEVER: "\${NEVER:-1}" }`;
   write({ ".env": "PASSWORD=secret\nTAG=2", "compose.yaml": file(`build: { context: ., args: ${args} }`) });
   const refusal =
-    "tsctl: nothing was changed: the variable API is no longer set, which would change the build of service shop_web: set it in .env or in the environment, or add --accept-defaults\n";
-  t.is(await admin(up, 1), refusal);
-  t.is(await pipeline("--images-only", 1), refusal);
+    "tsctl: nothing was changed: the variable API is no longer set, which would change the build of service shop_web; set the variable in .env or in the environment, or add --accept-defaults";
+  t.is(oneLine(await admin(up, 1)), `${refusal}; to store API in the cluster, run "tsctl env set -p shop API"\n`);
+  t.is(oneLine(await pipeline("--images-only", 1)), `${refusal}\n`);
   await pipeline("--images-only --dry-run", 0, { API: "prod" });
   await pipeline("--images-only --dry-run --accept-defaults");
   await pipeline("--images-only db");
@@ -206,7 +210,7 @@ test("a checkout without the private files finds each edit, and nothing else", a
   const named = async (file: string) => {
     write({ "compose.yaml": file });
     const output = await pipeline("--images-only --dry-run");
-    return [...output.matchAll(/warning: (?:--images-only does not apply |(?=the other))(.*)/g)].map(
+    return [...output.matchAll(/warning: (?:--images-only does not apply |(?=the settings other))(.*)/g)].map(
       ([, text]) => text,
     );
   };
@@ -214,6 +218,6 @@ test("a checkout without the private files finds each edit, and nothing else", a
   for (const [before, after, text] of EDITS) t.deepEqual(await named(RICH.replace(before, after)), [text]);
   t.regex(
     (await named(RICH.replace("command: migrate", "init: perhaps")))[0]!,
-    /^the other settings were not compared.*init/,
+    /^the settings other than images were not compared.*init/,
   );
 });

@@ -10,7 +10,7 @@ import { searchProject } from "../up/project-flags.js";
 export const STORING = "storing a project's variables";
 
 export function addProjectFlag(command: Command): Command {
-  return command.option("-p, --project-name <name>", "Name of the project (default: that of this folder)");
+  return command.option("-p, --project-name <name>", "Name of the project (default: the project in this folder)");
 }
 
 /** @throws UsageError */
@@ -19,7 +19,7 @@ export async function projectName(invocation: Invocation): Promise<string> {
     new FlagReader(invocation.flags).value("--project-name", checkProjectName) ??
     (await searchProject(invocation))?.name;
   if (name !== undefined) return name;
-  throw new UsageError("there is no Compose file in this folder or above it: name the project with --project-name");
+  throw new UsageError("there is no Compose file in this folder or above it; name the project with --project-name");
 }
 
 /** Returns the arguments with which a suggested command means the same project. */

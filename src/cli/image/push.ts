@@ -33,7 +33,7 @@ const pushImages: Action = async (invocation) => {
 
 function parsePlatform(text: string, flag: string): string {
   const platform = readPlatform(text);
-  if (!platform) throw new UsageError(`${flag}: "${text}" is not a platform: use OS/ARCHITECTURE such as linux/amd64`);
+  if (!platform) throw new UsageError(`${flag}: "${text}" is not a platform; use OS/ARCHITECTURE such as linux/amd64`);
   return dockerPlatform(platform);
 }
 
@@ -41,7 +41,7 @@ function parsePlatform(text: string, flag: string): string {
 export const IMAGE_PUSH_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--platform <platform>", "Platform to take from an image that has several (default: that of the nodes)")
+      .option("--platform <platform>", "Platform to push from a multi-platform image (default: the nodes' platform)")
       .option("-q, --quiet", "Suppress progress output");
   },
   helpText: `

@@ -1,4 +1,5 @@
 /** Implements `tsctl migrate host` and `tsctl migrate back`. */
+
 import { dirname, join } from "node:path";
 import type { Command } from "commander";
 import { HostByHost } from "../../migrate/move/host-by-host.js";
@@ -15,6 +16,7 @@ import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
+import { printWarnings } from "../render/warnings.js";
 import { dockerSocket, requireThisNode } from "../settings.js";
 import { NO_DAEMON, thisHost } from "./context.js";
 import { clientLines, type DockerClients, dockerClients } from "./docker-clients.js";
@@ -26,7 +28,7 @@ import { StepDisplay } from "./step-display.js";
 export const MIGRATE_HOST_COMMAND: CommandDefinition = {
   configure(command) {
     addFlags(command);
-    command.option("--allow-open-ports", "Move although ports would open that this host's firewall closes today");
+    command.option("--allow-open-ports", "Migrate even if that opens ports which this host's firewall blocks now");
   },
   run: (invocation) => move(invocation, "tswarm"),
 };
@@ -34,7 +36,10 @@ export const MIGRATE_HOST_COMMAND: CommandDefinition = {
 export const MIGRATE_BACK_COMMAND: CommandDefinition = {
   configure(command) {
     addFlags(command);
-    command.option("--discard-changes", "Return the only host to Docker's saved state, and lose the changes since");
+    command.option(
+      "--discard-changes",
+      "In a cluster of one host, restore Docker's saved state, and lose all changes since the migration",
+    );
   },
   run: (invocation) => move(invocation, "docker"),
 };
@@ -44,7 +49,7 @@ function addFlags(command: Command): void {
     .option("-y, --yes", "Do not prompt for confirmation")
     .option(
       "--token-file <path>",
-      "Read the manager join token, which a worker needs, from a file, or - for standard input",
+      "File with the manager join token, or - for standard input; needed when this host is a worker",
     );
 }
 
@@ -61,7 +66,7 @@ async function move(invocation: Invocation, goal: Side): Promise<number | undefi
   const hostByHost = new HostByHost({ nodeId, daemon, folder, secretFolder, askForToken });
   if (!host.record && host.side === goal) {
     const warnings = await hostByHost.removeLeftovers(host);
-    return report(invocation, { goal, nodeId }, `This host is ${SIDE_NAMES[goal]}'s node already.`, {
+    return report(invocation, { goal, nodeId }, `This host already runs ${SIDE_NAMES[goal]}.`, {
       missing: [],
       leftovers: [],
       warnings,
@@ -98,7 +103,7 @@ async function move(invocation: Invocation, goal: Side): Promise<number | undefi
 
 function withAdvice(error: unknown, goal: Side): unknown {
   if (!(error instanceof ClientError)) return error;
-  const advice = `run "${commandFor(goal)}" to continue, or "${commandFor(otherSide(goal))}" to reverse the move`;
+  const advice = `to continue the move, run "${commandFor(goal)}"; to reverse the move, run "${commandFor(otherSide(goal))}"`;
   return new CommandError(`${error.message}; ${advice}`, error instanceof CommandError ? error.exitCode : undefined);
 }
 
@@ -118,9 +123,9 @@ async function lockedHost(
 
 function arrival({ goal, isOnlyHost }: MigrationRecord, folder: MigrationFolder): string {
   const done = `This host is ${SIDE_NAMES[goal]}'s node now.`;
-  if (!isOnlyHost) return `${done} "tsctl migrate status" on a manager shows all hosts.`;
+  if (!isOnlyHost) return `${done} To see all hosts, run "tsctl migrate status" on a manager.`;
   if (goal === "docker") return done;
-  return `${done} Docker's state, with its secrets, is kept in ${folder.path} for "tsctl migrate back"; remove that folder once you stay.`;
+  return `${done} Docker's state, with its secrets, is kept in ${folder.path} for "tsctl migrate back". Remove that folder when you have decided to keep tswarm.`;
 }
 
 function report(
@@ -132,7 +137,7 @@ function report(
   clients?: DockerClients,
 ): undefined {
   const { terminal, settings } = invocation;
-  for (const line of warnings) terminal.writeError(`warning: ${line}\n`);
+  printWarnings(terminal, warnings);
   const width = proseWidth(terminal.columns());
   const parts = [indented("", text, width), clientLines(clients, goal, width)].filter((lines) => lines.length > 0);
   if (settings.format === "json") {
@@ -142,6 +147,6 @@ function report(
   }
   if (missing.length === 0) return undefined;
   throw new CommandError(
-    `these services have fewer tasks than before: ${missing.join(", ")}; "${commandFor(otherSide(goal))}" returns the host`,
+    `these services have fewer tasks than before: ${missing.join(", ")}; to reverse the move of this host, run "${commandFor(otherSide(goal))}"`,
   );
 }

@@ -12,7 +12,8 @@ import { counted } from "../../model/text/format.js";
 import type { Architecture } from "../../packages/version.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { readContexts } from "../context/contexts.js";
-import { checkContextName, saveNodeHosts, saveSshContext } from "../context/save.js";
+import { IDENTITY_FLAG, IDENTITY_HELP, readIdentityFiles, withIdentityFiles } from "../context/identity-files.js";
+import { checkContextName, checkContextsWritable, saveNodeHosts, saveSshContext } from "../context/save.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import { readHosts, targetFlag } from "../hosts/arguments.js";
@@ -41,6 +42,7 @@ type Request = ReturnType<typeof readRequest>;
 
 const setup: Action = async (invocation) => {
   const request = readRequest(invocation);
+  if (!request.isDryRun) checkContextsWritable(invocation.terminal.env);
   const attempts = await logInAll(invocation.terminal, request.hosts);
   const logins = attempts.filter((one): one is RootLogin => !(one instanceof SshError));
   try {
@@ -132,13 +134,15 @@ async function planAndApply(
       await applying.finally(() => {
         if (!former || readContexts(terminal.env).current !== context.name) return;
         printWarnings(terminal, [
-          `the current context is now ${context.name}: "tsctl context use ${former}" switches back`,
+          `the current context is now ${context.name}; to switch back, run "tsctl context use ${former}"`,
         ]);
       });
       const overriding = ["TSWARM_HOST", "SWARM_SOCKET", "TSWARM_CONTEXT"].filter((name) => terminal.env[name]);
       printWarnings(
         terminal,
-        overriding.map((name) => `${name} takes precedence over the current context: unset it`),
+        overriding.map(
+          (name) => `${name} takes precedence over the current context; to use the new cluster, unset ${name}`,
+        ),
       );
     }
     if (settings.format === "json") {
@@ -160,13 +164,16 @@ function readRequest({ args, flags: values, typed, terminal }: Invocation) {
   const flags = new FlagReader(values);
   const target = targetFlag(typed);
   if (target)
-    throw new UsageError(`${target}: the first host says which cluster is meant, and --name names the context`);
+    throw new UsageError(
+      `${target} cannot be used with setup; the first host says which cluster is meant; to name the context, use --name`,
+    );
   if (args.length > MAX_HOSTS)
     throw new UsageError(`name at most ${MAX_HOSTS} hosts, and add the others in a further run`);
-  const hosts = readHosts(args);
+  const identityFiles = readIdentityFiles(flags);
+  const contexts = Object.values(readContexts(terminal.env).contexts);
+  const hosts = readHosts(args).map((host) => withIdentityFiles(host, contexts, identityFiles));
   const name = flags.value("--name", nonEmpty);
   if (name !== undefined) checkContextName(name);
-  readContexts(terminal.env);
   return {
     hosts,
     name,
@@ -178,7 +185,7 @@ function readRequest({ args, flags: values, typed, terminal }: Invocation) {
       const count = parseWhole(text, flag, 1, MAX_MANAGERS);
       if (count % 2 === 1) return count;
       throw new UsageError(
-        `${flag}: choose an odd number; ${count} managers survive no more failures than ${count - 1}`,
+        `${flag}: choose an odd number; a cluster with ${count} managers survives no more failures than one with ${count - 1}`,
       );
     }),
     advertise: flags.values("--advertise-addr", (text, flag) => {
@@ -202,22 +209,29 @@ export const SETUP_COMMAND: CommandDefinition = {
   configure(command) {
     command
       .option("--email <address>", "Enable the HTTPS proxy, with this contact for its ACME account")
+      .option(IDENTITY_FLAG, IDENTITY_HELP, repeated)
       .option("--managers <number>", "Number of managers (default: 3, or 1 with fewer than three hosts)")
       .option(
         "--advertise-addr <network>",
-        "Interface, subnet or address by which the hosts reach each other, or HOST=ADDRESS for a host behind 1:1 NAT (repeatable; default: a private network that all share)",
+        "Interface, subnet or address by which the hosts reach each other, or HOST=ADDRESS for a host behind 1:1 NAT (repeatable; default: a private network that all hosts share)",
         repeated,
       )
       .option("--gateway-subnet <cidr>", "Subnet of the bridge tswarm0 on each new host (default: an unused one)")
-      .option("--no-encryption", "Do not encrypt the networks of a new cluster on public addresses")
+      .option(
+        "--no-encryption",
+        "Do not encrypt a new cluster's networks, even if its hosts connect over public addresses",
+      )
       .option("--load-balancer <driver>", "Load balancer of a new cluster (ipvs, nftables, auto; default: auto)")
       .option("--name <name>", "Name of the context (default: the first host's name)")
-      .option("--package <path>", "Package to install, or a folder of packages (default: that of this tsctl)")
+      .option(
+        "--package <path>",
+        "Package to install, or a folder of packages (default: the package of this tsctl's version)",
+      )
       .option("--dry-run", "Check the hosts and show the plan, but change nothing")
       .option("-y, --yes", "Do not ask before changing the hosts");
   },
   helpText: `
-HOST is [USER@]HOST[:PORT], as ssh knows it. USER is root, or may use sudo.
+HOST is [USER@]HOST[:PORT], as for ssh. USER must be root, or be allowed to use sudo.
 To add hosts to a cluster, name one of its managers first.
 
 Examples:

@@ -22,13 +22,14 @@ import type { Action, Invocation } from "../invocation.js";
 import { warnOfDeployment } from "../member-warnings.js";
 import { printWarnings } from "../render/warnings.js";
 import { addWaitFlags } from "../service/progress/wait.js";
+import { markAnswers } from "../short-help.js";
 import { watchLeftFiles } from "../up/left-files.js";
 import { reportAddresses } from "./addresses/report.js";
 import { composeWarnings } from "./compose-warnings.js";
 import { StackDisplay } from "./display.js";
 import { ENDING_HOLDS, NO_UNDO, refuseHeldImages, settleHolds } from "./holds.js";
 import { addStackFileFlags, addStackImageFlags, type LoadedStack, planStack, readResolve, readStack } from "./load.js";
-import { driftLines, pauseLines, rightsLines, upToDateText } from "./plan-text.js";
+import { driftLines, pauseLines, planSummary, rightsLines, upToDateText } from "./plan-text.js";
 import { addMessageFlag, originOf, type ReleaseSource, readSource } from "./release-origin.js";
 import { carryOut, type DeploymentOutcome, leftoversText, readSettings, withCurrentPlan } from "./run-deployment.js";
 import { watchWarnings } from "./strict.js";
@@ -107,7 +108,7 @@ export async function deployLoaded(
   const built = builds
     ? await (await import("./build.js")).buildStack(invocation, connection, stack, given.terminal)
     : undefined;
-  const display = new StackDisplay(invocation, flags.isSet("--quiet"));
+  const display = new StackDisplay(invocation, flags.isSet("--quiet"), given.terminal);
   const [prunes, isImagesOnly] = [flags.isSet("--prune"), flags.isSet("--images-only")];
   const own = {
     ...settings,
@@ -138,6 +139,9 @@ export async function deployLoaded(
     const wasHeld = endOtherHolds !== undefined;
     const rollsBack = settings.rollsBack === true && !wasHeld;
     if (settings.rollsBack && wasHeld) display.tell(NO_UNDO);
+    // Without a wait, the list of changes follows at once.
+    const planned = settings.detach ? undefined : planSummary(plan, prunes);
+    if (planned) display.tell(planned);
     await prepare(connection, plan, display, rollsBack);
     await endOtherHolds?.();
     const origin = originOf(plan, source, built !== undefined);
@@ -162,10 +166,10 @@ export async function deployLoaded(
     });
     if (outcome !== ExitCode.success) return outcome;
     const lost = await schemaLossWarnings(connection, plan.stack);
-    display.conclude(summary(plan.stack, display, deployment.detach, isImagesOnly, lost.length > 0));
     // --strict does not count this: the schema migration may concern other data, or may have been repeated by hand.
     printWarnings(given.terminal, lost);
     printWarnings(given.terminal, await leftFiles());
+    display.conclude(summary(plan.stack, display, deployment.detach, isImagesOnly, lost.length > 0));
     await reportAddresses(given, connection, plan.stack, beganMs);
     checkStrict("the stack was deployed");
     return outcome;
@@ -178,7 +182,10 @@ export const STACK_DEPLOY_COMMAND: CommandDefinition = {
     addStackFileFlags(command);
     addStackImageFlags(command, "deploy");
     command
-      .option("--build", "Build the services that have build: with your Docker, and push their images to the cluster")
+      .option(
+        "--build",
+        "Build each service that has a build: section, using your Docker, and push the images to the cluster",
+      )
       .option("--prune", "Remove services, networks, secrets and configs that are no longer in the files")
       .option("--no-wait-order", "Ignore depends_on and start all services at once, as docker does");
     addDeploymentFlags(command);
@@ -200,10 +207,14 @@ For a project that runs with "docker compose up", use "tsctl up".`,
 export function addDeploymentFlags(command: Command): void {
   command
     .option("--keep-images", "Copy the images from their registries into the cluster, so that nodes need no login")
-    .option("--strict", "Fail on any warning, and change nothing if it is known beforehand")
+    .option("--strict", "Treat warnings as errors; a warning before the rollout prevents all changes")
     .option("--rollback-on-failure", "Roll back the whole stack if the release fails")
-    .option(OVERRIDES_FLAG, "Let services switch to the settings that 0.5.0 lost when it merged files")
-    .option("--allow-privileges", "Allow an existing stack to add privileged, devices, gpus or a looser security_opt");
+    .option(OVERRIDES_FLAG, "Apply the settings of override files that version 0.5.0 ignored by mistake")
+    .option(
+      "--allow-privileges",
+      "Allow the services of an existing stack to gain the keys privileged, devices or gpus, or a less strict security_opt",
+    );
+  markAnswers(command, OVERRIDES_FLAG, "--allow-privileges");
   addMessageFlag(command);
   addBudgetFlag(command);
 }
@@ -213,7 +224,7 @@ function refusePrivileges(rights: readonly NewRight[]): void {
   const texts = rightsTexts(rights.filter(({ isPrivilege }) => isPrivilege));
   if (texts.length === 0) return;
   throw new CommandError(
-    `nothing was changed: ${texts.join("; ")}; to grant that, add --allow-privileges, or remove these keys, which docker and earlier releases ignore`,
+    `nothing was changed: ${texts.join("; ")}; to grant that, add --allow-privileges; otherwise remove these keys, which docker and earlier versions of tsctl ignore`,
   );
 }
 

@@ -32,10 +32,10 @@ const showHistory: Action = async (invocation) => {
     columns: [
       { title: "RELEASE", value: ({ number }) => String(number) },
       { title: "CREATED", value: ({ time }) => timeAgo(time, nowMs) },
-      { title: "AUTHOR", value: ({ author }) => authorText(author) || "-" },
-      { title: "COMMIT", value: (release) => commitText(release) || "-" },
+      { title: "AUTHOR", priority: "medium", value: ({ author }) => authorText(author) || "-" },
+      { title: "COMMIT", priority: "high", value: (release) => commitText(release) || "-" },
       { title: "STATE", value: stateText },
-      { title: "MESSAGE", value: messageText },
+      { title: "MESSAGE", holds: "sentence", value: messageText },
     ],
     fields: { CreatedAt: ({ time }) => timestampText(time) },
     json: (release) => releaseJson(release, obstacles[release.number]),
@@ -43,7 +43,7 @@ const showHistory: Action = async (invocation) => {
   const kept = keptReleases(releases);
   const remarks = [
     ...(releases.length === 0
-      ? ['no release yet: the next "tsctl stack deploy" that changes a service makes one']
+      ? ['no release yet: the next "tsctl stack deploy" that changes a service records a release']
       : []),
     ...(releases.find(isGood) !== kept[0] ? [`releases before ${kept[0]!.number} cannot be restored any more`] : []),
     ...kept.flatMap((release) => remarksOn(release, obstacles[release.number])),
@@ -56,7 +56,7 @@ export const STACK_HISTORY_COMMAND: CommandDefinition = {
   configure(command) {
     withTemplates(command)
       .option("-q, --quiet", "Only display release numbers")
-      .option("--no-trunc", "Do not truncate output");
+      .option("--no-trunc", "Show all columns, and do not shorten values");
   },
   helpText: `
 A + after a commit means that the working tree had changes. A release with the state "found" was not deployed by "tsctl up" or "tsctl stack deploy": it records what was running after other changes, such as "tsctl service update".
@@ -73,7 +73,7 @@ function remarksOn(release: Release, obstacle: string | undefined): readonly str
     lostVolumes.length > 0 && `has lost its data: volume ${lostVolumes.join(", ")} was removed`,
     doubt === Doubt.BROKEN && "did not converge",
     origin?.filesCommit &&
-      `was deployed from commit ${origin.filesCommit.slice(0, SHORT_COMMIT)} without --build, and has earlier images`,
+      `was deployed from commit ${origin.filesCommit.slice(0, SHORT_COMMIT)} without --build, so its images are older than that commit`,
     ...(origin?.unapplied ?? []).map((one) => `has changed only images, and did not apply ${unappliedText(one)}`),
   ].flatMap((text) => (text ? `release ${number} ${text}` : []));
 }

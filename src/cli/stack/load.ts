@@ -114,7 +114,7 @@ export function addStackFileFlags(command: Command): Command {
       "Path to a Compose file, or - for standard input; later files override earlier ones (repeatable)",
       repeated,
     )
-    .option("--env-file <path>", "File of variables for interpolation (default: .env) (repeatable)", repeated)
+    .option("--env-file <path>", "File of variables for interpolation (repeatable; default: .env)", repeated)
     .option("--profile <profile>", "Enable a profile, or * for all (repeatable)", repeated);
 }
 
@@ -125,7 +125,7 @@ export async function readRequest({ terminal, args, ...invocation }: Invocation)
   const files = flags
     .values("--compose-file", nonEmpty)
     .flatMap((text) => text.split(",").filter((file) => file !== ""));
-  if (files.length === 0) throw new UsageError("--compose-file: a Compose file is required: -c compose.yaml");
+  if (files.length === 0) throw new UsageError("--compose-file: a Compose file is required, as in -c compose.yaml");
   const envFile = flags.values("--env-file", nonEmpty);
   const profiles = flags.values("--profile", nonEmpty);
   const readFile = await filesWithInput(files, "--compose-file", terminal);
@@ -158,7 +158,7 @@ export function addStackImageFlags(command: Command, of: "deploy" | "diff"): voi
   command.option("--resolve-image <when>", "Resolve image digests: always, changed or never (default: always)");
   command.option(
     APPLY_FLAG,
-    "Let existing services gain keys that were ignored so far, such as shm_size and network_mode",
+    "Apply Compose keys that earlier deployments ignored, such as shm_size and network_mode, to existing services",
   );
   if (of === "deploy") command.option("--with-registry-auth", "Send registry credentials to the nodes");
 }
@@ -262,7 +262,9 @@ async function withKeptImages(
   const notes = images.flatMap(({ service, text, copy }) => {
     if (copy && ((copies && service.resolve) || resolve) !== "always") return [];
     if (copies) return `would copy ${text} to the cluster, and deploy it if it differs`;
-    return copy ? `${text} stays the cluster's copy: --keep-images copies it again` : [];
+    return copy
+      ? `${text} is taken from the cluster's copy, not from its registry; add --keep-images to copy it again`
+      : [];
   });
   const kept = images.filter(({ copy }) => copy);
   return { ...withCopies(own, kept), notes: [...own.notes, ...new Set(notes)] };

@@ -7,7 +7,7 @@ export const CONFIG_COMMAND: CommandDefinition = {
   configure(command) {
     addServicesFlags(command)
       .option("-q, --quiet", "Only check the files, and print nothing")
-      .option("-o, --output <file>", "Write to a file, which only you can read if it is new")
+      .option("-o, --output <file>", "Write to a file; a new file is readable only by you")
       .option("--services", "Print the names of the services")
       .option("--images", "Print the names of the images")
       .option("--volumes", "Print the names of the volumes")
@@ -16,7 +16,7 @@ export const CONFIG_COMMAND: CommandDefinition = {
       .hook("preSubcommand", (self, subcommand) => {
         const own = self.options.filter(({ long }) => !GLOBAL_FLAGS.some((one) => one.long === long));
         const given = own.find((one) => self.getOptionValueSource(one.attributeName()) === "cli");
-        if (given) self.error(`${given.long}: put the flags of ${subcommand.name()} behind it`);
+        if (given) self.error(`${given.long}: put this flag after the word ${subcommand.name()}`);
       });
   },
   run: async (invocation) => (await import("./config.js")).showConfig(invocation),

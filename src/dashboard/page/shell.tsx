@@ -6,6 +6,7 @@ import { signOut } from "./api.js";
 import { Icon, type IconName, Logo } from "./components/icon.js";
 import { Card, Empty, Notice, PageHeader } from "./components/layout.js";
 import { Link } from "./components/link.js";
+import { Message } from "./components/message.js";
 import { StatusIcon } from "./components/status.js";
 import { Ago } from "./components/time.js";
 import { capital, counted } from "./format.js";
@@ -47,14 +48,15 @@ export function Shell({ onSignedOut }: { onSignedOut(reason: string, hadSession:
         </a>
         <Navigation view={route.view ?? "overview"} />
         <Account
-          onSignedOut={() => onSignedOut("you have signed out: to come back, open a new link or enter a token", true)}
+          onSignedOut={() => onSignedOut("you have signed out; to come back, open a new link or enter a token", true)}
         />
       </header>
       <main ref={main} tabIndex={-1} class={live.stale ? "content is-stale" : "content"}>
         {live.stale && (
           <div class="stale">
             <Notice tone="warning">
-              <strong>This data may be out of date.</strong> {capital(live.stale)}.{" "}
+              <strong>This data may be out of date.</strong>
+              <Message text={live.stale} />
               {live.liveAtMs !== undefined && (
                 <span aria-hidden="true">
                   Last updated <Ago ms={live.liveAtMs} />.

@@ -4,14 +4,15 @@ import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.j
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { isJob } from "../../model/service-spec.js";
 import { mayFinish } from "../../model/stacks/runs-once.js";
+import { describeUpdateFailure } from "../../model/status/update-wording.js";
 import { isUpdating } from "../../model/updates/last-converged.js";
 import { atMostOneSetting, namesVolumes } from "../../model/volumes/volume-use.js";
 import type { Connection } from "../connection.js";
 import { ClientError } from "../failure.js";
-import { listNodes, listTasks, nodeName, serviceName } from "../objects.js";
+import { listNodes, listTasks, nodeName, serviceName, taskName } from "../objects.js";
 import { withFailover } from "../patient-connection.js";
 import { type PollOptions, poll } from "../poll.js";
-import { assess, surplusText } from "./assess.js";
+import { assess, endedUpdate, surplusText } from "./assess.js";
 import { progressOf } from "./assess-completed.js";
 import { FailedAttempts } from "./failed-attempts.js";
 import { RouteCheckWait } from "./route-check-wait.js";
@@ -34,6 +35,8 @@ export interface ConvergenceOptions extends PollOptions {
   /** Receives the names of nodes by their ids, before the progress in which they are needed. */
   readonly nodeNames?: Map<string, string>;
   onProgress?(progress: Progress): void;
+  /** Gets each state of the service, also the one that ends the wait with a failure. */
+  onView?(seen: ServiceView): void;
 }
 
 /**
@@ -44,7 +47,7 @@ export interface ConvergenceOptions extends PollOptions {
 export async function untilConverged(
   connection: Connection,
   awaited: AwaitedService,
-  { verifyMs, nodeNames = new Map(), onProgress, ...polling }: ConvergenceOptions,
+  { verifyMs, nodeNames = new Map(), onProgress, onView, ...polling }: ConvergenceOptions,
 ): Promise<Progress | undefined> {
   let convergedAtMs: number | undefined;
   const leftMs = () =>
@@ -54,11 +57,12 @@ export async function untilConverged(
   const checks = new RouteCheckWait();
   const attempt = async () => {
     const seen = await view(withFailover(connection, polling), awaited, nodeNames);
+    onView?.(seen);
     const progress = mayFinish(seen.service.spec) ? progressOf(seen) : assess(seen);
     // A task may fail and be replaced between two polls.
     if (attempts.note(seen)) convergedAtMs = undefined;
     const failure =
-      progress.failure ??
+      (progress.failure && (endedUpdateText(seen) ?? progress.failure)) ??
       repeatedFailure(seen, attempts) ??
       stops.failure(seen, polling.now()) ??
       checks.failure(seen, polling.now());
@@ -73,6 +77,16 @@ export async function untilConverged(
     return leftMs() <= 0 ? progress : undefined;
   };
   return poll(polling, attempt, leftMs);
+}
+
+/** Says how the cluster has given up an update. The failure of a progress has the words that a leader stores. */
+function endedUpdateText(seen: ServiceView): string | undefined {
+  const ended = isJob(seen.service.spec) ? undefined : endedUpdate(seen);
+  const taskId = (id: string): string => {
+    const task = seen.tasks.find((one) => one.id === id);
+    return task ? taskName(task) : id;
+  };
+  return ended && describeUpdateFailure(ended, { taskId });
 }
 
 /** Says why a service keeps failing. While an update is in progress, its failure action decides instead. */

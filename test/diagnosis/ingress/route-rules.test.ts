@@ -72,14 +72,14 @@ test("a login service without tasks is a problem of the routes that ask it", (t)
   const objects = serving([WEB, login], { rules: { admin: { forwardAuth: { serviceId: login.id } } } });
   t.true(
     lines(objects).includes(
-      `error web | nobody is let in to ${SHOP}/admin | its login service sso has no active task | tsctl why sso`,
+      `error web | nobody can log in to ${SHOP}/admin | its login service sso has no active task | tsctl why sso`,
     ),
   );
   t.true(statuses(objects).includes(`${SHOP}/admin No login service`));
 });
 
 test("a proxy that is too old for a route is to be upgraded", (t) => {
-  const problem = `the node runs an earlier release of tswarm, which answers 503 for ${SHOP}/admin: upgrade it`;
+  const problem = `the node runs an earlier release of tswarm, which answers 503 for ${SHOP}/admin; upgrade the node`;
   const { problems } = ofHost(serving([WEB], { proxies: [{ nodeId: H1.id, problem }] }), SHOP);
   t.like(problems, [{ severity: "error", cause: problem }]);
   t.regex(problems[0]!.command, /^ssh \S+ apt install /);

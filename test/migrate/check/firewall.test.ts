@@ -49,7 +49,7 @@ const BY_ORIGINAL_PORT = "DOCKER-USER -p tcp -m conntrack --ctorigdstport 8080 -
 const BY_SET = "DOCKER-USER -o docker_gwbridge -m set ! --match-set friends src -j DROP";
 const CLOSE_IPV6 = "ip6tables -I INPUT ! -i lo -p tcp --dport 8080 -j DROP";
 const TO_PORT = "-p tcp -m conntrack --ctorigdstport 8080 --ctdir ORIGINAL";
-const REFUSED = /^refusal host m: the move would open port 8080\/tcp\. .*--allow-open-ports/;
+const REFUSED = /^refusal host m: the move would open port 8080\/tcp; .*--allow-open-ports/;
 
 /** Each case has a pattern for each finding, and the commands of all. */
 const CASES: readonly (readonly [
@@ -67,20 +67,20 @@ const CASES: readonly (readonly [
   [
     "a drop by the old bridge",
     { ip: "DOCKER-USER -o docker_gwbridge -j DROP" },
-    [/would open over IPv4 on eth0 for all clients, .*-o docker_gwbridge -j DROP"/, /need a copy/, REFUSED],
+    [/would open over IPv4 on eth0 for all clients; .*-o docker_gwbridge -j DROP"/, /need a copy/, REFUSED],
     ["iptables -I DOCKER-USER 2 -o tswarm0 -j DROP"],
   ],
   ["a drop that has its copy", { ip: "DOCKER-USER -o docker_gwbridge -j DROP\nDOCKER-USER -o tswarm0 -j DROP" }, []],
   [
     "a port for one prefix",
     { ip: 'DOCKER-USER ! -s 192.0.2.0/24 -d 172.18.0.0/16 -m comment --comment "a; b" -j DROP' },
-    [/would open .* for all clients except 192\.0\.2\.0\/24,/, /need a copy/, REFUSED],
+    [/would open .* for all clients except 192\.0\.2\.0\/24;/, /need a copy/, REFUSED],
     ["iptables -I DOCKER-USER 2 ! -s 192.0.2.0/24 -d 172.19.0.0/16 -j DROP"],
   ],
   [
     "one banned client",
     { ip: "DOCKER-USER -s 192.0.2.7/32 -o docker+ -j DROP" },
-    [/would open .* for 192\.0\.2\.7,/, /need a copy/, REFUSED],
+    [/would open .* for 192\.0\.2\.7;/, /need a copy/, REFUSED],
     ["iptables -I DOCKER-USER 2 -s 192.0.2.7/32 -o tswarm0 -j DROP"],
   ],
   [
@@ -129,7 +129,7 @@ const CASES: readonly (readonly [
       ports: [{ ...HOST_MODE, today: { link: "docker0", address: "172.17.0.2", port: 80 } }],
       defaultBridge: { name: "docker0", subnet: "172.17.0.0/16" },
     },
-    [/would open/, /tasks without a network leave docker0/, REFUSED],
+    [/would open/, /tasks without a network move from docker0/, REFUSED],
     [`iptables -I DOCKER-USER -i eth0 -o tswarm0 ${TO_PORT} -j DROP`],
   ],
   [

@@ -1,4 +1,5 @@
 /** An image in the user's Docker, which is exported when its content is needed. */
+
 import { randomUUID } from "node:crypto";
 import { constants, unlinkSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
@@ -9,6 +10,7 @@ import { dockerPlatform } from "../../../operations/image/node-platforms.js";
 import { DockerError, type Environment, runDocker } from "./docker-command.js";
 import { ImageArchive, type ImageDescription } from "./image-archive.js";
 import { knownImages, rememberImage } from "./known-images.js";
+import { OtherPlatformError } from "./other-platform.js";
 
 export interface LocalOptions {
   readonly env: Environment;
@@ -41,7 +43,7 @@ export class LocalImage {
     const answer = await runDocker(["image", "inspect", format, name], options).catch((error: unknown) => {
       if (!(error instanceof DockerError)) throw error;
       if (!/no such image/i.test(error.message)) throw new ClientError(`docker: ${error.message}`);
-      throw new ClientError(`your Docker has no image ${name}: build or pull it first`);
+      throw new ClientError(`your Docker has no image ${name}; build or pull it first`);
     });
     const [id = "", own = ""] = answer.trim().split(" ");
     const { platforms } = options;
@@ -100,7 +102,10 @@ export class LocalImage {
       if (failure === undefined) return ImageArchive.read(this.#spool!).catch((error) => this.#refuse(error));
       failures.push(failure);
     }
-    throw new ClientError(`cannot export image ${this.name}: ${exportFailure(failures, this.platforms[0]!)}`);
+    const wanted = this.platforms[0]!;
+    if (failures[0]!.includes("no suitable export target"))
+      throw new OtherPlatformError(`your Docker does not have image ${this.name} for ${wanted}`, wanted);
+    throw new ClientError(`cannot export image ${this.name}: ${exportFailure(failures)}`);
   }
 
   /**
@@ -119,7 +124,7 @@ export class LocalImage {
       const { message } = error as Error;
       if (error instanceof ClientError && !message.startsWith("write /dev/stdout")) return message;
       const advice = `set TMPDIR to a folder with more room than ${folder}`;
-      throw new ClientError(`cannot export image ${this.name}: ${message}: ${advice}`);
+      throw new ClientError(`cannot export image ${this.name}: ${message}; ${advice}`);
     }
   }
 
@@ -131,14 +136,12 @@ export class LocalImage {
 }
 
 /** @param failures Docker's messages, the last from the attempt without a platform */
-function exportFailure(failures: readonly string[], platform: string): string {
+function exportFailure(failures: readonly string[]): string {
   const first = failures[0]!;
   const last = failures.at(-1)!;
-  if (first.includes("no suitable export target"))
-    return `your Docker does not have it for ${platform}: build or pull it with "--platform ${platform}"`;
   if (!NO_PLATFORM_FLAG.test(first)) return first;
   return /content digest .*not found/.test(last)
-    ? "only some of its platforms have been pulled: update your Docker to version 28 or later"
+    ? "only some of the image's platforms have been pulled; update your Docker to version 28 or later"
     : last;
 }
 
