@@ -1,10 +1,11 @@
-/** Compares the tables of metrics and alerts in docs/reference/monitoring.md with the catalog and the shipped rules. */
+/** Compares the tables of metrics and alerts in docs/reference/metrics.md with the catalog and the shipped rules. */
 import test from "ava";
 import { METRICS } from "../../src/model/metrics/catalog.js";
 import { metricNames, rules } from "../daemon/metrics/shipped-files.js";
-import { chapters, rows } from "./markdown.js";
+import { sourceText } from "../sources.js";
+import { rows } from "./markdown.js";
 
-const CELLS = rows(chapters("docs/reference/monitoring.md").get("Metrics") ?? "").map((row) => row.split(/ ?\| ?/));
+const CELLS = rows(sourceText("docs/reference/metrics.md")).map((row) => row.split(/ ?\| ?/));
 
 test("the manual lists every metric with its labels", (t) => {
   const listed = CELLS.flatMap(([names = "", labels = ""]) =>

@@ -1,7 +1,7 @@
 /**
  * Tests that a published port behaves like a port of the host. The same server listens on both, and a client behind a
  * router does the same with each. What works with the host's works with the published one, and with no more
- * retransmissions, apart from the exceptions that docs/reference/networking.md lists.
+ * retransmissions, apart from the exceptions that docs/reference/ports.md lists.
  */
 import { existsSync } from "node:fs";
 import type { ExecutionContext } from "ava";

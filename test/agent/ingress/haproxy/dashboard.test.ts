@@ -17,7 +17,7 @@ import { certificate } from "./tasks.js";
 import { withRules } from "./wanted.js";
 
 test("the dashboard works behind the proxy under its name, and still refuses other names and sites", async (t) => {
-  const recipe = chapters("docs/reference/monitoring.md").get("Dashboard")!.split("### Behind the HTTPS proxy")[1]!;
+  const recipe = chapters("docs/reference/dashboard.md").get("Behind the HTTPS proxy")!;
   const [, documented = "", name = ""] = /--dashboard-addr (\S+) --dashboard-name ([^"]+)/.exec(recipe)!;
   const cluster = await TestCluster.start(t, 0);
   const tsctl = tsctlAt(cluster.socket);
