@@ -281,7 +281,8 @@ test("a misplaced image is rejected with the corrected command line", (t) => {
   const create = ["service", "create"];
   t.throws(refuse([...create, "nginx:1.27"], ["nginx:1.27"]), {
     instanceOf: UsageError,
-    message: "nginx:1.27 looks like an image, not a program: tsctl service create --name nginx --image nginx:1.27",
+    message:
+      'nginx:1.27 looks like an image, not a program; to use it as the image, run "tsctl service create --name nginx --image nginx:1.27"',
   });
   const flags = [...create, "--name", "web", "-e", "A=b c", "--"];
   t.throws(refuse([...flags, "ghcr.io/x/y", "-v"], ["ghcr.io/x/y", "-v"], { name: "web" }), {

@@ -127,7 +127,7 @@ test("an image given as in docker service create is rejected, with the corrected
   t.is(status, 2);
   t.is(
     stderr,
-    "tsctl: nginx:1.27 looks like an image, not a program: " +
+    "tsctl: nginx:1.27 looks like an image, not a program\n  To use it as the image:  " +
       "tsctl --timeout 5m service create -p 80:80 --name nginx --image nginx:1.27 -- nginx -g 'daemon off;'\n",
   );
   t.deepEqual(t.context.peer.calls, []);

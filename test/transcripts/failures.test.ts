@@ -60,11 +60,16 @@ async function play(t: ExecutionContext, step: Step, folder: string): Promise<St
   }
   const tooWide = lines.filter((line) => line.length > COLUMNS);
   t.deepEqual(tooWide, []);
-  return { ...step, lines: [...withoutProgress(lines), `[${status}]`] };
+  return { ...step, lines: [...withoutProgress(lines).map(withoutIds), `[${status}]`] };
 }
 
 /** What precedes the last error depends on the moment at which tsctl has looked, and becomes one line. */
 function withoutProgress(lines: readonly string[]): readonly string[] {
   const errorAt = lines.findLastIndex((line) => /^tsctl: (?!warning: )/.test(line));
   return errorAt <= 0 ? lines : ["…", ...lines.slice(errorAt)];
+}
+
+/** The ID of an object is random. Its stand-in is as long, so that lines break where they do for users. */
+function withoutIds(line: string): string {
+  return line.replace(/\b[a-z0-9]{25}\b/g, "x".repeat(25));
 }

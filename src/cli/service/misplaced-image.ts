@@ -15,7 +15,9 @@ export function refuseImageAsProgram({ args, flags, typed }: Pick<Invocation, "a
   if (flagsTyped.at(-1) === "--") flagsTyped.pop();
   const name = flags.name === undefined ? ["--name", nameFor(first)] : [];
   const line = ["tsctl", ...flagsTyped, ...name, "--image", first, ...(rest.length > 0 ? ["--", ...rest] : [])];
-  throw new UsageError(`${first} looks like an image, not a program: ${line.map(quote).join(" ")}`);
+  throw new UsageError(
+    `${first} looks like an image, not a program; to use it as the image, run "${line.map(quote).join(" ")}"`,
+  );
 }
 
 /** Rejects an image in the place of an argument. @throws UsageError for `service update web nginx:1.28`, unless the word may be an argument */

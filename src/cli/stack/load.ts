@@ -32,6 +32,7 @@ import { repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
+import { printNotes } from "../render/notes.js";
 import { printWarnings } from "../render/warnings.js";
 import { checkOptions } from "../service/volume-warnings.js";
 import { oneOf } from "../values/amount.js";
@@ -201,7 +202,7 @@ export async function planStack(
   const resolve = readResolve(flags);
   const chosen = chooseOwnImages(stack, { live: live.services, kept, built, resolve });
   const own = await withKeptImages(invocation, connection, chosen, live.services);
-  if (invocation.flags.quiet !== true) for (const note of own.notes) terminal.writeError(`${note}\n`);
+  if (invocation.flags.quiet !== true) printNotes(terminal, own.notes);
   printWarnings(terminal, own.warnings);
   const images = await resolveImages(own.stack, live.services, {
     resolve,
@@ -231,7 +232,7 @@ export async function planStack(
   const warnings = [...checked.map(({ text }) => text), ...ofExternal, ...ofClashes, ...left.warnings];
   checkPlan?.(plan, live);
   printWarnings(terminal, warnings);
-  for (const note of left.notes) terminal.writeError(`${note}\n`);
+  printNotes(terminal, left.notes);
   return { plan, live, warnings: [...ofKeys, ...warnings] };
 }
 

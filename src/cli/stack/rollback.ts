@@ -21,6 +21,7 @@ import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { confirm } from "../migrate/questions.js";
 import { printJson } from "../render/list.js";
+import { printNotes } from "../render/notes.js";
 import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
 import { addWaitFlags } from "../service/progress/wait.js";
@@ -124,7 +125,7 @@ function showPlan(invocation: Invocation, plan: RollbackPlan, hasChanges: boolea
     if (isJson) terminal.writeError(text.join(""));
     else terminal.write(text.join(""));
   } else {
-    for (const note of plan.notes ?? []) terminal.writeError(`${visible(note)}\n`);
+    printNotes(terminal, plan.notes ?? []);
     if (flags.dryRun === true)
       terminal.writeError(`nothing to change: the services are those of release ${plan.release.number}\n`);
   }

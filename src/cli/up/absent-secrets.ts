@@ -1,4 +1,5 @@
 /** Lets a secret whose file is absent, as in a fresh clone, keep the content that it was deployed with. */
+
 import type { Secret, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { SecretSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Connection } from "../../operations/connection.js";
@@ -8,8 +9,7 @@ import { payloadsInUse, routeSecrets, versionsOf } from "../../rollout/plan/payl
 import type { Stack } from "../../rollout/stack.js";
 import { UsageError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
-import { visible } from "../render/table.js";
-import { wrap } from "../render/wrap.js";
+import { printNotes } from "../render/notes.js";
 
 /**
  * A specification without data matches each version of its secret, and the plan takes the one that is in use.
@@ -47,10 +47,9 @@ export async function withAbsentSecrets(
 
 /** @param stack as it will be deployed */
 export function showAbsentSecrets({ terminal }: Invocation, { absentSecrets = [], secrets }: Stack): void {
-  const width = terminal.isScreen ? terminal.columns() : Infinity;
   for (const { key, name, path } of absentSecrets) {
     if (!secrets.some((spec) => nameOf({ spec }) === name)) continue;
     const line = `secret ${key} keeps its deployed content, because ${path} is absent`;
-    terminal.writeError(`${wrap(visible(line), width).join("\n")}\n`);
+    printNotes(terminal, [line]);
   }
 }

@@ -1,4 +1,5 @@
 /** The stage of `tsctl up` that gives attachable networks to a project with Docker's socket. */
+
 import { canMakeAttachable } from "../../operations/attachable-networks.js";
 import type { Connection } from "../../operations/connection.js";
 import { listNetworks } from "../../operations/objects.js";
@@ -6,7 +7,7 @@ import type { Stack } from "../../rollout/stack.js";
 import { shortList } from "../../stacks/compose/warnings.js";
 import { planAttachable } from "../../stacks/project/attachable.js";
 import type { Invocation } from "../invocation.js";
-import { visible } from "../render/table.js";
+import { printNotes } from "../render/notes.js";
 import { printWarnings } from "../render/warnings.js";
 
 /**
@@ -23,8 +24,7 @@ export async function withAttachableNetworks(
   if (changed.length === 0) return stack;
   const names = shortList(changed);
   if (await canMakeAttachable(connection)) {
-    if (!flags.quiet)
-      terminal.writeError(`${visible(`${holder} mounts Docker's socket, so containers may now join ${names}`)}\n`);
+    if (!flags.quiet) printNotes(terminal, [`${holder} mounts Docker's socket, so containers may now join ${names}`]);
     return stack;
   }
   printWarnings(terminal, [

@@ -1,4 +1,5 @@
 /** The stage of `tsctl up` that finds out which defaults a project has, and applies them to its services. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { hasFeature, lacksFeature } from "../../model/labels/node-labels.js";
@@ -21,7 +22,7 @@ import {
 import { recordDefaults, recordedDefaults } from "../../stacks/project/defaults/record.js";
 import { findPathsConfig } from "../../stacks/project/paths-record.js";
 import type { Invocation } from "../invocation.js";
-import { visible } from "../render/table.js";
+import { printNotes } from "../render/notes.js";
 import { printWarnings } from "../render/warnings.js";
 import type { Takeover } from "./takeover.js";
 
@@ -78,7 +79,7 @@ export async function withDefaults(
   const show = ({ services: planned }: StackPlan): void => {
     for (const { wanted, live } of planned.filter((one) => one.live && hasRoute(one.wanted) && isReplaced(one))) {
       const line = overlapLine(wanted, stack, facts, tasksAtOnce(wanted.hasReplicas ? wanted.spec : live!.spec));
-      if (line && !flags.quiet) terminal.writeError(`${visible(line)}\n`);
+      if (line && !flags.quiet) printNotes(terminal, [line]);
     }
   };
   return { stack, isNew, show, remember };

@@ -26,6 +26,7 @@ import { repeated } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
+import { printNotes } from "../render/notes.js";
 import { visible } from "../render/table.js";
 import { isThisNode } from "../settings.js";
 import { markAnswers } from "../short-help.js";
@@ -126,7 +127,7 @@ export async function withProjectFolder(loaded: Stack, context: FolderContext): 
       await writePaths(connection, stack.name, config, recorded);
       for (const pin of plan.pins) await connection.call(VolumePinsService.pin, pin, settings.longTimeoutMs);
       // Files are replaced after the edits are counted, so that tasks restart even if the command is interrupted.
-      const report = (text: string): void => terminal.writeError(`${visible(text)}\n`);
+      const report = (text: string): void => printNotes(terminal, [text]);
       for (const update of updates) await updateOnNode(connection, stack.name, update, report);
     },
   };

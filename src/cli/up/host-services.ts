@@ -1,4 +1,5 @@
 /** The stage of `tsctl up` that keeps services with `network_mode: host` or `host-gateway` on their nodes. */
+
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { predefinedNetwork } from "../../model/network/node-local-networks.js";
 import type { Connection } from "../../operations/connection.js";
@@ -17,7 +18,7 @@ import { STACK_LABEL, type Stack } from "../../rollout/stack.js";
 import { findHostServices, type HostService, planHostServices } from "../../stacks/project/host-services.js";
 import { pinnedVolumes } from "../../stacks/takeover/plan.js";
 import type { Invocation } from "../invocation.js";
-import { visible } from "../render/table.js";
+import { printNotes } from "../render/notes.js";
 import { printWarnings } from "../render/warnings.js";
 import { isThisNode } from "../settings.js";
 import { findCopies } from "./one-node.js";
@@ -68,7 +69,7 @@ export class HostServices {
     for (const { service, key, node } of planned) {
       const now = places?.get(nameOf(service));
       const place = node ? `stays on node ${nodeName(node)}` : now && `runs on node ${now} at present`;
-      if (place) terminal.writeError(`${visible(`${service.name} uses ${key}, and ${place}`)}\n`);
+      if (place) printNotes(terminal, [`${service.name} uses ${key}, and ${place}`]);
     }
   }
 

@@ -1,4 +1,5 @@
 /** The stage of `tsctl up` that keeps a project on one node if a service, such as Traefik, watches Docker's socket. */
+
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { directoryOf } from "../../model/volumes/volume-directories.js";
@@ -12,7 +13,7 @@ import type { Stack } from "../../rollout/stack.js";
 import { findWatcher, planOneNode } from "../../stacks/project/one-node.js";
 import { pinnedVolumes } from "../../stacks/takeover/plan.js";
 import type { Invocation } from "../invocation.js";
-import { visible } from "../render/table.js";
+import { printNotes } from "../render/notes.js";
 import { printWarnings } from "../render/warnings.js";
 import { isThisNode } from "../settings.js";
 
@@ -33,7 +34,7 @@ export async function onOneNode(
   const own = isThisNode(settings.socket) ? await unlessFailed(findNode(connection, SELF)) : undefined;
   const copies = await findCopies(connection, nodes, pinnedVolumes([...stack.services, watcher]));
   const plan = planOneNode(stack, watcher, { nodes, services, copies, ownNodeId: own?.id });
-  if (plan.line && !flags.quiet) terminal.writeError(`${visible(plan.line)}\n`);
+  if (plan.line && !flags.quiet) printNotes(terminal, [plan.line]);
   if (plan.warning) printWarnings(terminal, [plan.warning]);
   return plan.stack;
 }

@@ -1,4 +1,5 @@
 /** The stage of `tsctl up` that chooses between `image` and `build` in a new project. It changes nothing. */
+
 import { statSync } from "node:fs";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { attempt } from "../../async/attempt.js";
@@ -20,9 +21,9 @@ import { type ImageUse, imageUses, readPulls } from "../../stacks/project/pulls.
 import { afterTakeover } from "../../stacks/takeover/services.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
+import { printNotes } from "../render/notes.js";
 import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
-import { wrap } from "../render/wrap.js";
 import { readResolve } from "../stack/load.js";
 import { findImages } from "./find-images.js";
 import type { ImageProject } from "./image-project.js";
@@ -106,8 +107,7 @@ export async function withPullOrBuild(
   }
   const show = (): void => {
     printWarnings(terminal, warnings);
-    const width = terminal.isScreen ? terminal.columns() : Infinity;
-    if (!flags.isSet("--quiet")) for (const line of lines) terminal.writeError(`${wrap(line, width).join("\n")}\n`);
+    if (!flags.isSet("--quiet")) printNotes(terminal, lines);
   };
   const chosen = withSources(stack, choices);
   // A service that is not built may keep the image of its takeover, which only that node has.

@@ -1,4 +1,5 @@
 /** Gives a project the variables that the cluster keeps for it. The history records each reading, so there is one. */
+
 import type { ProjectVariable } from "../../api/generated/tswarm/v1/project_variables.js";
 import { attempt } from "../../async/attempt.js";
 import { choosesProject } from "../../model/stacks/variable-names.js";
@@ -21,9 +22,8 @@ import {
 } from "../../stacks/project/stored-variables.js";
 import { CommandError, DetailedError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
-import { visible } from "../render/table.js";
+import { printNotes } from "../render/notes.js";
 import { printWarnings } from "../render/warnings.js";
-import { wrap } from "../render/wrap.js";
 import { readOrRefuse } from "../stack/files.js";
 import type { ComposeProject } from "./project.js";
 
@@ -109,8 +109,7 @@ export function showOtherSources(
       return `${file} sets ${own}, which the project ${project.name} does not store`;
     }),
   ];
-  const width = terminal.isScreen ? terminal.columns() : Infinity;
-  for (const line of lines) terminal.writeError(`${wrap(visible(line), width).join("\n")}\n`);
+  printNotes(terminal, lines);
 }
 
 /** As {@link showOtherSources}, for a command that is only about images. */

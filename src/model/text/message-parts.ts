@@ -39,22 +39,28 @@ const OPENING_WORDS = new Set(
   you your`.split(/\s+/),
 );
 
+/** A refusal may begin with this, but its first line has to say what is wrong. */
+const UNCHANGED = { prefix: "nothing was changed: ", sentence: "No change was made." } as const;
+
 export function messageParts(message: string): MessageParts {
-  const [headline = "", ...clauses] = clausesOf(message);
+  const isUnchanged = message.startsWith(UNCHANGED.prefix);
+  const [headline = "", ...clauses] = clausesOf(isUnchanged ? message.slice(UNCHANGED.prefix.length) : message);
   const hints: Hint[] = [];
   // Advice in the middle stays where it is, because what follows may depend on it, as "otherwise" does.
   for (let hint = hintOf(clauses.at(-1)); hint; hint = hintOf(clauses.at(-1))) {
     hints.unshift(hint);
     clauses.pop();
   }
-  return { headline, details: clauses.map(asSentence), hints };
+  return { headline, details: [...clauses.map(asSentence), ...(isUnchanged ? [UNCHANGED.sentence] : [])], hints };
 }
 
 /** Undoes the layout in what a tsctl without a screen has printed, so that each message is one line again. */
 export function oneLine(printed: string): string {
   return printed.replace(/^tsctl: .*(?:\n{1,2} {2}.+)+/gm, (message) => {
-    const [headline, ...lines] = message.split(/\n+ +/);
-    return [headline, ...lines.map(asClause)].join("; ");
+    const [headline = "", ...lines] = message.slice("tsctl: ".length).split(/\n+ +/);
+    const prefix = lines.includes(UNCHANGED.sentence) ? UNCHANGED.prefix : "";
+    const clauses = lines.filter((line) => line !== UNCHANGED.sentence).map(asClause);
+    return `tsctl: ${prefix}${[headline, ...clauses].join("; ")}`;
   });
 }
 

@@ -43,6 +43,14 @@ export function shownFailure(message: string): string {
   return [failureHeadline(failure), ...reportClauses(failure.report, () => undefined).map(withArticle)].join("; ");
 }
 
+/** Divides the leader's sentence about a service that cannot start into clauses. Any other message stays as it is. */
+export function shownStartFailure(message: string): string {
+  return message
+    .replace(/^(service \S+ failed to start): /, "$1; ")
+    .replace(/\b(task (\S+) failed \d+ times): (?:\2: )?/, "$1; the last error was: ")
+    .replace(/\b(task \S+ ended) \((?:task: )?(.*)\) and is not restarted: /, "$1: $2; it is not restarted, because ");
+}
+
 /** Says why an update has failed, and what keeps it from being rolled back. */
 export function reportClauses(report: UpdateReport | undefined, findTask: FindTask): readonly string[] {
   if (!report) return [];

@@ -20,6 +20,7 @@ import {
   reportClauses,
   SHOWN_LOG_LINES,
   shownFailure,
+  shownStartFailure,
   withArticle,
 } from "../../service/progress/failure-text.js";
 
@@ -68,7 +69,7 @@ export function causeClausesOf({ failure, task, place }: FailureCause, isUndone 
     const findTask: FindTask = (id) => (id === task?.id || cause.kind === "task-failed" ? shown : undefined);
     return [headline, ...(isUndone ? causeClauses(cause, findTask) : reportClauses(ofUpdate.report, findTask))];
   }
-  const clauses = clausesOf(shownFailure(failure.message)).map(errorText);
+  const clauses = clausesOf(shownStartFailure(shownFailure(failure.message))).map(errorText);
   return !task || task.reason === "" || failure.message.includes(task.name)
     ? clauses
     : [...clauses, failedTaskText(shown)];

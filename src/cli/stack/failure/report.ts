@@ -36,6 +36,8 @@ export function failureError(failed: FailedDeployment): DetailedError {
   const running = releases?.running ? runningLines(stack, releases.running.entries) : withoutReleases(deployment);
   const causes = causeLines(deployment, cause).map(failureSentence);
   const details = [...causes, ...log, ...outcome.flatMap(clausesOf).map(failureSentence), ...running];
+  if (deployment.release === 1 && state !== State.ROLLED_BACK)
+    details.push("There is no earlier release to return to.");
   return new DetailedError(headline(deployment), details, hintsOf(failed));
 }
 
