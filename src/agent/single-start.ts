@@ -5,7 +5,7 @@
 import { quote } from "./shell.js";
 
 const REFUSAL =
-  "tswarm starts this unit only once; its process has ended, and the cluster decides whether to start a new one";
+  "this unit cannot be restarted with systemctl, because tswarm starts it only once; the process has ended, and the cluster decides whether to start a new one";
 
 /** Returns the first line of a unit's script. @param trace a file that the first start creates before it does any work */
 export function refuseSecondStart(trace: string): string {

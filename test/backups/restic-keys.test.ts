@@ -110,7 +110,7 @@ test.serial("a server whose init was interrupted is left with one key, or the er
   interruptInit(bed);
   await serve(t, bed);
   if (!/^restic 0\.1[4-6]\./.test(bed.byHand("version"))) {
-    await t.throwsAsync(bed.run(CREATE), { message: /has keys, but no file "config"; .* delete its folder "keys"/ });
+    await t.throwsAsync(bed.run(CREATE), { message: /has keys, but no file "config"; .* delete the folder "keys"/ });
     shell(folderOf(bed), "rm keys/*");
   }
   t.is((await bed.run(CREATE, COPY)).length, 1);
@@ -128,7 +128,7 @@ test.serial("an empty repository with a stray key loses that one, and keeps a ke
 test.serial("if the operator's key hides the right one, the error names the stray key to move away", async (t) => {
   const bed = await bedWithThreeKeys(t, { stray: "0", operator: "2", right: "2" });
   const stray = keysOf(bed)[0]!;
-  await t.throwsAsync(bed.run(CREATE), { message: new RegExp(`its key ${stray} .* move this key out`) });
+  await t.throwsAsync(bed.run(CREATE), { message: new RegExp(`with the key ${stray}; .* move this key out`) });
   shell(folderOf(bed), `mv keys/${stray} ..`);
   t.is((await bed.run(CREATE, COPY)).length, 1);
 });

@@ -97,7 +97,10 @@ function restore(stateDir: string, target = share, ...flags: readonly string[]) 
 slowTest("a layer is stored once, and expires with its last backup; a lost one is a warning", (t) => {
   const first = backUp();
   t.is(first.status, 0);
-  t.regex(first.stderr, /the backup lacks the image tswarm.internal\/lost:1@sha256:\w{12}: no running node has one of/);
+  t.regex(
+    first.stderr,
+    /the backup lacks the image tswarm.internal\/lost:1@sha256:\w{12}: one of the image's layers is missing/,
+  );
   t.notRegex(first.stderr, /does not include/);
   const firstBytes = storedBytes();
   t.true(firstBytes > 3 * LAYER_BYTES);
@@ -116,7 +119,7 @@ slowTest("a target that is too small for the images still gets the state", (t) =
   tsctl(`backup-target create small --repository ${small} --password-secret key`);
   const { status, stderr } = backUp("small");
   t.is(status, 0, stderr);
-  t.regex(stderr, /the backup has none of the images that were pushed to the cluster: .* is full/);
+  t.regex(stderr, /was backed up, but without the images that were pushed to the cluster: .* is full/);
   t.regex(restore(join(cluster.directory, "without"), small).stdout, /This backup has no images\./);
   tsctl("backup-target rm --force small");
 });
@@ -171,7 +174,7 @@ slowTest("after the loss of both hosts, a service and its rollback start from th
 
   // Now the leader's node has the layers itself.
   tsctl("service rm lost");
-  t.notRegex(backUp().stderr, /lacks|none of/);
+  t.notRegex(backUp().stderr, /lacks|without the images/);
   const [newest] = JSON.parse(tsctl("backup-target backups --format json")) as { time: string }[];
   const again = restore(join(cluster.directory, "again"), share, "--at", newest!.time);
   t.regex(again.stdout, /Restored 2 images [^.]*\. $/, again.stderr);

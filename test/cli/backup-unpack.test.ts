@@ -41,11 +41,11 @@ const named = (name: string) => `: >file; ${TAR} --transform 's,^file$,${name},'
 const LINK = "first=volume/docs/link; ln -s ../outside";
 
 for (const [what, script, message] of [
-  ["a name with ..", named("volume/docs/../outside/file"), /outside of its folder/],
-  ["the name ..", named("volume/docs/.."), /outside of its folder/],
-  ["a name in another folder", named("volume/file"), /outside of its folder/],
-  ["an absolute name", named("'$PWD'/outside/file"), /outside of its folder/],
-  ["a file below a link", `${LINK} $first; ${named("volume/docs/link/file")}`, /outside of its folder/],
+  ["a name with ..", named("volume/docs/../outside/file"), /outside of the destination folder/],
+  ["the name ..", named("volume/docs/.."), /outside of the destination folder/],
+  ["a name in another folder", named("volume/file"), /outside of the destination folder/],
+  ["an absolute name", named("'$PWD'/outside/file"), /outside of the destination folder/],
+  ["a file below a link", `${LINK} $first; ${named("volume/docs/link/file")}`, /outside of the destination folder/],
   ["a file in place of a link", `${LINK}/file $first; ${named("volume/docs/link")}`, /EEXIST/],
 ] as const) {
   test(`${what} is refused`, async (t) => {

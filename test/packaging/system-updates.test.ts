@@ -17,7 +17,7 @@ const WORKER = 'echo started >>"/bed/$1"; trap "exit 0" TERM; while :; do sleep 
 const CREATE = "tsctl service create --quiet --detach --restart-delay 1s";
 const UNITS = "systemctl show --property=Id,InvocationID 'tswarm*.service' | grep . | sort";
 const OLD_PROXY_FILES = "for pid in $(pgrep -u tswarm-proxy); do grep '[.]so.*(deleted)' /proc/$pid/maps || :; done";
-const REFUSAL = "tswarm starts this unit only once";
+const REFUSAL = "this unit cannot be restarted with systemctl";
 
 const unitOf = (service: string) => `"tswarm-*-$(tsctl service ps --quiet --no-trunc ${service} | head -1).service"`;
 

@@ -23,7 +23,10 @@ export async function serveCopy(
   const inputs = requests[Symbol.asyncIterator]();
   const first: IteratorResult<CopyInput, unknown> = await inputs.next();
   const begin = first.done || first.value.part?.$case !== "begin" ? undefined : first.value.part.value;
-  if (!begin) throw invalidArgument("the first message must specify a task and a path");
+  if (!begin)
+    throw invalidArgument(
+      "cannot copy, because the client did not say which task and path to use; if the client is tsctl, report this as a bug",
+    );
   const path = absolute(begin.path);
   const archives = await archivesOf(taskOf(begin.taskId));
   const end = new AbortController();

@@ -30,7 +30,10 @@ export async function serveForward(
   const inputs = requests[Symbol.asyncIterator]();
   const first: IteratorResult<ForwardInput, unknown> = await inputs.next();
   const begin = first.done || first.value.part?.$case !== "begin" ? undefined : first.value.part.value;
-  if (!begin || begin.port > MAX_PORT) throw invalidArgument("the first message must specify a task and a port");
+  if (!begin || begin.port > MAX_PORT)
+    throw invalidArgument(
+      "cannot forward the port, because the client did not name a task and a valid port; if the client is tsctl, report this as a bug",
+    );
   const controller = controllerOf(begin.taskId);
   const task = tasks().find(({ id }) => id === begin.taskId);
   const path = task && (await controller.isRunning()) && (await namespaceOf(task, controller));
@@ -77,7 +80,7 @@ async function connect(namespace: number, task: Task, port: number): Promise<Soc
       socket?.destroy();
       if (signal.aborted)
         throw failedPrecondition(
-          `port ${port} of ${taskLabel(task)} accepts no connection within ${CONNECT_TIMEOUT_MS / 1000} s`,
+          `port ${port} of ${taskLabel(task)} did not accept the connection within ${CONNECT_TIMEOUT_MS / 1000} s`,
         );
       // A kernel without IPv6 has no such sockets.
       if (!socket && !address.includes(":")) throw error;

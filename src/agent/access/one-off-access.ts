@@ -16,7 +16,10 @@ export function oneOffAccess(find: (taskId: string) => TaskController | undefine
     const deadline = performance.now() + ASSIGNMENT_TIMEOUT_MS;
     while (!find(taskId) && !gone.aborted && performance.now() < deadline) await pause(POLL_MS, gone);
     const controller = find(taskId);
-    if (!controller?.attach) throw notFound(`the one-off task ${taskId} was not delivered to its node in time`);
+    if (!controller?.attach)
+      throw notFound(
+        `the command was not started, because the node did not receive the one-off task ${taskId} from the managers in time; try again`,
+      );
     return controller.attach(spec, gone).catch((error: unknown) => {
       throw error instanceof TaskError ? failedPrecondition(error.message) : error;
     });

@@ -35,7 +35,10 @@ export function taskAccess(
       if (!begin?.command.length) throw invalidArgument("the request must specify the command");
       const { taskId, command, env, dir, user } = begin;
       const task = taskOf(taskId);
-      if (!task.execDetached) throw failedPrecondition("only the container of a service can run a detached command");
+      if (!task.execDetached)
+        throw failedPrecondition(
+          "this task cannot run a command in the background, because the task is not a container of a service; leave out --detach",
+        );
       await withStatusErrors(task.execDetached({ command, env, dir, user, stdin: false }));
       return {};
     }),

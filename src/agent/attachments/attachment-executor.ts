@@ -70,7 +70,10 @@ export class AttachmentExecutor implements Executor {
   #admit(containerId: string): void {
     const { records, onHeld, isAwaited = (id) => records.isAwaited(id) } = this.#options;
     if (!isAwaited(containerId)) {
-      throw new TaskError(`container ${containerId.slice(0, 12)} is no longer waiting for its networks`, true);
+      throw new TaskError(
+        `container ${containerId.slice(0, 12)} was not attached to its networks, because the container's start has already ended or was cancelled; if the container is not running, start it again`,
+        true,
+      );
     }
     onHeld(containerId);
   }

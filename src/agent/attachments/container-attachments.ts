@@ -156,7 +156,10 @@ export class ContainerAttachments {
     const taken = { ...known, published: [...known.published, ...records.all.flatMap(({ ports }) => ports)] };
     return attachedContainer(details, requested, nodeAddress, (protocol, first, last) => {
       const port = freePort(taken, protocol, first, last);
-      if (port === undefined) throw new AttachmentRequestError("all ports that this container may publish are in use");
+      if (port === undefined)
+        throw new AttachmentRequestError(
+          "cannot publish a port of this container, because all host ports in the range are in use; publish another host port",
+        );
       taken.published.push({ protocol, publishedPort: port });
       return port;
     });
@@ -225,7 +228,10 @@ export class ContainerAttachments {
     containers.until(id, condition, signal).catch((error: Error) => {
       if (isStatus(error, 404)) this.removed(id);
       else if (!signal.aborted)
-        log(`container ${id.slice(0, 12)} is no longer being watched: ${error.message}`, "warning");
+        log(
+          `cannot follow the state of container ${id.slice(0, 12)}, so tswarmd may not notice when the container stops: ${error.message}`,
+          "warning",
+        );
     });
     return followed;
   }
@@ -286,7 +292,9 @@ export class ContainerAttachments {
     const { namespace, folder, taskId } = records.request(id);
     const path = mountOfNamespace(namespace);
     if (path === undefined)
-      throw new AttachmentRequestError("tswarmd cannot find this container's network namespace in its mounts");
+      throw new AttachmentRequestError(
+        "cannot attach this container to its networks, because the mount of the container's network namespace is not visible to tswarmd",
+      );
     if (taskId !== "") return network.moveSandbox(taskId, path);
     if (!records.get(id)) throw new AttachmentRequestError("this container's network settings are missing");
     const followed = this.#follow(id);

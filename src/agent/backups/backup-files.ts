@@ -55,7 +55,8 @@ export function backupFilesHandler(node: BackupNode): CallHandler {
   let running = 0;
   const handler = streamHandler(ResticFilesService.read, async ({ requests, send, over }) => {
     for await (const request of requests) {
-      if (running >= MAX_AT_ONCE) throw resourceExhausted(`${running} backups are being read; try again later`);
+      if (running >= MAX_AT_ONCE)
+        throw resourceExhausted(`the node is already reading ${running} backups, which is its limit; try again later`);
       running++;
       return serve(node, request, (part) => send({ part }), over).finally(() => running--);
     }

@@ -78,7 +78,7 @@ async function run(
   read: (output: Readable) => Promise<void>,
   signal: AbortSignal,
 ): Promise<{ readonly status: number; readonly errors: string }> {
-  if (!task.exec) throw new Error("the task's runtime cannot run a dump command");
+  if (!task.exec) throw new Error("cannot run the dump command, because this kind of task does not support exec");
   signal.throwIfAborted();
   const session = await task.exec({ command, env: [], dir: "", user: "", stdin: false });
   const errors = new ErrorTail();

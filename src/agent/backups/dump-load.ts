@@ -133,7 +133,7 @@ export class DumpLoad {
       signal.throwIfAborted();
       if (isOffline) throw error;
       throw new Error(
-        `the loaded data needs files in ${standIns.join(" or ")}, which is not restored: ${error.message}`,
+        `the server does not start again with the loaded data, and probably needs files in ${standIns.join(" or ")}, which is not restored: ${error.message}`,
       );
     });
   }
@@ -202,7 +202,7 @@ export class DumpLoad {
       {
         using _limit = this.#failAfter(
           PREPARE_MINUTES * 60_000,
-          `the image has not arrived in ${PREPARE_MINUTES} minutes`,
+          `the service's image was not pulled within ${PREPARE_MINUTES} minutes`,
         );
         await controller.prepare(signal, () => {});
       }

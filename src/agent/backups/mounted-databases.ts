@@ -50,7 +50,7 @@ export async function findDatabase(node: NodeTasks, volume: Volume): Promise<Mou
 export function sideFileWarning({ sideFile }: MountedDatabase, hasLog: boolean): string {
   const fact = `SQLite's side file ${sideFile} is not in the mount`;
   return hasLog
-    ? `${fact}; the backup has the commits from that file, but a new container loses them unless the database was closed; ${ADVICE}`
+    ? `${fact}; the backup has the commits from that file; but when the container is replaced, the service loses these commits unless it closes the database first; ${ADVICE}`
     : `${fact}, so it is in no backup; ${ADVICE}`;
 }
 

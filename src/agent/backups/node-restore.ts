@@ -103,7 +103,10 @@ export class NodeRestore {
         if (!(await context.find(this.#name))) return {};
         // It may be the very directory that was restored, on storage that the nodes share.
         if (directoryOf(this.#name))
-          throw new VolumeError("the volume is a directory of the host, so the old copy is not renamed", "refused");
+          throw new VolumeError(
+            "this node's old copy of the volume was left in place, because the volume is a host directory that the nodes may share",
+            "refused",
+          );
         await this.#swap.checkUsers("nothing may run");
         await context.claim();
         return { hasOldCopy: true };
@@ -191,7 +194,10 @@ export class NodeRestore {
   #expect(state: "begun" | "filled"): void {
     this.#over.signal.throwIfAborted();
     if (this.#state !== state)
-      throw new VolumeError("tswarmd on the node, or the cluster, was restarted during the restore", "refused");
+      throw new VolumeError(
+        "tswarmd on the node, or the cluster, was restarted during the restore; run the restore again",
+        "refused",
+      );
   }
 }
 

@@ -104,13 +104,14 @@ export function resticFailure(
   }
   const text = lines.join("\n");
   if (find(/repository already contains (keys|snapshots)/)) {
-    const remedy = 'if its folder "data" has no files, delete its folder "keys"; otherwise put "config" back';
+    const remedy =
+      'if the repository\'s folder "data" has no files, delete the folder "keys"; otherwise put the file "config" back';
     return new ResticError(`${name} has keys, but no file "config"; ${remedy}`);
   }
   const key = /config or key (\w+) is damaged/.exec(text)?.[1];
   if (key !== undefined) {
-    const problem = `${name} is damaged: its key ${key} does not open its configuration`;
-    const ifStray = 'if its folder "keys" has other keys, move this key out of the repository';
+    const problem = `${name} is damaged: restic cannot decrypt the file "config" with the key ${key}`;
+    const ifStray = 'if the folder "keys" has other keys, move this key out of the repository';
     const otherwise = 'otherwise put back the file "config", or move the repository away';
     return new ResticError(`${problem}; ${ifStray}; ${otherwise}`, "other", key);
   }
@@ -132,7 +133,8 @@ export function resticFailure(
   }
   const holder = /already locked (?:exclusively )?by (PID \d+ on \S+)/.exec(text)?.[1];
   if (status === STATUS.locked || holder !== undefined) {
-    const remedy = "try again when that restic has ended; if it was killed, its lock expires within 30 minutes";
+    const remedy =
+      "try again when that restic process has ended; if the process was killed, the lock expires within 30 minutes";
     return new ResticError(`${name} is locked by ${cause(holder ?? "another restic")}; ${remedy}`, "locked");
   }
   if (find(REFUSED_REMOVAL))

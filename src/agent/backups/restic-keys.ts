@@ -53,8 +53,10 @@ async function checkReadable(run: KeyedRun, name: string): Promise<void> {
     await run(["stats", "--mode=raw-data", "--no-lock"]);
   } catch (error) {
     if (!isProblem(error, "damaged")) throw error;
-    const remedy = 'put back its former file "config", or move the repository away';
-    throw new ResticError(`${name} has data from before its configuration was lost; ${remedy}`);
+    const remedy = 'put back the original file "config", or move the repository away';
+    throw new ResticError(
+      `${name} has older data that cannot be read, because the repository's file "config" was lost and created again; ${remedy}`,
+    );
   }
 }
 

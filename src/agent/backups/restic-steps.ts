@@ -87,7 +87,10 @@ export class ResticSteps {
   #start(key: string, volume: string, step: BackupStep, { repository, damagedIds }: ResticStepRequest): Result {
     const problem = volume === "" && !VOLUME_STEPS.includes(step.$case) ? undefined : volumeNameProblem(volume);
     if (problem !== undefined) throw invalidArgument(problem);
-    if (!repository?.password) throw invalidArgument("the step has no repository, or no password");
+    if (!repository?.password)
+      throw invalidArgument(
+        "the manager sent this node a backup request without a repository or password; report this as a bug",
+      );
     if (this.#ended.has(key)) throw failedPrecondition("the backup has ended on this node");
     const run = this.#runs.get(key) ?? this.#begin(key, volume);
     run.abandoned.refresh();

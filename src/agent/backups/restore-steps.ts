@@ -87,7 +87,11 @@ export class RestoreSteps {
         if ((await this.step(request)).isDone) return;
       } catch (error) {
         const { message } = error as Error;
-        if (message !== reported) log(`no task can use volume ${volume} yet: ${message}`, "warning");
+        if (message !== reported)
+          log(
+            `no task can use volume ${volume} until its interrupted restore is undone, which has failed and will be retried: ${message}`,
+            "warning",
+          );
         reported = message;
         await sleep(UNDO_RETRY_MS, undefined, { signal }).catch(() => undefined);
       }

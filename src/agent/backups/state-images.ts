@@ -28,7 +28,7 @@ export async function saveWithImages<Saved>(backup: StateBackup<Saved>, signal: 
     signal.throwIfAborted();
     await rm(folder, { recursive: true, force: true });
     const saved = await save({});
-    warn(`the backup has none of the images that were pushed to the cluster: ${message}`);
+    warn(`the cluster's state was backed up, but without the images that were pushed to the cluster: ${message}`);
     return saved;
   };
   const count = await collect(folder, warn, signal).catch((error: Error) => error);

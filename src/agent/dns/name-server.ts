@@ -167,7 +167,7 @@ export class NameServer {
     };
     const unanswered = await lookUpAll(names, ask);
     if (unanswered.length === 0) return;
-    const line = `${name}: no name server answers for ${unanswered.join(", ")}; the task's allow list blocks these destinations until a name server answers`;
+    const line = `${name}: no name server answers for ${unanswered.join(", ")}; these names are in the task's allow list, but the task cannot connect to them until they resolve`;
     this.#options.log(line, "warning");
     const isListed = (one: string) => listedNames(destinationList(this.#served.get(id)?.task ?? {})).includes(one);
     void retryLookUps(unanswered, ask, isListed);

@@ -51,7 +51,8 @@ export class GossipKeys {
       replaceFileSync(this.#file, text);
       this.#saved = text;
     } catch (error) {
-      const effect = "after a restart this node gossips only once it reaches a manager";
+      const effect =
+        "after a restart, this node must connect to a manager before it can exchange task states with other nodes";
       this.#log(`cannot save the gossip keys: ${(error as Error).message}; ${effect}`, "warning");
     }
   }

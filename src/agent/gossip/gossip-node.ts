@@ -56,7 +56,7 @@ export class GossipNode implements TableGroup {
   /** Why this node does not gossip, in one line. */
   get problem(): string | undefined {
     if (this.#machine) return undefined;
-    if (this.#sockets) return "no manager has sent the gossip keys yet";
+    if (this.#sockets) return "waiting for a manager to send the keys that encrypt gossip between nodes";
     return this.#bindProblem ?? "gossip is not running";
   }
 
@@ -159,7 +159,7 @@ export class GossipNode implements TableGroup {
     if (failure || this.#isStopped) await sockets.close();
     if (this.#isStopped) return;
     if (!failure) {
-      if (attempt > 0) log(`port ${port} is free now: this node gossips`);
+      if (attempt > 0) log(`port ${port} is free now, so this node exchanges task states with other nodes (gossip)`);
       this.#sockets = sockets;
       this.#join();
       return;

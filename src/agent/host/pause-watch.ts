@@ -53,7 +53,10 @@ export class PauseWatch {
       before = now;
       if (durationMs === 0) return;
       this.#last = { durationMs, endMs: performance.now(), count: (this.pause?.count ?? 0) + 1 };
-      this.#log(`this host was paused for at least ${Math.floor(durationMs / 1000)} seconds`, "warning");
+      this.#log(
+        `this host was paused for at least ${Math.floor(durationMs / 1000)} seconds, for example by a suspend or a VM snapshot`,
+        "warning",
+      );
     }, INTERVAL_MS);
   }
 

@@ -38,7 +38,10 @@ export class DeadHosts {
     if (addresses.size === 0) return;
     try {
       const count = endConnections(addresses);
-      if (count > 0) log(`HTTPS proxy: ended its connections to tasks on nodes that do not answer: ${count}`);
+      if (count > 0)
+        log(
+          `HTTPS proxy: closed its connections to tasks on unreachable nodes, so that requests do not hang (connections: ${count})`,
+        );
     } catch (error) {
       log(
         `the HTTPS proxy cannot end its connections to a node that does not answer: ${(error as Error).message}; the requests on these connections will time out`,

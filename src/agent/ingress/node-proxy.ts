@@ -199,7 +199,7 @@ export class NodeProxy {
     if (this.#isStalled || !(await isLate(round, this.#options.stallMs ?? STALL_MS)) || this.#isStalled) return;
     this.#isStalled = true;
     this.#options.log(
-      "the HTTPS proxy is slow to apply changes; tasks now stop without waiting for the proxy to stop sending them requests",
+      "the HTTPS proxy is slow to apply changes; the proxy may still send requests to a task that is stopping, and these requests may fail",
       "warning",
     );
   }

@@ -168,7 +168,10 @@ export class ProxyRunner {
     this.#checkAlive(running);
     const inode = namespaceInode(this.#options.namespacePath);
     if (inode === undefined || inode === running.launch.namespaceInode) return running;
-    this.#options.log("the ingress sandbox was recreated: restarting the HTTPS proxy in it", "warning");
+    this.#options.log(
+      "restarting the HTTPS proxy, because the network namespace of the routing mesh was recreated",
+      "warning",
+    );
     await this.#kill();
     return undefined;
   }
@@ -282,7 +285,10 @@ export class ProxyRunner {
       this.#options.log(`reloaded the HTTPS proxy, to use the installed version of ${what}`);
     } catch (error) {
       this.#closing.signal.throwIfAborted();
-      this.#options.log(`the HTTPS proxy keeps its old HAProxy and libraries: ${(error as Error).message}`, "warning");
+      this.#options.log(
+        `cannot reload after a package update, so the HTTPS proxy keeps its old HAProxy and libraries: ${(error as Error).message}`,
+        "warning",
+      );
     }
   }
 

@@ -301,7 +301,10 @@ export class AgentNetwork implements TaskNetwork {
     const isBrief = options.isBrief || this.#rotation.of(id)?.readiness === "standby";
     const context = { ...this.#waitContext(id), ...options, isBrief };
     const isConfirmed = await this.#records.publish(id, EndpointState.ENDPOINT_DRAINING, DRAIN_DEADLINE_MS);
-    if (!isConfirmed) context.onLimit?.("timed out waiting for all nodes to stop sending new connections");
+    if (!isConfirmed)
+      context.onLimit?.(
+        "timed out waiting for all nodes to stop sending new connections to the task, so some connections may fail when the task stops",
+      );
     // The managers confirm only for the other nodes. This one balances too, for its own tasks, published ports and routes.
     await this.#options.dataPlane.flushed();
     await this.#options.proxyCaughtUp?.();

@@ -67,7 +67,7 @@ export class GatewayAddresses {
       return address;
     }
     throw new GatewayAddressesExhausted(
-      `no address left on the gateway bridge (${this.#subnet}) for sandbox ${sandboxId}`,
+      `no address left on the gateway bridge (${this.#subnet}) for the network namespace of ${sandboxId}`,
     );
   }
 
@@ -137,7 +137,10 @@ export const BRIDGE_SUBNETS: readonly string[] = DEFAULT_GATEWAY_SUBNETS;
 /** Chooses a subnet. @returns the first candidate that overlaps none of `taken` (CIDR). @throws Error when all do */
 export function freeSubnet(candidates: readonly string[], taken: readonly string[]): string {
   const free = candidates.find((candidate) => !overlapsAny(candidate, taken));
-  if (!free) throw new Error(`every subnet of ${candidates[0]} … ${candidates.at(-1)} overlaps a route of this host`);
+  if (!free)
+    throw new Error(
+      `no subnet is free for the gateway bridge, because every subnet from ${candidates[0]} to ${candidates.at(-1)} overlaps a route of this host`,
+    );
   return free;
 }
 

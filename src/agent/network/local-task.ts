@@ -138,7 +138,11 @@ export function readTask(
   const networks: NetworkFacts[] = [];
   const attachments: LocalAttachment[] = [];
   for (const attachment of task.networks) {
-    if (!attachment.network) throw new TaskError(`task ${task.id}: a network attachment has no network`, true);
+    if (!attachment.network)
+      throw new TaskError(
+        `task ${task.id}: the manager sent a network attachment that names no network; report this as a bug`,
+        true,
+      );
     if (nodeLocalDriver(attachment.network) !== undefined) continue;
     const facts = readNetwork(attachment.network);
     const four = attachment.addresses.find((candidate) => !isIpv6(candidate));

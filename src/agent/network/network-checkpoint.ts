@@ -75,7 +75,10 @@ export class NetworkCheckpoint {
     try {
       if (this.#directory.snapshot) this.#file.writeRows(this.#directory.snapshot());
     } catch (error) {
-      this.#log(`cannot save the rows of the cluster: ${(error as Error).message}`, "warning");
+      this.#log(
+        `cannot save this node's copy of the cluster's service and task addresses, which tswarmd uses after a restart: ${(error as Error).message}`,
+        "warning",
+      );
     }
   }
 }

@@ -42,7 +42,10 @@ export function readNetwork(network: Network): NetworkFacts {
   const six = wantsSix ? configs.find(isOfIpv6) : undefined;
   const vni = Number(network.driverState?.options[VNI_OPTION]?.split(",")[0] ?? Number.NaN);
   if (!config?.subnet || !config.gateway || !Number.isInteger(vni)) {
-    throw new TaskError(`network ${name} has no subnet or no VXLAN id yet`, false);
+    throw new TaskError(
+      `network ${name} is not ready, because the managers have not yet assigned its subnet or VXLAN ID`,
+      false,
+    );
   }
   if (wantsSix && !(six?.subnet && six.gateway)) {
     throw new TaskError(`network ${name} has no IPv6 subnet yet`, false);

@@ -137,7 +137,10 @@ function checkNodeSupports(local: LocalTask, networks: readonly NetworkFacts[], 
     throw new TaskError(`this node has no working packet filter: ${facts.packetFilterReasons.join("; ")}`, true);
   }
   if (hasLists(local) && facts.packetFilter !== "nftables") {
-    throw new TaskError(`allow lists need nf_tables, and this node's packet filter is ${facts.packetFilter}`, true);
+    throw new TaskError(
+      `the task cannot run on this node, because allow lists need nf_tables, and this node's packet filter is ${facts.packetFilter}`,
+      true,
+    );
   }
   if (facts.loadBalancer === "none" && local.attachments.length > 0) {
     throw new TaskError(`this node has no working load balancer: ${facts.loadBalancerReasons.join("; ")}`, true);

@@ -20,7 +20,9 @@ export function fileCalls(volumes: NodeVolumes, stateDir: string): CallHandler[]
   const findFolder = ({ volume, subpath, files = [] }: Request): Promise<string | undefined> => {
     const paths = [subpath, ...files.map(({ path }) => path)];
     if (!volume || files.length > MAX_PROJECT_FILES || !paths.every(isInnerPath)) {
-      throw invalidArgument(`name a volume, and at most ${MAX_PROJECT_FILES} relative paths within it`);
+      throw invalidArgument(
+        `the node refused the request for the project's files; a request must name a volume, and at most ${MAX_PROJECT_FILES} relative paths inside that volume`,
+      );
     }
     return withStatusErrors(volumeFolder(volumes, volume));
   };

@@ -18,7 +18,11 @@ export async function volumeFolder(volumes: NodeVolumes, name: string): Promise<
   if (problem !== undefined) throw new VolumeError(problem, "away");
   if (!found[0]) return undefined;
   const unfit = volumeHostAccess(found[0].driver, found[0].options);
-  if (unfit) throw new VolumeError(`volume ${name} has ${unfit}, so it cannot get the project's files`, "refused");
+  if (unfit)
+    throw new VolumeError(
+      `cannot copy the project's files into volume ${name}, because the volume has ${unfit}`,
+      "refused",
+    );
   return realpath(found[0].mountpoint);
 }
 

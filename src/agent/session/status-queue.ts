@@ -87,7 +87,7 @@ export class StatusQueue {
   refused(reason: string): readonly string[] {
     const batch = this.#inFlight;
     this.#inFlight = [];
-    if (batch.length === 1) return [`the dispatcher rejected the status of task ${batch[0]!.taskId}: ${reason}`];
+    if (batch.length === 1) return [`the manager rejected the status report of task ${batch[0]!.taskId}: ${reason}`];
     this.#singleRetries.push(...batch.filter(({ taskId }) => !this.#waiting.has(taskId)));
     if (this.#singleRetries.length > 0) this.#sendAtMs = 0;
     return [];

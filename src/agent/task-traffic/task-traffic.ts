@@ -57,9 +57,9 @@ export class TaskTraffic {
 
   /** @throws StatusError */
   async sample({ taskIds, listenMs, refusals }: SampleRequest, over: AbortSignal): Promise<SampleResponse> {
-    if (listenMs > MAX_LISTEN_MS) throw invalidArgument(`a node listens for at most ${MAX_LISTEN_MS} ms`);
+    if (listenMs > MAX_LISTEN_MS) throw invalidArgument(`traffic can be sampled for at most ${MAX_LISTEN_MS} ms`);
     if (refusals && refusals.serviceIds.length > MAX_SERVICES) {
-      throw invalidArgument(`a call may name at most ${MAX_SERVICES} services`);
+      throw invalidArgument(`a node can report the traffic of at most ${MAX_SERVICES} services at once`);
     }
     const found = await this.#find(taskIds);
     const asked = refusals && this.#options.refusedDestinations?.(refusals.serviceIds).catch(() => undefined);
@@ -135,7 +135,8 @@ export class TaskTraffic {
   }
 
   #find(taskIds: readonly string[]): Promise<(SandboxAddress | Error)[]> {
-    if (taskIds.length > MAX_TASKS) throw invalidArgument(`a call may name at most ${MAX_TASKS} tasks`);
+    if (taskIds.length > MAX_TASKS)
+      throw invalidArgument(`a node can report the traffic of at most ${MAX_TASKS} tasks at once`);
     return Promise.all(taskIds.map((id) => this.#options.sandboxOf(id).catch((error: Error) => error)));
   }
 }

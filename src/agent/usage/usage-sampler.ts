@@ -196,7 +196,7 @@ export class UsageSampler {
     if (cgroups === undefined) return undefined;
     this.#mountinfo ??= readFileSync("/proc/self/mountinfo", "utf8");
     const folders = cgroupFolders(this.#mountinfo, cgroups, containerId || id);
-    if (folders.length === 0) throw new Error("it has no cgroup that the agent can see");
+    if (folders.length === 0) throw new Error("tswarmd cannot find the task's cgroup");
     return new TaskCgroups(folders, resourceLimits(spec), pid);
   }
 

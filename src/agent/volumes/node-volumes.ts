@@ -133,7 +133,7 @@ export class NodeVolumes {
     const path = directoryOf(draft.name);
     if (path !== undefined) {
       throw new VolumeError(
-        `the name ${draft.name} stands for the directory ${path}; create that directory on the host instead`,
+        `cannot create the volume, because the name ${draft.name} stands for the directory ${path}; create that directory on the host instead`,
         "refused",
       );
     }

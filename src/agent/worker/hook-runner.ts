@@ -100,7 +100,7 @@ export class HookRunner {
     const refusal = await this.#deps.refusal?.(task).catch((error: Error) => error);
     // A task that the node's policy refuses is still stopped, but nothing more is run in it.
     if (typeof refusal === "string" || this.#isDetached) return undefined;
-    const notRun = `task: ${key} was not run: cannot check host access`;
+    const notRun = `task: ${key} was not run, because the node cannot check whether the task is allowed under --no-host-access`;
     if (refusal) return this.#logged({ kind: "other", detail: `${notRun}: ${refusal.message}` });
     this.#report({ kind: "hooks", key, outcome: "running" });
     const over = new AbortController();

@@ -46,7 +46,8 @@ export class OneOffController implements TaskController {
   }
 
   async attach(spec: ExecSpec, gone: AbortSignal): Promise<ExecSession> {
-    if (this.#caller) this.#fail("another client has already started a command in the task");
+    if (this.#caller)
+      this.#fail("a one-off task runs only one command, and another client has already started that command");
     const mayRunImage = toolboxTargetId(this.#task) || projectRunOf(this.#task);
     if (spec.command.length === 0 && !mayRunImage) this.#fail("no command specified");
     this.#inner = this.#controllerOf(withCommand(this.#task, spec));

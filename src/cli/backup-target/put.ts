@@ -19,10 +19,14 @@ const createTarget: Action = async (invocation) => {
   const name = nonEmpty(invocation.args[0] ?? "", "NAME");
   const target = readChange(new FlagReader(invocation.flags))(BackupTarget.fromPartial({ name }));
   if (target.repository === "") {
-    throw new UsageError("--repository is required: a location as restic takes it, such as s3:HOST/BUCKET");
+    throw new UsageError(
+      "--repository is required; specify where to store the backups, as a restic repository such as s3:HOST/BUCKET",
+    );
   }
   if (target.passwordSecret === "") {
-    throw new UsageError('--password-secret is required; store a recovery key with "tsctl secret create", and name it');
+    throw new UsageError(
+      '--password-secret is required; store a recovery key with "tsctl secret create", then pass the name of that secret to --password-secret',
+    );
   }
   await putTarget(invocation, target, false);
   const stored = (await findBackups(await invocation.connect()))?.targets.find((one) => one.name === name);

@@ -36,7 +36,10 @@ const fetchFiles: Action = async (invocation) => {
 async function fetchToOutput(invocation: Invocation, request: ReadBackupRequest): Promise<undefined> {
   const { terminal, settings, flags } = invocation;
   new FlagReader(flags).refuse(["--force"], "cannot be combined with standard output");
-  if (settings.format === "json") throw new UsageError("--format json cannot be combined with standard output");
+  if (settings.format === "json")
+    throw new UsageError(
+      "--format json cannot be used when the backup is written to standard output; name a destination, or leave out --format",
+    );
   const backup = await openBackup(invocation, request);
   const content = await contentOf(backup);
   if (terminal.isOutputScreen && content.entry!.type === "dir") {

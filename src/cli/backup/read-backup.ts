@@ -64,7 +64,10 @@ export async function openBackup(
   const next = async (): Promise<BackupPart["part"]> => {
     const result = await within(SILENCE_MS, requireSupport("reading files from a backup", parts.next()));
     if (signal?.aborted) throw new CommandError("interrupted", ExitCode.interrupted);
-    if (!result) throw new CommandError(`the manager has sent nothing for ${SILENCE_MS / 60_000} minutes`);
+    if (!result)
+      throw new CommandError(
+        `gave up reading the backup, because the manager has sent nothing for ${SILENCE_MS / 60_000} minutes`,
+      );
     return result.done ? undefined : result.value.part;
   };
   const first = await next();
@@ -75,7 +78,10 @@ export async function openBackup(
     );
     return openBackup(invocation, { ...request, at: undefined, snapshotId }, signal);
   }
-  if (first?.$case !== "source") throw new CommandError("the manager did not say which backup it is reading");
+  if (first?.$case !== "source")
+    throw new CommandError(
+      "cannot read the backup, because the manager's response is incomplete; try again, and report a bug if this happens again",
+    );
   const { snapshot, target, warnings } = first.value;
   tell(invocation, `reading backup ${snapshot!.id} of ${utcText(timestampMs(snapshot!.time))} from ${target}`);
   printWarnings(terminal, warnings);

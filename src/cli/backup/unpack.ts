@@ -50,7 +50,9 @@ async function unpackFolder(
     const own = Buffer.from(name.slice(slash + 1), "latin1");
     while (open.length > 0 && open.at(-1)!.name !== name.slice(0, slash)) await leave(open.pop()!);
     if (open.length === 0 || ["", ".", ".."].includes(own.toString())) {
-      throw new ClientError(`the backup has an entry outside of its folder: ${JSON.stringify(name)}`);
+      throw new ClientError(
+        `stopped unpacking, because the backup has a file that would be written outside of the destination folder: ${JSON.stringify(name)}`,
+      );
     }
     if (open.length === 1 && specials.has(own.toString())) continue;
     const path = Buffer.concat([open.at(-1)!.path, Buffer.from("/"), own]);

@@ -79,7 +79,10 @@ const backUp: Action = async (invocation) => {
     flags.refuse(["--cancel", "--detach", "--quiet"], "requires --target");
     return writeBackup(invocation);
   }
-  flags.refuse(["--key-file"], "cannot be combined with --target, which has its recovery key");
+  flags.refuse(
+    ["--key-file"],
+    "cannot be combined with --target, because a backup to a target is encrypted with the target's recovery key",
+  );
   return runBackup(invocation, { volume: "", target });
 };
 

@@ -48,7 +48,7 @@ export async function limitWarnings(connection: Connection, limit: ClientLimit):
     const access =
       isWithin(limit, service.spec) && serviceHostAccess(service.spec!, (id) => networks.find((one) => one.id === id));
     return access
-      ? `service ${serviceName(service)} has access to its host by ${access}, so this certificate cannot change it`
+      ? `service ${serviceName(service)} has access to its host by ${access}, so a client with this limited certificate cannot update the service`
       : [];
   });
   return [

@@ -80,7 +80,7 @@ export async function requireNewManagers(
   if (dockers.length > 0) {
     const where = visible(hostnamesText(dockers));
     throw new CommandError(
-      `${what} needs tswarm on all managers, and Docker runs on ${where}; run "tsctl migrate host" there first`,
+      `${what} needs tswarm on all managers, but Docker Swarm still runs on ${where}; run "tsctl migrate host" there first`,
     );
   }
   const names = visible(older.map(nodeName).sort().join(", "));

@@ -27,7 +27,7 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
   ],
   [
     /connect: permission denied|Cannot connect to the Docker daemon/,
-    "the SSH user cannot open that socket, and Docker uses no sudo; add the user to the group tswarm-manager; check that tswarmd runs without --no-docker-api",
+    "the SSH user cannot open tswarm's Docker API socket, and the Docker CLI does not use sudo; add the user to the group tswarm-manager; check that tswarmd runs without --no-docker-api",
   ],
 ];
 

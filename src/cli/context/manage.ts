@@ -100,7 +100,7 @@ const updateContext: Action = async ({ args: [name = ""], flags, settings: { giv
     // The context may hold the only copy of the key.
     if (kind !== "tcp" && canLearn(old))
       throw new UsageError(
-        `context ${name} would lose its certificate; the address ${text} takes no certificate, and the context may hold the only copy; create another context for that address`,
+        `context ${name} was not changed, because it would lose its certificate; an address such as ${text} uses no certificate, and the context may hold the only copy; create another context for that address`,
       );
     const { socket, fallbacks, learned, ...rest } = old;
     // New addresses may be those of a restored copy of the cluster, whose CA would verify the former managers too.

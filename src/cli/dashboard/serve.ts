@@ -93,7 +93,7 @@ function linkPrinter({ terminal, settings }: Invocation, session: Session): (lin
     terminal.writeError(
       isFirst
         ? `Serving the ${rights}dashboard until Ctrl-C. This link signs one browser in:\n`
-        : "A browser has signed in. The link for another one:\n",
+        : "A browser has signed in. To sign in another browser, use this link:\n",
     );
     terminal.write(`${link}\n`);
     isFirst = false;

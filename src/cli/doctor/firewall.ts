@@ -98,8 +98,8 @@ export function checkRouting(root = "/"): DoctorFinding {
   if (file !== undefined) return ok("router", say`configured as a router in ${file}`);
   return warning(
     "undeclared",
-    say`the host routes from ${route.from} to ${route.to}; an earlier tswarm release may have enabled forwarding`,
-    'run "sysctl -w net.ipv4.ip_forward=0"; then tswarmd enables forwarding for tasks and containers only; ' +
+    say`this host forwards packets from interface ${route.from} to ${route.to}, so other machines can use the host as a router; an earlier tswarm release may have turned on IP forwarding`,
+    'to stop that, run "sysctl -w net.ipv4.ip_forward=0"; then tswarmd enables forwarding for tasks and containers only; ' +
       'if this host is a router or VPN gateway, run "echo net.ipv4.ip_forward=1 >/etc/sysctl.d/90-router.conf" instead',
   );
 }

@@ -16,7 +16,9 @@ export async function checkGateway(invocation: Invocation): Promise<readonly Fin
     if (!status) return [];
     const { subnet, clashes } = status;
     if (subnet === "")
-      return [warning("none", "no subnet is free for the bridge tswarm0, so this host cannot join", CHOOSE_GATEWAY)];
+      return [
+        warning("none", "no subnet is free for the bridge tswarm0, so this host cannot join a cluster", CHOOSE_GATEWAY),
+      ];
     return [clashes.length > 0 ? warning("clash", describeGatewayClashes(status), CHOOSE_GATEWAY) : ok("free", subnet)];
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;

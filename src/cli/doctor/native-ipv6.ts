@@ -52,7 +52,7 @@ async function checkNativePorts(ports: readonly NativePort[]): Promise<DoctorFin
   const open = ports.filter((_, at) => changes[at]!.bypassedRule !== "");
   if (open.length === 0) return ok("filtered", "no IPv6 port bypasses a rule of the input chain");
   const rules = [...new Set(changes.flatMap(({ bypassedRule }) => bypassedRule || []))];
-  const found = say`IPv6 clients reach ${nativePortsText(open)} through the forward chain; they bypass ${rules.join(" and ")}`;
+  const found = say`IPv6 clients reach ${nativePortsText(open)} through the firewall's forward chain instead of the input chain; so these clients bypass ${rules.join(" and ")}`;
   const choices = say`if that is intended, allow these clients in the input chain too; to allow only some clients, list them in the label ${ALLOW_FROM_LABEL}; the command below blocks all IPv6 clients`;
   const commands = portRanges(open).map((port) => closeCommand(host, port));
   return warning("bypassed", say`${found}; ${choices}`, { command: commands.join(" && ") });

@@ -19,7 +19,7 @@ export async function preflightChecks(isSwarmHost = false): Promise<readonly Sec
     {
       name: "manager's port",
       describe: `TCP port ${MANAGER_PORT}, on which managers listen`,
-      remedy: `to find the program that uses the port, run "ss -ltnp sport = :${MANAGER_PORT}"; if that program is Docker Swarm, run this check as root`,
+      remedy: `to find the program that uses the port, run "ss -ltnp sport = :${MANAGER_PORT}"; if that program is Docker Swarm, run this check as root, so that it can recognize a swarm to migrate`,
       ...(await portIsFree(`TCP port ${MANAGER_PORT}`, listenTcp, isSwarmHost)),
     },
     {

@@ -180,7 +180,7 @@ kernelTest("either number of a published port selects both", ANY, async (t) => {
     t.is((await stop()).packets, packets, JSON.stringify(begin).slice(0, 80));
   }
   await t.throwsAsync(capture({ ports: [90, 7] }), {
-    message: /at most 120 ports, but these ports and their published ports are 121/,
+    message: /at most 120 ports, but this capture needs 121/,
   });
 });
 
@@ -222,8 +222,8 @@ kernelTest("the node refuses requests beyond its limits, and most of the host's 
     [{}, { taskId: "other" }, /task other is not running/],
     [{ onHost: true, noHostAccess: true }, { ports: [7] }, /--no-host-access/],
     [{ onHost: true }, {}, /choose the task's ports with --port/],
-    [{ onHost: true }, { ports: [7, 2377] }, /port 2377 may record its own traffic/],
-    [{ onHost: true }, { ports: [22] }, /port 22 may record its own traffic/],
+    [{ onHost: true }, { ports: [7, 2377] }, /port 2377 may also record the connection/],
+    [{ onHost: true }, { ports: [22] }, /port 22 may also record the connection/],
   ] as const)
     await t.throwsAsync(nodeWithTask(t, node).capture(begin), { message });
 });

@@ -160,7 +160,7 @@ test("a node with a damaged key file says so, and waits for keys", async (t) => 
   const a = group(t)(1, { stateDir });
   await a.node.start();
   t.regex(a.lines.join("\n"), /^cannot read the gossip keys in \S+: waiting for a manager to send them$/);
-  t.is(a.node.problem, "no manager has sent the gossip keys yet");
+  t.is(a.node.problem, "waiting for a manager to send the keys that encrypt gossip between nodes");
   a.node.setKeys(keysAfter(0));
   t.is(a.node.problem, undefined);
 });
@@ -183,7 +183,7 @@ for (const protocol of ["TCP", "UDP"]) {
     await a.sees(b);
     t.is(a.lines.length, 2);
     t.regex(a.lines[0]!, /is in use, so this node does not gossip; .*; stop the program that "ss /);
-    t.is(a.lines[1], `port ${PORT} is free now: this node gossips`);
+    t.is(a.lines[1], `port ${PORT} is free now, so this node exchanges task states with other nodes (gossip)`);
   });
 }
 

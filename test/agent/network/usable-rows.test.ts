@@ -78,7 +78,10 @@ const UNUSABLE: readonly (readonly [Partial<Endpoint>, string])[] = [
   [{ tunnelAddress: "0.0.0.0" }, 'no tunnel leads to "0.0.0.0"'],
   [{ tunnelAddress: "224.0.0.1" }, 'no tunnel leads to "224.0.0.1"'],
   [{ tunnelAddress: "2001:db8::2" }, 'no tunnel leads to "2001:db8::2"'],
-  [{ tunnelAddress: NODE.tunnelAddress }, "it is from the time when Docker ran this node"],
+  [
+    { tunnelAddress: NODE.tunnelAddress },
+    "the entry is left over from before this node was migrated from Docker Swarm",
+  ],
 ];
 
 for (const [fields, reason] of UNUSABLE) {

@@ -32,6 +32,6 @@ test("a task keeps its resolv.conf when the host replaces its own", async (t) =>
   const args = ["--mount", "sh", "-c", script, "sh", etc, process.execPath, program, order];
   const { stdout, stderr } = await run("unshare", args, { timeout: 60_000 });
   t.deepEqual(JSON.parse(stdout), ["nameserver 127.0.0.11", "host 2", "host 3"]);
-  const repairs = stderr.split("\n").filter((line) => line.includes("restored its resolv.conf"));
+  const repairs = stderr.split("\n").filter((line) => line.includes("restored the task's resolv.conf"));
   t.is(repairs.length, 2, stderr);
 });

@@ -58,7 +58,7 @@ test("a task without cgroups of its own is named as not measured", (t) => {
     disks: () => [],
   });
   for (const nowMs of [0, 10_000]) sampler.sample(nowMs);
-  t.deepEqual(sampler.report().unchecked, ["cannot measure task no-such-id: it has no cgroup that the agent can see"]);
+  t.deepEqual(sampler.report().unchecked, ["cannot measure task no-such-id: tswarmd cannot find the task's cgroup"]);
 });
 
 test("the full /dev/shm of a process is seen", async (t) => {

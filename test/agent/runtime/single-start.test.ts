@@ -7,7 +7,7 @@ import test, { type ExecutionContext } from "ava";
 import { TaskFiles } from "../../../src/agent/runtime/process/task-files.js";
 import { UNIT_SCRIPT, unitScript } from "../../../src/agent/runtime/process/task-unit.js";
 
-const REFUSED = /^1 tswarm starts this unit only once/;
+const REFUSED = /^1 this unit cannot be restarted with systemctl/;
 
 async function taskFiles(t: ExecutionContext): Promise<TaskFiles> {
   const folder = mkdtempSync(join(tmpdir(), "tswarm-it's-"));

@@ -201,7 +201,7 @@ test("a restarted source sends everything again, and a restarted target commits 
   await t.throwsAsync(move.commit(), { message: /agent was restarted/ });
   await move.begin();
   await move.copy("live");
-  await t.throwsAsync(move.commit(), { message: /has not received the final pass/ });
+  await t.throwsAsync(move.commit(), { message: /has not received the last changes/ });
 });
 
 test("discard ends a running copy, and leaves nothing of the move", async (t) => {
@@ -216,7 +216,7 @@ test("discard ends a running copy, and leaves nothing of the move", async (t) =>
   t.deepEqual(processesWith(move.name), []);
   t.deepEqual(await move.target.namesLike(move.name), []);
   t.deepEqual(readdirSync(move.data), ["endless"]);
-  await t.throwsAsync(move.begin(), { message: /has ended on this node/ });
+  await t.throwsAsync(move.begin(), { message: /has already finished or was cancelled on this node/ });
 });
 
 test("no rsync outlives an agent that is killed", async (t) => {

@@ -80,7 +80,10 @@ test("a hook that is not run because the node's policy cannot be checked has fai
   isBroken = true;
   worker.apply(stopping);
   await journal.seen("SHUTDOWN one");
-  t.is(statuses.get("one")!.err, "task: pre_stop was not run: cannot check host access: no engine");
+  t.is(
+    statuses.get("one")!.err,
+    "task: pre_stop was not run, because the node cannot check whether the task is allowed under --no-host-access: no engine",
+  );
   t.is(log(), "signal");
 });
 

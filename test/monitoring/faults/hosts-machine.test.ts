@@ -60,7 +60,7 @@ const FAULTS: readonly Fault[] = [
       // The node hears of this service, and fails to save that.
       const service = "--name web --publish 8080:80 --constraint node.hostname==host1 -- sleep 1000000";
       cluster.control(["service", "create", "--detach", ...service.split(" ")]);
-      await cluster.until("a write has failed", () => machine.log.includes("cannot save the rows"));
+      await cluster.until("a write has failed", () => machine.log.includes("cannot save this node's copy"));
     },
     problem: /^node vm: the disk at \/var\/lib\/swarmd is read-only: it holds the node's state/,
     command: /^ssh \S+ dmesg /,

@@ -110,9 +110,9 @@ kernelTest("a router stays one, and doctor tells how to end that or to declare i
   t.true(host.routes());
   const { state, reason, remedy } = host.doctor();
   t.is(state, "warn");
-  t.regex(reason, /routes from c0 to s0/);
+  t.regex(reason, /forwards packets from interface c0 to s0/);
 
-  shell(network.router, remedy.split(",")[0]!);
+  shell(network.router, /sysctl -w [\w.]+=0/.exec(remedy)![0]);
   host.start();
   t.false(host.routes());
   write(host.root, { "etc/sysctl.d/90-router.conf": "net.ipv4.ip_forward=1\n" });

@@ -67,7 +67,10 @@ async function serveCapture(
 ): Promise<void> {
   const inputs = requests[Symbol.asyncIterator]();
   const first: IteratorResult<CaptureInput, unknown> = await inputs.next();
-  if (first.done || first.value.part?.$case !== "begin") throw invalidArgument("the first message must specify a task");
+  if (first.done || first.value.part?.$case !== "begin")
+    throw invalidArgument(
+      "cannot capture, because the client did not name a task; if the client is tsctl, report this as a bug",
+    );
   const begin = withLimits(first.value.part.value);
   await using socket = await openSocket(begin, options);
   const stop = new AbortController();
@@ -77,7 +80,11 @@ async function serveCapture(
     // A socket that takes no new filter is still bounded by the limit of size.
     attempt(() => socket.stop());
     await pause(REST_TIMEOUT_MS, giveUp.signal);
-    giveUp.abort(aborted(`the end of the capture was not read within ${REST_TIMEOUT_MS / 1000} s`));
+    giveUp.abort(
+      aborted(
+        `the capture is incomplete, because the client did not read the last packets within ${REST_TIMEOUT_MS / 1000} s`,
+      ),
+    );
   });
   over.addEventListener("abort", () => end(CaptureEnd.STOPPED));
   void pause(begin.durationMs, stop.signal).then(() => end(CaptureEnd.TIME_LIMIT));
@@ -143,7 +150,7 @@ function withBothNumbers(ports: readonly number[], task: Task): readonly number[
   const all = [...new Set([...ports, ...pairs.filter((pair) => pair.some((port) => ports.includes(port))).flat()])];
   if (all.length <= MAX_FILTER_PORTS) return all;
   throw invalidArgument(
-    `a capture takes at most ${MAX_FILTER_PORTS} ports, but these ports and their published ports are ${all.length}; specify fewer ports`,
+    `a capture takes at most ${MAX_FILTER_PORTS} ports, but this capture needs ${all.length}; a published port and its target port count as two; specify fewer ports`,
   );
 }
 
@@ -156,12 +163,12 @@ function checkOnHost(task: Task, ports: readonly number[], { noHostAccess, manag
   if (noHostAccess) throw failedPrecondition(`${where}, and its node refuses access to the host (--no-host-access)`);
   if (ports.length === 0)
     throw failedPrecondition(
-      `${where}, so the capture would record its own traffic; choose the task's ports with --port`,
+      `${where}, so a capture of all ports would also record the connection that delivers the capture; choose the task's ports with --port`,
     );
   const own = ports.find((port) => port === SSH_PORT || managers().some((address) => address.endsWith(`:${port}`)));
   if (own)
     throw failedPrecondition(
-      `${where}, so a capture of port ${own} may record its own traffic; use tcpdump on the node instead`,
+      `${where}, so a capture of port ${own} may also record the connection that delivers the capture; use tcpdump on the node instead`,
     );
 }
 

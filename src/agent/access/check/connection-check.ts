@@ -53,7 +53,9 @@ export function connectionCheck(options: ConnectionCheckOptions): readonly CallH
     unaryHandler(ConnectionCheckService.connect, async ({ taskId, port, targets }) => {
       const areValid = targets.every((one) => isIP(one.address) && (one.echoAddress === "" || isIPv4(one.echoAddress)));
       if (port === 0 || port > MAX_PORT || targets.length > MAX_TARGETS || !areValid) {
-        throw invalidArgument(`the request must specify a port, and at most ${MAX_TARGETS} IP addresses`);
+        throw invalidArgument(
+          `cannot check the connection; the check needs a port from 1 to ${MAX_PORT}, and at most ${MAX_TARGETS} IP addresses`,
+        );
       }
       return inTask(options, taskId, async (namespace) => {
         const follow = callFollower();

@@ -125,7 +125,7 @@ export class SocketKeeper {
       try {
         if (!this.#connection) await this.#start();
         await abortable(this.#connection!.closed, signal);
-        this.#warn("the process has ended, and is started again");
+        this.#warn("the process ended unexpectedly; it is restarted automatically");
       } catch (error) {
         if (signal.aborted) return;
         this.#warn((error as Error).message);

@@ -166,7 +166,7 @@ export class TableGossip implements RowGossip {
     this.#send();
     if (machine.isNearlyFull && !this.#hasWarned)
       log(
-        "the list of tasks that this node has received by gossip is nearly full; this node will miss further tasks of other nodes",
+        "this node's table for the task states that other nodes send directly (gossip) is 90 % full; when the table is full, this node learns of further tasks only from the managers",
         "warning",
       );
     this.#hasWarned = machine.isNearlyFull;

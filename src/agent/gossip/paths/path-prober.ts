@@ -74,7 +74,10 @@ export class PathProber {
     const changed = [...dropped, ...broken, ...restored];
     if (changed.length > 0) onChange(new Set(changed.map(({ nodeId }) => nodeId)));
     for (const path of broken) {
-      log(`${nameOf(path)} cannot be reached by ${NAMES[path.kind]}: new connections avoid its tasks`, "warning");
+      log(
+        `${nameOf(path)} cannot be reached by ${NAMES[path.kind]}; new connections avoid the tasks on that node`,
+        "warning",
+      );
       onBroken(path);
     }
     for (const path of restored) log(`${nameOf(path)} answers by ${NAMES[path.kind]} again`);

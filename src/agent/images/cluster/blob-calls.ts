@@ -43,6 +43,6 @@ async function* dataOf(first: BlobPart, rest: AsyncIterator<BlobPart>): AsyncGen
 
 async function nextPart(parts: AsyncIterator<BlobPart>): Promise<BlobPart> {
   const { done, value } = await parts.next();
-  if (done) throw aborted("the transfer ended before the last part of the blob");
+  if (done) throw aborted("the transfer of an image layer was interrupted; try again");
   return value;
 }

@@ -62,7 +62,7 @@ export class ImageContent {
     } catch (error) {
       if ((error as ServiceError).code === status.RESOURCE_EXHAUSTED) throw error;
     }
-    if (isLost) throw new Error("no running node has one of the image's layers");
+    if (isLost) throw new Error("one of the image's layers is missing on all running nodes");
     await withRetries(() => to.write(blob, this.#fetch(blob, signal)), signal);
   }
 
@@ -98,7 +98,7 @@ export class ImageContent {
     const call = callUnary(client, ImageContentService.describe, { digest }, { timeoutMs: TIMEOUT_MS });
     const parts = await call.finally(release);
     if (!parts.config || manifestDigest(parts) !== digest)
-      throw new Error("the leader has sent a manifest that does not match the image's digest");
+      throw new Error("the image's manifest in the cluster does not match the image's digest; report this as a bug");
     return parts;
   }
 

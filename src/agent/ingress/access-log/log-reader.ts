@@ -35,7 +35,7 @@ const FOLLOW_MS = 200;
 const LINE_BREAK = 10;
 /** HAProxy's threads report in nearly the order of time. */
 const MAX_OUT_OF_ORDER_MS = 1000;
-const OVERTAKEN = "lines may be missing, because the node has removed them before they were read";
+const OVERTAKEN = "lines may be missing, because the node rotated its access log before they were read";
 
 export function accessLogCalls(recorder: Pick<RequestRecorder, "path" | "problem">): readonly CallHandler[] {
   const { path } = recorder;

@@ -106,7 +106,7 @@ export class ListedAddresses {
     const fresh = names.add(ownerId, pattern, addresses);
     const removed = names.makeRoom(ownerId, pattern, () => connectedAddresses(listed.map(({ address }) => address)));
     if (addresses.some((address) => removed.includes(address))) {
-      const text = `the allow list blocks new addresses of ${pattern}, which already has ${MAX_ADDRESSES} addresses that are recent or have connections`;
+      const text = `the allow list blocks new addresses of ${pattern}, because that name has reached the limit of ${MAX_ADDRESSES} addresses in recent use`;
       problems.push({ place: ownerId, text });
     }
     if (removed.length > 0) problems.push(...problemsOf(JOURNAL, () => this.#journal.rewrite()));

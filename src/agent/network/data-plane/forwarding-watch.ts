@@ -25,8 +25,8 @@ export function ownPorts(managerPort: number | undefined): readonly ClientPort[]
 
 function keptClosedLine(program: string): string {
   return (
-    `${program}: ${LOST_RULES}; tswarm has restored only the outbound traffic of tasks; open the published ports with ` +
-    `"${reopeningCommands(program)}" or a restart of the Docker Engine, and add your rules again`
+    `${program}: ${LOST_RULES}; tswarm has restored only the outbound traffic of tasks, so published ports stay closed; ` +
+    `add your rules again first; then to open the ports, run "${reopeningCommands(program)}", or restart the Docker Engine`
   );
 }
 

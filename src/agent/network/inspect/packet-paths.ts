@@ -16,7 +16,7 @@ export const DETOURS: Readonly<Record<Detour, string>> = {
   "short-timeout": "the host's nf_conntrack_tcp_timeout_established is short",
   "no-nftables": "the node does not use nf_tables",
   ipvs: "the load balancer is IPVS",
-  "source-nat": "the cluster has Docker's nodes, or too many nodes",
+  "source-nat": "some nodes still run Docker Swarm, or the cluster has too many nodes",
   "host-rules": "a rule of the host's firewall names the ingress sandbox's address",
   "no-gateway": "the task has no link to the gateway bridge",
   lan: "the task is on a macvlan or ipvlan network",

@@ -132,7 +132,8 @@ class Choice {
   #tunnelProblem({ nodeId, tunnelAddress: address, isDocker }: Endpoint): string | undefined {
     const { nodeId: self, tunnelAddress: own } = this.#context;
     if (nodeId === self && !isDocker) return undefined;
-    if (isDocker && (nodeId === self || address === own)) return "it is from the time when Docker ran this node";
+    if (isDocker && (nodeId === self || address === own))
+      return "the entry is left over from before this node was migrated from Docker Swarm";
     const number = readIpv4(address) ?? 0;
     const isHost = isIpv6(address) ? isSubnetAddress6(address) : number >= FIRST_UNICAST && number < FIRST_MULTICAST;
     const isReachable = isHost && (own === undefined || isIpv6(own) === isIpv6(address));

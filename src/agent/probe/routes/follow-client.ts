@@ -138,7 +138,9 @@ function hostListeners({ protocol, targetPort }: NativePort): TaskSample | undef
 function checkedPort({ client, port }: FollowClientRequest): NativePort {
   const isAddress = client === canonicalIp(client) && scopeOf(client) === "global";
   if (isAddress && port && Object.hasOwn(PROTOCOLS, port.protocol)) return port;
-  throw invalidArgument("the request must specify a client's IP address, and a port");
+  throw invalidArgument(
+    "cannot trace the client; the trace needs the client's global IP address, and a published port",
+  );
 }
 
 function familyOf(address: string): Family {

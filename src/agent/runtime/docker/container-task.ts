@@ -98,7 +98,7 @@ function networkProblem({ networks }: Task): string | undefined {
   if (!predefinedNetwork(local))
     return `network ${name} has the driver ${nodeLocalDriver(local)}, which tswarm does not support`;
   return networks.length > 1
-    ? `tswarm does not support network ${name} together with other networks or ingress ports`
+    ? `a task on network ${name} cannot also join other networks, or publish ports in ingress mode`
     : undefined;
 }
 

@@ -88,7 +88,7 @@ export class EngineProof {
       const isJoined = found === identity || (engine !== undefined && containerRoot(engine) !== HOST_ROOT);
       return isJoined && !this.#files.awaitsRuntime(containerId)
         ? undefined
-        : `${LABEL} runs without the network that tswarm has prepared`;
+        : `the Docker Engine failed tswarm's network check, because ${LABEL} did not get the network that tswarm had prepared`;
     } finally {
       closeSync(fd);
     }

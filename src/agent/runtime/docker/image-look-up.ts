@@ -74,7 +74,11 @@ async function askRegistry(
   { image, registryAuth, timeoutMs }: AskRegistryRequest,
 ): Promise<AskRegistryResponse> {
   if (isClusterImage(image))
-    return { digest: "", problem: "no registry has the images of the cluster", isDenied: true };
+    return {
+      digest: "",
+      problem: "this image is stored in the cluster itself, so no registry can be asked about it",
+      isDenied: true,
+    };
   const path = `/distribution/${normalizedText(referenceOf(image))}/json`;
   const signal = AbortSignal.timeout(timeoutMs);
   // A stream has a connection of its own, so that a registry that hangs takes none from the tasks.

@@ -90,7 +90,8 @@ function nextFrame(bytes: Buffer, at: number): Frame | undefined {
   const from = at + HEADER_BYTES;
   if (bytes.length < from) return undefined;
   const length = bytes.readUInt32BE(at + 4);
-  if (length > MAX_FRAME) throw new Error("the container's log cannot be read: a frame is too long");
+  if (length > MAX_FRAME)
+    throw new Error("the container's log cannot be read: the Docker Engine sent a log entry that is too long");
   const to = from + length;
   return bytes.length < to ? undefined : { from, to, isError: bytes[at] === STDERR };
 }

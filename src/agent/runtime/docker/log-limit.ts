@@ -79,7 +79,10 @@ export class LogLimits {
       return defaults;
     } catch (error) {
       if (!isStatus(error, 404)) throw error;
-      throw new EngineError("the container for reading the engine's log options was removed", NO_ANSWER);
+      throw new EngineError(
+        "cannot read the Docker Engine's default log options, because another program removed tswarm's temporary container",
+        NO_ANSWER,
+      );
     } finally {
       await this.#containers.remove(id);
     }

@@ -63,7 +63,7 @@ export class ForkServer {
   async bindFile(mountNamespace: string, folder: string, name: string, target: string): Promise<void> {
     const status = await this.#ask("bind", mountNamespace, folder, name, target);
     if (status !== 0)
-      throw new TaskError(`cannot mount ${name} over ${target}: mount exited with status ${status}`, false);
+      throw new TaskError(`cannot mount the task's ${name} over ${target}: mount exited with status ${status}`, false);
   }
 
   /**

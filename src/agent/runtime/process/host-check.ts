@@ -32,7 +32,7 @@ export async function checkHost(task: ProcessTask, fail: (reason: string) => nev
     const [resolvConf, hosts, hostname] = OWN_FILES.map((name) => mountTarget(`/etc/${name}`));
     return { account, mountTargets: { "resolv.conf": resolvConf!, hosts: hosts!, hostname: hostname! } };
   } catch (error) {
-    return fail(`no mount point for the task's files: ${(error as Error).message}`);
+    return fail(`cannot mount the task's resolv.conf, hosts and hostname in /etc: ${(error as Error).message}`);
   }
 }
 

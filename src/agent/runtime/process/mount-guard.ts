@@ -43,7 +43,7 @@ export interface MountRepair {
 
 export function repairText(names: readonly string[]): string {
   const parts = names.map((name) => (name === MASK_SOURCE ? "name resolution settings" : name));
-  return `restored its ${[...new Set(parts)].join(", ")} after a change on the host`;
+  return `restored the task's ${[...new Set(parts)].join(", ")} after a change on the host`;
 }
 
 /** Finds the mounts that a task should have and does not have. @param mountinfo the text of the task's /proc/PID/mountinfo */
@@ -87,7 +87,12 @@ export class MountGuard {
       this.#timer = undefined;
       this.#round = this.#round
         .then(() => this.#repairMounts())
-        .catch((error: Error) => this.#log(`cannot check the tasks' own files in /etc: ${error.message}`, "warning"));
+        .catch((error: Error) =>
+          this.#log(
+            `cannot check that process tasks still have their own resolv.conf, hosts and hostname in /etc: ${error.message}`,
+            "warning",
+          ),
+        );
     }, DEBOUNCE_MS);
   }
 

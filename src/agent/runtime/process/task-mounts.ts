@@ -53,7 +53,8 @@ export function readTaskMounts(mounts: readonly Mount[], fail: (reason: string) 
     if (why !== undefined) fail(`the mount target ${JSON.stringify(target)} ${why}`);
     if (type === Type.TMPFS) return { type: "tmpfs", source: "", target, options: tmpfsOptions(mount) };
     const own = OWN.find((path) => target === path || target.startsWith(`${path}/`));
-    if (own) fail(`mount ${target}: conflicts with the task's own ${own}`);
+    if (own)
+      fail(`mount ${target}: conflicts with the task's own ${own}, which would hide this mount; choose another target`);
     if (isVolume(mount)) return volumeMount(mount, fail);
     if (type !== Type.BIND) return fail(`mount ${target}: processes support only bind mounts, volumes and tmpfs`);
     if (!source.startsWith("/")) fail(`mount ${target}: the source ${JSON.stringify(source)} is not an absolute path`);

@@ -73,7 +73,10 @@ export class PeerListener {
         if (!publishedPorts.some(({ publishedPort }) => publishedPort === port)) return { address, port };
         this.#server.close();
       }
-      throw new VolumeError("no free port found that is not published by a service", "refused");
+      throw new VolumeError(
+        "cannot open a port for the volume transfer, because services publish all ports that were tried; try again",
+        "refused",
+      );
     } finally {
       closeSync(namespace);
     }

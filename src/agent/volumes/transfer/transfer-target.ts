@@ -57,7 +57,10 @@ export class TransferTarget {
     const staging = this.#received();
     this.#listener?.close();
     if (!(await this.#runs?.finish())) {
-      throw new VolumeError(`this node has not received the final pass of volume ${this.#name}`, "refused");
+      throw new VolumeError(
+        `the move cannot finish, because this node has not received the last changes to volume ${this.#name}; the original volume is intact; run the move again`,
+        "refused",
+      );
     }
     await this.#checkNameIsFree();
     // The data is on the disk before the name is, so that no power failure leaves a part of it under the real name.
@@ -116,7 +119,7 @@ export async function checkSpace(name: string, { mountpoint }: Volume, sizeBytes
   if (blocks === 0 || bavail * bsize >= neededBytes) return;
   const figures = `${formatBytes(bavail * bsize)} are free, and ${formatBytes(neededBytes)} are needed`;
   throw new VolumeError(
-    `not enough space for volume ${name}: ${figures} (${formatBytes(sizeBytes)} and a margin)`,
+    `not enough space for volume ${name}: ${figures} (${formatBytes(sizeBytes)} of data, plus a safety margin)`,
     "refused",
   );
 }

@@ -77,7 +77,9 @@ export class VolumeTransfers {
   #transferFor(id: TransferId, { $case: kind }: TransferStep): Transfer {
     const key = transferKey(id);
     if (this.#ended.has(key) && !ENDINGS.includes(kind)) {
-      throw failedPrecondition(`the move of volume ${id.volume} has ended on this node`);
+      throw failedPrecondition(
+        `cannot continue, because the move of volume ${id.volume} has already finished or was cancelled on this node`,
+      );
     }
     if (ENDINGS.includes(kind)) {
       this.#ended.add(key);
@@ -87,7 +89,9 @@ export class VolumeTransfers {
     if (known) return known;
     if (!ENDINGS.includes(kind)) {
       if (!BEGINNINGS.includes(kind)) {
-        throw failedPrecondition(`the node's agent was restarted during the move of volume ${id.volume}`);
+        throw failedPrecondition(
+          `the node's agent was restarted during the move of volume ${id.volume}, so the move cannot continue`,
+        );
       }
       if (this.#transfers.size >= MAX_TRANSFERS)
         throw failedPrecondition(`too many concurrent volume moves on this node (limit: ${MAX_TRANSFERS})`);

@@ -49,7 +49,11 @@ export class SidecarSteps implements TaskPart {
 
   readonly borrowSandbox = async (): Promise<TaskSandbox> => {
     const sandbox = await this.#shared.borrow();
-    if (!sandbox) throw new TaskError(`${this.#task.label}: the task whose network it uses has ended`, false);
+    if (!sandbox)
+      throw new TaskError(
+        `${this.#task.label}: cannot start, because this task shares the network of another task, which has ended`,
+        false,
+      );
     return sandbox;
   };
 

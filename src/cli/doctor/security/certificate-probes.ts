@@ -42,7 +42,7 @@ export const agentFiles: SecurityProbe = {
   name: "agent certificate files",
   describe: "only root can read the agent's key",
   remedy:
-    "give the files to root, with mode 600 for the key and 644 for the certificates; if other users could read the key, let the node leave and join again",
+    "make root the owner of the files, with mode 600 for the key and 644 for the certificates; if other users could read the key, let the node leave and join again",
   probe: async (context) => filesIn(agentCertificates(context), context.agent?.uid ?? 0),
 };
 
@@ -50,7 +50,7 @@ export const managerFiles: SecurityProbe = {
   name: "manager certificate files",
   describe: "only the manager's user can read the manager's key",
   remedy:
-    "give the files to the manager's user, with mode 600 for the key; if other users could read the key, demote and promote the node",
+    "make the manager's user the owner of the files, with mode 600 for the key; if other users could read the key, demote and promote the node",
   probe: async (context) => {
     const folder = managerCertificates(context);
     const owner = folder === undefined ? undefined : statOf(dirname(folder))?.uid;

@@ -11,7 +11,7 @@ export const logFiles: SecurityProbe = {
   name: "log and key files",
   describe: "only the manager's user can read the Raft log, its snapshots and their keys",
   remedy:
-    "give the files to the manager's user, and remove all access of group and others; if other users could read the files, rotate the unlock key",
+    "make the manager's user the owner of the files, and remove all permissions for group and others; if other users could read the files, rotate the unlock key",
   probe: async ({ info, manager }) => {
     const folder = info?.stateDir ? join(info.stateDir, "manager") : "";
     const stats = folder === "" ? undefined : statOf(folder);

@@ -151,7 +151,7 @@ check("the node names the cause while containers cannot run, and its tasks run o
 
   const forget = `case "$*" in *" create "*) sed -i 's|\\("type":"network"\\),"path":"[^"]*"|\\1|' "\${4%/*}/config.json"; esac`;
   await reload({ "default-runtime": "deaf", runtimes: { deaf: { path: runtime("deaf", forget) } } });
-  await untilProblem(executor, /runs without the network that tswarm has prepared/);
+  await untilProblem(executor, /did not get the network that tswarm had prepared/);
 
   // As gVisor does with its own network stack.
   const take = `case "$*" in *" start "*) nsenter --net --target "$(cat "\${4%/*}/init.pid")" ip address flush eth0; esac`;

@@ -49,14 +49,18 @@ export class BlockChannel {
 
   receive<T extends BlockRequest | OpenAnswer | string>(): T {
     const length = this.read(4).readUInt32BE();
-    if (length > MAX_MESSAGE_BYTES) throw new Error("a message of the other node is too long");
+    if (length > MAX_MESSAGE_BYTES)
+      throw new Error("the volume transfer failed, because the other node sent a message that is too long");
     return JSON.parse(this.read(length).toString());
   }
 
   /** Returns up to a chunk of bytes, which are valid until the next call. @throws ChannelClosed */
   read(length: number): Buffer {
     const bytes = this.#buffer.subarray(0, length);
-    if (bytes.length !== length) throw new Error("the other node has sent an invalid length");
+    if (bytes.length !== length)
+      throw new Error(
+        "the volume transfer failed, because the other node sent data with an invalid length; report this as a bug",
+      );
     if (readAt(this.input, bytes, null) < length) throw new ChannelClosed();
     return bytes;
   }

@@ -11,7 +11,10 @@ const SECOND_NS = 1_000_000_000n;
 export function receiveBlocks(channel: BlockChannel, volume: string): never {
   for (;;) {
     const request = channel.receive<BlockRequest>();
-    if (request.kind !== "open") throw new Error("the other node has not opened a file");
+    if (request.kind !== "open")
+      throw new Error(
+        "the volume transfer failed, because the other node sent data without naming a file; report this as a bug",
+      );
     const { path, size, known } = request;
     const isKnown = known !== undefined && attempt(() => reuse(volume, known, path)) === true;
     const open = (entry: Buffer) => openSingleFile(entry, constants.O_RDWR | constants.O_CREAT);
@@ -48,7 +51,8 @@ function receiveFile(channel: BlockChannel, file: number): void {
   for (; request.kind === "write"; request = channel.receive<BlockRequest>()) {
     for (const [offset, length] of request.ranges) writeAt(file, channel.read(length), offset);
   }
-  if (request.kind !== "close") throw new Error("the other node has not closed a file");
+  if (request.kind !== "close")
+    throw new Error("the volume transfer failed, because the other node did not finish a file; report this as a bug");
   setModified(file, BigInt(request.modifiedNs));
   channel.send(stampOf(fstatSync(file, { bigint: true })));
 }
