@@ -59,7 +59,7 @@ export async function addNodeLocalNetworks(store: Store, random: RandomBytes, lo
       const network = named(read, name);
       if (network && !predefinedNetwork(network)) {
         log(
-          `network ${name} is user-defined: services cannot use the predefined network of that name until it is removed`,
+          `network ${name} is user-defined, and hides the predefined network of that name; to let services use the predefined network, remove the user-defined network`,
           "warning",
         );
       }

@@ -303,11 +303,11 @@ const INCIDENTS: Readonly<Record<string, readonly [Incident, RegExp]>> = {
   "a typo beside a list of names": [{ ...unknown("bd"), ...allowTo("api.test") }, /nearest name is db/],
   "a short name whose completion is not listed": [
     { ...unknown("nas"), ...IN_LAN },
-    /^list failed: .* only if the full name is listed, and does not list nas.lan.example \| .* --allow-to-add nas.lan.example:80 web;/,
+    /^list failed: .* only if the full name is listed in .*; that label does not list nas.lan.example \| .* --allow-to-add nas.lan.example:80 web;/,
   ],
   "a short name without a known search domain": [
     { ...unknown("nas"), ...allowTo("api.test") },
-    /^list failed: .* only if the full name is listed \| if nas is an outside host, add its full name/,
+    /^list failed: .* only if the full name is listed in .* \| if nas is an outside host, add its full name/,
   ],
   "a short name whose completion is listed": [
     { ...unknown("nas"), ...IN_LAN, ...allowTo("*.lan.example") },

@@ -183,11 +183,17 @@ test("what is not counted is said, and not shown as idle", (t) => {
     mixed.lane.balancers.map(({ rate }) => rate),
     [{ connections: 0, bytes: 0 }, undefined],
   );
-  t.deepEqual(mixed.gaps, ["Traffic that is balanced on h2 is not counted: it runs Docker's Swarm mode."]);
+  t.deepEqual(mixed.gaps, [
+    "Traffic through the load balancer of h2 is not counted: that node runs Docker's Swarm mode.",
+  ]);
   const { lane, gaps } = draw(cluster(2, 2), new ClientError("no leader"));
   t.deepEqual(
     [lane.rate, lane.status.text, gaps],
-    [undefined, "Paths are not known", ["Counters, drift and paths are not shown: no leader."]],
+    [
+      undefined,
+      "Paths are not known",
+      ["Traffic counters, changes to kernel settings (drift) and paths between nodes are not shown: no leader."],
+    ],
   );
 });
 

@@ -139,7 +139,7 @@ const WITH_NAMES: readonly Case[] = [
   [
     "a short name whose completion is not listed",
     named({ missed: "nas", env: ["NAS=nas:80"], container: IN_LAN }),
-    /appended to nas only if the full name is listed, and does not list nas.lan.example; .* --allow-to-add nas.lan.example:80 web:/,
+    /appended to nas only if the full name is listed in .*; that label does not list nas.lan.example; .* --allow-to-add nas.lan.example:80 web:/,
   ],
   ["a short name without a known search domain", named({ missed: "nas" }), /if nas is an outside host, add its full/],
   [
@@ -174,7 +174,7 @@ const WITH_NAMES: readonly Case[] = [
       },
       "api.example,10.9.0.0/16",
     ),
-    /^(?!.*no DNS look-up).*that name server needs an entry in the list only to resolve names that are not listed/,
+    /^(?!.*no DNS look-up).*list the name server only if other names have to resolve too/,
   ],
   [
     "one look-up of a name that is not listed",
@@ -269,7 +269,7 @@ const WITH_NAMES: readonly Case[] = [
   [
     "a task with a name server of its own",
     named({ ...refusedAt(OUTSIDE, 443), container: { dnsConfig: { nameservers: ["127.0.0.1"] } } }),
-    /allow no connection for web, because it has only name servers in the task itself/,
+    /allow no connection for web, because all of its name servers are in the task itself/,
   ],
   [
     "a closed port at an address that a name has opened",

@@ -110,7 +110,9 @@ export function volumesData(snapshot: ClusterSnapshot, answers: Answers | undefi
     .filter(({ name, node, services, state }) => matches(() => [name, node, STATES[state].text, ...services]))
     .sort((a, b) => urgency(b) - urgency(a));
   const gaps = [
-    ...(snapshot.pins ? [] : ["the leader has not reported which volumes are pinned"]),
+    ...(snapshot.pins
+      ? []
+      : ["this list may be incomplete, because the leader has not reported which volumes are pinned to a node"]),
     ...(nodes.length > MAX_ASKED_NODES
       ? [
           "in a cluster of this size, only pinned volumes are listed; to see all volumes of a node, open that node's page",

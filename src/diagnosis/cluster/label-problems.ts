@@ -19,7 +19,7 @@ import { CLUSTER, networkSubject, nodeSubject, serviceSubject, tsctl } from "../
 
 /** The limit on the labels of one object that are named. */
 const MAX_LABELS = 20;
-const HAS_NETMASK = "a list of addresses has a netmask in place of a prefix";
+const HAS_NETMASK = "a list of addresses has a netmask in place of a prefix length such as /24";
 
 /** Labels that restrict access come first. The command only shows the labels: one that corrects them would need their values, which may be private. */
 function labelProblems(subject: Subject, labels: readonly PlacedLabel[]): readonly Problem[] {

@@ -121,7 +121,7 @@ function newerVersionProblem(snapshot: ClusterSnapshot, services: readonly HeldS
     ...problemAbout(KIND, stack ? namedSubject("stack", stack) : subjectOf(services[0]!), "recovery"),
     severity: "error",
     affected: stack ? known(snapshot, services) : [],
-    summary: `it is held, because it was ${isUnknown ? "created" : "changed"} after the time of the recovered state`,
+    summary: `it is held, because it was ${isUnknown ? "created" : "changed"} after the time of the recovered state, so the managers leave its tasks alone`,
     cause: `${word}; the tasks of ${names} on ${hosts} are left as they are, and none is replaced if it ends or its host restarts; to end the hold, ${repeat}; otherwise "${tsctl("recovery release", stack || name)}" ${giveUp}`,
     command: stack
       ? tsctl(isOfProject ? "up -p" : "stack deploy -c FILE", stack)

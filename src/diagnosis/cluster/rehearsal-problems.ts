@@ -25,7 +25,7 @@ export function rehearsalProblem({ tasks }: ClusterSnapshot): Problem | undefine
 export function rehearsalCause({ service }: ServiceCase, task: Task): Cause | undefined {
   const obstacle = confinementObstacle(task);
   if (obstacle === undefined) return undefined;
-  const text = `a rehearsal does not allow ${obstacle}; if you allow that, the service can act with production's secrets`;
+  const text = `this cluster is a rehearsal (a test copy), and a rehearsal does not allow ${obstacle}; the suggested command allows that, but the service can then use production's secrets on outside systems`;
   return { text, command: allowCommand(rehearsalOf(task)!, serviceName(service)) };
 }
 

@@ -149,7 +149,7 @@ function unlisted(doubt: Doubt): ListRefusal {
     return { ...plain, found: `${plain.found}; that address belongs to ${node}, but ${meaning}` };
   }
   if (hasNames && port?.port === 53 && isListed(address, readWorkload(owner.spec?.task).settings.dns.nameservers)) {
-    const meaning = `that name server needs an entry in the list only to resolve names that are not listed`;
+    const meaning = `that address is a name server of the service; listed names resolve anyway, so list the name server only if other names have to resolve too`;
     return { ...plain, found: `${plain.found}; ${meaning}` };
   }
   if (!hasNames || node || !doubt.isRecorded || doubt.hasTaskEnded) return plain;

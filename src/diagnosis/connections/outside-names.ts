@@ -89,5 +89,5 @@ export function whyNamesOpenNothing(snapshot: ClusterSnapshot, { spec }: Service
   const subnets = networks.flatMap(({ ipam }) => ipam?.configs.map(({ subnet }) => subnet) ?? []);
   if (servers.length === 0 || !servers.every((one) => scopeOf(one) === "host" || isListed(one, subnets)))
     return undefined;
-  return `it has only name servers in the task itself or on its networks (${nameList(servers)})`;
+  return `all of its name servers are in the task itself or on the task's networks (${nameList(servers)})`;
 }

@@ -111,7 +111,7 @@ function sharingNote({ services }: ClusterSnapshot, service: Service): string {
   const ownerOf = (one: Service): string => ownerName(one.spec?.task) ?? serviceName(one);
   const others = [...services.values()].filter((one) => one !== service && ownerOf(one) === ownerOf(service));
   return others.length > 0
-    ? `; this may instead concern ${nameList(others.map(serviceName))}, in the same network namespace`
+    ? `; the connections may instead belong to ${nameList(others.map(serviceName))}, because these services share one network namespace`
     : "";
 }
 
@@ -166,7 +166,7 @@ function withoutWayOut({ snapshot, service, tasksOf }: Evidence): Fault | undefi
   return {
     kind: "connection-lost",
     summary: "it cannot reach outside addresses",
-    cause: `it has tried ${counted(unrouted, "time")}, but is only on internal networks (${nameList(networks.map(networkName))}); if the service should reach outside addresses, add a network that is not internal`,
+    cause: `the service has tried ${counted(unrouted, "time")} to connect to an outside address, but is only on internal networks (${nameList(networks.map(networkName))}); if the service should reach outside addresses, add a network that is not internal`,
     command: updateService(serviceName(listOwner(snapshot, service) ?? service), "--network-add", "NETWORK"),
   };
 }
@@ -238,12 +238,14 @@ function failedCall(evidence: Evidence, call: Call): Fault | undefined {
     return fault(share + whyRefused(to.service, listenersOf(deaf), wanted));
   }
   if (tasks.length === 0)
-    return fault(`the listening sockets of ${to.name} could not be read; the suggested command tests the path to them`);
+    return fault(
+      `the listening sockets of ${to.name} could not be read, so the cause is unknown; the suggested command tests the network path to that service`,
+    );
   const full = unanswered > 0 ? overflow(evidence, to.service) : undefined;
   return (
     full ??
     fault(
-      `the listening sockets of ${to.name} do not explain the failure; the suggested command tests the path to them`,
+      `the cause is unknown, since no fault was found in the listening sockets of ${to.name}; the suggested command tests the network path to that service`,
     )
   );
 }

@@ -26,7 +26,7 @@ const MAX_NEIGHBOURS = 16;
 const MAX_TASKS_OF_NEIGHBOUR = 4;
 /** The limit on the services whose refused destinations are asked for. */
 const MAX_HISTORIES = 256;
-const OLDER = { problem: "an earlier release of tswarm does not report connections" };
+const OLDER = { problem: "a node or manager runs an earlier release of tswarm, which does not report connections" };
 
 export interface SampledTask {
   readonly task: Task;

@@ -62,11 +62,11 @@ export function completionRefusal(
     .map((domain) => `${name}.${domain.toLowerCase().replace(/\.$/, "")}`)
     .filter((full) => isListable(full) && patternsFor(list, full).length === 0)
     .filter((full) => refusesOtherNames(list) || nameRefusal(snapshot, caller, full));
-  const found = `${ALLOW_TO_LABEL} of ${serviceName(owner)} allows a search domain to be appended to ${name} only if the full name is listed`;
+  const found = `a DNS search domain is appended to ${name} only if the full name is listed in ${ALLOW_TO_LABEL} of ${serviceName(owner)}`;
   if (refused.length > 0) {
     const { remedy, ...parts } = allowing(ALLOW_TO_LABEL, owner, nameEntries(refused[0]!, ports));
     return {
-      found: `${found}, and does not list ${namesText(refused)}`,
+      found: `${found}; that label does not list ${namesText(refused)}`,
       remedy: `if ${name} means ${refused[0]}, then ${remedy}`,
       ...parts,
     };

@@ -142,7 +142,7 @@ function unrouted(snapshot: ClusterSnapshot, { host, path }: Site, others: reado
   const why =
     others.length > 0
       ? {
-          cause: `the host's routes are only for ${nameList(others.map((route) => route.path))}; the label ${HTTP_PATH_LABEL} sets the paths that a service serves${off}`,
+          cause: `this host name has routes only for ${nameList(others.map((route) => route.path))}; the label ${HTTP_PATH_LABEL} sets the paths that a service serves${off}`,
           command: tsctl("service inspect", serviceName(servicesOf(others)[0]!)),
         }
       : {

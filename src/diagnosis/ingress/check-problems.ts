@@ -97,7 +97,7 @@ export function doubtfulAnswers(serviceCase: ServiceCase, slots: readonly Slot[]
     fault(
       failingAnswers(serviceCase, slots).filter((one) => !one.hasWorked && !holdsUpdate(serviceCase, one)),
       "its route check has never passed",
-      "the program may be broken, still starting, or waiting for its installation",
+      "the program may be broken, still starting, or waiting for you to complete its first-time setup",
     ) ??
     fault(
       passing.filter(({ result }) => isRejection(result.status)),
@@ -107,7 +107,7 @@ export function doubtfulAnswers(serviceCase: ServiceCase, slots: readonly Slot[]
     fault(
       passing.filter(({ result }) => isUnknownPath(result)),
       "the path of its route check is not found",
-      "the check counts that as a pass, but the path may be misspelled",
+      "the task passes the check anyway, but the path may be misspelled",
     )
   );
 }
@@ -132,7 +132,7 @@ function uncheckedTasks(serviceCase: ServiceCase, slots: readonly Slot[], summar
     ...about(serviceCase),
     severity: "warning",
     summary: `${summary}, and a new task has yet to pass its route check`,
-    cause: `the previous task's last result was that ${answersText(snapshot, failed)}`,
+    cause: `the previous task failed its last route check, in which ${answersText(snapshot, failed)}`,
     command: tsctl("service ps", serviceName(service)),
     pastTaskId: failed[0]!.task.id,
     isQuiet: true,

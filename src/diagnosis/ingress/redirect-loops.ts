@@ -21,8 +21,10 @@ export function redirectLoops(snapshot: ClusterSnapshot, routes: readonly HttpRo
   // Any client can send that header, so no address is offered for trust.
   const advice = [
     "a proxy in front of the cluster terminates TLS and forwards the requests by HTTP; that proxy is not trusted, so its X-Forwarded-Proto header is ignored",
-    ...(trustedProxies.length > 0 ? ["list its address together with the proxies that are already trusted"] : []),
-    ...(proxyProtocol ? ["if it sends the PROXY protocol, let it connect to port 443 instead"] : []),
+    ...(trustedProxies.length > 0
+      ? ["in the suggested command, give that proxy's address and also the addresses that are already trusted"]
+      : []),
+    ...(proxyProtocol ? ["if that proxy sends the PROXY protocol, point that proxy at port 443 instead"] : []),
   ];
   return [
     {

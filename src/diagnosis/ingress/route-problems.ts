@@ -131,7 +131,10 @@ function unmetClaims({ snapshot, service }: ServiceCase, own: readonly HttpRoute
     : `; change the labels of one of the services; with ${HTTP_WEIGHT_LABEL} on both services, they share the route`;
   return {
     severity: own.length === 0 ? "error" : "warning",
-    summary: own.length === 0 ? "none of its routes is served" : "its routes are not served as its labels say",
+    summary:
+      own.length === 0
+        ? "none of its routes is served"
+        : "some of the routes in its labels are not served, or not as written",
     cause: `${readable(snapshot, first.text)}${more.length > 0 ? ` (and ${more.length} more)` : ""}${remedy}`,
     command: LIST_INGRESS,
   };
@@ -164,7 +167,10 @@ function inactiveCause(
   const share = shares.find((one) => one.service === service);
   if (share?.weight === 0) {
     const command = setRoute(name, share.name, "weight", MAX_WEIGHT);
-    return { cause: "every service of that route has the weight 0", command };
+    return {
+      cause: "every service of that route has the weight 0, and a service with that weight gets no requests",
+      command,
+    };
   }
   if (!isComplete || isUpdating(service)) return undefined;
   const running = slots.flatMap(({ state, tasks }) => (state === "running" ? tasks.slice(0, 1) : []));
@@ -174,5 +180,8 @@ function inactiveCause(
   }
   // The leader's count may be a moment older than the tasks, and an update a moment away.
   if (running.some(taskTarget) || nowMs - timestampMs(service.meta?.updatedAt) < UPDATE_GRACE_MS) return undefined;
-  return { cause: "its tasks were started before it had a route", command: updateService(name, "--force") };
+  return {
+    cause: "its tasks were started before it had a route, so the HTTPS proxy cannot reach them until they are replaced",
+    command: updateService(name, "--force"),
+  };
 }

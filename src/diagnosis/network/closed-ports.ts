@@ -86,7 +86,7 @@ function onNode(snapshot: ClusterSnapshot, node: Node, port: number): Effect | u
   const usesDns = (host: string) => domains.some((domain) => `.${host}`.endsWith(`.${domain}`));
   const validated = all.filter(({ host }) => certificates.get(host)?.source === "acme" && !usesDns(host));
   if (validated.length === 0) return undefined;
-  const text = `redirects to HTTPS and the CA's validation of ${hostsOf(validated)} fail at this node`;
+  const text = `this node cannot redirect visitors to HTTPS, and cannot answer the CA's HTTP challenge for ${hostsOf(validated)}`;
   return { severity: "warning", text, services: servicesOf(validated) };
 }
 

@@ -69,7 +69,7 @@ function closedGossip(snapshot: ClusterSnapshot): readonly WordedProblem[] {
   if (pairs.length === 0) return [];
   const { between, about } = commonEnd(snapshot, pairs);
   const summary = `gossip does not pass ${between}`;
-  const cause = `the tunnel works, so a firewall probably blocks port ${GOSSIP_PORT}; while no manager is reachable, these nodes do not learn of each other's failed tasks`;
+  const cause = `the tunnel works, so a firewall probably blocks port ${GOSSIP_PORT}; this matters only while no manager is reachable, when these nodes cannot tell each other about failed tasks`;
   return [{ ...about, kind: "gossip", key: "cluster/gossip", severity: "warning", summary, cause, command: CHECK }];
 }
 
@@ -122,7 +122,7 @@ function droppingHosts(snapshot: ClusterSnapshot): readonly WordedProblem[] {
       const isFull = used >= 0.99 * limit;
       const halfClosed =
         halfClosedPercent >= 50
-          ? `; about ${halfClosedPercent}% are half-closed connections, which tswarmd --conntrack-half-closed-timeout forgets sooner`
+          ? `; about ${halfClosedPercent}% are half-closed connections; to free their entries sooner, start tswarmd with a lower --conntrack-half-closed-timeout`
           : "";
       const cause = `${used} of ${limit} entries are in use${tableUser(snapshot, conntrack)}, and the kernel drops new connections at the limit${halfClosed}`;
       const command = `sysctl -w net.netfilter.nf_conntrack_max=${2 * limit}`;
@@ -131,7 +131,7 @@ function droppingHosts(snapshot: ClusterSnapshot): readonly WordedProblem[] {
     }
     if (neighbours) {
       const { limit, isIpv6, isPast } = neighbours;
-      const cause = `it has reached its limit of ${limit} entries, so the kernel drops packets to further addresses`;
+      const cause = `the table has reached its limit of ${limit} entries, so the kernel drops packets to addresses that are not in the table yet`;
       const command = `sysctl -w net.${isIpv6 ? "ipv6" : "ipv4"}.neigh.default.gc_thresh3=${2 * limit}`;
       const summary = `its neighbour (${isIpv6 ? "IPv6" : "ARP"}) table is full`;
       add("neighbours", { severity: "error", summary, cause, command, isPast });

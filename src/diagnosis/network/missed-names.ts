@@ -187,7 +187,7 @@ function scaleAdvice({ service }: Holder): Advice | undefined {
 function networkAdvice({ snapshot, service: asker }: ServiceCase, { service, name, network }: Holder): Advice {
   const attach = (one: Service, to: string) => updateService(serviceName(one), "--network-add", to);
   if (network && nodeLocalDriver(network)) {
-    const cause = `is on its node's network ${networkName(network)}, where service names do not resolve; use the node's address`;
+    const cause = `is on the node-local network ${networkName(network)}, where service names do not resolve; use the node's address`;
     return { cause, command: tsctl("service ps", serviceName(service)) };
   }
   const note = stackOf(network ? asker : service) === undefined ? "" : " (add it in the Compose file too)";

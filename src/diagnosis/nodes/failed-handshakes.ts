@@ -18,7 +18,7 @@ export function handshakeCause(node: Node, nowMs: number): Partial<Problem> {
   if (readNodeNotes(node.status).kind !== "rotation-handshake") {
     return { cause: `${failure}; ${WAY_BACK}`, command: onHost(node, "tsctl info") };
   }
-  const cause = `${failure}; the root CA is being rotated, and the new root is the likely cause; another rotation replaces that root, and the nodes then renew their certificates; nodes with tswarm 0.6.0 or earlier must be upgraded first`;
+  const cause = `${failure}; the root CA is being rotated, and the new root is the likely cause; to replace that root, start another rotation with the suggested command; the nodes then renew their certificates; nodes with tswarm 0.6.0 or earlier must be upgraded first`;
   return { cause, command: "tsctl ca --rotate" };
 }
 

@@ -68,7 +68,7 @@ function memoryProblem({ snapshot, node, host, usages, nowMs }: HostCase): Probl
   const killed = victims.map(({ service }) => serviceSubject(service));
   const facts = [
     killing &&
-      `the kernel has killed processes of ${nameList(killed.map(({ name }) => name)) || "tasks"} that had reached no limit of their own`,
+      `the kernel has killed processes of ${nameList(killed.map(({ name }) => name)) || "tasks"} because the host ran out of memory, not because of their own memory limit`,
     `${formatBytes(totalMemoryBytes - memoryBytes)} of ${formatBytes(totalMemoryBytes)} are available now`,
     isOutside
       ? `${formatBytes(outsideBytes)} are used outside of tasks`

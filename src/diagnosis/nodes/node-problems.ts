@@ -124,7 +124,7 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     if (balancer)
       add("balancer", "the node does not use the cluster's load balancer", balancer, onHost(node, "tsctl doctor"));
     const [clash] = clashes(node);
-    if (clash) add("subnet", "a subnet of the cluster is also in use outside", clash, "tsctl network ls");
+    if (clash) add("subnet", "a subnet of the cluster is also in use outside the cluster", clash, "tsctl network ls");
     const proxy = proxies.get(node.id);
     if (proxy?.problem) {
       const outage = hasProxy ? {} : ({ severity: "error", affected: servicesOf(routes).map(serviceSubject) } as const);

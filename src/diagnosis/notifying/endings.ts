@@ -41,7 +41,7 @@ const WITHOUT: Partial<Record<ProblemKind, string>> = {
   "memory-kills": "its tasks no longer fail",
   "task-limit": "its tasks stay within their limits",
   certificate: "its certificate has no fault any more",
-  "volume-left-behind": "it no longer counts as data that was left behind",
+  "volume-left-behind": "it is no longer reported as data that was left behind on a node",
   "backup-fault": "its backups have no fault any more",
   "backup-stuck": "no backup keeps its services stopped",
   "client-certificate": "no client certificate that is in use is about to expire",

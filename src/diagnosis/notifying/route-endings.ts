@@ -54,7 +54,7 @@ export function checkEnding(snapshot: ClusterSnapshot, { subject }: SentProblem)
   if (urls.size > 0) return `its route check passes at ${[...urls].join(", ")}`;
   const isHostless = hasHostlessCheck(snapshot.services.get(subject.id)?.spec?.annotations?.labels);
   return isHostless || getsRequests(snapshot, subject.id)
-    ? "its tasks are no longer checked, and may still fail"
+    ? "its tasks no longer have a route check, so it is unknown whether they still fail"
     : UNROUTED;
 }
 

@@ -45,7 +45,7 @@ const STATUS_MEANINGS: Readonly<Record<string, string>> = {
   127: "a command was not found",
   132: "SIGILL, an illegal instruction",
   134: "SIGABRT",
-  135: "SIGBUS, as when /dev/shm is full, whose size is set by shm_size or a tmpfs mount",
+  135: "SIGBUS, as when /dev/shm is full, which you can enlarge with shm_size or a tmpfs mount",
   137: "SIGKILL",
   139: "SIGSEGV, a segmentation fault",
   143: "SIGTERM",
@@ -66,7 +66,11 @@ export function failureCause(serviceCase: ServiceCase, task: Task): Cause {
   }
   const { kind, reason, exitStatus: status, detail, output } = error;
   if (endedFromOutside(task))
-    return { text: `its task on ${host} was ended from outside: ${error.text}`, output, command };
+    return {
+      text: `its task on ${host} was ended by an outside event, not by a fault of its program: ${error.text}`,
+      output,
+      command,
+    };
   if (kind === "unhealthy" || reason === "unhealthy") return healthCause(serviceCase, task, "fails", error);
   if (status === undefined) return { ...startCause(serviceCase, task, error), output };
   if (isOutOfMemory(task)) return memoryCause(serviceCase, task, reason === "probably-out-of-memory");

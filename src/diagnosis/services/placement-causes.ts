@@ -215,7 +215,7 @@ function pluginCause({ snapshot }: ServiceCase, task: Task, usable: readonly Nod
   const hasEngine = (node: Node) => nodeLabel(node, ENGINE_LABEL) !== undefined || isDockerNode(node.description);
   if (containerOf(task.spec) && usable.length > 0 && !usable.some(hasEngine)) {
     const hosts = nameList(usable.map(({ id }) => hostOf(snapshot, id)));
-    return `it runs containers, and there is no Docker Engine in use on ${hosts}`;
+    return `it runs containers, which need a Docker Engine, but tswarmd uses no Docker Engine on ${hosts}`;
   }
   const volumeDrivers = volumeUses(task).flatMap(({ driver }) => (driver === "" || driver === "local" ? [] : driver));
   const logDriver = task.spec?.logDriver?.name;

@@ -67,8 +67,8 @@ function lostNewPrimary({ snapshot }: ServiceCase, superseded: readonly Task[]):
   const names = superseded.map((task) => placedTaskName(snapshot, task)).join(" and ");
   return {
     cause:
-      `the primary check passes only in ${names}, whose successor is lost or has not been a standby for ` +
-      `${RESIGN_MS / 1000}s; bring the successor back, or give up the writes that only the successor has`,
+      `the primary check passes only in ${names}, which another task has replaced as the primary; that newer primary is lost, or has not yet been a standby for ` +
+      `${RESIGN_MS / 1000}s; bring the newer primary back if you can; the suggested command promotes the earlier primary instead, which loses the writes that only the newer primary has`,
     output: undefined,
     command: tsctl("task promote", superseded[0]!.id),
   };
@@ -85,7 +85,7 @@ function twoPrimaries(serviceCase: ServiceCase, running: readonly Task[], summar
     ...problemAbout("two-primaries", serviceSubject(service), "primaries"),
     severity: "warning",
     summary: `${summary}, but ${passing.length} are primaries`,
-    cause: `the primary check passes in ${names.join(" and ")}; the application has to demote all but one`,
+    cause: `the primary check passes in ${names.join(" and ")}; tswarm does not demote a primary, so use the application's own tools to demote all but one`,
     command: serviceLogs(serviceName(service)),
     sinceMs: Math.max(...passing.map(notedMs)),
   };

@@ -29,11 +29,11 @@ const STATES: Partial<Record<State, string>> = {
   [State.ROLLED_BACK]: "failed, and was rolled back",
   [State.INTERRUPTED]: "was interrupted",
   [State.SUPERSEDED]: "was superseded",
-  [State.OUTDATED]: "was not applied, because the stack had changed since its plan",
+  [State.OUTDATED]: "was not applied, because the stack was changed after the deployment had been planned",
 };
 
 const CANCELLED_STATES: Partial<Record<State, string>> = {
-  [State.RUNNING]: "was cancelled, and finishes a handover or a migration",
+  [State.RUNNING]: "was cancelled, but first has to finish replacing a service or running a migration",
   [State.ROLLING_BACK]: "was cancelled, and is being rolled back",
   [State.FAILED]: "was cancelled, and could not be rolled back",
   [State.ROLLED_BACK]: "was cancelled, and was rolled back",

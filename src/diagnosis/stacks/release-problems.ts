@@ -32,7 +32,7 @@ export function releaseProblems(snapshot: ClusterSnapshot, nowMs: number): reado
     const lacking = new Set(behind);
     const canGoBack = !!wayBack?.services.length;
     const cause = [
-      `its deployment${author ? ` by ${authorText(author)}` : ""} ${ENDS[state] ?? "was not finished by the tsctl that started it"}`,
+      `its deployment${author ? ` by ${authorText(author)}` : ""} ${ENDS[state] ?? "was started by a tsctl command that has not finished it"}`,
       `the release was applied to ${nameList(ahead)}, but not to ${nameList(behind)}`,
       `deploy a version that works${canGoBack ? `, or return to release ${wayBack.release}` : ""}`,
       ...wayBackNotes(wayBack),
@@ -97,7 +97,7 @@ export function unfinishedStarts(snapshot: ClusterSnapshot, stack: string): read
       ...problemAbout("release-unfinished", namedSubject("stack", stack), "release"),
       severity: "warning",
       summary: `${nameList(names)} ${names.length === 1 ? "has" : "have"} not converged`,
-      cause: "the deployment has failed, and its tasks are still starting",
+      cause: "the deployment was reported as failed, but its tasks are still starting and may yet come up",
       command: tsctl("why", names[0]!),
       sinceMs,
     },

@@ -35,7 +35,7 @@ export function wayBackOf({ deployments }: ClusterSnapshot, stack: string): WayB
 export function schemaMigrationNotes(wayBack: WayBack | undefined): readonly string[] {
   if (!wayBack?.migrations.length) return [];
   return [
-    `a migration of ${nameList(wayBack.migrations)} has run since release ${wayBack.release}, and no rollback undoes it`,
+    `a migration of ${nameList(wayBack.migrations)} has run since release ${wayBack.release}, and a rollback does not undo the migration's changes to the data`,
   ];
 }
 

@@ -88,7 +88,7 @@ function problemOf(snapshot: ClusterSnapshot, status: BackupStatus, nowMs: numbe
       summary: "its backup keeps its services stopped",
       cause:
         run.phase === Phase.STOPPING
-          ? "a task that uses the volume does not stop"
+          ? "the backup is waiting for a task that uses the volume to stop, and that task is still running"
           : "the last changes are still being read",
       command: `${backupCommand(status)} --cancel`,
       sinceMs: timestampMs(run.since),
@@ -130,7 +130,7 @@ export function backupFindings(serviceCase: ServiceCase): readonly SourceFinding
       last ? `${volume} was backed up to ${target} ${ago} ago` : `${volume} has no backup yet`,
       checks?.verified ? `all data was verified at ${utcText(timestampMs(checks.verified))}` : "",
       ...runWarnings(status),
-      run && isFinalPass(run) ? "its tasks are stopped for the final pass of a backup" : "",
+      run && isFinalPass(run) ? "its tasks are stopped while a backup reads the last changes" : "",
       run && !isFinalPass(run) && backupState(status) === "running" ? "a backup is running" : "",
       next ? `the next is due at ${utcText(timestampMs(next))}` : "",
     ];

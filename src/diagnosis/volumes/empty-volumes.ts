@@ -14,7 +14,7 @@ export function emptyVolumeProblems(snapshot: ClusterSnapshot): readonly Problem
       severity: "warning",
       affected: services.map(serviceSubject),
       summary: "it has started empty",
-      cause: `target ${target} has earlier backups of volume ${volume}, and none of them was restored`,
+      cause: `the backup target ${target} has earlier backups of volume ${volume}, and none of them was restored; if you need the earlier data, restore a backup`,
       command,
     } as const;
   });

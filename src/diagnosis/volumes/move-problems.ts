@@ -55,7 +55,7 @@ function faultOf(
     summary: `its move to ${toNodeName} keeps its services stopped`,
     cause:
       phase === Phase.STOPPING
-        ? "a task that uses the volume does not stop"
+        ? "the move is waiting for a task that uses the volume to stop, and that task is still running"
         : "the last changes are still being copied",
     command: tsctl("volume move --cancel", name),
   };

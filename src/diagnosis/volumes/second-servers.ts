@@ -28,7 +28,7 @@ export function secondServerProblems(snapshot: ClusterSnapshot): readonly Proble
         ...about,
         severity: "warning",
         summary: `a second server has run on ${data}`,
-        cause: `${container} could write the task's files until a moment ago; check the data`,
+        cause: `${container} had write access to the task's files until a moment ago; two servers on the same files can corrupt a database, so check the data`,
         command: tsctl("service logs", serviceName(service)),
       };
     }

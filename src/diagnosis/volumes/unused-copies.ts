@@ -104,7 +104,10 @@ function leftByReplicas(volume: VolumeCase, services: readonly Service[], arePin
   if (!running.some(hasTask)) {
     // The volume of a service that is stopped waits for it.
     if (running.length < services.length) return undefined;
-    return { services, cause: `service ${names} was scaled down, and uses the volume again when its replica returns` };
+    return {
+      services,
+      cause: `service ${names} was scaled down, and uses the volume again when you scale the service back up`,
+    };
   }
   return {
     services,

@@ -81,7 +81,9 @@ export class ClientAuthenticator {
     if (!isReadOnly && unit !== units.full)
       throw new ApiError(
         403,
-        unit === units.limited ? "a limited client certificate works only with tsctl" : "not a client certificate",
+        unit === units.limited
+          ? "a client certificate that is limited to a stack or to services works only with tsctl, not with the Docker API"
+          : "not a client certificate",
       );
     if (!(await facts.isManager())) {
       throw new ApiError(

@@ -96,7 +96,10 @@ export class EngineProxy {
     const { method, url = "/", headers } = request;
     const bytes = Number(headers["content-length"] ?? 0);
     if (headers["transfer-encoding"] !== undefined || !(bytes <= MAX_UPGRADE_BODY_BYTES)) {
-      throw new ApiError(400, "a connection upgrade request needs a short body of known length");
+      throw new ApiError(
+        400,
+        `a request that upgrades the connection, such as attach or exec, must not use Transfer-Encoding, and its body must be at most ${MAX_UPGRADE_BODY_BYTES} bytes`,
+      );
     }
     const body = await readUpgradeBody(request, client, head, bytes);
     const { connection = "Upgrade", upgrade = "tcp" } = headers;

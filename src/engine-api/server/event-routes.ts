@@ -98,7 +98,10 @@ export async function* wholeLines(stream: Parts): AsyncGenerator<Uint8Array> {
     const end = all.lastIndexOf(NEWLINE) + 1;
     if (end > 0) yield all.subarray(0, end);
     rest = all.subarray(end);
-    if (rest.length > MAX_EVENT_BYTES) throw new Error("an event from the Docker Engine is too long");
+    if (rest.length > MAX_EVENT_BYTES)
+      throw new Error(
+        `cannot pass on the Docker Engine's events, because one event is longer than ${MAX_EVENT_BYTES} bytes`,
+      );
   }
   if (rest.length > 0) yield rest;
 }

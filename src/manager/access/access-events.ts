@@ -87,7 +87,7 @@ export const RECORDED_CALLS: Readonly<Record<string, RecordedCall>> = {
   [VolumeAccessService.replaceFiles.path]: {
     when: "before",
     describe({ volume: name, nodeId }: ReplaceFilesRequest, read) {
-      const message = `copy of a project's files opened to volume ${name} on ${hostOf(read, nodeId)}`;
+      const message = `started to copy a project's files to volume ${name} on ${hostOf(read, nodeId)}`;
       return { type: "volume", id: name, action: "copy", attributes: { name }, message, nodeId };
     },
   },

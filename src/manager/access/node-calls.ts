@@ -169,7 +169,7 @@ export class NodeCalls implements NodeCaller, StreamingCaller {
       const first = await caller.first();
       cancelTimeout();
       if (this.#stopReason) throw this.#stopReason;
-      if (!first) throw invalidArgument("the request ended before it specified a node");
+      if (!first) throw invalidArgument("the client ended its request before it named a node; try the command again");
       const node = this.#nodeOf(method, first);
       this.#open.set(id, { ...node, caller, first });
       caller.onGone(() => this.#open.delete(id));
@@ -230,7 +230,7 @@ export class NodeCalls implements NodeCaller, StreamingCaller {
       stream.emit("error", statusOf(error, contextOf(stream).path, log));
     };
     const cancel = clock.after(ANSWER_TIMEOUT_MS, () =>
-      refuse(invalidArgument("the stream does not specify a call ID")),
+      refuse(invalidArgument("the node did not say in time which request it is answering; try the command again")),
     );
     stream.on("cancelled", cancel);
     stream.once("data", ({ part }: CallAnswer) => {
@@ -259,6 +259,8 @@ function readRequest(method: Method, bytes: Buffer): { readonly nodeId?: string 
   try {
     return method.requestDeserialize(bytes) as { readonly nodeId?: string };
   } catch {
-    throw invalidArgument("cannot decode the first message of the request");
+    throw invalidArgument(
+      "the manager cannot decode the request; if tsctl sent the request, please report that as a bug in tswarm",
+    );
   }
 }

@@ -63,7 +63,11 @@ export class PipedCall {
     if (part?.$case === "message") {
       noteStreamed(part.value.length);
       if (part.value.length > MAX_MESSAGE_BYTES) {
-        this.end(resourceExhausted(`node ${this.#nodeName} sent a message larger than ${MAX_MESSAGE_BYTES} bytes`));
+        this.end(
+          resourceExhausted(
+            `the request failed, because node ${this.#nodeName} sent a message larger than the limit of ${MAX_MESSAGE_BYTES} bytes`,
+          ),
+        );
       } else if (!this.#caller.send(part.value)) this.#node.pause();
     } else if (part?.$case === "status") {
       const { code, text, refusal } = part.value;

@@ -59,7 +59,10 @@ export class SubnetPool {
     const subnets = this.#families[family];
     const large = isIngress ? subnets.take(owner, avoided, true) : undefined;
     const range = large ?? subnets.take(owner, avoided, false) ?? subnets.take(owner, [], false);
-    if (!range) throw new AllocationError(`no free IPv${family} subnet in the cluster's address pools`);
+    if (!range)
+      throw new AllocationError(
+        `no free IPv${family} subnet in the cluster's address pools; remove unused networks, or create the network with --subnet`,
+      );
     return range;
   }
 

@@ -27,9 +27,14 @@ export function expiredRenewalRefusal(
   const certificatePem = node.certificate?.certificate.toString() ?? "";
   const expected = { clusterId, nodeId };
   const [latest] = attempt(() => checkChain({ certificatePem, rootPem: trustedRoots(rootCa!), expected })) ?? [];
-  if (!latest) return denied(`the cluster has no record of the key of node ${nodeId}`);
+  if (!latest)
+    return denied(
+      `the cluster has no record of the key of node ${nodeId}, so the node's expired certificate cannot be renewed`,
+    );
   if (!signatures.some((signature) => provesKey(signature, latest.publicKeyDer, { clusterId, nodeId, csr }))) {
-    return denied(`this is not the latest key of node ${nodeId}`);
+    return denied(
+      `this is not the latest key of node ${nodeId}, so the expired certificate cannot be renewed; this machine may be a clone, or may have been restored from an old disk image`,
+    );
   }
   // The node may have been removed since the backup, or have got another key.
   if (latest.notBeforeMs + BACKDATE_MS < (lastRestore(read)?.timeMs ?? 0)) {
@@ -44,7 +49,9 @@ export function expiredRenewalRefusal(
   }
   // The agent's key is never sealed, and its certificate would lead to a manager's, and so to the unlock key.
   if (spec?.encryptionConfig?.autoLockManagers && node.spec?.desiredRole === NodeRole.MANAGER) {
-    return denied(`autolock is on: unlock the manager of node ${nodeId}, or demote the node and promote it again`);
+    return denied(
+      `autolock is on, so a locked manager cannot renew its expired certificate; run "tsctl unlock" on node ${nodeId}, or demote the node and promote it again`,
+    );
   }
   return undefined;
 }

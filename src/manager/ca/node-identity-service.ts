@@ -111,7 +111,9 @@ export class NodeIdentityRpcs {
       const nowMs = store.clock.now();
       const createdAt = node.meta?.createdAt;
       if (node.managerStatus || !createdAt || nowMs - timestampMs(createdAt) > WITHDRAWAL_PERIOD_MS) {
-        throw failedPrecondition(`node ${nodeId} has completed its join, and cannot remove itself`);
+        throw failedPrecondition(
+          `node ${nodeId} cannot remove itself from the cluster, which only a node that is still joining may do; to remove the node, run "tsctl node rm ${nodeId}" on a manager`,
+        );
       }
       revokeNode(tx, node, nowMs);
     });

@@ -46,7 +46,10 @@ export function clientCertificateService(options: ClientCertificateOptions) {
 
 function limitOf({ services, stack }: IssueLimitedCertificateRequest): ClientLimit {
   if ((stack === "") === (services.length === 0)) throw invalidArgument("name either services or a stack");
-  if (services.length > MAX_SERVICES) throw invalidArgument(`name at most ${MAX_SERVICES} services, or their stack`);
+  if (services.length > MAX_SERVICES)
+    throw invalidArgument(
+      `a client certificate can be limited to at most ${MAX_SERVICES} services; name fewer services, or limit the certificate to their stack`,
+    );
   const names = stack === "" ? [...new Set(services)] : [stack];
   const wrong = names.find((name) => !isClientName(name));
   if (wrong !== undefined) throw invalidArgument(`"${wrong.slice(0, 100)}" is not the name of a service or a stack`);

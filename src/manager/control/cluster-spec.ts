@@ -46,7 +46,7 @@ function checkRaft({ raft }: ClusterSpec): void {
   const { electionTick, heartbeatTick } = raft;
   if (heartbeatTick < 1) throw invalidArgument("heartbeat ticks must be at least 1");
   if (electionTick <= heartbeatTick || electionTick > MAX_TICKS) {
-    throw invalidArgument(`election ticks must be well above heartbeat ticks, and at most ${MAX_TICKS}`);
+    throw invalidArgument(`election ticks must be greater than heartbeat ticks, and at most ${MAX_TICKS}`);
   }
 }
 

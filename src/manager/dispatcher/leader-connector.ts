@@ -27,7 +27,9 @@ const MAX_RETRY_MS = 1000;
 /** The retry delay for a leader that does not implement the relay. It is long because only an upgrade of that leader helps. */
 const UNIMPLEMENTED_RETRY_MS = 60_000;
 
-const NO_RELAY = unavailable("the new leader holds all sessions itself: start another one");
+const NO_RELAY = unavailable(
+  "the node has to reconnect, because the new leader runs Docker or an earlier release of tswarm; the node does so by itself",
+);
 
 interface Connection {
   /** The registrar, or the client that is connected to the other manager. */
@@ -99,7 +101,9 @@ export class LeaderConnector {
         if (isUnknown) dispatcher.withdraw(NO_RELAY);
         if (isUnknown && client !== this.#withoutRelay) {
           this.#withoutRelay = client;
-          log(`dispatcher: the leader did not accept a relay, forwarding agent requests instead: ${reason}`);
+          log(
+            `dispatcher: the leader did not accept a relay of this manager's node sessions (${reason}); each request of a node is forwarded to the leader instead; no action is needed`,
+          );
         }
         this.#scheduleRetry(isUnknown ? UNIMPLEMENTED_RETRY_MS : this.#nextPauseMs());
       },

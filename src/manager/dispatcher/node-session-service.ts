@@ -52,7 +52,10 @@ class AgentStream implements RequestListener<NodeReport>, AgentSink {
 
   received({ report }: NodeReport): void {
     if (report?.$case === "begin") {
-      if (this.#hasBegun) throw invalidArgument("a session was already started on this stream");
+      if (this.#hasBegun)
+        throw invalidArgument(
+          "a session was already started on this stream, and the node tried to start a second session; please report that as a bug in tswarm",
+        );
       this.#hasBegun = true;
       this.#begin(report.value).catch((error: unknown) => this.#stream.end(error));
       return;

@@ -251,7 +251,7 @@ export class Registrar {
     this.#write([this.#ready(nodeId)]);
     return failedPrecondition(
       `node ${nodeId} is at ${first.address}, and this machine at ${address} has its identity; ` +
-        'if this machine is a clone, run "tsctl leave --force" here, then join again',
+        'two machines cannot be the same node, so the managers refuse this machine; if this machine is a clone, run "tsctl leave --force" here, then join again',
     );
   }
 

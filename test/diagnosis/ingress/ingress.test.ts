@@ -91,7 +91,7 @@ const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> =
   ],
   "a route whose weights are all 0": [
     serving([routed("blue", { weight: "0" }), routed("green", { weight: "0" })]),
-    /^error blue \| no task takes .* weight 0 \| tsctl service update --http-weight 100 blue$/,
+    /^error blue \| no task takes .* weight 0, .* gets no requests \| tsctl service update --http-weight 100 blue$/,
   ],
   "a route whose tasks crash": [
     serving([WEB], { tasks: restarting(WEB, "task: non-zero exit (1)"), lastMinute: [90, 90] }),

@@ -170,7 +170,10 @@ const ENDINGS: Readonly<Record<string, readonly [ClusterObjects, ...string[]]>> 
   "its new task has no result": [site([{ goodStatus: 200 }])],
   "another path fails too": [site([{ ...NEVER, isCustom: true }])],
   "its node is down": [{ ...site([BROKEN]), nodes: [node("h1", DOWN)] }],
-  "the check is removed": [serving([WEB]), "its tasks are no longer checked, and may still fail"],
+  "the check is removed": [
+    serving([WEB]),
+    "its tasks no longer have a route check, so it is unknown whether they still fail",
+  ],
   "the route is removed": [serving([service("web")]), "no route passes requests to it any more"],
   "the service is removed": [serving([]), "it no longer exists"],
 };

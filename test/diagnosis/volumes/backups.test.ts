@@ -201,7 +201,7 @@ test("a service that is stopped for the final pass has no problem, until that ta
   t.deepEqual([summary, problems], ["0 of 1 replicas run, while volume data is backed up", []]);
   t.regex(
     findings.find(({ source }) => source === "backups")!.text,
-    /3 hours ago; its tasks are stopped for the final/,
+    /3 hours ago; its tasks are stopped while a backup reads the last changes/,
   );
   t.is(serviceRow(assess(stopped(30)), DB).status.text, "Backing up");
   t.regex(lines(stopped(300)).join("\n"), /^error data \| its backup keeps its services stopped .* data --cancel$/);

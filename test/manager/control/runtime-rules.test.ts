@@ -88,7 +88,7 @@ const REFUSED: readonly (readonly [what: string, spec: PartialServiceSpec, text:
   [
     "a config for the runtime",
     process({ configs: [config("c", { $case: "runtime", value: {} })] }),
-    "config c: a process supports only file targets",
+    "config c: a service that runs processes can use a config only as a file, so give the config a target file",
   ],
   [
     "a target that climbs",

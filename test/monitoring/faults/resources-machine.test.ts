@@ -49,7 +49,7 @@ const FAULTS: readonly Fault[] = [
     cause: async (cluster) =>
       void (await create(cluster, "--name leak", "dd if=/dev/zero of=/dev/null bs=940M count=1; sleep 100000")),
     problem:
-      /^node vm: the host has run out of memory: the kernel has killed processes of leak that had reached no limit/,
+      /^node vm: the host has run out of memory: the kernel has killed processes of leak because the host ran out of memory/,
     command: /^tsctl service update --limit-memory \d+M leak$/,
     async helps(command, cluster, t) {
       const note = /leak\.1: the kernel has killed 1 of its processes for lack of memory; it has no limit/;

@@ -122,7 +122,11 @@ export function drawNetwork(
     findings: findings.slice(0, MAX_FINDINGS),
     moreFindings: Math.max(0, findings.length - MAX_FINDINGS),
     gaps:
-      answer instanceof ClientError ? [`Counters, drift and paths are not shown: ${answer.message}.`] : gapsOf(answer),
+      answer instanceof ClientError
+        ? [
+            `Traffic counters, changes to kernel settings (drift) and paths between nodes are not shown: ${answer.message}.`,
+          ]
+        : gapsOf(answer),
     lanes: mapPage(isOverlay ? drawn : { ...drawn, rows: [], total: 0 }, (service) =>
       buildLane(state, service, limits),
     ),

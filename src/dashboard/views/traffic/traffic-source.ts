@@ -54,7 +54,7 @@ export function gapsOf({ nodes, isTruncated }: Pick<TrafficResponse, "nodes" | "
   for (const node of nodes) if (node.missing) getOrAdd(byReason, node.missing, () => []).push(node);
   const gaps = [...byReason].slice(0, 5).map(([reason, some]) => {
     const names = nameList(some.map(({ hostname, nodeId }) => hostname || nodeId));
-    return `Traffic that is balanced on ${names} is not counted: ${some.length > 1 ? "each" : "it"} ${reason}.`;
+    return `Traffic through the load balancer of ${names} is not counted: ${some.length > 1 ? "each of these nodes" : "that node"} ${reason}.`;
   });
   return isTruncated
     ? [...gaps, "The cluster is large, so each node reports only its busiest services and tasks."]

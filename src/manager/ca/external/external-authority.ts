@@ -74,7 +74,9 @@ export class ExternalAuthority implements ExternalSigner {
   /** Asks the authorities in turn. @returns the certificate of the first one that signs @throws AuthorityError, of the last one */
   async #ask(urls: readonly string[], rootsPem: string, body: string, check: (pem: string) => string): Promise<string> {
     const { clock, own } = this.#options;
-    let failure = new AuthorityError("there is no external CA URL for the cluster's root");
+    let failure = new AuthorityError(
+      "no external CA URL is set for the cluster's current root certificate; set a URL with tsctl update --external-ca",
+    );
     for (const url of urls) {
       try {
         const answer = await post({ url, body, rootsPem, own: own(), agent: this.#agent, clock });

@@ -27,7 +27,10 @@ export function checkFileReferences(task: TaskSpec): void {
     if (id === "" || name === "") throw invalidArgument(`malformed ${kind} reference`);
     if (!hasTarget) throw invalidArgument(`malformed ${kind} reference, no target provided`);
     if (!file) {
-      if (isProcess) throw invalidArgument(`config ${name}: a process supports only file targets`);
+      if (isProcess)
+        throw invalidArgument(
+          `config ${name}: a service that runs processes can use a config only as a file, so give the config a target file`,
+        );
       continue;
     }
     if (file.name === "") throw invalidArgument(`malformed file ${kind} reference, invalid target file name provided`);

@@ -25,7 +25,7 @@ export function checkNodeLocalUse({ task, endpoint, networks: older }: ServiceSp
   if (name === undefined) return;
   if (!container) {
     throw unimplemented(
-      `TaskSpec: only containers can be on network ${name}; a process has its own network namespace, with outbound access`,
+      `TaskSpec: only containers can be on network ${name}; this service runs processes, which have outbound access anyway; leave out the network`,
     );
   }
   const isShared = name === "host";
@@ -33,7 +33,7 @@ export function checkNodeLocalUse({ task, endpoint, networks: older }: ServiceSp
   if (ids.size > 1) {
     const why = isShared
       ? "its containers use only the node's network stack"
-      : "containers on other networks already have outbound access";
+      : `leave out the network ${name}, since containers on other networks already have outbound access`;
     throw refuse(`TaskSpec: a service on network ${name} cannot join other networks; ${why}`);
   }
   const sysctl = isShared && Object.keys(container.sysctls).find((one) => /^net[./]/.test(one));

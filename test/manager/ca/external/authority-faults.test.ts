@@ -187,7 +187,11 @@ test("no request is sent to a server whose certificate does not chain to the roo
 
 test("signing fails when no external CA is configured", async (t) => {
   const bed = await Bed.start(t, []);
-  t.deepEqual(await bed.sign(), { kind: "failed", reason: "there is no external CA URL for the cluster's root" });
+  t.deepEqual(await bed.sign(), {
+    kind: "failed",
+    reason:
+      "no external CA URL is set for the cluster's current root certificate; set a URL with tsctl update --external-ca",
+  });
 });
 
 test("an external CA is unreachable when it has another root, has no TLS or does not listen", async (t) => {
