@@ -43,7 +43,10 @@ test("a backup that is reported as good can be restored", async (t) => {
 
     // A file of the store is lost. The next backup relies on it, and the one after that stores the data again.
     rmSync(largestPack());
-    fails("backup create db", /runs again.*failed: it cannot be restored: .* the next backup will be complete/s);
+    fails(
+      "backup create db",
+      /runs again.*failed: it cannot be restored: .* the damage will not affect the next backup/s,
+    );
     t.regex(tsctl("why"), /its backup has failed/);
     const whole = tsctl("backup create db").trim();
     tsctl("backup verify db --remove-damaged");

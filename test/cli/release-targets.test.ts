@@ -87,7 +87,7 @@ test("the plan says what it skips and what it undoes", async (t) => {
   const { succeed } = await after(t, "deploy 1, deploy bad, update 3");
   t.regex(
     (await succeed("stack rollback --dry-run shop")).stdout,
-    /^release 2 did not converge, and is skipped\nthe services were changed after release 2; these changes are undone/m,
+    /^release 2 did not converge, and is skipped\nthe services were changed after release 2; the rollback undoes these changes/m,
   );
 });
 

@@ -53,7 +53,7 @@ test("a container's database is never joined by a second server, and its volumes
 
     engine("stop -t 0 shop-db-1");
     const { status, stderr } = tsctl(`${deploy} --strict`);
-    t.regex(stderr, /shop-db-1 on node host2 is stopped, but will start again with the Docker Engine/);
+    t.regex(stderr, /shop-db-1 on node host2 is stopped, but when the Docker Engine restarts, it will start/);
     t.regex(stderr, /shop-web-1 on node host2 does not belong to a service, and can also write to volume shop_files/);
     t.regex(stderr, taken);
     t.is(status, 1);

@@ -90,7 +90,10 @@ test.serial("a node that joins later gets the image of its task, and no other", 
   const read = ({ top }: TestImage) =>
     cluster.run("host4", [...program, cluster.remoteAddress("host2"), JSON.stringify(top)]);
   t.is(read(v1), `${v1.top.sizeBytes} bytes`);
-  t.is(read(other), "the cluster has no such layer for a task of this node");
+  t.is(
+    read(other),
+    "cannot download the image layer from the cluster; either the image was removed, or no task on this node uses it",
+  );
 });
 
 test.serial("a large image causes no election, and no node counts as down", async (t) => {

@@ -67,7 +67,14 @@ export function serviceOpenings(
 }
 
 export function skippedUndo(service: Service): NewEvent {
-  return { ...event(service, "update", " is not rolled back, since migrations are not undone"), warning: true };
+  return {
+    ...event(
+      service,
+      "update",
+      " is not rolled back, since migrations are not undone; the changes that it made to the data remain",
+    ),
+    warning: true,
+  };
 }
 
 export function serviceRebalance(service: Service, moves: number): NewEvent {

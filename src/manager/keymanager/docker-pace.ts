@@ -15,7 +15,8 @@ const PAUSE_MS = 60_000;
 export function rotationRefusal(cluster: Cluster, nodes: readonly Node[], nowMs: number): string | undefined {
   const dockers = nodes.filter(({ description }) => isDockerNode(description));
   if (dockers.length === 0) return undefined;
-  const reason = "Docker's nodes must get each new key before the next";
+  const reason =
+    "the network keys cannot be rotated now, because nodes that run Docker must get each new key before the next";
   const away = dockers.filter(({ status }) => status?.state !== NodeState.READY);
   if (away.length > 0) return `${reason}, and some are not ready (${hostnamesText(away)}); start or remove these nodes`;
   const leftMs = (lastRotationMs(cluster, nowMs) ?? 0) + PAUSE_MS - nowMs;

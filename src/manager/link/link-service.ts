@@ -291,7 +291,10 @@ export class LinkService {
     }
     paths?.forget(nodeId);
     // A link that is still open must begin anew, so that its agent publishes all its rows again.
-    this.#close(nodeId, unavailable(`node ${nodeId} is marked down, or is Docker's`));
+    this.#close(
+      nodeId,
+      unavailable(`the leader closed the connection, because node ${nodeId} is marked down or runs Docker`),
+    );
   }
 
   #handleEvent(event: StoreEvent): void {
@@ -413,7 +416,9 @@ export class LinkService {
     switch (message?.$case) {
       case "hello":
         if (message.value.nodeId !== nodeId) {
-          throw invalidArgument(`the link of node ${nodeId} claims to be from node ${message.value.nodeId}`);
+          throw invalidArgument(
+            `the connection is refused, because the agent has the certificate of node ${nodeId} but claims to be node ${message.value.nodeId}`,
+          );
         }
         link.takesCalls = message.value.takesCalls;
         link.countsTraffic = message.value.countsTraffic;

@@ -150,7 +150,10 @@ export class RefusedGateways {
     this.#cancelSave ??= this.#options.store.clock.after(SAVE_DELAY_MS, () => {
       this.#cancelSave = undefined;
       this.#save().catch((error: Error) => {
-        if (!this.#isStopped) this.#options.log(`cannot store which nodes have missed a limit: ${error.message}`);
+        if (!this.#isStopped)
+          this.#options.log(
+            `cannot store which down nodes have outdated access restrictions, will retry: ${error.message}`,
+          );
         this.#saveSoon();
       });
     });

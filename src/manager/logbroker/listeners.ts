@@ -57,7 +57,11 @@ export class Listeners {
     if (!listener) return false;
     listener.stream.send(message);
     if (listener.stream.blocked && ++listener.unread > MAX_UNREAD) {
-      listener.stream.end(resourceExhausted("this node reads log subscriptions too slowly: reconnect"));
+      listener.stream.end(
+        resourceExhausted(
+          "the manager closed the stream of log requests, because this node reads them too slowly; the node reconnects by itself",
+        ),
+      );
       return false;
     }
     return true;

@@ -45,7 +45,9 @@ export class Publishers {
 
   open(lane: NodeLogSource): Publisher {
     const number = ++lane.publisher;
-    this.#ends.get(lane)?.(aborted("replaced by a newer stream from this node"));
+    this.#ends.get(lane)?.(
+      aborted("this log stream was closed, because the node has opened a newer one; no action is needed"),
+    );
     const over = new Promise<never>((_resolve, reject) => this.#ends.set(lane, reject));
     // The publisher awaits this promise only while it waits for the reader, so a rejection at another time must not count as unhandled.
     over.catch(() => undefined);
@@ -110,6 +112,9 @@ export class Publishers {
     const isOwn = task
       ? task.nodeId === nodeId && task.serviceId === serviceId && isSelected(selector, task)
       : lane.hasService(serviceId) && isNamed(selector, { taskId, serviceId, nodeId });
-    if (!isOwn) throw permissionDenied(`the logs of task ${taskId} were not requested from node ${nodeId}`);
+    if (!isOwn)
+      throw permissionDenied(
+        `log lines were refused, because the logs of task ${taskId} were not requested from node ${nodeId}`,
+      );
   }
 }

@@ -230,7 +230,10 @@ export class Subscription {
   }
 
   #markMissing(lane: NodeLogSource, reason: string): void {
-    this.#publishers.end(lane, notFound(`node ${lane.nodeId} was dropped from the log subscription`));
+    this.#publishers.end(
+      lane,
+      notFound(`the manager no longer collects logs from node ${lane.nodeId} for this request`),
+    );
     lane.cut();
     lane.state = "missing";
     lane.reason = lane.isNeeded ? missingText(this.#nameOf(lane.nodeId), reason, lane.sources) : "";

@@ -141,7 +141,7 @@ export class InterimCertificate {
       const interim = this.#sign(cluster, ca);
       if ((await handshakeFault(interim)) === undefined) return interim;
     }
-    throw new Error("it has no key of a root CA that works");
+    throw new Error("none of its root CA keys signs a certificate that passes a TLS handshake");
   }
 
   #sign(cluster: Cluster, ca: CertificateAuthority): NodeCertificate {

@@ -82,7 +82,10 @@ export class ManagerCertificate {
       certificate = await store.load(kek);
     } catch (error) {
       if (!(error instanceof LogLockedError)) throw error;
-      this.#options.log(`${error.message}: the Raft log is open, requesting a new certificate`, "warning");
+      this.#options.log(
+        `${error.message}; the Raft log could still be decrypted, so this manager is requesting a new certificate`,
+        "warning",
+      );
     }
     if (!certificate) {
       certificate = await this.#requestInitial();

@@ -242,7 +242,9 @@ export class RunningMember {
     const { pendingRestore, log } = this.#options;
     pendingRestore
       ?.forget()
-      .catch((error: Error) => log(`cannot remove the note of a restore: ${error.message}`, "warning"));
+      .catch((error: Error) =>
+        log(`cannot remove the file that marks this manager as restored from a backup: ${error.message}`, "warning"),
+      );
   }
 
   #changed(): void {

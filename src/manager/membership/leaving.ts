@@ -93,7 +93,12 @@ function removal(raft: Raft<unknown>) {
   const done = new Promise<void>((resolve, reject) => {
     const end = raft.onRemoved(resolve);
     const timer = setTimeout(
-      () => reject(unavailable("the leader has not removed this manager yet, and keeps trying")),
+      () =>
+        reject(
+          unavailable(
+            "timed out waiting for the leader to remove this manager; the leader keeps trying in the background",
+          ),
+        ),
       REMOVAL_TIMEOUT_MS,
     );
     cancel = () => {

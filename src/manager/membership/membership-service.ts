@@ -117,7 +117,7 @@ export class MembershipService {
     const rewriting = this.#options.rewriteTasks?.().then(() => true);
     if (rewriting && !(await within(REWRITE_TIMEOUT_MS, rewriting)))
       throw unavailable(
-        "the leader is still preparing the tasks for a manager that runs Docker: try again in a minute",
+        "a manager that runs Docker cannot join yet, because the leader is still converting the task records for Docker: try again in a minute",
       );
   }
 

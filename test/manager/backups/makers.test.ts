@@ -92,7 +92,9 @@ test("a cluster that takes another's place owns its backups, unless that one goe
   await target.pass(1000);
   await successor.putTarget({ takesOver: true }, true);
   t.deepEqual((await successor.start())().warnings, []);
-  await t.throwsAsync(successor.putTarget({ takesOver: true, isReadOnly: true }, true), { message: /cannot take/ });
+  await t.throwsAsync(successor.putTarget({ takesOver: true, isReadOnly: true }, true), {
+    message: /--take-over cannot be used/,
+  });
 });
 
 test("a recovered cluster lets the inherited backups expire after eight days, or when it takes the target over", async (t) => {

@@ -50,7 +50,10 @@ test("a shard, a copy and a lost member are restored while the others run", asyn
   t.is((await restores.start({ volume: "data2", isAlone: true }))().phase, Phase.DONE);
   t.is((await restores.start({ volume: "data2", newName: "copy" }))().phase, Phase.DONE);
   for (const disk of restores.world.disks.values()) disk.delete("data1");
-  t.regex((await restores.ask({ volume: "data1" })).warnings.join(), /^the other members keep their data/);
+  t.regex(
+    (await restores.ask({ volume: "data1" })).warnings.join(),
+    /^the other members of the service or group keep their current data/,
+  );
 });
 
 test("a restore fails if the members start before its switch", async (t) => {
@@ -61,7 +64,7 @@ test("a restore fails if the members start before its switch", async (t) => {
   await restores.world.deploy("db", MEMBERS);
   restores.failing.clear();
   await restores.world.pass(1000);
-  t.regex(record().error, /^other members were started meanwhile/);
+  t.regex(record().error, /^other members of the service or group were started/);
 });
 
 test("another member's backup is the nearest of the same kind and cluster", (t) => {

@@ -124,7 +124,7 @@ const MISHAPS: readonly (readonly [string, (world: BackupWorld, id: string) => P
     async (world) => {
       for (; world.readBytes < 11; world.readBytes++) await world.pass(MINUTE_MS);
     },
-    /final pass did not finish within 10 minutes/,
+    /last copy step did not finish within 10 minutes/,
   ],
   ["is found in a restored state", (world) => world.changeLeader("a", 72 * HOUR_MS), /did not finish/],
   [

@@ -18,7 +18,10 @@ test("a backup that cannot be restored fails, prunes nothing, and the next one k
   world.damage = (id) => ({ cause, snapshotIds: [good.id, id] });
   const bad = (await world.start())();
   t.like(bad, { phase: Phase.FAILED, isClosed: true });
-  t.is(bad.error, `it cannot be restored: ${cause}; the next backup will be complete again, so make a new backup now`);
+  t.is(
+    bad.error,
+    `it cannot be restored: ${cause}; the damage will not affect the next backup, so make a new backup now`,
+  );
   t.deepEqual([world.status().last, world.count("prune"), world.volumes.nodesOf("db")], [good, 1, ["b"]]);
 
   world.damage = () => ({ cause, snapshotIds: [good.id] });

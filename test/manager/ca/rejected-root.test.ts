@@ -161,7 +161,7 @@ test("where the only root fails, one manager replaces it, and a worker that is g
   const group = await ManagerGroup.start(t, 2);
   const certificate = await breakCluster(t, group, alone);
   const [first, second] = group.hosts as [ManagerHost, ManagerHost];
-  await group.until("it says why", () => first.logged.some((line) => line.includes("no key of a root CA that works")));
+  await group.until("it says why", () => first.logged.some((line) => line.includes("none of its root CA keys signs")));
   const leaderless = { ...(await first.call(LocalViewsService.get, {})), forMs: 30_000 };
   const nodes = first.manager.store.view((read) => read.all("node"));
   const [problem] = findProblems(snapshotOf({ nodes, leaderless }), Date.now());

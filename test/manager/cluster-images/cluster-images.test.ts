@@ -271,7 +271,7 @@ test("a node gets only the images of its tasks, also when a copy is damaged", as
   for (const image of [mine, other]) await bed.user.push(image);
   await bed.untilOn(mine, 1, 2, 3);
   const worker = bed.nodes.get(4)!.api;
-  await bed.refused(worker.read(mine.top), status.NOT_FOUND, /no such layer for a task of this node/);
+  await bed.refused(worker.read(mine.top), status.NOT_FOUND, /cannot download the image layer/);
   const id = await bed.create(spec("web", mine.name, { placement: { constraints: ["node.hostname==host4"] } }));
   await until("the task is assigned", () =>
     bed.view((read) => read.find("task", "service", id)).some((one) => one.nodeId),
@@ -280,9 +280,13 @@ test("a node gets only the images of its tasks, also when a copy is damaged", as
   const base = mine.parts!.layers[0]!;
   // These are more than may run at once.
   for (const read of await Promise.all(Array.from({ length: 10 }, () => worker.read(base)))) t.true(read.equals(BASE));
-  await bed.refused(worker.read(other.top), status.NOT_FOUND, /no such layer/);
-  await bed.refused(worker.call(ImageContentService.describe, other), status.NOT_FOUND, /no such image/);
-  await bed.refused(worker.listNeeded(), status.FAILED_PRECONDITION, /only the leader's node/);
+  await bed.refused(worker.read(other.top), status.NOT_FOUND, /cannot download the image layer/);
+  await bed.refused(
+    worker.call(ImageContentService.describe, other),
+    status.NOT_FOUND,
+    /cannot download the image from/,
+  );
+  await bed.refused(worker.listNeeded(), status.FAILED_PRECONDITION, /it is not the leader/);
   const needed = await bed.user.listNeeded();
   t.deepEqual(
     needed.map(({ parts, lostDigests }) => [parts, lostDigests]),
@@ -305,7 +309,7 @@ test("a wrong push is refused, and can be repeated", async (t) => {
   const image = release("app:1", "v1");
   const { prepare, commit, remove } = ClusterImagesService;
   const content = image.blobs.get(image.top)!;
-  await bed.refused(user.upload(image.top, content), status.FAILED_PRECONDITION, /no push in progress/);
+  await bed.refused(user.upload(image.top, content), status.FAILED_PRECONDITION, /has expired or was not started/);
   const large = testImage("large:1", ["{}", Buffer.alloc(20 << 20)]);
   await bed.refused(user.upload(large.top, large.blobs.get(large.top)!), status.FAILED_PRECONDITION, /no push/);
   await user.call(prepare, image);
@@ -314,7 +318,7 @@ test("a wrong push is refused, and can be repeated", async (t) => {
     status.DATA_LOSS,
     /cannot store a layer on node host/,
   );
-  await bed.refused(user.upload(image.top, content, false), status.INVALID_ARGUMENT, /ended before its last part/);
+  await bed.refused(user.upload(image.top, content, false), status.INVALID_ARGUMENT, /layer was interrupted/);
   await bed.refused(user.call(commit, image), status.FAILED_PRECONDITION, /is missing 3 layers/);
   await bed.refused(user.call(remove, image), status.NOT_FOUND, /has no image tswarm.internal\/app:1/);
   t.is(await user.push(image), 3);

@@ -56,7 +56,7 @@ test("the setting is refused when it is unknown, and is kept from managers that 
   const cluster = await TestCluster.start(t, 0);
   const { store } = cluster.manager;
   await refusedAs(t, choose(cluster, "on"), INVALID_ARGUMENT, /"on" is not ipsec, wireguard or none$/);
-  await refusedAs(t, choose(cluster, "pending"), INVALID_ARGUMENT, /only in a new cluster$/);
+  await refusedAs(t, choose(cluster, "pending"), INVALID_ARGUMENT, /only for the setup of a new cluster$/);
   await choose(cluster, "ipsec");
   const older = Node.fromPartial({ id: "h2", description: { hostname: "h2", engine: { labels: OLDER_AGENT } } });
   const docker = Node.fromPartial({ id: "h3", description: { hostname: "h3", engine: { engineVersion: "28.5.2" } } });

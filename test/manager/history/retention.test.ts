@@ -113,5 +113,5 @@ test("a crash loop pushes out nothing else, keeps its beginning, and floods neit
   t.true(world.stored.join("").length < TASKS.recentBytes + TASKS.foldedBytes);
   t.is(lines[0], "event: service web updated: image web:1 → web:2 (by alice on h1)");
   t.true(lines.length <= 42, `${lines.length} lines`);
-  t.regex(lines.at(-1)!, /^event: \d+ more were not logged/);
+  t.regex(lines.at(-1)!, /^event: \d+ more events were left out/);
 });

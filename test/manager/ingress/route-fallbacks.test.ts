@@ -39,7 +39,7 @@ async function storeWith(...services: readonly Service[]) {
 
 const page = (name: string, users: string) => service(name, { port: "80", "fallback-for": users });
 const REFUSED =
-  /^service shop_web: its fallback is not used, since service \w+ does not accept being a fallback: give .*for=shop_web/;
+  /^service shop_web: its fallback is not used, since service \w+ is not marked as a fallback for this service: give .*for=shop_web/;
 
 /** The name in the label of shop_web, the other service, and the warning if that does not become the fallback. */
 const CASES: Readonly<Record<string, readonly [string, Service, RegExp?]>> = {

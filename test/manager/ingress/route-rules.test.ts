@@ -155,7 +155,7 @@ test("a canary without the access rules gets those of the service whose route it
   ]);
   t.like(rules("shop.test/", 0), { allowed: ["10.0.0.0/8"], compresses: true });
   t.deepEqual(unmet(), [
-    "canary: route shop.test/ has the access rules of service shop, which shares it: give both services the same rules",
+    "canary: route shop.test/ is shared with service shop, whose access rules therefore apply to this service too; give both services the same rules",
   ]);
 });
 
@@ -183,7 +183,7 @@ test("a login service that asks for its own check gets no warning, and the advic
     await policy("small", { compress: "true" });
     for (const name of ["default", "sso"]) await policy(name, { "forward-auth": LOGIN });
     await store.update((tx) => tx.create("service", routed("login", labels)));
-    const advice = `forward-auth=none, or tswarm.http.forward-auth=${LOGIN} if it handles its callback in the check`;
+    const advice = `forward-auth=none; if the service handles its login callback in the forward-auth request, as traefik-forward-auth does, use tswarm.http.forward-auth=${LOGIN} instead`;
     t.deepEqual(
       unmet().map((text) => text.includes(advice)),
       isWarned ? [true] : [],
@@ -235,8 +235,8 @@ test("a policy is refused when it is malformed or would close a route, and stays
     ["api", { port: "80" }, /unknown key "port"/],
     ["api", { "rate-limit": "5" }, /^policy api: rate-limit: "5" is not a number for each/],
     ["new", { "basic-auth": "secret:lost" }, /^policy new: there is no secret lost/],
-    ["api", { cors: "*" }, /would close a route of service shop; cors=\* with cors-credentials/],
-    ["api", { "forward-auth": LOGIN }, /would close a route of service shop; no service login/],
+    ["api", { cors: "*" }, /would stop serving a route of service shop; cors=\* with cors-credentials/],
+    ["api", { "forward-auth": LOGIN }, /would stop serving a route of service shop; no service login/],
   ];
   for (const [name, settings, message] of refusals) await t.throwsAsync(policy(name, settings), { message });
   await t.throwsAsync(policy("api", {}, ["hsts"]), { message: /is no key "hsts" to remove/ });

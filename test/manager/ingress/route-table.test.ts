@@ -129,7 +129,10 @@ test("of claims that an earlier release has stored, that of the older service co
   const share = { serviceId: "z", weight: 100, target: { port: 80, isH2c: false } };
   t.deepEqual(routes, [{ host: A, path: "/", shares: [share], isPlain: true }]);
   t.deepEqual(unmet, [
-    { serviceId: "a", text: "host a.test keeps the certificate none as long as service z asks for it" },
+    {
+      serviceId: "a",
+      text: "the certificate setting for host a.test is ignored, because service z had the host first and sets none",
+    },
     { serviceId: "a", text: "route a.test/ is served by service z, which had the route first" },
   ]);
 });

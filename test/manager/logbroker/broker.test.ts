@@ -98,7 +98,7 @@ test("a node may publish only its own tasks' logs, and only to subscriptions tha
   const stolen = { ...world[3]!, nodeId: nodeId(2) };
   t.regex(
     await ended((to) => to.send(line(stolen, 1, "x"))),
-    /^PERMISSION_DENIED the logs of task \w+ were not requested from node node2/,
+    /^PERMISSION_DENIED log lines were refused, because the logs of task \w+ were not requested from node node2/,
   );
   t.regex(await ended((to) => to.send(line(world[2]!, 1, "x")), "nosuch"), /^NOT_FOUND unknown subscription/);
   t.regex(await ended((to) => to.send(line(world[2]!, 1, "x")), ""), /^INVALID_ARGUMENT missing subscription/);

@@ -182,7 +182,7 @@ test.serial("bad input gets one line without the URL, and stores nothing", async
     [await tsctl(`notify add ${url} --url-secret gone`), /name has up to 63 letters/],
     [await tsctl("notify add a --url-secret none"), /no such secret: none/],
     [await tsctl("notify add a"), /--url-secret is required/],
-    [await add("beat", "--kind heartbeat --errors-only"), /a heartbeat gets no messages/],
+    [await add("beat", "--kind heartbeat --errors-only"), /a heartbeat target only gets regular pings/],
     [await tsctl("silence add --for 1h --reason r"), /say what to silence/],
     [await tsctl("silence add --node host1 --reason r"), /--for is required/],
     [await tsctl("silence add --node host1 --for 1h"), /--reason is required/],

@@ -100,7 +100,7 @@ test("chains, cycles, networks of a sidecar and an owner on the host's network a
   );
   const { id } = await cluster.createNetwork("back");
   await t.throwsAsync(cluster.updateService(app, joining(id)), { message: /networks of its own/ });
-  await t.throwsAsync(cluster.updateService(vpn, joining("host")), { message: /network of its node/ });
+  await t.throwsAsync(cluster.updateService(vpn, joining("host")), { message: /node-local network/ });
 });
 
 const PLACED: readonly (readonly [what: string, vpn: Flags, app: Flags, count: number, node?: number])[] = [
@@ -127,7 +127,10 @@ test("an owner leaves a node that has room for it alone", async (t) => {
   await pair.cluster.untilRunning(id, 1);
   await pair.cluster.updateService(pair.app, change({ reserveMemory: "2G" }));
   t.is((await pair.together(1, (task) => task.nodeId !== full)).length, 1);
-  t.regex(JSON.stringify(pair.cluster.tasks(pair.vpn)), /takes its sidecars too \(app: insufficient resources\)/);
+  t.regex(
+    JSON.stringify(pair.cluster.tasks(pair.vpn)),
+    /where its sidecars can run too \(app: insufficient resources\)/,
+  );
 });
 
 test("a sidecar that fits nowhere says so, and leaves its owner alone", async (t) => {

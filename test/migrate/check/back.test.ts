@@ -60,7 +60,12 @@ const RETURNS: readonly (readonly [string, Survey, RegExp, RegExp])[] = [
   ["a proxy on the worker", having(ingressOn("c")), INGRESS, /^refusal host c: it runs the HTTPS proxy/],
   ["a proxy on another host", having(ingressOn("a")), INGRESS, NOTHING],
   ["a list of the worker's task", using({ ...LISTED, on: ["c"] }), LIST, LIST],
-  ["a list on another host", using({ ...LISTED, on: ["a"] }), LIST, /^warning service db: .*do not open the ports/],
+  [
+    "a list on another host",
+    using({ ...LISTED, on: ["a"] }),
+    LIST,
+    /^warning service db: .*will not accept connections on the ports/,
+  ],
   ["a restricted port of the worker's task", using({ ...RESTRICTED, on: ["c"] }), PORT, PORT],
   ["a restricted port of another task", using({ ...RESTRICTED, on: ["a"] }), PORT, /^warning service db: .*not open/],
   ["a schedule", using({ spec: JOB, labels: { "tswarm.schedule": "@daily" } }), /^refusal .*tswarm.schedule/, NOTHING],

@@ -70,7 +70,7 @@ function fieldsOf(settings: IngressSettings): Fields {
 export function openingEvents(found: readonly Opening[]): readonly NewEvent[] {
   return [...groupBy(found, ({ serviceId }) => serviceId)].map(([serviceId, own]) => {
     const { name, text } = own[0]!;
-    const message = `${text}${own.length > 1 ? `; ${own.length - 1} more of its service's routes open too` : ""}`;
+    const message = `${text}${own.length > 1 ? `; ${own.length - 1} more routes of the same service also lose protection` : ""}`;
     return { type: "ingress", id: name, action: "open", attributes: { name }, message, serviceId, warning: true };
   });
 }

@@ -29,8 +29,8 @@ export function addLeftRoutes(tx: RecordWriter, added: readonly LeftRoute[]): vo
   if (all.size > MAX_LEFT_ROUTES) {
     const { host, path, leftBy } = added[0]!;
     throw resourceExhausted(
-      `route ${host}${path} would lose its access rules; ` +
-        `at most ${MAX_LEFT_ROUTES} routes of removed services can stay denied; ` +
+      `cannot remove the service, because its route ${host}${path} would lose its access rules; ` +
+        `tswarm keeps blocking the protected routes of removed services, but at most ${MAX_LEFT_ROUTES} of them; ` +
         `to remove the service and open the route, run "tsctl service rm ${leftBy}"`,
     );
   }

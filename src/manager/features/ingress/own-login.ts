@@ -23,7 +23,7 @@ export function ownLoginAdvice(
     return undefined;
   const url = routes[0]?.rules?.forwardAuth?.upstream?.url;
   return (
-    `its login page needs a login itself: give the login service the label ${routeLabel("", KEY)}=none, ` +
-    `or ${routeLabel("", KEY)}=${url} if it handles its callback in the check, as traefik-forward-auth does`
+    `its login page needs a login itself, so nobody can log in; give the login service the label ${routeLabel("", KEY)}=none; ` +
+    `if the service handles its login callback in the forward-auth request, as traefik-forward-auth does, use ${routeLabel("", KEY)}=${url} instead`
   );
 }

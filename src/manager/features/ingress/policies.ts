@@ -109,7 +109,7 @@ function keepingRoutesOpen(tx: RecordWriter, name: string, change: () => void): 
   const newly = closed().find(({ cause }, at) => cause && !before[at]!.cause);
   if (newly)
     throw failedPrecondition(
-      `this change of policy ${name} would close a route of service ${serviceName(newly.service)}; ${newly.cause}`,
+      `cannot change policy ${name}, because the HTTPS proxy would stop serving a route of service ${serviceName(newly.service)}; ${newly.cause}`,
     );
   if (name === DEFAULT_POLICY || hadConditions !== hasBindingPolicy(tx)) storeSettings(tx, ingressSettings(tx));
 }

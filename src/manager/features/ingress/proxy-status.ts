@@ -36,7 +36,8 @@ export function proxyStatuses(
       const clash = clashes.find(({ nodeId }) => nodeId === undefined || nodeId === node.id);
       const problem =
         unfitness(node) ??
-        (clash && `${clashText(clash)}, and takes the HTTPS proxy's connections; remove that port from the service`) ??
+        (clash &&
+          `${clashText(clash)}, so connections to that port go to the service instead of the HTTPS proxy; remove that port from the service`) ??
         linkProblem(node, progress, nowMs);
       const unknown = problem ? "" : unknownProtocol(node, settings) || unknownRules(node, routes);
       const needsUpgrade = unknown !== "";
@@ -57,7 +58,8 @@ function statusOf(node: Node, progress: Progress | undefined, problem: string): 
 }
 
 function unfitness(node: Node): string | undefined {
-  if (isDown(node)) return "the node is down, and gets no changes; start the node, or remove it";
+  if (isDown(node))
+    return "the node is down, and gets no changes to routes or certificates; start the node, or remove it";
   if (isDockerNode(node.description)) return `the node runs Docker; run "tsctl migrate host" there, ${EXCLUDE}`;
   if (hasFeature(node.description, "http-routes")) return undefined;
   return `the node ${PHRASE.earlierRelease} of tswarm; upgrade it, ${EXCLUDE}`;
@@ -87,8 +89,10 @@ function unknownRules(node: Node, routes: readonly ProxyRoute[]): string {
 
 function linkProblem(node: Node, progress: Progress | undefined, nowMs: number): string {
   const logs = `see the log of tswarmd on ${hostnameOf(node)}`;
-  if (!progress) return `the node's agent is not connected, and gets no changes; ${logs}`;
+  if (!progress) return `the node's agent is not connected, and gets no changes to routes or certificates; ${logs}`;
   if (progress.problem !== "") return progress.problem;
   const isLate = nowMs - (progress.owesSinceMs ?? nowMs) >= CONFIRM_TIMEOUT_MS;
-  return isLate ? `the node has confirmed no change for ${CONFIRM_TIMEOUT_MS / 1000} s or more; ${logs}` : "";
+  return isLate
+    ? `the node has not confirmed the latest routes and certificates for ${CONFIRM_TIMEOUT_MS / 1000} s or more; ${logs}`
+    : "";
 }

@@ -19,7 +19,7 @@ export function fallbackOf(read: StoreReader, service: Service, name: string): F
   if (target && fallbackFor.some((user) => user === "*" || serviceNamed(read, user, page)?.id === service.id))
     return { serviceId: page.id, port: target.port, isH2c: target.isH2c, isTls: target.isTls ?? false };
   const labels = `${HTTP_FALLBACK_FOR_LABEL}=${serviceName(service)}${target ? "" : ` and ${HTTP_PORT_LABEL}`}`;
-  return `service ${serviceName(page)} does not accept being a fallback: give that service ${labels}`;
+  return `service ${serviceName(page)} is not marked as a fallback for this service: give that service ${labels}`;
 }
 
 /** Returns the service that the labels of `author` mean by a name: that of its stack, or else the one of that name. */

@@ -73,7 +73,12 @@ function lossOf(before: ProxyRoute | undefined, after: ProxyRoute | undefined) {
   const known = serving(before);
   if (known.length === 0) {
     const open = before && serving(after).find(({ rules }) => !isProtected(rules));
-    return open && { serviceId: open.serviceId, text: "is no longer closed, and has no access rules" };
+    return (
+      open && {
+        serviceId: open.serviceId,
+        text: "is served again, and admits every client because it has no access rules",
+      }
+    );
   }
   for (const { serviceId, rules = NO_RULES } of serving(after)) {
     if (rules.denies) continue;

@@ -80,7 +80,9 @@ export function resolveRoutes(
       const { rules, passwordFile } = rulesOf(read, layersOf(read, route, spec?.annotations?.labels[STACK_LABEL]));
       const { redirect, upstream, stripsPrefix = false } = route;
       if (!(route.target ?? redirect ?? upstream ?? rules.denies))
-        throw new Closed("a policy switches deny off, and the route has no port; give the route a port");
+        throw new Closed(
+          "the route has no port to send requests to, and a policy overrides its deny setting; give the route a port",
+        );
       if (upstream || rules.forwardAuth?.serviceId === "") checkWayOut(read, spec);
       const isBalanced = algorithm !== "round-robin" && !redirect && !upstream;
       return {
@@ -208,7 +210,7 @@ function forwardAuthOf(read: StoreReader, url: URL, stack: string | undefined): 
   const scheme = target.isTls ? "https:" : "http:";
   if (url.protocol !== scheme)
     throw new Closed(
-      `the route of service ${url.hostname} has another protocol; begin the URL of forward-auth with ${scheme}//`,
+      `the route of service ${url.hostname} does not use the protocol of the forward-auth URL; begin the URL of forward-auth with ${scheme}//`,
     );
   return { upstream, serviceId: service.id };
 }

@@ -57,7 +57,7 @@ export function refuseReplacedSecret(read: StoreReader, name: string): void {
   const newest = newestOf(read, name)?.spec?.annotations?.name ?? name;
   if (newest === name || !read.all("service").some(({ spec }) => routeSecrets(read, spec).includes(newest))) return;
   throw failedPrecondition(
-    `secret ${name} was replaced by ${newest}, which routes use now; ` +
+    `secret ${name} was replaced by ${newest}, which routes use now; new content for secret ${name} would have no effect; ` +
       `deploy with tsctl, or remove secret ${name} and deploy again`,
   );
 }

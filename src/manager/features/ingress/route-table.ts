@@ -40,7 +40,8 @@ export const MAX_CLUSTER_ROUTES = 5000;
 /** The rules of all routes, each counted for every host and path, and the password files. */
 const MAX_RULES_BYTES = 768 * 1024;
 const TOO_LARGE = `the settings of all routes exceed ${MAX_RULES_BYTES / 1024} KiB; shorten some settings, or use wildcards`;
-const HELD = "its service is held since the cluster was recovered, so only the surviving nodes serve the route";
+const HELD =
+  "its service is held since the cluster was recovered, so only the surviving nodes serve the route; to see how to release the service, run 'tsctl why'";
 
 export interface RouteTable {
   /** Sorted by host, then by path. */
@@ -81,7 +82,7 @@ export function routeTable(
     for (const serviceId of new Set(
       others.filter((one) => formatCertificateSource(sourceOf(one)) !== chosen).map(idOf),
     )) {
-      const text = `host ${host} keeps the certificate ${chosen} as long as service ${nameOf(chooser!)} asks for it`;
+      const text = `the certificate setting for host ${host} is ignored, because service ${nameOf(chooser!)} had the host first and sets ${chosen}`;
       unmet.push({ serviceId, text });
     }
     const byPath = new Map<string, Claimant[]>();
@@ -207,7 +208,7 @@ function sharesOf(name: string, queue: readonly Claimant[], unmet: UnmetClaim[])
   const guard = served.find(({ rules }) => isProtected(rules));
   const open = guard ? served.filter(({ rules }) => !isProtected(rules)) : [];
   if (guard) {
-    const text = `route ${name} has the access rules of service ${nameOf(guard)}, which shares it: give both services the same rules`;
+    const text = `route ${name} is shared with service ${nameOf(guard)}, whose access rules therefore apply to this service too; give both services the same rules`;
     tell(open, text, { hasRemedy: true });
   }
   return served.map((one): RouteShare => {

@@ -161,7 +161,9 @@ function checkedDirectory(text: string): string {
 /** Keeps only the certificates, because everybody who may read the settings sees them, and a file may also have a key. */
 function checkedRoots(text: string): string {
   if (text.length > MAX_ROOTS_BYTES) {
-    throw invalidArgument(`the ACME roots take more than ${MAX_ROOTS_BYTES / 1024} KiB: name only the directory's own`);
+    throw invalidArgument(
+      `the ACME roots take more than ${MAX_ROOTS_BYTES / 1024} KiB; give --acme-roots a file with only the root certificate of your ACME server`,
+    );
   }
   const blocks = text.match(PEM_CERTIFICATE) ?? [];
   if (blocks.length === 0) throw invalidArgument("the ACME roots contain no certificate in PEM");

@@ -104,7 +104,7 @@ const JUDGED: readonly (readonly [string, readonly UrlOutcome[], isLenient: bool
     [{ kind: "redirected", address: "192.0.2.1", detail: "HTTP status 526" }],
     true,
     Cause.CERTIFICATE_POINTS_ELSEWHERE,
-    /^if that is a CDN, let it pass .*acme-challenge.*--dns-provider'; otherwise point the A record .*\)$/,
+    /^if that is a CDN, let it pass .*acme-challenge.*--dns-provider'; the CDN must .*; if it is not a CDN, point the A record .*\)$/,
   ],
   ["a node's firewall", [closed("10.0.0.1")], false, Cause.CERTIFICATE_PORT_CLOSED, /that node's firewall/],
   ["a router", [closed("192.0.2.1")], true, Cause.CERTIFICATE_PORT_CLOSED, /proxy node \(10.0.0.1\).*--skip-url-test/],

@@ -204,7 +204,7 @@ const FAULTS: readonly (readonly [string, Script, Cause, RegExp])[] = [
     "an expired certificate",
     { certificate: (ca) => ({ body: certificateOf({ key: ca.key!, hosts: [HOST], notAfterMs: NOW_MS - 1000 }) }) },
     Cause.CERTIFICATE_OTHER,
-    /not valid now/,
+    /has already expired/,
   ],
 ];
 
@@ -267,7 +267,11 @@ test.serial("a leader whose clock is behind waits for its certificate, and order
   const { bed, ca } = await leading(t, {
     certificate: ({ key }) => ({ body: certificateOf({ key: key!, hosts: [HOST], notBeforeMs }) }),
   });
-  const { problem } = await bed.untilProblem(HOST, Cause.CERTIFICATE_OTHER, /the leader's clock has not reached$/);
+  const { problem } = await bed.untilProblem(
+    HOST,
+    Cause.CERTIFICATE_OTHER,
+    /in the future according to the leader's clock$/,
+  );
   t.is(problem!.remedy, "correct the managers' clocks");
   bed.clock.skip(3 * HOUR_MS);
   await bed.untilServed(HOST);

@@ -20,7 +20,7 @@ const TARGETS: Readonly<Record<string, readonly [readonly NodeAddresses[], isPub
   "unknown ones, and a CA that may be near": [
     [{}],
     false,
-    `${UNKNOWN}; only a CA in the nodes' private network can use 10.88.0.11; ${SET}`,
+    `${UNKNOWN}; a public CA cannot connect to the private address 10.88.0.11; ${SET}`,
   ],
   "a LAN with a CA of its own": [[LAN], false, "a proxy node (192.168.1.5)"],
   "a LAN with Let's Encrypt": [[LAN], true, `${UNKNOWN}; ${SET}`],

@@ -39,7 +39,7 @@ export function refuseOldFiles(read: StoreReader, { keptNames, changesSecrets }:
 function oldFiles({ name }: HeldService): StatusError {
   return failedPrecondition(
     `these files are older than the running version of service ${name}; ` +
-      "the service is held since the cluster was recovered; deploy your newest files; " +
+      "the cluster was recovered with those older settings, so tswarm leaves the service's tasks unchanged until you decide; to keep the running version, deploy your newest files; " +
       `to go back to the recovered settings instead, run "${tsctl("recovery release", name)}"`,
   );
 }

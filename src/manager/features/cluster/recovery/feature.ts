@@ -29,7 +29,7 @@ export const RECOVERY: Feature = {
     // An older leader would replace the held tasks, and start services on outdated copies.
     byCluster: (read) =>
       (recoveryOf(read)?.services ?? []).slice(0, 1).map(({ name }) => ({
-        what: `the hold of service ${name} since a recovery`,
+        what: `the hold that keeps service ${name} unchanged since the cluster was recovered`,
         underDocker: `service ${name} is held since a recovery`,
         remedy: 'settle what "tsctl why" lists',
       })),

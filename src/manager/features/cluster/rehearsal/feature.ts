@@ -14,7 +14,7 @@ import { isRehearsal, rehearsalId } from "../../../state-restore.js";
 
 const USE = {
   what: "the limits of a rehearsal",
-  underDocker: "the cluster is a rehearsal: Docker confines no tasks",
+  underDocker: "the cluster is a rehearsal: Docker would not isolate its tasks",
   remedy: "restore on a host with the older release instead",
 };
 

@@ -19,7 +19,10 @@ function announcements(context: FeatureContext) {
   return unaryService(RestartsService, context, {
     async announce({ instance }, _, call) {
       const { nodeId } = context.identity.identify(call);
-      if (!INSTANCE.test(instance)) throw invalidArgument("invalid argument: instance is not the id of a process");
+      if (!INSTANCE.test(instance))
+        throw invalidArgument(
+          "invalid argument: the restart announcement has no valid ID of a tswarmd process; please report that as a bug in tswarm",
+        );
       await context.store.update((tx) => {
         const node = existing(tx, "node", nodeId);
         tx.update("node", { ...node, spec: withAnnouncement(node.spec, BY_DAEMON + instance) });

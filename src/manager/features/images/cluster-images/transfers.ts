@@ -62,7 +62,7 @@ export function uploadHandler(replicator: BlobReplicator, context: FeatureContex
   };
 }
 
-const NO_BLOB = "the upload does not say which layer it sends";
+const NO_BLOB = "the upload of an image layer has no digest; please report that as a bug in tswarm";
 
 async function store(
   replicator: BlobReplicator,
@@ -75,7 +75,9 @@ async function store(
   const prepared = (read: StoreReader) => IMAGES.all(read).filter((image) => image.isPrepared && hasBlob(image, blob));
   // Another push of the same image may have been committed meanwhile.
   if (!store.view((read) => IMAGES.all(read).some((image) => hasBlob(image, blob)))) {
-    throw failedPrecondition("the layer belongs to no push in progress: push the image again");
+    throw failedPrecondition(
+      "cannot store the layer, because the push of its image has expired or was not started: push the image again",
+    );
   }
   await replicator.listHolders(false);
   const holders = store.view((read) => answeringHolders(replicator, read));
@@ -107,7 +109,7 @@ async function* contentOf(first: BlobPart, rest: AsyncIterator<BlobPart>): Async
 
 async function nextPart(parts: AsyncIterator<BlobPart>): Promise<BlobPart> {
   const next = await parts.next().catch(() => undefined);
-  if (!next || next.done) throw invalidArgument("the upload has ended before its last part");
+  if (!next || next.done) throw invalidArgument("the upload of an image layer was interrupted; try the push again");
   return next.value;
 }
 
@@ -129,12 +131,17 @@ export function contentService(
   };
   const describe = ({ digest }: DescribeImageRequest, call: CallContext) => {
     const image = imagesOf(call).find((one) => one.digest === digest);
-    if (!image) throw notFound("the cluster has no such image for a task of this node");
+    if (!image)
+      throw notFound(
+        "cannot download the image from the cluster; either the image was removed, or no task on this node uses it",
+      );
     return image.parts!;
   };
   const read = async ({ blob }: ReadBlobRequest, stream: ResponseStream<BlobPart>) => {
     if (!blob || !imagesOf(stream.context).some((image) => hasBlob(image, blob))) {
-      throw notFound("the cluster has no such layer for a task of this node");
+      throw notFound(
+        "cannot download the image layer from the cluster; either the image was removed, or no task on this node uses it",
+      );
     }
     await limit.enter(identity.identify(stream.context).nodeId, (leave) => stream.onClose(leave));
     const sources = () => store.view((one) => sourcesOf(replicator.where(one), blob.digest));
@@ -148,7 +155,9 @@ export function contentService(
   };
   const listNeeded = async (_request: unknown, stream: ResponseStream<NeededImage>) => {
     if (identity.identify(stream.context).nodeId !== ownId) {
-      throw failedPrecondition("only the leader's node backs up images, and this node does not lead");
+      throw failedPrecondition(
+        "cannot back up the cluster's images from this node, because it is not the leader; try the backup again",
+      );
     }
     await replicator.listHolders(true);
     for (const image of store.view((one) => describeNeeded(replicator, one))) stream.send(image);

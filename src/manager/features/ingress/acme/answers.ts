@@ -148,7 +148,8 @@ export class AcmeAnswer {
     const { start, end } = fieldsOf(this.#fields.suggestedWindow);
     const startMs = Date.parse(textOf(start));
     const endMs = Date.parse(textOf(end));
-    if (!(startMs < endMs)) throw new AcmeError("it suggests no valid time for the renewal");
+    if (!(startMs < endMs))
+      throw new AcmeError("the CA's answer has no valid time window for renewing the certificate");
     return { startMs, endMs, retryAfterMs: this.retryAfterMs };
   }
 

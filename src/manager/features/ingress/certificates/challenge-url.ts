@@ -88,7 +88,7 @@ export function judge(
   const passOn = `let it pass ${CHALLENGES} on to the proxy nodes`;
   if (kind === "redirected" && !isPartial) {
     const text = `${host} points to ${address}, which redirects the CA's challenge to HTTPS, where it fails (${detail})`;
-    const remedy = `if that is a CDN, ${passOn}, without a redirect or without checking the proxy nodes' certificate, or use ${BY_DNS}; otherwise ${correct}`;
+    const remedy = `if that is a CDN, ${passOn}, or use ${BY_DNS}; the CDN must either not redirect that path, or not check the proxy nodes' certificate; if it is not a CDN, ${correct}`;
     return problemOf(Cause.CERTIFICATE_POINTS_ELSEWHERE, text, ofNode ?? withUnknown(remedy));
   }
   if (kind !== "closed") {

@@ -284,7 +284,7 @@ export class LeaderCertificates implements Certificates {
     return this.#startAt(0, REMOVAL, "remove", async () => {
       await store.batch(ids, (tx, id) => tx.get("resource", id) && tx.remove("resource", id));
       log(
-        "certificates: the key that encrypts their private keys is lost, so all certificates and the private CA are created again",
+        "certificates: the key that encrypts the HTTPS certificates' private keys is lost, so all certificates and the private CA are created again; clients that trust the old private CA will need the new one",
         "warning",
       );
     });

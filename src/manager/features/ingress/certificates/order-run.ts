@@ -265,9 +265,9 @@ export function checkedBundle(pem: string, host: string, nowMs: number): ServerB
     throw unusable(fault === "key-mismatch" ? "is for another key" : `cannot be served (${fault})`);
   }
   if (!bundle.names.includes(host)) throw unusable("is for another name");
-  if (!(nowMs < bundle.notAfterMs)) throw unusable("is not valid now, by the leader's clock");
+  if (!(nowMs < bundle.notAfterMs)) throw unusable("has already expired according to the leader's clock");
   if (!(bundle.notBeforeMs <= nowMs + BACKDATE_MS)) {
-    const text = `the new certificate is valid from ${utcText(bundle.notBeforeMs)}, which the leader's clock has not reached`;
+    const text = `the new certificate is valid from ${utcText(bundle.notBeforeMs)}, which is in the future according to the leader's clock`;
     throw new AcmeError(text, { type: EARLY });
   }
   return bundle;

@@ -40,7 +40,7 @@ export function recordTarget(proxies: readonly Node[], isPublicCa: boolean): Rec
   const inner = usable(nodes.map(innerAddress));
   const unknown = [
     `no public address is known for ${firstFew(nodes.map(nodeNameOrId), MAX_NAMED)}`,
-    ...(inner.length > 0 ? [`only a CA in the nodes' private network can use ${firstFew(inner, MAX_NAMED)}`] : []),
+    ...(inner.length > 0 ? [`a public CA cannot connect to the private address ${firstFew(inner, MAX_NAMED)}`] : []),
     `to set the address of a node, run "${setAddressCommand(first, nodes)}"`,
   ];
   return { addresses, text: "the public address of a proxy node", unknown };

@@ -83,7 +83,10 @@ export class EventLog {
   #summarize(): void {
     this.#cancelSummary?.();
     this.#cancelSummary = undefined;
-    if (this.#omitted > 0) this.#log(`event: ${this.#omitted} more were not logged: see "tsctl events --since 10m"`);
+    if (this.#omitted > 0)
+      this.#log(
+        `event: ${this.#omitted} more events were left out of this log; to see them, run "tsctl events --since 10m"`,
+      );
     this.#omitted = 0;
   }
 }

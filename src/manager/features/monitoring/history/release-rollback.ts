@@ -71,7 +71,7 @@ export function rollbackNotes(read: StoreReader, { stack, number }: Release): re
     ...(isChanged
       ? [
           `the services were changed after release ${newest.number}; ` +
-            "these changes are undone, and saved in the history as a release",
+            "the rollback undoes these changes, but first saves them in the history as a release",
         ]
       : []),
   ];

@@ -95,7 +95,8 @@ async function restoreService(
 ): Promise<RestoreServiceResponse> {
   const { number, name, serviceVersion } = request;
   const { action, spec, present, specVersion } = context.store.view((read) => planRestore(read, request));
-  if (action === Action.SKIP) throw failedPrecondition(`a rollback does not run the job ${name}`);
+  if (action === Action.SKIP)
+    throw failedPrecondition(`job ${name} is not rolled back, because that would run the job again`);
   const origin = context.store.view((read) => releasesOf(read, request.stack).at(-1)?.origin);
   const allowsEmptyVolumes = origin?.restores === number && origin.allowsEmptyVolumes;
   if (!present) {

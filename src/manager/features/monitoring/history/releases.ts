@@ -116,7 +116,8 @@ export function markUndone(tx: Transaction, stack: string, number: number): void
 
 function save(tx: RecordWriter, release: Release): void {
   addExtension(tx, RELEASES.kind);
-  if (!RELEASES.put(tx, release, MAX_RELEASE_BYTES)) throw failedPrecondition("the stack is too large for a release");
+  if (!RELEASES.put(tx, release, MAX_RELEASE_BYTES))
+    throw failedPrecondition("cannot record a release in the history, because the stack is too large");
 }
 
 function presentServices(tx: RecordWriter, stack: string): readonly ReleasedService[] {

@@ -41,7 +41,10 @@ function eventsOf(access: RecordAccessRequest["access"], read: StoreReader): rea
     return [taskAccess(read, taskId, "exec", "exec opened in") ?? event];
   }
   const message = access && KEYS.get(access.value);
-  if (!message) throw invalidArgument("invalid argument: the request names no known access");
+  if (!message)
+    throw invalidArgument(
+      "invalid argument: the access to record in the event log is of an unknown kind; check that tsctl is not newer than the managers",
+    );
   const id = read.all("cluster")[0]!.id;
   return [{ type: "cluster", id, action: "read", attributes: { key: access.value }, message }];
 }

@@ -68,7 +68,7 @@ export class Checker implements Reconciler {
     if (isRehearsal(read)) return "the cluster is a rehearsal";
     const nowMs = this.#context.store.clock.now();
     if (nowMs - (this.#checkedMs ?? nowMs) > STALLED_MS)
-      return "the leader's checks for problems fail; see the log of tswarmd on the leader";
+      return "the leader cannot complete its regular check of the cluster for problems; see the log of tswarmd on the leader";
     const alerts = storedAlerts(read).filter(({ isSilenced }) => !isSilenced);
     const targets = TARGETS.all(read).filter((target) => !isHeartbeat(target));
     if (targets.length === 0) {

@@ -29,7 +29,10 @@ const volumeLists = new WeakMap<LeaderContext, { readonly atMs: number; byNode: 
 export function ownConnection(context: LeaderContext): Connection {
   const { store, caller, handlerOf } = context;
   const refuse = (): never => {
-    throw new RpcError("the leader cannot make this call to itself", status.UNIMPLEMENTED);
+    throw new RpcError(
+      "the leader's check for problems made an unsupported request; please report that as a bug in tswarm",
+      status.UNIMPLEMENTED,
+    );
   };
   const call = async ({ path }: { readonly path: string }, request: never, timeoutMs: number): Promise<unknown> => {
     if (path === NodeReportsService.get.path) return caller.ask(NodeReportsService.get, request, timeoutMs);

@@ -101,7 +101,7 @@ function checked({ reason, duration, ...request }: AddSilenceRequest) {
   const { objectKind, objectName, nodeId, problem } = scope;
   const isObject = SILENCED_OBJECTS.some((kind) => kind === objectKind) && objectName !== "";
   if (objectKind === "" ? problem === "" : !isObject || (objectKind === "node") !== (nodeId !== "")) {
-    throw invalidArgument("a silence is for a problem, a node, a stack or a service");
+    throw invalidArgument("a silence must name the problem, node, stack or service whose notifications it stops");
   }
   if ([objectName, nodeId, problem].some((name) => oneLine(name, MAX_NAME_LENGTH) !== name)) {
     throw invalidArgument(`a name in a silence is one line of at most ${MAX_NAME_LENGTH} characters`);

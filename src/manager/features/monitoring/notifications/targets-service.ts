@@ -106,10 +106,10 @@ function newTarget(read: StoreReader, request: AddNotificationTargetRequest, sel
   checkManagers(read, selfId, "notifications", "a notification target");
   const kind = request.kind || kindOf(url);
   if (errorsOnly && isHeartbeat({ kind }))
-    throw invalidArgument("a heartbeat gets no messages: leave out --errors-only");
+    throw invalidArgument("a heartbeat target only gets regular pings, and no messages: leave out --errors-only");
   if (errorsOnly) checkManagers(read, selfId, "silences", "--errors-only");
   if (request.deployments && isHeartbeat({ kind }))
-    throw invalidArgument("a heartbeat gets no messages: leave out --deployments");
+    throw invalidArgument("a heartbeat target only gets regular pings, and no messages: leave out --deployments");
   if (request.deployments || kind === "teams")
     checkManagers(read, selfId, "team-notifications", request.deployments ? "--deployments" : "the kind teams");
   const isNew = !isHeartbeat({ kind }) && storedAlerts(read).length > 0;

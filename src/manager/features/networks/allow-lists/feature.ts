@@ -55,7 +55,7 @@ export const ALLOW_LISTS: Feature = {
     onReturn: ({ worker, servicesElsewhere }) =>
       (worker ? servicesElsewhere.filter(guardsMeshPort) : []).map((service) => ({
         subject: `service ${serviceName(service)}`,
-        text: `Docker's nodes do not open the ports that have a list in ${ALLOW_FROM_LABEL}`,
+        text: `under Docker, this node will not accept connections on the ports that ${ALLOW_FROM_LABEL} restricts`,
         isRefusal: false,
       })),
   },

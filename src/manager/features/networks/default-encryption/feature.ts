@@ -30,7 +30,8 @@ export const DEFAULT_ENCRYPTION: Feature = {
     const setting = encryptionDefaultOf(spec);
     if (setting === "none" || setting === encryptionDefaultOf(before)) return;
     // "tsctl setup" replaces the ingress network of a cluster with this value.
-    if (setting === "pending") throw invalidArgument(`${WHAT} can be pending only in a new cluster`);
+    if (setting === "pending")
+      throw invalidArgument(`${WHAT} cannot be set to "pending", which is only for the setup of a new cluster`);
     checkNoDockerManager(read, WHAT, EFFECT);
     checkManagers(read, selfId, "default-encryption", WHAT);
   },

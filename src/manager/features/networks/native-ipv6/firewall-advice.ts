@@ -57,7 +57,7 @@ function effectsOf(
 ): readonly string[] {
   if (!found)
     return [
-      'may open ports that the firewall closes today; the node did not report its firewall rules; run "tsctl doctor" there',
+      'may open ports that the firewall closes today; tswarm cannot tell, because the node did not report its firewall rules; run "tsctl doctor" there',
     ];
   return EFFECTS.flatMap(([field, verb]) => {
     const rules = ports.map((_, at) => isOwn(at) && found[at]?.[field]);

@@ -35,7 +35,7 @@ export const PUBLISH_ADDRESSES: Feature = {
     onReturn: ({ worker, servicesElsewhere }) =>
       (worker ? servicesElsewhere.filter(restrictsMeshPort) : []).map((service) => ({
         subject: `service ${serviceName(service)}`,
-        text: "Docker's nodes do not open the ports that it publishes on one address",
+        text: "under Docker, this node will not accept connections on the ports that the service publishes on a specific IP address",
         isRefusal: false,
       })),
   },

@@ -8,7 +8,7 @@ import { haveSameAddress, sharesAddress } from "../../../../model/network/slot-a
 import type { Feature } from "../../../feature.js";
 import { isOver } from "../../../task-rules/task-life.js";
 
-const WHAT = "the address that it shares with its predecessor on a lost node";
+const WHAT = "the IP address that it shares with the task it replaces on a lost node";
 const REMEDY = "bring that node back, or remove it";
 
 export const SHARED_ADDRESSES: Feature = {
@@ -16,7 +16,7 @@ export const SHARED_ADDRESSES: Feature = {
     capability: "shared-addresses",
     *byCluster(read) {
       for (const name of sharingTasks(read.all("task"))) {
-        const what = `the address that task ${name} shares with its predecessor on a lost node`;
+        const what = `the IP address that task ${name} shares with the task it replaces on a lost node`;
         yield { what, underDocker: `task ${name} waits with ${WHAT}`, remedy: REMEDY };
       }
     },

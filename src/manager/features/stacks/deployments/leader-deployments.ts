@@ -81,7 +81,9 @@ export class LeaderDeployments implements LeaderPart {
     const certificate = store.view((read) => {
       // Such a manager would drop the deployment on becoming the leader, and would show its plan to watchers.
       if (dockerManagers(read).length + outdatedManagers(read, nodeId, "deployments").length > 0)
-        throw unimplemented("a manager runs Docker or an older tswarm, which cannot run deployments for tsctl");
+        throw unimplemented(
+          "the managers cannot run the deployment themselves, because one of them runs Docker or an older tswarm",
+        );
       if (openDeployments(read, stack).length >= MAX_OPEN)
         throw new StatusError(status.RESOURCE_EXHAUSTED, `too many deployments of ${stack} at once; try again`);
       return certificateOf(read, author);
@@ -116,7 +118,10 @@ export class LeaderDeployments implements LeaderPart {
     const find = (): Deployment => {
       if (this.#term.signal.aborted) throw unavailable("the leader of the managers has changed");
       const found = store.view((read) => DEPLOYMENTS.get(read, id));
-      if (found?.stack !== stack) throw notFound(`the managers no longer have a record of this deployment of ${stack}`);
+      if (found?.stack !== stack)
+        throw notFound(
+          `the managers no longer have a record of this deployment of ${stack}; to see how it ended, run "tsctl stack history ${stack}"`,
+        );
       // The state comes from the store, so that a failover cannot take it back. The changes are the latest.
       const running = this.#runners.get(stack)?.runner.running?.deployment;
       return running?.id === id ? { ...found, changes: running.changes } : found;

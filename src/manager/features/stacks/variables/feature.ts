@@ -103,7 +103,9 @@ function variablesService(context: FeatureContext) {
         const after = stored && afterDeployment(stored, request);
         if (after?.entries.length === 0) VARIABLES.remove(tx, request.project);
         else if (after && !VARIABLES.put(tx, after, 2 * MAX_PROJECT_BYTES)) {
-          throw invalidArgument("invalid argument: the images use too many variables");
+          throw invalidArgument(
+            "cannot record which variables the project's images use, because the list is too large",
+          );
         }
         return {};
       }, cause),

@@ -28,7 +28,8 @@ import { checkNoTargetSecret, checkSecretRemoval } from "./target-secrets.js";
 import { VolumeCatalog } from "./volume-catalog.js";
 
 const LABELLED = harmful("node", "a label of backups", "Docker makes no backups");
-const HAS_TARGET = "Docker's managers make no backups, and would give its recovery key to any service";
+const HAS_TARGET =
+  "Docker's managers make no backups, and would let any service mount the secret with the target's recovery key";
 const IS_SCHEDULED =
   "its backups are scheduled, and Docker's nodes make no backups; move the volume to another host, or remove the schedule";
 

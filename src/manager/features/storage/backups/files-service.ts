@@ -24,7 +24,7 @@ const NODE_STALL_MS = FETCH_STALL_MS + 60_000;
 
 export function backupFilesService(context: LeaderContext): UntypedServiceImplementation {
   const limit = { clock: context.store.clock, stallMs: FETCH_STALL_MS };
-  const stalled = `the output was not read for ${FETCH_STALL_MS / 60_000} minutes; fetch to a file instead`;
+  const stalled = `the download was stopped, because the output was not read for ${FETCH_STALL_MS / 60_000} minutes; fetch to a file instead`;
   return {
     read: serverStream<ReadBackupRequest, BackupPart>(
       (request, stream) => sendAll(readBackup(context, request), stream, { ...limit, stalled }),

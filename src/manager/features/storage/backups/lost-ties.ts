@@ -31,7 +31,7 @@ export function tieWarnings(slots: readonly SlotUses[], read: StoreReader): read
     const [name, node] = [serviceName(service), read.get("node", nodeId)];
     return node
       ? `service ${name} cannot start, because a constraint ties it to node ${hostnameOf(node)}; ` +
-          `to give up that node and restore its volumes elsewhere, run "${retireCommand(hostnameOf(node))}"`
+          `if that node is lost for good, and you want to restore its volumes elsewhere, run "${retireCommand(hostnameOf(node))}"`
       : `service ${name} cannot start, because a constraint ties it to a removed node; ` +
           `to remove the constraint, run "tsctl service update --constraint-rm ${nodeConstraint(nodeId)} ${name}"`;
   });

@@ -132,5 +132,5 @@ export function runStepHere(dependencies: StepDependencies, target: BackupTarget
 
 /** Returns the log's line for a step "end" that has failed. */
 export function notEndedText(nodeName: string, error: Error): string {
-  return `restic could not be stopped, so its node will stop it later: ${nodeError(nodeName, error)}`;
+  return `restic could not be stopped now, and the node will stop it later by itself: ${nodeError(nodeName, error)}`;
 }

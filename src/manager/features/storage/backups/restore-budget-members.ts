@@ -59,8 +59,8 @@ export function activePeers(read: StoreReader, volume: string): readonly MemberV
 export function memberWarnings(read: StoreReader, { peers }: BudgetMembers, isLost: boolean): readonly string[] {
   if (isLost && peers.some(({ isActive }) => isActive)) {
     return [
-      "the other members keep their data; " +
-        "if the members replicate, the restored member may replace the backup's data with theirs",
+      "the other members of the service or group keep their current data; " +
+        "if the members replicate, replication may overwrite the restored data with their data",
     ];
   }
   const restored = RESTORES.all(read).flatMap(({ volume, phase }) => (phase <= Phase.DONE ? volume : []));
@@ -105,7 +105,7 @@ export function membersRefusal(
   const commands = [scale(() => 0), ...restores, scale(replicasOf)].join(" && ");
   const note = without.length > 0 ? ` (there is no such backup of ${without.join(", ")})` : "";
   return (
-    `volume ${volume} cannot be restored alone, because it belongs to one of several members; ` +
+    `volume ${volume} cannot be restored alone, because it belongs to one of several members (tasks that may replicate each other's data); ` +
     "replication would replace the restored data with that of the other members; " +
     `if the members do not replicate, add --alone; to restore all members together${note}, run "${commands}"`
   );

@@ -147,7 +147,9 @@ interface Doubt {
 function misdated(snapshots: readonly Snapshot[], nowMs: number): readonly Doubt[] {
   const before = snapshots.findLast(({ time }) => timestampMs(time) <= nowMs + CLOCK_SKEW_MS);
   if (!before || before === snapshots.at(-1)) return [];
-  return [{ before, reason: "is dated in the future, so others may be newer", note: "the last with a past date" }];
+  return [
+    { before, reason: "is dated in the future, so it may not really be the newest", note: "the last with a past date" },
+  ];
 }
 
 /** Lists the signs that data was lost before the newest backup: the volume was replaced, or the backups shrank. */
@@ -157,7 +159,7 @@ function lossesOf(snapshots: readonly Snapshot[], record: BackupRecord | undefin
   const since = record?.lineageSince ?? record?.keepsBefore;
   const replaced = since && snapshots.findLast(({ time }) => compareTimes(time, since) < 0);
   if (replaced && replaced !== newest) {
-    const reason = "may lack earlier data, because the volume or the cluster was replaced before it";
+    const reason = "may be missing earlier data, because it was made after the volume or the cluster was replaced";
     losses.push({ before: replaced, reason, note: "the last before the replacement" });
   }
   // The sizes of a dump and of files cannot be compared, unless one is nothing.
@@ -166,7 +168,7 @@ function lossesOf(snapshots: readonly Snapshot[], record: BackupRecord | undefin
     const after = alike[index]!;
     const isLoss = hasShrunk(before, after) || (after.bytes === 0 && before.bytes > 0);
     if (!isLoss || newest.bytes >= before.bytes * RECOVERED_SHARE) continue;
-    const reason = `has ${formatBytes(newest.bytes)}, and an earlier one has ${formatBytes(before.bytes)}`;
+    const reason = `has ${formatBytes(newest.bytes)}, and an earlier one has ${formatBytes(before.bytes)}, so data may be missing`;
     losses.push({ before, reason, note: "the last before the backups shrank" });
   }
   return losses;

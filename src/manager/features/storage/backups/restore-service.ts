@@ -75,7 +75,9 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
     await store.update((tx) => {
       const now = planRestore({ ...order, nodeId: restore.nodeId }, tx);
       if (now.restore.fromNodeId !== restore.fromNodeId || now.risks.join() !== plan.risks.join()) {
-        throw failedPrecondition(`volume ${order.volume} or its node has just changed: try again`);
+        throw failedPrecondition(
+          `the restore was not started, because volume ${order.volume} or its node has just changed: try again`,
+        );
       }
       beginRestore(tx, restore);
     }, cause);

@@ -134,7 +134,7 @@ function whyMustFail(read: StoreReader, restore: VolumeRestore, phase: Phase): s
   if (phase === Phase.SWITCHED) return undefined;
   if (restore.needsStoppedMembers && activePeers(read, volume).length > 0) {
     return (
-      "other members were started meanwhile, and replication would replace the restored data with theirs; " +
+      "other members of the service or group were started during the restore, and replication would replace the restored data with theirs; " +
       "stop the other members, and restore again"
     );
   }

@@ -114,7 +114,7 @@ function afterCheck(run: BackupRun, damage: Damage | undefined, nowMs: number): 
   const passed = { ...run, isUnchecked: false };
   if (!damage) return passed;
   if (!damage.snapshotIds.includes(run.snapshot!.id)) return withWarnings(passed, damageText(damage));
-  const remedy = damage.remedy || "the next backup will be complete again, so make a new backup now";
+  const remedy = damage.remedy || "the damage will not affect the next backup, so make a new backup now";
   const error = `it cannot be restored: ${damage.cause}; ${remedy}`;
   return { ...inPhase(run, Phase.FAILED, nowMs), error, isRepaired: !damage.remedy };
 }
@@ -253,13 +253,13 @@ function whyTimedOut(run: BackupRun, { nowMs, progressMs }: RunContext): string 
   const { phase, hasStoppedTasks, livePassMs } = run;
   const isFinal = phase === Phase.FINISHING;
   if (isFinal && nowMs > progressMs + STALL_LIMIT_MS) {
-    return `the final pass made no progress for ${humanDuration(STALL_LIMIT_MS)}; check the repository and the node's disk`;
+    return `the backup's last copy step made no progress for ${humanDuration(STALL_LIMIT_MS)}; check the repository and the node's disk`;
   }
   const isOutage = isFinal && hasStoppedTasks;
   const limitMs =
     phase === Phase.CHECKING ? CHECK_LIMIT_MS : isOutage ? OUTAGE_LIMIT_MS + 2 * livePassMs : LONG_LIMIT_MS;
   if (nowMs <= timestampMs(run.since) + limitMs) return undefined;
-  return `${isFinal ? "the final pass" : "restic"} did not finish within ${humanDuration(limitMs)}`;
+  return `${isFinal ? "the backup's last copy step" : "restic"} did not finish within ${humanDuration(limitMs)}`;
 }
 
 function inPhase(run: BackupRun, phase: Phase, nowMs: number): BackupRun {

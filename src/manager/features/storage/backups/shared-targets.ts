@@ -55,7 +55,7 @@ export function claimTarget(target: BackupTarget, others: string, takeOverMs: nu
   if (takeOverMs !== undefined) {
     const warning =
       others === ""
-        ? "--take-over: no backups of another cluster were found at the location"
+        ? "--take-over had nothing to take over, because no backups of another cluster were found at the location"
         : `${has}, which now belong to this cluster; make sure that no other cluster writes there any more`;
     return { target: { ...target, takeOverMs }, warnings: [warning] };
   }

@@ -48,7 +48,10 @@ export async function putTarget(
   if (!asked) throw invalidArgument("invalid argument: the target is missing");
   checkSettings(asked);
   const { takesOver = false, ...settings } = asked;
-  if (takesOver && asked.isReadOnly) throw invalidArgument("a cluster cannot take over a target that is read-only");
+  if (takesOver && asked.isReadOnly)
+    throw invalidArgument(
+      "--take-over cannot be used on a read-only backup target, because it makes this cluster write backups there; leave out either --take-over or --read-only",
+    );
   const before = store.view((read) => TARGETS.get(read, asked.name));
   const kept = before && isSamePlace(before, asked) ? before : undefined;
   const wasReadOnly = before?.isReadOnly || store.view(isRehearsal) || undefined;
@@ -91,7 +94,10 @@ function checkSettings(target: BackupTarget): void {
       `invalid name ${JSON.stringify(name)}: a backup target's name has up to 63 letters, digits and "_.-", and begins with a letter or digit`,
     );
   }
-  if (passwordSecret === "") throw invalidArgument("a backup target needs a password secret, with its recovery key");
+  if (passwordSecret === "")
+    throw invalidArgument(
+      "a backup target needs a password secret, which holds the recovery key that encrypts the backups; name the secret with --password-secret",
+    );
   const problem = timetableProblem({ schedule, timeZone });
   if (problem) throw invalidArgument(problem.reason);
   orInvalid(BackupSettingError, () => checkLocation(repository));

@@ -23,7 +23,10 @@ export async function verifyBackups(
   { id, volume, target: asked, hasBegun, removesDamaged, ends }: VerifyBackupsRequest,
   cause?: Cause,
 ): Promise<VerifyBackupsResponse> {
-  if (!/^[\w-]{1,64}$/.test(id)) throw invalidArgument("the verification needs an ID of up to 64 letters and digits");
+  if (!/^[\w-]{1,64}$/.test(id))
+    throw invalidArgument(
+      "the request to verify backups needs an ID of up to 64 letters and digits; if tsctl sent it, please report that as a bug in tswarm",
+    );
   if (volume !== "") checkVolumeName(volume);
   const target = store.view((read) => targetFor(read, volume, asked));
   if (removesDamaged) store.view((read) => checkWritable(read, target, "no backup can be removed"));

@@ -113,7 +113,7 @@ function volumeFindings(volume: WrittenVolume, { node, containers }: Host): { re
     if (container.isRunning) return { refusal: rivalText(volume, container, where) };
     return {
       warning:
-        `${who} is stopped, but will start again with the Docker Engine, as a second server on ${writtenText(volume)}; ` +
+        `${who} is stopped, but when the Docker Engine restarts, it will start as a second server on ${writtenText(volume)}; ` +
         `to remove the container, run "${removalCommand(container)}" on that node`,
     };
   });

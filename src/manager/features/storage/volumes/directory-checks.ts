@@ -58,7 +58,8 @@ function labelProblems(spec: ServiceSpec | undefined): readonly string[] {
   const paths = targets.flatMap((target) => directoryOf(useAt(target, spec!)?.name ?? "") ?? []);
   for (const outer of paths) {
     const inner = paths.find((path) => path !== outer && isWithin(path, outer));
-    if (inner) problems.push(`${inner} lies inside ${outer}, whose backups include it; list only the outer mount`);
+    if (inner)
+      problems.push(`${inner} lies inside ${outer}, and is already backed up with it; list only the outer mount`);
     const side = paths.find((path) => isSideFile(path, outer));
     if (side)
       problems.push(`${side} belongs to the database file ${outer}, whose backups include it; list only the database`);
@@ -157,7 +158,7 @@ export function directoryWarnings(read: StoreReader, service: Service, survey: S
         `service ${serviceName(sharer)} also mounts ${path}, and is not stopped when that path is backed up or restored; ` +
           `give that service the label ${PIN_LABEL} too`,
       isSpread &&
-        `${path} is pinned only for a service with one replica; ` +
+        `${path} is not pinned to a node, because that works only for a service with one replica; ` +
           "each task of this service uses the directory of the node that it runs on",
     ].flatMap((warning) => warning || []);
   });

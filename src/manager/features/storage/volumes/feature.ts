@@ -133,7 +133,11 @@ function isOperation(change: StoreEvent): boolean {
   return change.kind === "resource" && [MOVES.kind, RUNS.kind, RESTORES.kind].includes(change.object.kind);
 }
 
-const LIMIT = harmful("node", `the label ${PIN_LABEL}`, "Docker starts the task on any node that has such a directory");
+const LIMIT = harmful(
+  "node",
+  `the label ${PIN_LABEL}`,
+  "Docker may start the task on another node, where the directory has other data",
+);
 
 /** Pins bind mounts like named volumes. It only checks the label, and keeps it from older nodes. */
 export const HOST_DIRECTORIES: Feature = {

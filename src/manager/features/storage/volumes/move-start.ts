@@ -161,7 +161,7 @@ function checkSource({ name, nodeId, nodeName }: VolumePin, { names }: VolumeGro
   }
   if (names.length > MAX_VOLUMES) {
     throw failedPrecondition(
-      `volume ${name} shares tasks with other volumes, and at most ${MAX_VOLUMES} can move together`,
+      `cannot move volume ${name}; the other volumes of its tasks must move with it, and at most ${MAX_VOLUMES} can move together`,
     );
   }
   if (MOVES.all(read).filter(isUnderWay).length >= MAX_MOVES) {

@@ -124,7 +124,7 @@ function dockerWarning({ use, earlier, before, pin }: TriedVolume, read: StoreRe
 function labelWarning({ use, earlier, pin, survey }: TriedVolume): string | undefined {
   const [copy] = survey.found.has(pin.nodeId) ? [survey.found.get(pin.nodeId)] : survey.found.values();
   if (!copy) return undefined;
-  const kept = `volume ${use.name} already exists and keeps its labels`;
+  const kept = `volume ${use.name} already exists, so the new labels are not applied to it`;
   if (earlier?.kind === "per-node" && use.kind === "local" && copy.labels[VOLUME_SCOPE_LABEL] === PER_NODE) {
     return `${kept}; the volume stays ${PER_NODE} until it is removed`;
   }

@@ -185,7 +185,9 @@ export class VolumePins {
       );
       if (warnings) return warnings;
     }
-    throw failedPrecondition(`volume ${name} keeps changing its location: try again`);
+    throw failedPrecondition(
+      `nothing was changed, because the location of volume ${name} changed while it was being checked: try again`,
+    );
   }
 }
 

@@ -157,7 +157,9 @@ export function runWriterReason(read: StoreReader, { task, data }: DataWriter): 
   const node = nodeNameOf(read, task.nodeId);
   const isUp = read.get("node", task.nodeId)?.status?.state === NodeState.READY;
   if (isUp && !isWanted(task)) return "";
-  const writes = projectRunOf(task) ? 'it is a command of "tsctl run"' : "that task has just begun to write there";
+  const writes = projectRunOf(task)
+    ? 'it is a command of "tsctl run"'
+    : "that task has just started writing to the volume";
   const text = isUp ? writes : removingNode(node);
   return { kind: "writer", volume: directoryOf(data.volume) ?? data.volume, node, taskId: task.id, text };
 }
@@ -178,7 +180,7 @@ function rivalRemedy(read: StoreReader, waiting: Task, { task, nodeId }: RivalSe
   if (read.get("node", nodeId)?.status?.state === NodeState.DOWN) return removingNode(nodeNameOf(read, nodeId));
   if (!isWanted(task)) return undefined;
   if (waiting.serviceAnnotations?.labels[PRE_START_OF_LABEL] === task.serviceId) {
-    return "a pre-start step runs beside the old task, so it must not start the server";
+    return "a pre-start step runs while the old task still uses the volume; change the step so that it does not start the database server";
   }
   return task.serviceId === waiting.serviceId
     ? "run fewer replicas, or give each its own volume with {{.Task.Slot}} in the name"

@@ -10,7 +10,7 @@ import type { Feature } from "../../../feature.js";
 import { overrideBudget } from "./override.js";
 
 const LABELS = `the label ${BUDGET_LABEL} or ${GROUP_LABEL}`;
-const BUDGET = harmful("manager", LABELS, "Docker's managers may stop all members at once");
+const BUDGET = harmful("manager", LABELS, "Docker's managers may stop all of the protected tasks at once");
 
 export const BUDGETS: Feature = {
   labels: MEMBER_LABELS,

@@ -31,7 +31,7 @@ export const LIFECYCLE_HOOKS: Feature = {
 const PAUSE = harmful(
   "manager",
   `the label ${PRE_STOP_FAILURE_LABEL}`,
-  "Docker's managers stop a task that has not handed over",
+  "Docker's managers stop a task even if its pre_stop hook has failed",
 );
 
 /** src/manager/orchestrator/pre-stop-gate.ts applies the label. */

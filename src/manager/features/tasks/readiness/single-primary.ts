@@ -16,7 +16,11 @@ import type { Feature } from "../../../feature.js";
 import { CLAIMS, putClaim } from "../../../link/stored-claims.js";
 import { isWanted } from "../../../task-rules/task-life.js";
 
-const LIMIT = harmful("node", `the label ${SINGLE_PRIMARY_LABEL}`, "Docker sends traffic to an old primary too");
+const LIMIT = harmful(
+  "node",
+  `the label ${SINGLE_PRIMARY_LABEL}`,
+  "Docker also sends traffic to a task that is no longer the primary",
+);
 
 export const SINGLE_PRIMARY: Feature = {
   use: {

@@ -18,7 +18,7 @@ import { versionAcrossRuns, withoutStartingRun } from "./takeover.js";
 const OWN_LABEL = harmful(
   "manager",
   `the label ${SCHEDULE_LABEL}`,
-  "Docker's managers run the job at each update instead",
+  "Docker's managers ignore the schedule, and run the job whenever it is updated",
 );
 export const CRONJOB_LABELS = harmful(
   "manager",

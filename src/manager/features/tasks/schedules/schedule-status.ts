@@ -84,10 +84,10 @@ function problemOf(
   if (!record) {
     const update = `tsctl service update --force ${serviceName(service)}`;
     return wanted.isEnabled
-      ? `its labels were stored while a manager did not support schedules; once all managers are upgraded, run "${update}"`
+      ? `the schedule is not active, because its labels were stored while a manager did not support schedules; once all managers are upgraded, run "${update}"`
       : "";
   }
   const doneMs = record.spans.findLast(({ fromMs }) => fromMs <= nowMs)?.toMs ?? 0;
   if (doneMs <= nowMs + MAX_SKEW_MS) return wanted.problem;
-  return `the leader's clock has gone back, and the runs up to ${utcText(doneMs)} are not repeated; check the managers' clocks`;
+  return `the leader's clock has gone back; no scheduled run starts until after ${utcText(doneMs)}, so that no run is repeated; check the managers' clocks`;
 }

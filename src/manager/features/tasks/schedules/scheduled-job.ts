@@ -48,7 +48,7 @@ export interface JobTimers {
 }
 
 const MAX_REASON_LENGTH = 300;
-const MISSED = "the cluster had no leader at the time, or its clock has jumped";
+const MISSED = "the cluster had no leader at the scheduled time, or the leader's clock has jumped";
 
 export class ScheduledJob {
   readonly timers: JobTimers = {};

@@ -64,13 +64,13 @@ function* ofPair(sidecar: ServiceSpec, owner: ServiceSpec, read: StoreReader): I
   if (sidecar.mode?.$case !== owner.mode?.$case)
     yield "their modes differ; make both services replicated, or both global";
   if (serviceNetworks(owner).some(({ target }) => predefinedNetwork(read.get("network", target)))) {
-    yield `${name} would be on a network of its node, and have no network namespace to share; use overlay networks`;
+    yield `${name} would be on a node-local network such as host or bridge, which leaves no network namespace to share; use overlay networks`;
   }
   // The new task would wait for its ports, on which a sidecar listens only after the old task has stopped.
   if (startsFirst({ spec: owner })) yield `${name} would have the order start-first: use stop-first`;
   // The agent would undo what the sidecar sets up.
   if (administersNetwork(sidecar.task) && !administersNetwork(owner.task)) {
-    yield `it may administer the network, and ${name} may not; give ${name} the capability NET_ADMIN too`;
+    yield `it has the capability NET_ADMIN, and ${name} does not; give ${name} the capability NET_ADMIN too`;
   }
 }
 

@@ -72,7 +72,7 @@ export class SidecarReconciler implements Reconciler {
     const refusals = groupRefusals(tx, placementView(tx, store.clock.now(), features), owner);
     const refusal = refusals.get(owner.nodeId);
     if (refusal === undefined || ![...refusals.values()].includes(undefined)) return;
-    this.#replace(tx, owner, `moved to a node that takes its sidecars too (${writeObjection(refusal)})`);
+    this.#replace(tx, owner, `moved to a node where its sidecars can run too (${writeObjection(refusal)})`);
   }
 
   /** Gives the slot another task, whatever its restart policy says. */
