@@ -49,7 +49,8 @@ export async function spreadTasks(
     for (let spread = waiting.shift(); spread; spread = waiting.shift()) {
       const name = serviceName(spread.service);
       const reason = spread.obstacle ?? (await spreadService(connection, spread, { ...options, limitMs }, endMs));
-      if (reason !== undefined) warnings.push(`service ${name} did not get its share of tasks on this node: ${reason}`);
+      if (reason !== undefined)
+        warnings.push(`service ${name} was not rebalanced onto this node after the drain: ${reason}`);
     }
   };
   await Promise.all(Array.from({ length: SERVICES_AT_ONCE }, work));

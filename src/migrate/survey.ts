@@ -59,7 +59,10 @@ export async function takeSurvey(connection: Connection): Promise<Survey> {
     listSecrets(connection),
     listConfigs(connection),
   ]);
-  if (!cluster) throw new ClientError(`the manager at ${connection.address} has no cluster yet`);
+  if (!cluster)
+    throw new ClientError(
+      `the manager at ${connection.address} has not loaded the cluster's state yet; try again in a moment`,
+    );
   const isOurs = nodes.some((node) => node.managerStatus?.leader && sideOf(node) === "tswarm");
   // A call that fails must not pass for a feature that is not in use.
   const [pins, backups, ingress, notified, deployed] = isOurs

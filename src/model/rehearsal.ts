@@ -89,7 +89,7 @@ function* obstacles(task: Task): Iterable<string> {
   const network = networkOfNode(task);
   if (network) yield `the ${network} network`;
   for (const { spec } of lanNetworksOf(task)) {
-    yield `the ${spec?.driverConfig?.name} network ${spec?.annotations?.name}, whose addresses production uses`;
+    yield `the ${spec?.driverConfig?.name} network ${spec?.annotations?.name}, whose addresses the production cluster uses`;
   }
   const { mounts, capabilityAdd } = readWorkload(task.spec).settings;
   const { privileged, privilegedHook } = readHostPrivileges(containerOf(task.spec)?.labels ?? {});

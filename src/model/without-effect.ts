@@ -78,7 +78,7 @@ function* ofNetworks(spec: ServiceSpec, networks: readonly Network[]): Iterable<
       yield `port ${targetText(port)} is not published as ${publishedText(port)}; on network host, the container listens on the node's own ports`;
     }
     if (local === undefined && publishedPort === 0) {
-      yield `port ${targetText(port)} is not published; in host mode, a port needs a published port, except on network bridge`;
+      yield `port ${targetText(port)} is not published; in host mode, give the port a published port number, because a free one is chosen only on network bridge`;
     }
     if (lan !== undefined) {
       yield `port ${targetText(port)} is not published in host mode; use the task's address on network ${lan}, or ingress mode`;
@@ -92,7 +92,7 @@ function* ofNetworks(spec: ServiceSpec, networks: readonly Network[]): Iterable<
 function* ofAlgorithm(spec: ServiceSpec): Iterable<string> {
   const algorithm = algorithmOf(spec);
   if (algorithm === "round-robin" || spec.endpoint?.mode !== Mode.DNSRR) return;
-  yield `the algorithm ${algorithm} has no effect in endpoint mode dnsrr, where clients choose a task; use vip, or round-robin`;
+  yield `the algorithm ${algorithm} has no effect in endpoint mode dnsrr, where clients choose a task; use endpoint mode vip, or the algorithm round-robin`;
 }
 
 function* ofPreference(spec: ServiceSpec, hasOverlay: boolean): Iterable<string> {
@@ -103,7 +103,7 @@ function* ofPreference(spec: ServiceSpec, hasOverlay: boolean): Iterable<string>
   if (hasSinglePrimary(spec.task)) yield `${noEffect} with a single primary, which gets all connections`;
   else if (isEntered) {
     if (algorithmOf(spec) !== "source-hash") return;
-    yield `with label ${PREFER_LABEL}, source-hash keeps a client with one task only while it calls the same node`;
+    yield `with label ${PREFER_LABEL}, source-hash keeps a client with one task only while the client connects to the same node`;
   } else if (spec.endpoint?.mode === Mode.DNSRR)
     yield `${noEffect} in endpoint mode dnsrr, where clients choose a task`;
   else if (!hasOverlay) yield `${noEffect} without an overlay network, a port in ingress mode or an HTTP route`;

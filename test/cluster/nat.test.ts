@@ -41,7 +41,7 @@ asRoot("tunnels stay on a shared private network, and pass NAT where there is no
     await Promise.all([node("a").leave(true), node("b").leave(true)]);
 
     const init = cluster.outcome(["init", "--data-path-addr", publicOf("c"), "--network-encryption", "ipsec"], "c");
-    t.regex(init.stderr, /tunnels pass NAT/);
+    t.regex(init.stderr, /is behind NAT, where IPsec/);
 
     await form("c", publicOf("a"));
     await cluster.until(
@@ -49,7 +49,7 @@ asRoot("tunnels stay on a shared private network, and pass NAT where there is no
       () => label("a", "tunnel-address") === publicOf("a"),
     );
     t.is(label("c", "tunnel-address"), publicOf("c"));
-    t.regex(label("c", "encryption.problem")!, /^ipsec: the node's tunnels pass NAT/);
+    t.regex(label("c", "encryption.problem")!, /^ipsec: the node is behind NAT/);
     cluster.control([
       "service",
       "create",

@@ -75,7 +75,7 @@ test("a node whose LAN overlaps the ingress subnet is warned on joining, with th
     dataPathAddr: second.host.address,
   });
   const cure = "tsctl network rm ingress && tsctl network create --ingress ingress";
-  const text = `network ingress (10.64.0.0/20) overlaps this host's route to 10.64.0.0/23: its tasks cannot reach machines there; while no port is published, "${cure}" assigns another subnet`;
+  const text = `network ingress (10.64.0.0/20) overlaps this host's route to 10.64.0.0/23: its tasks cannot reach machines there; to get another subnet, run "${cure}" while no port is published`;
   t.deepEqual(networkProblems, [text]);
   t.true(tsctl(first, "node", "ls").includes(`h2: ${text}\n`));
   t.true(tsctl(second, "doctor").replaceAll(/\s+/g, " ").includes("tsctl network rm ingress"));

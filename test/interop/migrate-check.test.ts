@@ -90,8 +90,8 @@ test.serial("check names what stands in the way, and holds keep a volume without
     const found = await operator.findings();
     t.deepEqual(found.match(/^refusal [^:]+/gm), ["refusal network lan", "refusal service slots"]);
     t.regex(found, /^interruption host m: data in anonymous volumes is lost: scratch$/m);
-    t.regex(found, /^interruption host m: .*volumes are there\): db$/m);
-    t.regex(found, /^interruption host w: .*volumes are there\): queue$/m);
+    t.regex(found, /^interruption host m: .*volumes are on that host\): db$/m);
+    t.regex(found, /^interruption host w: .*volumes are on that host\): queue$/m);
     t.regex(found, /^interruption host m: standalone containers .*: desk$/m);
     const report = await operator.tsctl("migrate check");
     t.log(report.all);

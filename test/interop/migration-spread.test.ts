@@ -55,7 +55,7 @@ test("a drained node gets its share back, with no failed request and no change o
     const options = { signal: new AbortController().signal, onProgress: (line: string) => void lines.push(line) };
     const nodeId = await engines.nodeId("w");
     const warnings = [
-      "service keeper did not get its share of tasks on this node: its tasks keep data on their nodes in /data",
+      "service keeper was not rebalanced onto this node after the drain: its tasks keep data on their nodes in /data",
     ];
     t.deepEqual(await spreadTasks(connection, nodeId, options), warnings);
     t.deepEqual(await swarm.webHosts(), ["m", "w"]);

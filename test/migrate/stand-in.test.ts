@@ -21,7 +21,10 @@ test("the stand-in is of the goal's side, and then one whose promotion stops no 
 
 test("the services that its promotion stops are announced, and the move waits for them", (t) => {
   const cluster = survey([DB, WEB, ANYWHERE], ["a leader", "b tswarm", "c"]);
-  t.regex(lines(hostInterruptions(cluster, cluster.nodes[0]!)), /^interruption host a: stopped on b .*: db, web$/);
+  t.regex(
+    lines(hostInterruptions(cluster, cluster.nodes[0]!)),
+    /^interruption host a: .* stops their tasks on b .*: db, web$/,
+  );
   t.deepEqual(firstRecord(cluster, "a", "tswarm", "").running, { db: 1, web: 2 });
 });
 

@@ -18,7 +18,7 @@ const CASES: readonly (readonly [title: string, spec: object, labels: object, wa
   ["a port in ingress mode", { endpoint: { ports: [PORT] } }, {}, /^$/],
   ["a route in mode dnsrr", { endpoint: { mode: Mode.DNSRR } }, ROUTE, /^$/],
   ["source hash at a virtual IP", { task: on("shop") }, HASH, /^$/],
-  ["source hash at a route", {}, { ...HASH, ...ROUTE }, /only while it calls the same node$/],
+  ["source hash at a route", {}, { ...HASH, ...ROUTE }, /only while the client connects to the same node$/],
   ["mode dnsrr", { task: on("shop"), endpoint: { mode: Mode.DNSRR } }, {}, /no effect in endpoint mode dnsrr/],
   [
     "a port in host mode",

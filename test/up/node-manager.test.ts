@@ -50,7 +50,7 @@ test("a manager refuses files of a project that no node could provide", async (t
     [[TREE, TREE], /are listed twice/],
     [[{ ...TREE, readOnly: "b" }], /need secrets that the service does not have/],
     [[{ ...TREE, target: "/data" }], /cannot share the path with a mount/],
-    [[{ target: "/conf", follow: "a" }], /need a local volume or a directory/],
+    [[{ target: "/conf", follow: "a" }], /need a local volume or a bind mount/],
     [[{ target: "/data", subpath: "../x" }], /have an invalid subpath/],
   ] as const) {
     await refusedAs(t, create(entries), status.INVALID_ARGUMENT, message);

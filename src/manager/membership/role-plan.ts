@@ -67,7 +67,7 @@ export function planRoles({ nodes, members, selfNodeId, canRemove, nameOf = (id)
   }
   if (next?.nodeId === selfNodeId) {
     if (members.length > 1) steps.push({ kind: "hand-over" });
-    else blocked.push(`manager ${nameOf(selfNodeId)} is the last one: it cannot be removed`);
+    else blocked.push(`manager ${nameOf(selfNodeId)} cannot be removed, because it is the last manager of the cluster`);
   } else if (next) steps.push({ kind: "remove-member", raftId: next.raftId, nodeId: next.nodeId });
   return { steps, blocked };
 }

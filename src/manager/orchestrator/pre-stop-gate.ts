@@ -27,7 +27,7 @@ export function awaitPreStop(
   if (!isGuarded(service, old, context)) return undefined;
   const failure = hasFeature(context.node(old.nodeId)?.description, "early-pre-stop")
     ? answeredFailure(old, next.id)
-    : "its node's tswarm is too old to report the result of pre_stop, so upgrade the node";
+    : "the task's node runs a tswarm that is too old to report the result of the pre_stop hook, so upgrade the node";
   if (failure === "") return undefined;
   if (failure === undefined) return preStopRequest(old) === next.id ? [] : [requestPreStop(old, next.id)];
   // Without a successor, the slot gets its turn again in the next update.

@@ -85,7 +85,9 @@ export class ResourceAllocator {
       });
       const count = tx.find("task", "node", nodeId).filter(isAttachment).length;
       if (count >= MAX_ATTACHMENTS_PER_NODE) {
-        throw resourceExhausted(`node ${nodeId} has reached the limit of ${count} attachments`);
+        throw resourceExhausted(
+          `node ${nodeId} has reached the limit of ${count} attachments of standalone containers to the cluster's networks`,
+        );
       }
       const created = { state: TaskState.NEW, message: "created" };
       const task = TaskMessage.fromPartial({
@@ -124,7 +126,9 @@ function attachableNetwork(read: StoreReader, target: string): Network {
   if (!network) throw notFound(`network ${target} not found`);
   if (!network.spec?.attachable) throw permissionDenied(`network ${target} not manually attachable`);
   if (isLanNetwork(network.spec))
-    throw permissionDenied(`only services can be on the ${network.spec.driverConfig?.name} network ${target}`);
+    throw permissionDenied(
+      `a standalone container cannot join, because only services can be on the ${network.spec.driverConfig?.name} network ${target}`,
+    );
   return network;
 }
 
@@ -135,10 +139,14 @@ function attachableNetwork(read: StoreReader, target: string): Network {
 function checkConfig({ addresses, aliases }: NetworkAttachmentConfig, { spec, ipam }: Network): void {
   const name = spec?.annotations?.name;
   if (addresses.length > MAX_ADDRESSES) {
-    throw invalidArgument(`invalid argument: ${addresses.length} addresses requested on network ${name}`);
+    throw invalidArgument(
+      `invalid argument: ${addresses.length} addresses requested on network ${name}, but at most ${MAX_ADDRESSES} are allowed`,
+    );
   }
   if (aliases.length > MAX_ALIASES || aliases.some((alias) => alias.length > MAX_TEXT)) {
-    throw invalidArgument(`invalid argument: at most ${MAX_ALIASES} aliases of ${MAX_TEXT} characters`);
+    throw invalidArgument(
+      `invalid argument: a container can have at most ${MAX_ALIASES} aliases of ${MAX_TEXT} characters on a network`,
+    );
   }
   const subnets = (ipam?.configs ?? []).flatMap(({ subnet }) => parseRange(subnet) ?? []);
   for (const text of addresses) {

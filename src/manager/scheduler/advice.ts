@@ -31,7 +31,8 @@ const LACKED_BY_SOME: Readonly<Record<string, (plugin: NeededPlugin) => string>>
   // The nodes that have a configuration may be of no use, because of a constraint or for the task of a global service.
   [CONFIG_PLUGIN]: ({ name }) => `some nodes lack the network configuration ${name}; ${CONFIG_REMEDY}`,
   // Nodes that allow no devices report none, so it is not known whether any node has the device.
-  Device: ({ name }) => `its nodes lack the device ${name}; connect the device to a node, or correct the path`,
+  Device: ({ name }) =>
+    `the service's nodes lack the device ${name}; connect the device to a node, or correct the path`,
 };
 
 const cache = new WeakMap<ClusterState, CachedAdvice>();
@@ -133,7 +134,7 @@ function privilegeAdvice(name: string): FoundAdvice {
   if (name === CDI_DEVICES) {
     return (
       "no node that allows devices supports CDI names; " +
-      'they need this release of tswarm and Docker Engine 25 or later with the feature "cdi"'
+      'for CDI names, a node needs this release of tswarm and Docker Engine 25 or later with the feature "cdi"'
     );
   }
   const what = name === "privileged" ? "privileged containers" : `containers with ${name} of the host`;

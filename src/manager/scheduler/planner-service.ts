@@ -201,7 +201,7 @@ export function boundPlacement(
     const outcome = place(task);
     if (outcome.kind === "anywhere") return undefined;
     if (outcome.kind === "placed") return outcome.decision;
-    const text = "the node with its volume has no capacity until a task there stops";
+    const text = "the node that has the task's volume has no capacity until another task there stops";
     return refused(task.id, outcome.refusal ?? { kind: "other", text });
   };
 }

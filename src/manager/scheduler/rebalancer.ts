@@ -182,7 +182,11 @@ export class Rebalancer implements Reconciler {
       };
     }
     if (this.#store.view((read) => this.#features.companions?.includes(read, service))) {
-      return { moves: [], reason: "its tasks share their networks with those of another service" };
+      return {
+        moves: [],
+        reason:
+          "its tasks share a network namespace with the tasks of another service, and must stay on the same nodes",
+      };
     }
     const steady = rebalanceStatus(service, tasks, sinceMs, this.#clock.now()).movable;
     const movable = this.#store.view((read) =>

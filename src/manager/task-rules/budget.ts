@@ -24,7 +24,7 @@ export const BUDGET_WAIT_LIMIT_MS = 3_600_000;
 export const BUDGET_POLL_MS = 500;
 
 export function waitedTooLong(reason: string): string {
-  return `its tasks could not be stopped for an hour, because ${reason}`;
+  return `after an hour of waiting, its tasks still could not be stopped, because ${reason}`;
 }
 
 /** Returns the id under which an override lets the orchestrator ignore the budget, until the service changes again. */

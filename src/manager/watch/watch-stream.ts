@@ -128,7 +128,7 @@ export class WatchStream {
   }
 
   #cutOff(): void {
-    const text = `the watcher is too slow: changes after version ${this.#version} are compacted; list the objects again`;
+    const text = `the watcher is too slow: changes after version ${this.#version} are no longer kept; list the objects again, and start a new watch`;
     this.#stream.end(new StatusError(status.RESOURCE_EXHAUSTED, text));
   }
 }

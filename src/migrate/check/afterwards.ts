@@ -14,7 +14,7 @@ import { type Remark, refusal, warning } from "./findings.js";
 
 const SOCKET =
   "the service mounts Docker's socket; after the move its tasks get tswarm's socket instead, which serves the swarm's API";
-const CRONJOB = `this service goes on starting the jobs that have swarm.cronjob.* labels; to let tswarm's managers start the jobs instead, remove the service after the migration, and run "tsctl job cronjob-labels on"`;
+const CRONJOB = `after the move, this service goes on starting the jobs that have swarm.cronjob.* labels; to let tswarm's managers start the jobs instead, remove the service after the migration, and run "tsctl job cronjob-labels on"`;
 
 /** @param service of a cluster that has a Docker manager, so that it was written for Docker */
 export function afterwardsFindings(service: Service): readonly Remark[] {
@@ -22,9 +22,20 @@ export function afterwardsFindings(service: Service): readonly Remark[] {
   const subject = `service ${serviceName(service)}`;
   const { problem } = restrictionOf(spec);
   if (problem !== undefined)
-    return [refusal(subject, `tswarm would close all ports of the service because of the ${problem}`)];
+    return [
+      refusal(
+        subject,
+        `the service cannot move, because tswarm would close all its published ports; correct or remove the ${problem}`,
+      ),
+    ];
   const [ofList] = ALLOW_LABELS.flatMap((label) => allowListOf(label, spec?.annotations?.labels)?.problem ?? []);
-  if (ofList !== undefined) return [refusal(subject, `tswarm would allow no address because of the ${ofList}`)];
+  if (ofList !== undefined)
+    return [
+      refusal(
+        subject,
+        `the service cannot move, because tswarm would treat an invalid allow list as one that allows no address; correct or remove the ${ofList}`,
+      ),
+    ];
   const container = containerOf(spec?.task);
   const getsSocket = container?.mounts.some(isSocketMount) && chosenSocket(container.labels) !== "engine";
   // Holds announce the pins.
@@ -34,7 +45,7 @@ export function afterwardsFindings(service: Service): readonly Remark[] {
     ...(isCronjobScheduler(spec) ? [CRONJOB] : []),
     ...features.map(
       ({ what, isHarmless }) =>
-        `it uses ${what}, which takes effect only under tswarm${isHarmless ? "" : ", and prevents a return to Docker"}`,
+        `the service uses ${what}, which takes effect only under tswarm${isHarmless ? "" : ", and prevents a return to Docker"}`,
     ),
   ].map((text) => warning(subject, text));
 }

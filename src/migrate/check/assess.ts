@@ -50,7 +50,10 @@ export async function assessHostMigration(
   mayOpenPorts = false,
 ): Promise<readonly Remark[]> {
   const node = survey.nodes.find(({ id }) => id === host.nodeId);
-  if (!node) throw new ClientError(`this host's node ${host.nodeId} is not in the cluster's list of nodes`);
+  if (!node)
+    throw new ClientError(
+      `this host's node ${host.nodeId} is not in the cluster's list of nodes; the node may have been removed from the cluster`,
+    );
   const [ofHost, containers] = await Promise.all([
     assessHost(host, goal, { survey, node }, mayOpenPorts),
     containersOf(host, survey),
@@ -126,7 +129,7 @@ async function assessFirewall(
     const facts = await observeFirewall(host, survey);
     return goal === "tswarm" ? firewallFindings(facts, subject, mayOpenPorts) : firewallReturnFindings(facts, subject);
   } catch (error) {
-    const text = `its firewall cannot be checked, so closed ports may open (${(error as Error).message})`;
+    const text = `the host's firewall cannot be checked, so the move may open ports that are closed now (${(error as Error).message})`;
     if (mayOpenPorts || goal === "docker") return [warning(subject, text)];
     return [refusal(subject, `${text}; correct that error, or move with ${ALLOW_FLAG}`)];
   }

@@ -68,5 +68,7 @@ function ofPortOrder(service: Service): readonly Remark[] {
   if (firstChosen < 0 || firstChosen > ports.findLastIndex(({ publishedPort }) => publishedPort !== 0)) return [];
   const text =
     "Docker's leader will reorder the ports of the service; the ports may then refuse connections while tasks are replaced";
-  return [warning(`service ${serviceName(service)}`, `${text}; give each published port a number first`)];
+  return [
+    warning(`service ${serviceName(service)}`, `${text}; to avoid that, give each published port a number first`),
+  ];
 }

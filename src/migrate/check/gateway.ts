@@ -39,11 +39,18 @@ export async function gatewayFindings(host: ThisHost): Promise<readonly Remark[]
     const old = await host.engine.json<DockerBridge>({ path: `/networks/${DOCKER_BRIDGE}` }).catch(ignoreGone);
     const tasks = Object.keys(old?.Containers ?? {}).filter((id) => id !== "ingress-sbox").length;
     if (tasks > gatewayCapacity(subnet))
-      return refuse(`the gateway bridge tswarm0 would get ${subnet}, which has no room for ${tasks} tasks`);
+      return refuse(
+        `the gateway bridge tswarm0 would get ${subnet}, which has too few addresses for the ${tasks} tasks of this host`,
+      );
     const options = Object.entries(old?.Options ?? {}).map((entry) => entry.join("="));
     const lost = options.filter((one) => !USUAL_OPTION.test(one)).join(", ");
     return lost
-      ? [warning(subject, `these options of ${DOCKER_BRIDGE} do not apply to tswarm's bridge tswarm0: ${lost}`)]
+      ? [
+          warning(
+            subject,
+            `these options of ${DOCKER_BRIDGE} will be lost, because they do not apply to tswarm's bridge tswarm0: ${lost}`,
+          ),
+        ]
       : [];
   } catch (error) {
     return [

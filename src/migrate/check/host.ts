@@ -108,7 +108,7 @@ function* againstDocker({ engineInfo, hasSwarmNftables }: HostFacts, daemon: Nod
     yield 'Docker\'s Swarm mode does not work with the nftables backend; set "firewall-backend": "iptables" in daemon.json, and restart the engine';
   }
   if (daemon.noHostAccess) {
-    yield "tswarmd runs with --no-host-access, but Docker cannot deny tasks access to the host; to accept that, restart tswarmd without --no-host-access";
+    yield "tswarmd runs with --no-host-access, but Docker cannot deny tasks access to the host; to return to Docker without that protection, restart tswarmd without --no-host-access";
   }
 }
 

@@ -27,11 +27,11 @@ import { interruption, type Remark } from "./findings.js";
 const EFFECTS = {
   notRestarted: 'down until you run "service update --force" (restart condition none)',
   anonymous: "data in anonymous volumes is lost",
-  bound: "down until the host is back (volumes are there)",
-  noRoom: "down until the host is back (no other host fits)",
+  bound: "down until the host is back (the volumes are on that host)",
+  noRoom: "down until the host is back (no other host can run the tasks)",
   attempts: "the drain counts as a restart attempt, and a task with no attempts left stays down",
   bindMounts: "restarted on another host, without the files of bind mounts",
-  allHere: "down until restarted on another host (all replicas are there)",
+  allHere: "down until restarted on another host (all replicas are on the host that moves)",
   jobs: "running jobs begin again",
   fewer: "fewer replicas until the host is back",
   global: "global services that have no task on this host during its move",
@@ -90,7 +90,7 @@ function ofStandIn(survey: Survey, host: Node): readonly string[] {
   const names = standIn ? displacedServices(survey, standIn).map(serviceName).sort(byName) : [];
   if (!standIn || names.length === 0) return [];
   return [
-    `stopped on ${nodeName(standIn)} while that node is the temporary manager (node.role constraint): ${names.join(", ")}`,
+    `services whose node.role constraint stops their tasks on ${nodeName(standIn)} while that node is the temporary manager: ${names.join(", ")}`,
   ];
 }
 

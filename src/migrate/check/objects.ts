@@ -133,7 +133,10 @@ function ofService(service: Service, read: StoreReader, dataPathPort: number): r
   if (refused.size > 0) return [...refused].map((text) => refusal(subject, `${text}; change or remove the service`));
   return [
     ...[...new Set(invalid.map(plain))].map((text) =>
-      warning(subject, `the service can move, but tswarm would refuse a new service with its settings; ${text}`),
+      warning(
+        subject,
+        `the service can move as it is, but has a setting that tswarm does not accept in new services; correct the setting before you create the service again; ${text}`,
+      ),
     ),
     ...[...problemsOf(spec), ...settingsWithoutEffect(spec, read.all("network"))].map((message) =>
       warning(subject, plain({ message })),

@@ -20,7 +20,9 @@ export function readinessFindings(survey: Survey, moving: Node | undefined, goal
     ...hostsOf(survey).flatMap((node) => ofHost(node, moving, goal)),
     ...ofOtherMoves(survey, moving?.id),
     ...ofStandIn(survey, moving),
-    ...(isRotating ? [refusal("cluster", "the root CA is being rotated; wait until all nodes have the new root")] : []),
+    ...(isRotating
+      ? [refusal("cluster", "the root CA is being rotated; wait until all nodes have the new root certificate")]
+      : []),
     ...survey.services.flatMap((service) => ofUpdate(service, changed.has(service), goal)),
   ];
 }
@@ -35,7 +37,12 @@ function ofHost(node: Node, moving: Node | undefined, goal: Side): readonly Rema
   }
   if (isManager(node) && node.managerStatus?.reachability !== Reachability.REACHABLE) {
     if (moving && !isManager(moving))
-      return [warning(subject, "this manager is not reachable, so no manager can move")];
+      return [
+        warning(
+          subject,
+          "this manager is not reachable, so no manager can move until it is repaired or demoted; workers can still move",
+        ),
+      ];
     const text = "this manager is not reachable, which endangers the quorum while another manager moves";
     return [refusal(subject, `${text}; repair or demote this manager`)];
   }
@@ -51,7 +58,12 @@ function ofOtherMoves({ nodes }: Survey, ownId: string | undefined): readonly Re
     if (nodeId === undefined || nodeId === ownId) return [];
     const host = nodes.find(({ id }) => id === nodeId);
     const remedy = `finish the move on that host; if the host is lost for good, run "docker node rm --force ${temporary.id}"`;
-    return [refusal(`host ${host ? nodeName(host) : nodeId}`, `the move of the host has not ended; ${remedy}`)];
+    return [
+      refusal(
+        `host ${host ? nodeName(host) : nodeId}`,
+        `the move of the host was started and has not ended, so no other host can move; ${remedy}`,
+      ),
+    ];
   });
 }
 
@@ -85,7 +97,12 @@ function ofUpdate(service: Service, getsHold: boolean, goal: Side): readonly Rem
               "the service's update is paused; the move adds a constraint to the service, which would resume the update; finish the update or roll it back first",
             ),
           ]
-        : [warning(subject, "its update is paused, and tasks that a drain replaces may get the new version")];
+        : [
+            warning(
+              subject,
+              "the service's update is paused; the move drains the host, and the tasks that replace the drained ones may get the new version",
+            ),
+          ];
     default:
       return [];
   }

@@ -17,7 +17,7 @@ const OPT_OUT = `if the data does not matter or is on shared storage, give the s
 const HELD = "a node.id constraint will keep the service on the host of its volumes while any manager runs Docker";
 const NO_ROLLBACK = `until the leader runs tswarm, "service rollback" removes that constraint instead of undoing your last update`;
 const RESTARTED =
-  "its registry credentials are newer than its tasks, so Docker restarts the tasks once when the constraint is added";
+  "the service's registry credentials have changed since its tasks started, so Docker restarts the tasks once when the constraint is added";
 
 /** @param moving the host that moves now; undefined when the whole migration is checked */
 export function volumeFindings(survey: Survey, moving: Node | undefined, goal: Side): readonly Remark[] {
@@ -92,7 +92,7 @@ function ofService(service: Service, survey: Survey, moving: Node | undefined, g
   if (tasksAtOnce(spec) === 0 && nodes.length !== 1) {
     return warning(
       subject,
-      "the service has no replicas, and it is not clear which host has its volumes; scale the service up only while no manager runs Docker",
+      "the service has no replicas, and it is not clear which host has its volumes; scale the service up only while no manager runs Docker, because Docker may start a task on an empty volume",
     );
   }
   if (nodes.length <= 1) return undefined;

@@ -47,7 +47,8 @@ export function readBytes(path: string, maxBytes: number): Buffer | undefined {
   const stats = statOf(path);
   if (!stats) return undefined;
   if (!stats.isFile()) throw damaged(path, "it is not a regular file");
-  if (stats.size > maxBytes) throw new ClientError(`${path} is too large: at most ${maxBytes >> 20} MiB are read`);
+  if (stats.size > maxBytes)
+    throw new ClientError(`${path} is too large: the limit for this file is ${maxBytes >> 20} MiB`);
   return ifPresent(path, (file) => readFileSync(file));
 }
 

@@ -47,15 +47,18 @@ export class LogReplay {
     const { index, term } = this.#snapshot;
     if (!this.#metadata) throw new SegmentError("it does not name its manager");
     if (!this.#marks.some((mark) => mark.index === index && mark.term === term)) {
-      throw new SegmentError(`it ends before the snapshot of entry ${index}`);
+      throw new SegmentError(`the Raft log ends too early, before entry ${index} of the newest snapshot`);
     }
     // A snapshot from the leader has replaced what a follower had of earlier terms.
     const entries = (this.#entries[0]?.Term ?? term) < term ? [] : this.#entries;
     const lost = this.#marks.find((mark) => mark.index > index && entries[mark.index - index - 1]?.Term !== mark.term);
-    if (lost) throw new SegmentError(`the snapshot of entry ${lost.index}, on which it builds, is missing`);
+    if (lost) throw new SegmentError(`a snapshot file that the Raft log needs is missing (Raft index ${lost.index})`);
     const last = index + entries.length;
     const { commit } = this.#hardState;
-    if (commit > last) throw new SegmentError(`entry ${commit} is committed, but the log ends at entry ${last}`);
+    if (commit > last)
+      throw new SegmentError(
+        `the end of the Raft log is missing (entry ${commit} is committed, but the log ends at entry ${last})`,
+      );
     return { self: RaftMember.decode(this.#metadata), hardState: this.#hardState, entries };
   }
 
@@ -65,7 +68,9 @@ export class LogReplay {
     const place = entry.Index - this.#snapshot.index - 1;
     if (place > this.#entries.length) {
       const first = this.#snapshot.index + this.#entries.length + 1;
-      throw new SegmentError(`entries ${first} to ${entry.Index - 1}, or the snapshot with them, are missing`);
+      throw new SegmentError(
+        `part of the Raft log is lost, as entries ${first} to ${entry.Index - 1}, or the snapshot with them, are missing`,
+      );
     }
     // A repeated index replaces that entry and all after it.
     this.#entries.length = Math.max(0, place);
@@ -75,7 +80,8 @@ export class LogReplay {
   #addMetadata(data: Uint8Array): void {
     RaftMember.decode(data);
     this.#metadata ??= Buffer.from(data);
-    if (!this.#metadata.equals(data)) throw new SegmentError("it names two different managers as its own");
+    if (!this.#metadata.equals(data))
+      throw new SegmentError("the Raft log mixes the records of two different managers");
   }
 }
 

@@ -67,7 +67,7 @@ export function readLog(swarmFolder: string, snapshot: Position): SealedLog {
       }
       const { seed, records, crc, isTorn } = readSegment(bytes);
       if (previous && (previous.isTorn || previous.crc !== seed)) {
-        throw new SegmentError("it does not continue the segment before it, which has lost its end");
+        throw new SegmentError("the previous file of the Raft log is cut short, so this file does not continue it");
       }
       for (const record of records) replay.add(record);
       if (name === needed.at(-1) && isFull(records)) throw new SegmentError("the segment after it is missing");
@@ -86,7 +86,7 @@ function neededSegments(folder: string, names: readonly string[], snapshotIndex:
   const numbersOf = (name: string) => name.split("-").map((digits) => Number.parseInt(digits, 16)) as [number, number];
   if (segments.length === 0) throw damaged(folder, "it has no .wal file");
   const first = segments.findLastIndex((name) => numbersOf(name)[1] <= snapshotIndex);
-  if (first < 0) throw damaged(folder, `the segment before ${segments[0]}, or the newest snapshot, is missing`);
+  if (first < 0) throw damaged(folder, `the Raft log file before ${segments[0]}, or the newest snapshot, is missing`);
   const needed = segments.slice(first);
   const late = needed.find((name, at) => numbersOf(name)[0] !== numbersOf(needed[0]!)[0] + at);
   if (late !== undefined) throw damaged(folder, `the segment before ${late} is missing`);

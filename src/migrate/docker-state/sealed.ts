@@ -42,7 +42,8 @@ export function openLogKeys(file: DockerKeyFile, kek: Buffer | undefined, unseal
     if (!key) throw damaged(file.path, `its header ${name} cannot be decrypted`);
     keys.set(name, key);
   }
-  if (keys.size === 0) throw damaged(file.path, "it lacks the header raft-dek with the key of the Raft log");
+  if (keys.size === 0)
+    throw damaged(file.path, "the key that decrypts the Raft log (header raft-dek) is missing from the file");
   return keys;
 }
 

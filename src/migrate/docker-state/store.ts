@@ -53,11 +53,14 @@ export async function readDockerStore(swarmFolder: string, unlockKey?: string): 
   const start = snapshot ?? { index: 0, term: 0 };
   const { path, self, hardState, entries, isTorn } = readLog(swarmFolder, start);
   if (self.nodeId !== subject.commonName) {
-    throw damaged(swarmFolder, `its log is that of node ${self.nodeId}, its certificate that of ${subject.commonName}`);
+    throw damaged(
+      swarmFolder,
+      `the Raft log belongs to node ${self.nodeId}, but the certificate belongs to node ${subject.commonName}`,
+    );
   }
   const open = (file: string, what: string, record: Uint8Array, apply: (plain: Uint8Array) => void) => {
     const plain = unseal(record, keys);
-    if (!plain) throw damaged(swarmFolder, `${what} does not open with the key in swarm-node.key`);
+    if (!plain) throw damaged(swarmFolder, `${what} cannot be decrypted with the key in swarm-node.key`);
     try {
       apply(plain);
     } catch (error) {

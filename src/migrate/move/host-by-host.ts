@@ -92,7 +92,7 @@ export class HostByHost implements MoveStrategy {
     const { managers } = folder.record()!;
     if (!identity) {
       throw new FatalError(
-        `the move cannot continue, because another command has taken this host out of its cluster; the identity of node ${nodeId} is lost; remove ${folder.path}, and join the cluster again`,
+        `the move cannot continue, because this host has left its cluster in the meantime (another command, such as "docker swarm leave", has taken it out); the identity of node ${nodeId} is lost; remove ${folder.path}, and join the cluster again`,
       );
     }
     if (goal === "docker") {

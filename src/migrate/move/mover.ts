@@ -204,7 +204,7 @@ export class HostMigrator {
       if (kept.length === 0) return undefined;
       if (now() < endMs) return `the volumes of ${kept.join(", ")} to be pinned`;
       this.#warnings.push(
-        `the node.id constraint stays on ${kept.join(", ")}, because tswarm has not pinned the volumes to their node yet`,
+        `the node.id constraint stays on ${kept.join(", ")}, because tswarm has not pinned the volumes to their node yet; until then, the constraint keeps the tasks with their data`,
       );
       return undefined;
     });

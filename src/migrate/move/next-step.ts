@@ -100,7 +100,9 @@ function arrive({ goal }: MigrationRecord, host: HostFacts, { node }: ClusterFac
   if (sideOf(node) !== goal || node.status?.state !== NodeState.READY) {
     return { step: "enter", waitsFor: "the node to be ready" };
   }
-  return host.isConnected ? undefined : { step: "enter", waitsFor: "the node to learn the other nodes' tasks" };
+  return host.isConnected
+    ? undefined
+    : { step: "enter", waitsFor: "the node to learn the addresses of the tasks on other nodes" };
 }
 
 function activate(record: MigrationRecord, { node }: ClusterFacts): NextStep | undefined {

@@ -77,7 +77,7 @@ export class OnlyHost implements MoveStrategy {
     const saved = folder.swarm();
     if (!saved)
       throw new FatalError(
-        `the move cannot continue, because another command has taken this host out of its swarm; to discard the move, remove ${folder.path}`,
+        `the migration of this host cannot continue; the host left its swarm before the migration had saved the swarm's state, probably by "docker swarm leave" or "tsctl leave"; to give up the unfinished migration, delete the folder ${folder.path}`,
       );
     const unlockKey = this.#rememberedKey() ?? (await this.#prove(folder.dockerState, undefined));
     if (goal === "docker") {
@@ -104,7 +104,10 @@ export class OnlyHost implements MoveStrategy {
     const { secretFolder } = this.options;
     const key = readDockerKeyFile(copy).isLocked ? await this.#keyThatOpens(copy, present) : "";
     const { store } = await checkDockerState(copy, key || undefined);
-    if (store.isTorn) throw new ClientError("Docker was writing its log while it was copied");
+    if (store.isTorn)
+      throw new ClientError(
+        "the copy of Docker's swarm state is incomplete, because Docker was writing its Raft log during the copy",
+      );
     await makeFolder(secretFolder);
     replaceFileSync(join(secretFolder, "unlock-key"), key);
     return key;

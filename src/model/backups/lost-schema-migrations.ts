@@ -8,5 +8,5 @@ export function migrateCommand(services: readonly string[]): string {
 
 export function lostMigrationsText(lost: readonly LostMigration[]): string {
   const [volumes, services] = (["volume", "service"] as const).map((key) => [...new Set(lost.map((one) => one[key]))]);
-  return `volume ${volumes!.join(", ")} was restored from a backup that is older than the migration of ${services!.join(", ")}; to migrate again, run "${migrateCommand(services!)}"`;
+  return `volume ${volumes!.join(", ")} was restored from a backup that is older than the schema migration of ${services!.join(", ")}; to migrate again, run "${migrateCommand(services!)}"`;
 }

@@ -64,7 +64,7 @@ export function removableBackups<T extends BackupOrigin>(
 
 export function rivalText(rival: BackupOrigin): string {
   const remedy = 'if that cluster no longer exists, run "tsctl backup-target update --take-over TARGET"';
-  return `inherited backups do not expire, because the target is also used by ${makerText(rival)}; ${remedy}`;
+  return `backups that this cluster inherited from an earlier cluster do not expire, because the target is also used by ${makerText(rival)}; ${remedy}`;
 }
 
 /** Returns the last backup of each maker. @param backups the oldest first, as is the result */

@@ -78,13 +78,14 @@ export function settingsProblem({ location, environment, files, options }: Repos
   const texts = [location, ...Object.values(environment), ...Object.entries(options).flat()];
   if (texts.some((text) => text.includes("\0"))) return "the settings of the repository contain a NUL character";
   for (const name of Object.keys(environment)) {
-    if (!/^[A-Za-z_]\w*$/.test(name)) return "the environment has an invalid name; use letters, digits and underscores";
+    if (!/^[A-Za-z_]\w*$/.test(name))
+      return "a variable in the environment secret has an invalid name; use letters, digits and underscores";
     if (RESERVED_VARIABLE.test(name))
-      return `the variable ${name} cannot be set; remove it from the environment secret`;
+      return `the variable ${name} is reserved, and cannot be set; remove it from the environment secret`;
   }
   const unknown = Object.keys(files).find((purpose) => !Object.hasOwn(FILE_PURPOSES, purpose));
   if (unknown !== undefined) {
-    return `unknown purpose of a file ${JSON.stringify(unknown)}; use one of ${Object.keys(FILE_PURPOSES).join(", ")}`;
+    return `unknown purpose ${JSON.stringify(unknown)} in --file-secret PURPOSE=SECRET; use one of ${Object.keys(FILE_PURPOSES).join(", ")}`;
   }
   // restic ignores the options of other backends.
   const foreign = Object.keys(options).find((name) => !name.startsWith(`${backend}.`));

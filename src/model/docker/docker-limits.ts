@@ -136,7 +136,7 @@ export function clusterLimits(spec: ClusterSpec | undefined): readonly DockerLim
 
 /** Lists what a node would lose by returning to Docker. */
 export function nodeLimits(description: NodeDescription | undefined): readonly DockerLimit[] {
-  const effect = "Docker's nodes give tasks any access to the host";
+  const effect = "Docker's nodes do not restrict the access of tasks to the host";
   return deniesHostAccess(description) ? [harmful("node", "--no-host-access", effect)] : [];
 }
 
@@ -179,7 +179,11 @@ function* ofTask(task: TaskSpec | undefined): Iterable<DockerLimit> {
     yield harmful("node", "mounting an image", "Docker's nodes reject such tasks");
   }
   if (labels[PULL_LABEL] === "never" || labels[PULL_LABEL] === "missing") {
-    yield harmless("node", `the pull policy ${labels[PULL_LABEL]}`, "Docker's nodes ask the registry for a tag");
+    yield harmless(
+      "node",
+      `the pull policy ${labels[PULL_LABEL]}`,
+      "Docker's nodes try to pull a tag even if they have the image",
+    );
   }
 }
 
@@ -193,7 +197,11 @@ function* ofLabels(spec: ServiceSpec | undefined): Iterable<DockerLimit> {
     yield harmless("manager", `the label ${PROGRESS_DEADLINE_LABEL}`, "Docker's managers wait without a limit");
   }
   if (labels[DRAIN_TIMEOUT_LABEL] !== undefined) {
-    yield harmless("node", `the label ${DRAIN_TIMEOUT_LABEL}`, "Docker's nodes drain a task for 2 s");
+    yield harmless(
+      "node",
+      `the label ${DRAIN_TIMEOUT_LABEL}`,
+      "Docker's nodes always give a task's connections 2 s to finish",
+    );
   }
   if (prefersSameNode(spec))
     yield harmless("caller", `the label ${PREFER_LABEL}`, "Docker's nodes send connections to tasks on any node");

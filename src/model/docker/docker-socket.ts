@@ -89,7 +89,7 @@ export function* socketProblems(spec: ServiceSpec): Iterable<string> {
     yield `label ${name} has no effect; mount ${PATHS[0]} of the host, or remove the label`;
   }
   if (labels[SOCKET_LABEL] === "engine" && chosenSocket(labels) === "read-only") {
-    yield `label ${READ_ONLY_SOCKET_LABEL}: the engine's own socket cannot be read-only; remove ${SOCKET_LABEL}=engine`;
+    yield `label ${READ_ONLY_SOCKET_LABEL}: the Docker Engine's own socket cannot be read-only, so the tasks get tswarm's read-only socket; remove ${SOCKET_LABEL}=engine`;
   }
 }
 

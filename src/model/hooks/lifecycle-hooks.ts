@@ -98,7 +98,7 @@ export function readHooks(text: string): readonly Hook[] {
 }
 
 function readHook(value: unknown, refuse: (reason: string) => never): Hook {
-  if (!isMapping(value)) return refuse(`it must be an object with some of the keys ${KEYS}`);
+  if (!isMapping(value)) return refuse(`a hook must be a JSON object with some of the keys ${KEYS}`);
   const { command, user = "", working_dir: dir = "", privileged = false, environment, ...others } = value;
   const [unknown] = Object.keys(others);
   if (unknown !== undefined) refuse(`${JSON.stringify(unknown)} is unknown; the keys are ${KEYS}`);

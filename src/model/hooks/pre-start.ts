@@ -101,7 +101,7 @@ function parseList(text: string): readonly unknown[] {
 type Refuse = (reason: string) => never;
 
 function readStep(value: unknown, refuse: Refuse): PreStartStep {
-  if (!isMapping(value)) return refuse(`it must be an object with some of the keys ${KEYS}`);
+  if (!isMapping(value)) return refuse(`a step must be a JSON object with some of the keys ${KEYS}`);
   const { command, image, user, working_dir, privileged, environment, per_replica, ...others } = value;
   const [unknown] = Object.keys(others);
   if (unknown !== undefined) refuse(`${JSON.stringify(unknown)} is unknown; the keys are ${KEYS}`);

@@ -127,7 +127,9 @@ function groupByRoute(labels: Labels): ReadonlyMap<string, Labels> {
     const [, name = "", key = ""] = /^(?:routes\.([^.]*)\.)?(.*)$/s.exec(label.slice(HTTP_LABEL_PREFIX.length))!;
     const refuse = (problem: string) => new HttpLabelError(`label ${quoted(label).slice(1, -1)}: ${problem}`);
     if (label.startsWith(NAMED_ROUTE_PREFIX) && (!HTTP_NAME.test(name) || key.startsWith("routes."))) {
-      throw refuse(`write a name of letters, digits, - and _, and then a key, as in ${routeLabel("api", "path")}`);
+      throw refuse(
+        `the route name in this label is invalid or incomplete; write ${NAMED_ROUTE_PREFIX}NAME.SETTING, where NAME has only letters, digits, - and _, as in ${routeLabel("api", "path")}`,
+      );
     }
     const fault = readingFault(["service", HTTP_LABEL_PREFIX + key, text], HTTP_LABELS);
     if (fault)
@@ -219,14 +221,14 @@ function checkTogether(routes: readonly HttpRoute[]): void {
       if (source !== formatCertificateSource(route.certificate)) {
         throw refuse(
           "certificate",
-          `another route gives the host ${host} the certificate ${source}; use the same certificate in both routes`,
+          `a host can have only one certificate, and another route already uses ${source} for ${host}; use the same certificate in both routes`,
         );
       }
       for (const path of route.paths) {
         const owner = getOrAdd(owners, host + path, () => route);
         const other = owner.name === "" ? "the main route" : `the route ${owner.name}`;
         if (owner !== route)
-          throw refuse("path", `${other} has ${host + path} already; give this route another path or host`);
+          throw refuse("path", `${other} already serves ${host + path}; give this route another path or host`);
         if (!redirectsToItself(route, host, path)) continue;
         const exact = route.redirect?.location.endsWith(`${path}/`) ? ", with path-match=exact" : "";
         throw refuse(

@@ -73,7 +73,7 @@ export const SETTING_KEYS = {
   },
   "rate-limit": {
     description: "the requests that one client may send to the HTTPS proxy of one node",
-    form: "a number for each second, minute or hour, such as 100/m",
+    form: "a number of requests per second, minute or hour, such as 100/m",
     read(text): RateLimit | undefined {
       const [, requests, unit = ""] = /^([1-9]\d{0,6})\/([smh])$/.exec(text) ?? [];
       return requests === undefined ? undefined : { requests: Number(requests), periodSeconds: PERIODS[unit]! };
@@ -177,7 +177,7 @@ export function combinationProblem(settings: HttpSettings): string | undefined {
   }
   const cors = corsOf(settings);
   if (!cors?.allowsCredentials || cors.origins[0] !== "*") return undefined;
-  return "cors=* with cors-credentials would let every site act for a user; list the allowed origins instead of *";
+  return "cors=* with cors-credentials would let any website send requests with a visitor's cookies; list the allowed origins instead of *";
 }
 
 /** Returns the value of a setting; undefined if it is absent or switched off. */

@@ -31,7 +31,7 @@ export function passwordFileProblem(text: string): string | undefined {
     if (problem) return `line ${line.number} ${problem}`;
     seen.set(line.user, line.number);
   }
-  return seen.size === 0 ? 'it has no user; make a line with "htpasswd -nB USER"' : undefined;
+  return seen.size === 0 ? 'the password file lists no user; make a line with "htpasswd -nB USER"' : undefined;
 }
 
 /** Returns the hash of each user, of a text in which {@link passwordFileProblem} finds nothing. */

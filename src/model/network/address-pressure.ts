@@ -46,7 +46,7 @@ export function lackText({ services, addresses }: UpdateNeed, use: AddressUse): 
   const effect =
     free === 0
       ? "none is left, so the update cannot begin unless its order is stop-first"
-      : `only ${free} ${free === 1 ? "is" : "are"} left, so the update has to pause`;
+      : `only ${free} ${free === 1 ? "is" : "are"} left, so the update has to wait for old tasks to release their addresses`;
   return `a start-first update of ${firstFew(services, 3)} needs ${needed}, and ${effect}`;
 }
 

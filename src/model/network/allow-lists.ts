@@ -225,10 +225,13 @@ function parseEntry(label: AllowLabel, text: string): AllowEntry {
     throw wrong("is only for destinations; write 0.0.0.0/0 and ::/0 for all clients");
   }
   if (portText === undefined) return { text, ...target };
-  if (addresses === "none" && label === ALLOW_TO_LABEL) throw wrong("takes no port; list only what is allowed");
+  if (addresses === "none" && label === ALLOW_TO_LABEL)
+    throw wrong("is invalid, because none takes no port; to block a port, leave it out of the list");
   const [first, last] = rangeEnds(portText) ?? [0, 0];
   if (first < 1 || last < first || last > MAX_PORT) {
-    throw wrong(`has no port from 1 to ${MAX_PORT} or range such as 8000-8010 after its colon`);
+    throw wrong(
+      `has an invalid port after its colon; write a port from 1 to ${MAX_PORT}, or a range such as 8000-8010`,
+    );
   }
   const name = protocol?.toLowerCase();
   if (name !== undefined && !Object.hasOwn(PROTOCOLS, name))

@@ -25,7 +25,7 @@ export function hasOwnSettings({ driverConfig, ipam, ipv6Enabled }: NetworkSpec)
 /** Returns the warning for a network whose addresses are the same on all nodes. */
 export function sameAddressesWarning(spec: NetworkSpec): string | undefined {
   if (!isLanNetwork(spec) || spec.configFrom || !spec.ipam?.configs.length) return undefined;
-  return `network ${spec.annotations?.name}: every node hands out the same addresses; keep the network's tasks on one node, or use --config-from`;
+  return `network ${spec.annotations?.name}: every node hands out the same addresses, so tasks on different nodes may get the same IP address; keep the network's tasks on one node, or use --config-from`;
 }
 
 /** Returns the body of the Engine API's `POST /networks/create` for a node's own instance of a network. */

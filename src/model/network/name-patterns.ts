@@ -22,7 +22,8 @@ export function namePattern(text: string): string | undefined {
 /** Says how to correct a text that seems meant as a host name, as the end of a sentence; undefined for other texts. */
 export function nameMistake(text: string): string | undefined {
   if (text.includes("://")) return "is a URL; write its host and port, such as api.example.com:443";
-  if (/^localhost\.?$/i.test(text)) return "is the task itself, and needs no entry; write host-gateway for its node";
+  if (/^localhost\.?$/i.test(text))
+    return "is the task itself, and needs no entry; to allow the task's node, write host-gateway";
   if (plainName(text) !== text && /^[ -~]*$/.test(plainName(text))) {
     return `has quotes or invisible characters; write ${plainName(text)}`;
   }

@@ -4,7 +4,7 @@ import { isPublicAddress, realmOf } from "./public-address.js";
 
 /** The checksum of the UDP datagram within ESP covers the addresses, and a router cannot correct it. */
 export const NO_IPSEC_THROUGH_NAT =
-  "the node's tunnels pass NAT, through which only WireGuard encrypts (encryption=wireguard)";
+  "the node is behind NAT, where IPsec does not work and only WireGuard can encrypt (encryption=wireguard)";
 
 /** Returns the IPv4 address of "ADDRESS" or "ADDRESS:PORT"; undefined for anything else, since only IPv4 is translated. */
 export function ipv4Of(text = ""): string | undefined {

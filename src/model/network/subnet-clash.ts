@@ -44,7 +44,7 @@ export function subnetClashes(routes: string | undefined, subnets: readonly Netw
 /** Describes a clash in one line, with what to do about it. */
 export function describeClash({ network, subnet, route, isIngress }: SubnetClash): string {
   const remedy = isIngress
-    ? `while no port is published, "tsctl network rm ${network} && tsctl network create --ingress ${network}" assigns another subnet`
+    ? `to get another subnet, run "tsctl network rm ${network} && tsctl network create --ingress ${network}" while no port is published`
     : "recreate the network to get another subnet";
   return `network ${network} (${subnet}) overlaps this host's route to ${route}: its tasks cannot reach machines there; ${remedy}`;
 }

@@ -31,7 +31,7 @@ export const UNSUPPORTED_ENGINES: Readonly<
   },
   rootless: {
     name: "rootless Docker",
-    reason: "which may not enter the networks that tswarm creates",
+    reason: "which has no permission to join the networks that tswarm creates",
     remedy: "run Docker Engine as root, from the package docker.io or docker-ce, and let tswarmd use that one",
   },
   desktop: { name: "Docker Desktop", reason: "whose containers run in a virtual machine", remedy: REPLACE },

@@ -38,7 +38,7 @@ export function unguardedCheckWarning(container: ContainerSpec | undefined): str
   const [kind, program] = test;
   if (!container || container.init || kind !== "CMD" || program === undefined) return undefined;
   if (!isServer(container) || guardedTest(test) || CHILDLESS.test(program)) return undefined;
-  return `PostgreSQL may drop all sessions when the health check ${program} times out and leaves a child behind; set "init: true" (--init), or use CMD-SHELL`;
+  return `PostgreSQL may drop all sessions when the health check ${program} times out and leaves a child process behind; to prevent that, set "init: true" (--init), or use CMD-SHELL`;
 }
 
 function guardedLine(command: string): string {

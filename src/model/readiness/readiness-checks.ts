@@ -106,7 +106,7 @@ export function* readinessWithoutEffect(spec: ServiceSpec): Iterable<string> {
   if (keepsUnhealthy(task) && test === "NONE") {
     yield `label ${ON_UNHEALTHY_LABEL} has no effect without a health check`;
   } else if (keepsUnhealthy(task) && isJob(spec)) {
-    yield `label ${ON_UNHEALTHY_LABEL} only keeps the unhealthy tasks of a job from being retried; remove the label`;
+    yield `label ${ON_UNHEALTHY_LABEL} is of no use for a job, where its only effect is that unhealthy tasks are not retried; remove the label`;
   }
   if (containerLabelOf(task, PRIMARY_CHECK_LABEL) === undefined) {
     for (const name of [INTERVAL_LABEL, TIMEOUT_LABEL, RETRIES_LABEL, SINGLE_PRIMARY_LABEL]) {
@@ -116,7 +116,7 @@ export function* readinessWithoutEffect(spec: ServiceSpec): Iterable<string> {
   } else if (isJob(spec)) {
     yield `label ${PRIMARY_CHECK_LABEL} is of no use for a job, because the label chooses the tasks that get a service's traffic`;
   } else if (ownerName(task) !== undefined) {
-    yield `label ${PRIMARY_CHECK_LABEL} has no effect in the network of another service; set it on ${ownerName(task)}`;
+    yield `label ${PRIMARY_CHECK_LABEL} has no effect on a service that shares the network namespace of another service; set the label on ${ownerName(task)}`;
   }
 }
 

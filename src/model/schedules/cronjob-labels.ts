@@ -123,7 +123,7 @@ function* notes(spec: ServiceSpec, isOn: (name: string) => boolean): Iterable<st
     if (name.startsWith(PREFIX) && !KNOWN.includes(name.slice(PREFIX.length))) yield `label ${name} is unknown`;
   }
   if (labels[`${PREFIX}replicas`] !== undefined && spec.mode?.$case !== "replicated") {
-    yield `label ${PREFIX}replicas has no effect in this mode`;
+    yield `label ${PREFIX}replicas has no effect unless the service's mode is replicated`;
   }
   if (isOn("query-registry")) {
     yield `label ${PREFIX}query-registry has no effect; the runs use the image of the service's last update`;

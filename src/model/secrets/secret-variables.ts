@@ -90,7 +90,7 @@ export function variableProblem(name: string, source: string, task: TaskSpec | u
 /** Explains why a variable cannot have a secret's data as its value. The text quotes nothing of the data. */
 export function valueProblem(name: string, secretName: string, data: Uint8Array): string | undefined {
   const refuse = (reason: string): string =>
-    `variable ${name} cannot take the secret ${secretName}, which ${reason}; read the secret's file instead`;
+    `variable ${name} cannot be set from the secret ${secretName}, which ${reason}; read the secret's file instead`;
   if (data.length > MAX_VALUE_KIB * 1024) return refuse(`is larger than ${MAX_VALUE_KIB} KiB`);
   if (data.includes(0)) return refuse("contains a NUL byte");
   return isUtf8(data) ? undefined : refuse("is not UTF-8 text");

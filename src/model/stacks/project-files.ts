@@ -147,7 +147,8 @@ function mountProblem(one: ProjectMount, { mounts, secrets }: ContainerSpec): st
   if (readOnly !== undefined) return (mount ?? follow ?? once ?? subpath) && "cannot share the path with a mount";
   const { name = "", options = {} } = mount?.volumeOptions?.driverConfig ?? {};
   const isPlain = mount?.type === MountType.VOLUME && ["", "local"].includes(name) && Object.keys(options).length === 0;
-  if (!mount?.source || !(isPlain || mount.type === MountType.BIND)) return "need a local volume or a directory there";
+  if (!mount?.source || !(isPlain || mount.type === MountType.BIND))
+    return "need a local volume or a bind mount at that path";
   return isInnerPath(placeOf(one, mount).subpath) && !(isPlain && subpath) ? undefined : "have an invalid subpath";
 }
 

@@ -57,7 +57,9 @@ function causeClauses(cause: UpdateCause, edits: Edits): readonly string[] {
     case "deadline":
       return [`there was no progress for ${cause.deadline}`, blockerText(cause.blocker, edits)];
     case "not-handed-over":
-      return [`the task ${cause.member} keeps running, because it could not hand over: ${quoted(cause.quote, edits)}`];
+      return [
+        `the task ${cause.member} keeps running, because its pre_stop hook could not hand over: ${quoted(cause.quote, edits)}`,
+      ];
     case "step-failed":
       return [`${stepText(cause)} failed: ${quoted(cause.quote, edits)}`];
     case "step-removed":

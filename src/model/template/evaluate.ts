@@ -248,7 +248,11 @@ export class Evaluation {
     const owner = operandText(of);
     if (isMap(value)) {
       if (value.has(name)) return value.get(name);
-      return this.#fail(`${owner} has no key ${name} (index ${owner} "${name}" gives an empty value)`, operand, false);
+      return this.#fail(
+        `${owner} has no key ${name} (for an optional key, write index ${owner} "${name}", which gives an empty value)`,
+        operand,
+        false,
+      );
     }
     if (isStruct(value)) {
       if (Object.hasOwn(value, name)) return value[name];

@@ -142,10 +142,12 @@ const TYPES: Readonly<Record<string, (options: OptionReader, one: Middleware) =>
     const requests = seconds === length ? average : Math.ceil((Number(average) * length) / seconds);
     if (average !== "0") settings.set("rate-limit", `${requests}/${unit}`);
     if (options.text("burst"))
-      remarks.push("has a burst, which rate-limit does not support; raise the limit if pages need more");
+      remarks.push(
+        "has a burst, which tswarm's rate-limit does not support; raise the limit if a page makes many requests at once",
+      );
     if (options.all(/^sourcecriterion\.ipstrategy/).length > 0) {
       remarks.push(
-        'counts requests by forwarded address; name the proxies in front of the cluster with "tsctl ingress enable --trusted-proxy"',
+        'counts requests by forwarded address (X-Forwarded-For); to keep that, name the proxies in front of the cluster with "tsctl ingress enable --trusted-proxy"',
       );
     }
   },

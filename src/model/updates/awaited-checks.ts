@@ -66,5 +66,5 @@ function newestVersion(tasks: readonly Task[]): number {
 }
 
 /** Both complete "the previous version's …". */
-export const NO_PASSING_TASK = "tasks no longer answer, and the new one may be migrating its data";
-export const LOCKED_TASK = "tasks would open a site that the new one has locked with 403";
+export const NO_PASSING_TASK = "tasks no longer answer, and the new version may be migrating its data";
+export const LOCKED_TASK = "tasks would open a site that the new version has locked with 403";

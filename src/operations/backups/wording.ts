@@ -121,7 +121,8 @@ export function backupFault(status: BackupStatus): BackupFault | undefined {
     const suspect = isDump(last) ? "the dump command" : "where the service writes";
     return {
       kind: state,
-      summary: state === "empty" ? "its backup is empty" : "its backup has shrunk to less than a tenth",
+      summary:
+        state === "empty" ? "its backup is empty" : "its backup has shrunk to less than a tenth of its earlier size",
       cause: `${shrinkageText(last!, status.shrinkage!)}; check ${suspect}; if the size is right, run "${command} --accept-size"`,
       command: `${tsctl("backup ls", volume)}${targetFlag(status)}`,
       sinceMs: undefined,

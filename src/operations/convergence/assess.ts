@@ -72,7 +72,8 @@ export function assess(view: ServiceView): Progress {
   const warning = [
     unhealthy && unhealthyText(unhealthy),
     silence && `that ${silence}`,
-    conflicts && `that did not get the project's version of ${conflicts}, because the application has changed it`,
+    conflicts &&
+      `that did not get the project's version of ${conflicts}, because the application has changed the copy on the node`,
     ofEngine && `of which Docker warns: ${ofEngine}`,
   ]
     .filter(Boolean)

@@ -43,6 +43,6 @@ export class StopWait {
     if (!overdue || isUpdating(service)) return undefined;
     const name = serviceName(service);
     const why = hasFault(overdue) ? `: ${overdue.status!.err}` : "";
-    return `service ${name} is changed, but its old task ${taskName(overdue)} does not stop${why}; see "tsctl why ${quote(name)}"`;
+    return `service ${name} was updated, but its old task ${taskName(overdue)} does not stop${why}; see "tsctl why ${quote(name)}"`;
   }
 }

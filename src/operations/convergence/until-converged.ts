@@ -111,7 +111,8 @@ async function view(
     listTasks(connection, filters),
     listTasks(connection, { ...filters, upToDate: true }),
   ]);
-  if (service === undefined) throw new ClientError(`service ${awaited.name} was removed while waiting for it`);
+  if (service === undefined)
+    throw new ClientError(`service ${awaited.name} was removed while this command was waiting for it`);
   const tasks = all.filter(({ serviceId }) => serviceId === awaited.id);
   const upToDate = new Set(current.filter(({ serviceId }) => serviceId === awaited.id).map(({ id }) => id));
   const readyNodes = new Set<string>();

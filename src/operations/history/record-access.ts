@@ -16,6 +16,6 @@ export async function recordAccess(connection: Connection, access: RecordAccessR
     if (!(error instanceof ClientError)) throw error;
     return hasStatus(error, Status.UNIMPLEMENTED)
       ? []
-      : [`this action could not be recorded in the history: ${error.message}`];
+      : [`this action goes ahead, but could not be recorded in the history: ${error.message}`];
   }
 }

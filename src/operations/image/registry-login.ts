@@ -39,7 +39,9 @@ export async function answerChallenge(
   const { realm = "", service = "", scope = "" } = parameters;
   const url = new URL(realm);
   if (url.protocol !== "https:" && base.url.protocol === "https:") {
-    throw new Error(`${base.url.host} uses a token server without TLS: ${url.origin}`);
+    throw new Error(
+      `refusing to log in, because the registry ${base.url.host} uses a token server without TLS: ${url.origin}`,
+    );
   }
   const request = { ...base, url, headers: {} };
   if (credentials?.identityToken) {

@@ -30,7 +30,10 @@ export function untilRunEnds(
   const patient = patientConnection(connection, options);
   return poll(options, async () => {
     const run = (await listRuns(patient, service.id)).find((one) => isRun(one) && one.number === number);
-    if (!run) throw new ClientError(`run ${number} of job ${serviceName(service)} is no longer kept`);
+    if (!run)
+      throw new ClientError(
+        `run ${number} of job ${serviceName(service)} is no longer kept in the job's history, so its result is unknown`,
+      );
     const tasks = (await listTasks(patient, { serviceIds: [service.id] })).filter(({ id }) => run.taskIds.includes(id));
     if (!options.signal.aborted) options.onProgress(progressOf(service, { run, tasks }));
     return run.state === RunState.RUNNING ? undefined : { run, tasks };

@@ -49,7 +49,7 @@ export function idleState(spec: ServiceSpec | undefined): "scheduled" | "paused"
 export const IDLE_TEXTS = {
   scheduled: "the job runs on its schedule",
   paused: "the job's schedule is paused",
-  unscheduled: "the job no longer has a schedule, and runs at its next update",
+  unscheduled: "the job no longer has a schedule, and runs only when its service is next updated",
 } as const;
 
 /** Says when such a service runs. */

@@ -20,6 +20,9 @@ export async function readTraffic(
     const isUnknown = hasStatus(error, Status.UNIMPLEMENTED);
     // While one of Docker's managers leads, ours say so themselves.
     if (!isUnknown || refusalOf(error, "docker-leader")) throw error;
-    throw new RpcError("a manager runs a release that does not collect traffic; upgrade all managers", error.code);
+    throw new RpcError(
+      "a manager runs a release of tswarm that does not collect traffic statistics; upgrade all managers",
+      error.code,
+    );
   }
 }

@@ -23,10 +23,10 @@ test("settings that cannot take effect are refused by name", (t) => {
     [{ location: "sftp://user@host:1@-F/path", files: SSH }, /invalid sftp location/],
     [{ location: "backups" }, /absolute path/],
     [{ location: "ftp:host" }, /unknown kind of repository "ftp"/],
-    [{ environment: { RESTIC_PASSWORD_COMMAND: "x" } }, /RESTIC_PASSWORD_COMMAND cannot be set/],
-    [{ environment: { LD_PRELOAD: "x" } }, /LD_PRELOAD cannot be set/],
+    [{ environment: { RESTIC_PASSWORD_COMMAND: "x" } }, /RESTIC_PASSWORD_COMMAND is reserved, and cannot be set/],
+    [{ environment: { LD_PRELOAD: "x" } }, /LD_PRELOAD is reserved, and cannot be set/],
     [{ environment: { "A;B": "x" } }, /invalid name/],
-    [{ files: { "../start": Buffer.from("") } }, /unknown purpose of a file "..\/start"/],
+    [{ files: { "../start": Buffer.from("") } }, /unknown purpose "..\/start"/],
     [{ options: { "sftp.command": "x" } }, /"sftp.command" has no effect/],
   ];
   for (const [settings, expected] of cases) {

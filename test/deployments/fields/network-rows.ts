@@ -138,7 +138,7 @@ export function portRows(setting: Setting): readonly Row[] {
     {
       fields,
       ...publish(0, port, "host"),
-      warned: !isLocal(setting) && /in host mode, a port needs a published port/,
+      warned: !isLocal(setting) && /in host mode, give the port a published port number/,
       async check(seen) {
         if (network === "host") return serves(seen, port);
         const text = await seen.tsctl("service", "ps", "--format", "{{.Ports}}", seen.name);

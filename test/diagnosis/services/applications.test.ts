@@ -215,7 +215,7 @@ test("a client stops waiting for a task that does not stop, once the update is o
   t.is(watch.failure({ ...view, service: updated(view.service, UpdateState.UPDATING) }, 30_000), undefined);
   t.regex(
     watch.failure(view, 30_000)!,
-    /^service web is changed, but its old task web.1 does not stop: .*denied; see "tsctl why web"$/,
+    /^service web was updated, but its old task web.1 does not stop: .*denied; see "tsctl why web"$/,
   );
   t.is(watch.failure({ ...view, readyNodes: new Set() }, 60_000), undefined);
 });

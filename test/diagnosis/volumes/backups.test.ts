@@ -92,7 +92,7 @@ const CASES: Readonly<Record<string, Case>> = {
     { last: { ...DUMP, bytes: 20 }, shrinkage: { before: { ...DUMP, id: "0a0b0c0d", time: ago(27 * 3600) } } },
     "shrunk",
     "1 0",
-    'its backup has shrunk to less than a tenth | the last backup has 20 bytes, while backup 0a0b0c0d of 2027-01-14T05:00:00Z has 3 MiB; check the dump command; if the size is right, run "tsctl backup create data --accept-size" | tsctl backup ls data',
+    'its backup has shrunk to less than a tenth of its earlier size | the last backup has 20 bytes, while backup 0a0b0c0d of 2027-01-14T05:00:00Z has 3 MiB; check the dump command; if the size is right, run "tsctl backup create data --accept-size" | tsctl backup ls data',
   ],
   "an empty backup": [
     { last: { ...SNAPSHOT, bytes: 0 }, shrinkage: { before: undefined } },

@@ -88,7 +88,10 @@ test("a cluster that takes another's place owns its backups, unless that one goe
   const { restore, warnings } = await target.askRestore(successor);
   t.deepEqual([restore?.snapshot?.id, warnings], [ids[1], []]);
   await target.backUp(production);
-  t.regex((await successor.start())().warnings[0]!, /^inherited backups do not expire, .* by cluster cluster-1; /);
+  t.regex(
+    (await successor.start())().warnings[0]!,
+    /^backups that this cluster inherited from an earlier cluster do not expire, .* by cluster cluster-1; /,
+  );
   await target.pass(1000);
   await successor.putTarget({ takesOver: true }, true);
   t.deepEqual((await successor.start())().warnings, []);

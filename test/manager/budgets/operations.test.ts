@@ -285,7 +285,7 @@ for (const ending of ["is overridden", "has waited for an hour"] as const) {
       t.deepEqual([move().phase, run().phase], [MovePhase.DONE, RunPhase.DONE]);
     } else {
       await backups.pass(HOUR_MS + 1000);
-      const error = `its tasks could not be stopped for an hour, because ${wait}`;
+      const error = `after an hour of waiting, its tasks still could not be stopped, because ${wait}`;
       t.deepEqual([move().error, run().error, run().hasStoppedTasks], [error, error, false]);
     }
   });

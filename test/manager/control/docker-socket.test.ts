@@ -147,7 +147,7 @@ test("labels about the socket take effect or are refused", async (t) => {
     [service({ [READ_ONLY]: "yes" }), /"yes" is not true or false$/],
     [service({ [`${SOCKET}.readonly`]: "true" }), /docker-socket.readonly is unknown; did you mean/],
     [service({ [READ_ONLY]: "true" }, "/run/tswarm/docker.sock"), /has no effect; mount \/var\/run\/docker.sock/],
-    [service({ [SOCKET]: "engine", [READ_ONLY]: "true" }), /the engine's own socket cannot be read-only/],
+    [service({ [SOCKET]: "engine", [READ_ONLY]: "true" }), /the Docker Engine's own socket cannot be read-only/],
     [{ ...service(), annotations }, /has no effect on a service; set it on the container/],
   ] as const) {
     await refusedAs(t, cluster.createService(spec), status.INVALID_ARGUMENT, message);

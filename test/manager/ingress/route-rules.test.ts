@@ -233,7 +233,7 @@ test("a policy is refused when it is malformed or would close a route, and stays
     ["none", { compress: "true" }, /is not a valid policy/],
     ["api", { alow: "::1" }, /unknown key "alow"; did you mean allow\?$/],
     ["api", { port: "80" }, /unknown key "port"/],
-    ["api", { "rate-limit": "5" }, /^policy api: rate-limit: "5" is not a number for each/],
+    ["api", { "rate-limit": "5" }, /^policy api: rate-limit: "5" is not a number of requests per/],
     ["new", { "basic-auth": "secret:lost" }, /^policy new: there is no secret lost/],
     ["api", { cors: "*" }, /would close a route of service shop; cors=\* with cors-credentials/],
     ["api", { "forward-auth": LOGIN }, /would close a route of service shop; no service login/],

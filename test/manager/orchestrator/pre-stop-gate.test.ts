@@ -128,5 +128,5 @@ test("a task on a node that would never answer pauses the update", async (t) => 
   });
   await deploy({ image: "two" });
   t.deepEqual(images(), ["one"]);
-  t.regex(status()!.message, /paused .* its node's tswarm is too old/);
+  t.regex(status()!.message, /paused .* the task's node runs a tswarm that is too old/);
 });

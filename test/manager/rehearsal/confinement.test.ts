@@ -41,7 +41,7 @@ const CASES: readonly (readonly [title: string, asked: Asked, obstacle: string |
   ["an overlay", on("back", "overlay"), undefined],
   ["the host's network", on("host", "host", { [PREDEFINED_LABEL]: "true" }), "the host network"],
   ["the engine's bridge", on("bridge", "bridge", { [PREDEFINED_LABEL]: "true" }), "the bridge network"],
-  ["a LAN", on("lan", "macvlan"), "the macvlan network lan, whose addresses production uses"],
+  ["a LAN", on("lan", "macvlan"), "the macvlan network lan, whose addresses the production cluster uses"],
   ["privileges", { labels: { [PRIVILEGED_LABEL]: "true" } }, "privileged containers"],
   ["all capabilities", { capabilityAdd: ["ALL"] }, "the capability NET_ADMIN"],
   ["a directory", bind("/runner/data"), undefined],

@@ -183,6 +183,6 @@ test("a node that was taken over cannot fill the store with attachments", async 
   await store.batch(more, (tx, one) => tx.create("task", one));
   t.is(
     await outcomeOf(attach(node, id)),
-    `RESOURCE_EXHAUSTED: node ${nodeId(2)} has reached the limit of ${MAX_ATTACHMENTS_PER_NODE} attachments`,
+    `RESOURCE_EXHAUSTED: node ${nodeId(2)} has reached the limit of ${MAX_ATTACHMENTS_PER_NODE} attachments of standalone containers to the cluster's networks`,
   );
 });

@@ -100,7 +100,7 @@ for (const [what, image, owner] of RUNS) {
 test("a limited certificate cannot name an image by its ID, nor add a step", (t) => {
   const change = (image: string, more?: Settings) => () =>
     scope().checkChange("shop_web", spec("shop_web", image, { mounted: "assets:1", ...more }));
-  for (const id of [digest(2), "2".repeat(12)]) t.throws(change(id), { message: /may be the ID of any image/ });
+  for (const id of [digest(2), "2".repeat(12)]) t.throws(change(id), { message: /could be any image/ });
   t.throws(change(WEB, step(`${IN}/bank_web:latest`)), { message: /would also change in/ });
 });
 

@@ -40,7 +40,12 @@ const STATES: readonly (readonly [string, Survey, string, RegExp, Side?])[] = [
   ["a root rotation", survey([], DOCKER_HOSTS, ROTATING), "c", /^refusal cluster: the root CA/],
   ["an update", survey([inState(UpdateState.UPDATING)]), "c", /^refusal service db: an update/],
   ["an update, going back", survey([inState(UpdateState.UPDATING)], TSWARM_HOSTS), "c", /^warning/, "docker"],
-  ["a paused update", survey([inState(UpdateState.PAUSED)]), "c", /^warning service db: its update is paused/],
+  [
+    "a paused update",
+    survey([inState(UpdateState.PAUSED)]),
+    "c",
+    /^warning service db: the service's update is paused; the move drains/,
+  ],
   ["a paused update of a database", survey([{ ...inState(UpdateState.PAUSED), mounts, on: ["a"] }]), "c", /^refusal/],
   [
     "volumes per slot",
@@ -105,9 +110,9 @@ const DRAINS: readonly (readonly [string, readonly Workload[], readonly RegExp[]
       { mounts, on: ["a"] },
       { name: "cache", mounts, on: ["a"] },
     ],
-    [/volumes are there\): cache, db$/],
+    [/volumes are on that host\): cache, db$/],
   ],
-  ["a constraint", [{ on: ["a"], constraints: ["node.hostname==a"] }], [/no other host fits\): db$/]],
+  ["a constraint", [{ on: ["a"], constraints: ["node.hostname==a"] }], [/no other host can run the tasks\): db$/]],
   [
     "room for one of two",
     [
@@ -115,7 +120,7 @@ const DRAINS: readonly (readonly [string, readonly Workload[], readonly RegExp[]
       { name: "two", on: ["a"], ...reserving(1) },
       { name: "others", on: ["b", "b", "c"], ...reserving(1) },
     ],
-    [/no other host fits\): two$/, /all replicas are there\): one$/],
+    [/no other host can run the tasks\): two$/, /all replicas are on the host that moves\): one$/],
   ],
   ["a host-mode port on every host", [{ on: ["a", "b", "c"], spec: HOST_PORT }], [/^fewer/, /host-mode ports/]],
   ["a global service", [{ on: ["a", "b"], spec: GLOBAL }], [/global services/]],

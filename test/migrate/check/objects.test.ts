@@ -100,12 +100,12 @@ const CASES: readonly (readonly [string, Survey, RegExp])[] = [
   [
     "a label that would close all ports",
     withService({ ...publishing({ publishedPort: 80 }), labels: { "tswarm.publish-on": "127.0.0.1:81" } }),
-    /^refusal service db: .*close all ports.*tswarm.publish-on/,
+    /^refusal service db: .*close all its published ports.*tswarm.publish-on/,
   ],
   [
     "a list that would allow nothing",
     withService({ labels: { "tswarm.allow-to": "example" } }),
-    /^refusal service db: .*allow no address.*tswarm.allow-to/,
+    /^refusal service db: .*allows no address.*tswarm.allow-to/,
   ],
 ];
 

@@ -48,7 +48,7 @@ const CASES: readonly (readonly [string, readonly Written[], Position, string | 
     "a leader's snapshot is needed",
     [entry(1), mark(9, 1)],
     START,
-    /snapshot of entry 9, on which it builds, is missing/,
+    /snapshot file that the Raft log needs is missing \(Raft index 9\)/,
   ],
   ["a snapshot of another history is needed", [entry(1), mark(1, 2)], START, /snapshot of entry 1, .* is missing/],
   ["a gap is damage", [entry(1), entry(4)], START, /entries 2 to 3, or the snapshot with them, are missing/],
@@ -58,7 +58,12 @@ const CASES: readonly (readonly [string, readonly Written[], Position, string | 
     START,
     /entry 2 is committed, but the log ends at entry 1/,
   ],
-  ["a log that is older than the snapshot is damage", [entry(1)], { index: 5, term: 1 }, /ends before the snapshot/],
+  [
+    "a log that is older than the snapshot is damage",
+    [entry(1)],
+    { index: 5, term: 1 },
+    /ends too early, before entry 5/,
+  ],
   ["segments of two managers are damage", [entry(1), owner("other")], START, /two different managers/],
 ];
 

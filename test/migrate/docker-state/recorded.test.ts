@@ -166,7 +166,7 @@ const REFUSED: readonly (readonly [string, Recording, (folder: string) => unknow
     "a missing snapshot whose entries have a key that is gone",
     "locked",
     (folder) => rmSync(join(folder, SNAPSHOTS), { recursive: true }),
-    /entry 1 does not open with the key in swarm-node.key/,
+    /entry 1 cannot be decrypted with the key in swarm-node.key/,
   ],
   [
     "a log key of FIPS mode",

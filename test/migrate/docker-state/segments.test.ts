@@ -52,7 +52,7 @@ const CASES: readonly (readonly [string, Segments, snapshotIndex: number, readon
     "a missing first one is named",
     [[1, 3, second.bytes]],
     0,
-    /the segment before 0+1-0+3.wal, or the newest snapshot, is missing/,
+    /the Raft log file before 0+1-0+3.wal, or the newest snapshot, is missing/,
   ],
   [
     "a missing middle one is named",
@@ -70,7 +70,7 @@ const CASES: readonly (readonly [string, Segments, snapshotIndex: number, readon
       [1, 3, second.bytes],
     ],
     0,
-    /has lost its end/,
+    /previous file of the Raft log is cut short/,
   ],
 ];
 
@@ -86,5 +86,7 @@ for (const [title, segments, index, expected] of CASES) {
 test("a segment that is too large for memory is not read", (t) => {
   const { folder, paths } = folderWith(t, [[0, 0, first.bytes]]);
   truncateSync(paths[0]!, 1024 ** 3);
-  t.throws(() => readLog(folder, { index: 0, term: 0 }), { message: /is too large: at most 512 MiB/ });
+  t.throws(() => readLog(folder, { index: 0, term: 0 }), {
+    message: /is too large: the limit for this file is 512 MiB/,
+  });
 });

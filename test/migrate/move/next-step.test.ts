@@ -136,7 +136,7 @@ const CASES: Readonly<Record<string, readonly [Case, string]>> = {
   ],
   "tasks wait for gossip": [
     { availability, host: { ...moved, isConnected: false } },
-    "enter: wait for the node to learn the other nodes' tasks",
+    "enter: wait for the node to learn the addresses of the tasks on other nodes",
   ],
   "the node is activated before it is promoted": [{ availability, host: moved }, "activate: own ACTIVE"],
   "a drained node stays drained": [{ availability, host: moved, record: { availability } }, "promote: own MANAGER"],

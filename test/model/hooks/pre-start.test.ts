@@ -30,7 +30,7 @@ for (const [text, steps] of GOOD) {
 const BAD: readonly (readonly [text: string, message: RegExp])[] = [
   ['[{"command": }]', /not valid JSON/],
   ['{"command": "a"}', /between \[ and \]/],
-  ['["migrate"]', /^step 1: it must be an object/],
+  ['["migrate"]', /^step 1: a step must be a JSON object/],
   ['[{"command": "a"}, {"cmd": "b"}]', /^step 2: "cmd" is unknown/],
   ['[{"command": "a", "per_replica": true}]', /per_replica is not supported/],
   ['[{"command": "a", "privileged": "yes"}]', /privileged must be true or false/],

@@ -11,7 +11,7 @@ test("a password file may have a byte order mark, CRLF, comments and empty lines
 });
 
 const PROBLEMS: readonly (readonly [name: string, text: string, problem: RegExp])[] = [
-  ["no user", "# nobody\n", /^it has no user/],
+  ["no user", "# nobody\n", /^the password file lists no user/],
   ["a password alone", "hunter2", /^line 1 is not USER:HASH/],
   ["no name", `:${BCRYPT}`, /^line 1 has no user name/],
   ["clear text", `ann:${BCRYPT}\n\nbob:hunter2`, /^line 3 has a password in clear text/],

@@ -62,7 +62,7 @@ for (const [label, text, problem] of [
   [FROM, "::ffff:192.0.2.7", /is an IPv4 address/],
   [FROM, "public", /is only for destinations/],
   [TO, "none:53", /takes no port/],
-  [TO, "192.0.2.7:", /has no port from 1 to 65535/],
+  [TO, "192.0.2.7:", /has an invalid port after its colon; write a port from 1 to 65535/],
   [TO, "192.0.2.7:0", /has no port/],
   [TO, "192.0.2.7:65536", /has no port/],
   [TO, "192.0.2.7:90-80", /has no port/],

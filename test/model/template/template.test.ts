@@ -105,7 +105,10 @@ const REFUSED: readonly (readonly [string, RegExp])[] = [
   ["{{.Storage.Nope}}", /^unknown field \.Storage\.Nope: \.Storage has \.MetadataPath, \.TLSPath$/],
   ["{{.Name.Foo}}", /^unknown field \.Name\.Foo: \.Name is a string$/],
   ["{{.Storage.constructor}}", /^unknown field/],
-  ["{{.Labels.nope}}", /^\.Labels has no key nope \(index \.Labels "nope" gives an empty value\)$/],
+  [
+    "{{.Labels.nope}}",
+    /^\.Labels has no key nope \(for an optional key, write index \.Labels "nope", which gives an empty value\)$/,
+  ],
   ["{{foo}}", /^function foo not defined: use and, eq, /],
   ["{{constructor}}", /^function constructor not defined/],
   ["{{$x}}", /undefined variable \$x/],

@@ -84,7 +84,7 @@ const FAULTS: readonly Fault[] = [
     command: /docker kill [0-9a-f]{12}$/,
     async helps(_command, _cluster, t) {
       const { status, stderr } = await updating;
-      t.regex(stderr, /service stuck is changed, but its old task stuck.1 does not stop/);
+      t.regex(stderr, /service stuck was updated, but its old task stuck.1 does not stop/);
       t.is(status, 1);
     },
   },

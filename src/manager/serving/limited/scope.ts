@@ -70,7 +70,7 @@ export class Scope {
       throw this.refusal(`service ${spec?.annotations?.name ?? serviceId} is not covered`);
     const name = serviceName(service);
     if ((seen?.index ?? 0) > (service.meta?.version?.index ?? 0))
-      throw unavailable(`this manager does not have that version of service ${name} yet: try again`);
+      throw unavailable(`this manager has not received the latest version of service ${name} yet: try again`);
     const access = serviceHostAccess(service.spec!, (id) => this.read.get("network", id));
     if (access !== undefined)
       throw permissionDenied(
@@ -110,7 +110,7 @@ export class Scope {
     for (const image of added) {
       const change = `service ${serviceName(service)} would run ${shortReference(image)}`;
       if (IMAGE_ID.test(image))
-        throw this.refusal(`${change}, which may be the ID of any image (give a name with a tag)`);
+        throw this.refusal(`${change}, which looks like an image ID and could be any image (give a name with a tag)`);
       const owner = imageOwner(image, facts);
       if (owner)
         throw this.refusal(

@@ -51,7 +51,10 @@ export function firewallFindings(facts: FirewallFacts, subject: string, mayOpenP
   const opened = portsOf("opens", "opens over IPv6");
   const keep = `run these commands in this order, and ${PERSIST}:`;
   if (opened.length > 0 && !mayOpenPorts) {
-    const remedy = commands.size > 0 ? keep : `copy the rules that the warnings name to the bridge ${newBridge.name}`;
+    const remedy =
+      commands.size > 0
+        ? keep
+        : `take the firewall rules that the warnings list, and add a copy of each for the bridge ${newBridge.name}`;
     const text = `the move would open ${namePorts(opened)}; to accept that, use "tsctl migrate host ${ALLOW_FLAG}"; otherwise ${remedy}`;
     findings.push({ ...refusal(subject, text), commands: [...commands] });
   } else if (commands.size > 0) {
@@ -67,7 +70,7 @@ export function firewallReturnFindings(
 ): readonly Remark[] {
   const to = oldBridge ?? { ...newBridge, name: DOCKER_BRIDGE };
   const uses = ruleUses(rules.ip, { from: newBridge, to });
-  const text = `tasks move from the bridge ${newBridge.name} to ${to.name}, so ports may open or close; review ${nameRules(uses)}`;
+  const text = `tasks move from the bridge ${newBridge.name} to ${to.name}, so firewall rules for the old bridge stop matching, and ports may open or close; review ${nameRules(uses)}`;
   return uses.length > 0 ? [warning(subject, text)] : [];
 }
 
