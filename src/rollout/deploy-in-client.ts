@@ -93,6 +93,8 @@ async function finishRelease(
     if (state !== undefined) await connection.call(ReleasesService.finish, { stack, number, state });
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    warn(`release ${number} of ${stack} stays unfinished in the history: ${error.message}`);
+    warn(
+      `the result of release ${number} of ${stack} could not be recorded: ${error.message}; the services are not affected, but the history shows the release as unfinished`,
+    );
   }
 }

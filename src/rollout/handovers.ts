@@ -56,7 +56,9 @@ export class Handovers {
       const isDue = newNames.some(isNextOrApplied);
       if (present && !isStopped(present.service.spec)) {
         if (changes.some(({ id }) => id === oldService.id))
-          throw new ClientError(`the service ${name} was started again by another client during this deployment`);
+          throw new ClientError(
+            `this deployment cannot continue; it had stopped service ${name} in order to replace it, but another client has started that service again`,
+          );
         // An old service that does not run needs no protection, and a failed preparation would block its repair.
         const runs = present.tasks.some((task) => isWanted(task) && stateOf(task) === TaskState.RUNNING);
         for (const service of this.#plan.services.filter((one) => runs && newNames.includes(one.name))) {

@@ -27,7 +27,7 @@ export async function prepareNewService(
       if (!(error instanceof RpcError)) throw error;
       if (error.code !== Status.UNIMPLEMENTED) throw failure(error.message);
       tell(
-        `the leader runs Docker or an older tswarm, so ${oldService} stops before its replacement is known to have a node and its image`,
+        `the leader runs Docker or an older tswarm, and cannot check in advance that the new service has a node and can pull its image; the old service ${oldService} is stopped without that check`,
       );
     }
   }

@@ -29,7 +29,7 @@ export function undoObstacle(
   if (!failure) return undefined;
   const named = [...view.services.values()].find(({ service }) => service.spec?.annotations?.name === failure.service);
   if (named && mayBeLocked(named.tasks))
-    return `service ${failure.service} answers its visitors with 403; if the new version blocks them on purpose, a rollback would let them in again`;
+    return `service ${failure.service} answers requests with 403 Forbidden; if the new version blocks visitors on purpose, a rollback would let them in again`;
   // After any other failure, the undo waits for such a task.
   const hasTimedOut = !failure.service || failure.route || failure.report?.report?.cause?.kind === "deadline";
   const suspected = changes.filter(({ name }) => hasTimedOut && (failure.service || name) === name);
@@ -86,11 +86,12 @@ export function convertingSuccessor(
 }
 
 function whyKept({ service, tasks }: ServiceView, old: readonly Task[], isBuilt: boolean): string | undefined {
-  if (writesToVolume(service.spec)) return "that image has started, and may have converted the data in the volume";
+  if (writesToVolume(service.spec))
+    return "that image has already run, and may have migrated the data in the volume to a format that the old image cannot read";
   const hasPassingTask = old.some((task) => isRunningWanted(task) && checkResults(task).every(passes));
   return isBuilt || (hasPassingTask && !mayBeMigrating(tasks))
     ? undefined
-    : "that image has started, and may have converted the service's data";
+    : "that image has already run, and may have migrated the service's data to a format that the old image cannot read";
 }
 
 /** A task that is told to run may start before the undo has reached its node. */

@@ -96,7 +96,7 @@ export function planUndo(
   const successor = convertingSuccessor(failed, all, view);
   if (successor)
     throw new ClientError(
-      `service ${successor} has started a new image, which may have converted the data in its volume`,
+      `service ${successor} has already run a new image, which may have migrated the data in its volume to a format that the old image cannot read`,
     );
   const kept = keptServices(failed, all, view, guards);
   const targets = all.filter(({ name }) => !kept.has(name));
@@ -161,7 +161,12 @@ function keptServices(
     // The old service of a handover cannot return beside the new one.
     if (spec || successors.includes(name)) return [];
     if (guards.includes(name))
-      return [[name, `service ${name} stays, because its removal would open a protected route`]];
+      return [
+        [
+          name,
+          `service ${name} is not removed by the rollback, because a route would lose its access protection without that service`,
+        ],
+      ];
     return sparedBy(failed)(view.services.get(id)?.tasks ?? []) ? [[name, migrationText(name)]] : [];
   });
   return new Map(lines);

@@ -111,7 +111,9 @@ export class CertificateIdentity implements CallerIdentity {
     if (organizationalUnit === ORGANIZATIONAL_UNIT[NodeRole.WORKER]) return NodeRole.WORKER;
     if (organizationalUnit === INTERIM_UNIT) {
       if (this.#nodes.isRaftMember?.(nodeId) && this.#nodes.isManager(nodeId) !== false) return NodeRole.MANAGER;
-      throw permissionDenied(`Permission denied: node ${nodeId} is not a member of Raft, and may not renew itself`);
+      throw permissionDenied(
+        `Permission denied: node ${nodeId} is not a member of Raft (not a current manager), so the temporary certificate that it signed for itself is refused`,
+      );
     }
     if (organizationalUnit !== ORGANIZATIONAL_UNIT[NodeRole.MANAGER] || nodeId === "")
       throw unauthorizedRole(BOTH_ROLES);

@@ -33,7 +33,7 @@ const TEXT: Readonly<Record<StoreErrorCode, (kind: Kind, subject: string) => str
   "name-taken": (kind, name) => `${kind} ${name} already exists`,
   "not-found": (kind, id) => `${kind} ${id} not found`,
   contention: (kind, id) =>
-    `${id === "" ? "the data that the transaction reads" : `${kind} ${id}`} keeps being modified concurrently: try again later`,
+    `${id === "" ? "the cluster state that this change depends on" : `${kind} ${id}`} keeps being modified concurrently: try again later`,
   "too-large": (kind, bytes) =>
     `the transaction is ${bytes} bytes, over the Raft log's limit of ${MAX_TRANSACTION_BYTES}: change fewer objects, or use a smaller ${kind}`,
 };

@@ -74,12 +74,15 @@ export class History {
    */
   after(version: number, current: number): readonly Commit[] {
     if (version > current) {
-      throw new HistoryError("unknown-version", `version ${version} is unknown: the latest is ${current}`);
+      throw new HistoryError(
+        "unknown-version",
+        `cluster state version ${version} is unknown: the latest is ${current}`,
+      );
     }
     if (version < this.#floor) {
       throw new HistoryError(
         "compacted",
-        `changes after version ${version} are compacted: history starts at version ${this.#floor}; list the objects again`,
+        `the changes since version ${version} are no longer stored; the history starts at version ${this.#floor}; list the objects again`,
       );
     }
     let low = this.#head;

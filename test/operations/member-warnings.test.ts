@@ -59,7 +59,8 @@ const CASES: readonly (readonly [string, readonly ReplacedService[], string | un
 
 for (const [what, services, names] of CASES) {
   test(`a deployment ${names ? "warns" : "does not warn"} of ${what}`, (t) => {
-    const remedy = "if they replicate each other, give all members the same label tswarm.group under deploy.labels";
+    const remedy =
+      "if these services are members of one replicated database, give them all the same label tswarm.group under deploy.labels";
     t.deepEqual(groupWarnings(services), names ? [`the deployment stops ${names} together; ${remedy}`] : []);
   });
 }

@@ -46,7 +46,10 @@ test("data on a node is used in place, also from another checkout after the stac
   ];
   t.deepEqual(outcome(first), expected);
   t.deepEqual(outcome(plan(checkoutWith(t, "+conf/f", "data/own"), mounts, removed(first))), expected);
-  t.regex(outcome(plan(directory, DATA, { origins, ...onNodes(undefined) })).join(), /host1, which does not answer/);
+  t.regex(
+    outcome(plan(directory, DATA, { origins, ...onNodes(undefined) })).join(),
+    /host1, but that node does not answer/,
+  );
 });
 
 const APPLICATION: Mounts = { a: ["./db.json:/db.json", "./data:/d"], b: [] };
@@ -263,7 +266,7 @@ asRoot("a laptop's files get no owners and no wider modes, and keep that until -
   const first = plan(laptop, PRIVATE, WITH_KEY);
   t.deepEqual(ownersIn(first), ["-:- 755", "htpasswd -:- 600", "site -:- 644", "key 0:0 444"]);
   t.deepEqual(notesOf(first), [
-    "./conf/htpasswd only its owner can read it, so the container's user becomes its owner",
+    "./conf/htpasswd is readable only by its owner, so the deployed copy will be owned by the container's user",
   ]);
   const old = plan(node, PRIVATE, WITH_KEY);
   const unchanged = plan(node, PRIVATE, { ...ON_NODE, ...running(old) });

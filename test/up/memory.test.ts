@@ -190,7 +190,7 @@ test("stack deploy applies the :ro and the logging that 0.5.0 lost only with a f
     ...spec,
     task: { ...spec.task!, logDriver: { name: "local", options: {} } },
   }));
-  t.regex(await deploy(files, 1), /would gain the logging options before \S+override.yaml:1/);
+  t.regex(await deploy(files, 1), /would gain the logging options that are set in the files before \S+override.yaml:1/);
   await deploy(`${files} --accept-overrides`);
   const { spec } = service();
   t.deepEqual(

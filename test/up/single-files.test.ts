@@ -76,7 +76,10 @@ test("a file that was restored on another node stays as it is there, also when i
   };
   const restored = after(takenOver(directory, DB, PINNABLE));
   t.deepEqual(outcome(restored), ["a:/db /srv/db pinned"]);
-  t.regex(restored.stack.warnings.join(), /\.\/db was restored on node host2, and is not updated there/);
+  t.regex(
+    restored.stack.warnings.join(),
+    /\.\/db was restored from a backup on node host2, and differs from your file/,
+  );
   t.regex(outcome(after(restored)).join(), /your \.\/db differs from the version on node host2/);
 });
 

@@ -247,7 +247,7 @@ test("an external network that is a bridge is not called missing, and a second o
     withSharedBridges(stack, { found: [withBridge(on("a"), "proxy", "172.20", more)], networks, nodes: [] });
   for (const [more, message] of [
     [{}, /is a bridge of Docker on node a.*no other container/],
-    [{ members }, /a cluster network of that name cannot connect to traefik/],
+    [{ members }, /a new cluster network of that name could not connect to traefik/],
     [{ members, project: "edge" }, /first run "tsctl up" in project edge/],
   ] as const) {
     t.throws(() => checkConflicts(shared(more), EMPTY), { message });

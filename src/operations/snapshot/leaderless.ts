@@ -50,11 +50,12 @@ function evidenceOf(id: string, { nodeId, managerIds, agent }: LocalView): reado
   if (member?.state === "alive") {
     return hasTunnel || paths.length === 0
       ? [NodeState.READY, ""]
-      : [NodeState.UNKNOWN, "it answers the other nodes' gossip heartbeats, but not through its tunnel"];
+      : [NodeState.UNKNOWN, "the node answers gossip heartbeats, but cannot be reached through the overlay tunnel"];
   }
   if (hasTunnel || managerIds.includes(id))
     return [NodeState.UNKNOWN, "its host answers, but its agent answers no gossip heartbeats"];
-  if (paths.length > 0) return [NodeState.DOWN, "no answer to gossip heartbeats or through its tunnel"];
+  if (paths.length > 0)
+    return [NodeState.DOWN, "the node answers no gossip heartbeats, and cannot be reached through the overlay tunnel"];
   return member ? [NodeState.DOWN, "no answer to gossip heartbeats"] : [NodeState.UNKNOWN, "not known by gossip"];
 }
 

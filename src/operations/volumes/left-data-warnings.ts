@@ -101,7 +101,9 @@ async function leftBehind(
     );
   }
   const more = lines.length - MAX_LINES;
-  return more > 0 ? [...lines.slice(0, MAX_LINES), `and ${more} more that leave data on node ${name}`] : lines;
+  return more > 0
+    ? [...lines.slice(0, MAX_LINES), `and ${more} more services that may leave data behind on node ${name}`]
+    : lines;
 }
 
 /** Returns the bind mounts of a service with one replica that no pinned volume keeps on a node. */

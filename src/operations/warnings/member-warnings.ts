@@ -63,7 +63,7 @@ export function groupWarnings(replaced: readonly ReplacedService[]): readonly st
     const waves = groupBy(members, (one) => awaited(one).join());
     const together = [...waves.values()].find((wave) => wave.length > 1);
     if (!together) return [];
-    return `the deployment stops ${nameList(together.map(nameOf))} together; if they replicate each other, give all members the same label ${GROUP_LABEL} under deploy.labels`;
+    return `the deployment stops ${nameList(together.map(nameOf))} together; if these services are members of one replicated database, give them all the same label ${GROUP_LABEL} under deploy.labels`;
   });
 }
 

@@ -47,7 +47,9 @@ export function warningsIn(
 ): readonly string[] {
   const ofLabels = (routes?.namesOpenings ? [] : changes).flatMap(({ current, spec }) => {
     const route = openedRoute(current?.spec?.annotations?.labels ?? {}, spec.annotations?.labels ?? {});
-    return route ? `service ${spec.annotations?.name}: route ${route} loses an access rule or a policy` : [];
+    return route
+      ? `service ${spec.annotations?.name}: this change removes an access rule or a policy from route ${route}, so more clients may get access`
+      : [];
   });
   return [...ofLabels, ...(routes?.warnings ?? [])];
 }

@@ -83,7 +83,9 @@ async function startNewMember<Local>(options: RaftNodeOptions<Local>, { entries 
     return { identity, foundation, initial: { ...log, snapshot, applied: 0 } };
   }
   if (start.kind !== "join") {
-    throw new RaftStartError("no Raft log found: this manager was never a member, or its directory is empty");
+    throw new RaftStartError(
+      "no Raft log found, so this manager cannot start; either the node was never a manager of a cluster, or its Raft directory was emptied",
+    );
   }
   const identity = await start.request();
   checkNode(identity, options.nodeId);

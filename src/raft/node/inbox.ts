@@ -111,7 +111,10 @@ export class Inbox implements TransportHandler {
     const isListed = () => this.#deps.newestSnapshot().confState?.voters.includes(id) ?? false;
     if (!isListed()) await this.#deps.takeSnapshot();
     // That snapshot was already being made when the member was added. The leader sends again after a failure.
-    if (!isListed()) throw new Error("the newest snapshot is older than the member");
+    if (!isListed())
+      throw new Error(
+        "the newest Raft snapshot was made before the new manager joined, and cannot be sent to it; the leader tries again by itself",
+      );
   }
 
   unreachable(id: MemberId): void {

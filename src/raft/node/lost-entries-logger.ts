@@ -17,7 +17,7 @@ export class LostEntriesLogger {
     if (lostUpTo === this.#lostUpTo) return;
     if (lostUpTo > 0) {
       this.#log(
-        `raft: the disk has lost entries ${lastIndex + 1} to ${lostUpTo}, which this manager had acknowledged: it will not vote until the leader has resent them`,
+        `raft: the disk has lost entries ${lastIndex + 1} to ${lostUpTo}, which this manager had acknowledged; this manager does not vote until the leader has resent the entries, which happens automatically`,
         "warning",
       );
     } else this.#log(`raft: all entries up to ${this.#lostUpTo}, which the disk had lost, are restored`);

@@ -62,7 +62,7 @@ export class MembershipChanges {
       if (known?.raftId === this.#deps.self) {
         throw new RaftError(
           "membership-refused",
-          `node ${nodeId} is the leader: a node without its Raft log cannot join with that ID`,
+          `the joining node has the same node ID as the leader, ${nodeId}, and cannot join; the joining machine may be a clone of the leader`,
         );
       }
       // A member without its log does not know its votes and acknowledgements any more. Under its old id it could contradict them.
@@ -155,7 +155,10 @@ export class MembershipChanges {
     if (id === self) {
       const next = await this.#deps.transferLeadership();
       const name = this.#nameOf(roster.get(next)?.nodeId ?? next);
-      throw new RaftError("not-leader", `leadership was transferred to ${name}, which can remove this manager`);
+      throw new RaftError(
+        "not-leader",
+        `a leader cannot remove itself, so leadership was transferred to ${name}; try the removal again`,
+      );
     }
     if (!force && !this.canRemove(id)) {
       throw new RaftError(
@@ -199,7 +202,7 @@ export class MembershipChanges {
       throw new RaftError(
         "membership-refused",
         `manager ${learner.nodeId} is still catching up; ` +
-          "a Docker manager can join once that manager has caught up or was demoted",
+          "until then, a manager that runs Docker's swarm mode cannot join; try again later, or demote the manager that is catching up",
       );
     }
     await this.#deps.dropEntries?.();

@@ -259,7 +259,11 @@ export class RaftNode<Local> implements Raft<Local> {
 
   async takeSnapshot(): Promise<SnapshotResult> {
     this.#lifecycle.assertRunning();
-    if (this.#replication.isRestoring) throw new RaftError("busy", "a snapshot from the leader is being restored");
+    if (this.#replication.isRestoring)
+      throw new RaftError(
+        "busy",
+        "this manager cannot take a Raft snapshot while it loads a snapshot from the leader; try again later",
+      );
     return this.#snapshots.take();
   }
 

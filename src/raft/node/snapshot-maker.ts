@@ -80,7 +80,10 @@ export class SnapshotMaker {
         bytes += part.length;
         await sink.write(part);
         if (this.#ended) throw stopped();
-        if (this.#superseded) throw new Error("superseded by a newer snapshot from the leader");
+        if (this.#superseded)
+          throw new Error(
+            "this manager's Raft snapshot was cancelled, because the leader has sent a newer snapshot; no action is needed",
+          );
         await timeSlice.rest();
       }
       return bytes;

@@ -57,7 +57,9 @@ function* checkOrder(file: string, before: SegmentBounds, { sequence, previous }
   const { end } = before;
   if (!previous || !end) return;
   if (previous.records !== end.records || !Buffer.from(previous.digest).equals(end.digest)) {
-    yield damage(`it does not follow segment ${before.sequence}: that segment should have ${previous.records} records`);
+    yield damage(
+      `this log segment does not follow on from the previous segment ${before.sequence}, which should have ${previous.records} records`,
+    );
   }
 }
 

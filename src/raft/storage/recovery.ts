@@ -30,7 +30,11 @@ export async function recover(disk: Disk, keyRing: Pick<KeyRing, "get">): Promis
     return id ? [{ name, ...id }] : [];
   });
   if (found[0] && log.segments.length === 0) {
-    throw new LogDamagedError(found[0].name, 0, "a snapshot without a log: the segments are missing");
+    throw new LogDamagedError(
+      found[0].name,
+      0,
+      "this Raft snapshot exists, but all segment files of the Raft log are missing",
+    );
   }
   // A snapshot is valid when the log refers to it, or contains its last entry. Any other one came from a leader and was not installed.
   const valid = found
@@ -52,7 +56,8 @@ export async function recover(disk: Disk, keyRing: Pick<KeyRing, "get">): Promis
     const { name, position } = log.last!;
     notes.push(`dropped a torn write of ${log.tornBytes} bytes: ${name} at ${position.endOffset}`);
   }
-  for (const name of orphaned) notes.push(`removed a snapshot that was never installed: ${name}`);
+  for (const name of orphaned)
+    notes.push(`removed an unused snapshot, which the leader had sent but this manager had never loaded: ${name}`);
   for (const name of log.leftovers) notes.push(`removed a compacted segment: ${name}`);
   const { identity, hardState, entries } = replay;
   return {

@@ -61,7 +61,9 @@ export class IncomingMessages implements RequestListener<Buffer> {
     }
     for (const message of messages) {
       if (message.from !== from) {
-        throw invalidArgument(`a batch from member ${from} contains a message from member ${message.from}`);
+        throw invalidArgument(
+          `the Raft messages from member ${from} were refused, because one of them names member ${message.from} as its sender`,
+        );
       }
       if (message.type === MessageType.MsgSnap) throw invalidArgument("received a snapshot without data");
     }

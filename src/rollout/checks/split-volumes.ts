@@ -38,7 +38,7 @@ export function findSplits(
     const who = `${services.length > 1 ? "one of the services" : "service"} ${services.join(", ")}`;
     return {
       services,
-      warning: `${who} would wait for volumes that are on different nodes; ${remedy(set, filled, nodes)}`,
+      warning: `${who} would not start, because a task needs all of its volumes on one node, and these volumes are on different nodes; ${remedy(set, filled, nodes)}`,
     };
   });
 }

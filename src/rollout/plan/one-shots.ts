@@ -29,7 +29,7 @@ export function asOneShot({ name, spec }: StackService, services: readonly Stack
   const { task } = spec;
   if (awaiting && hasSchedule(spec)) {
     throw new ClientError(
-      `${awaiting.name} waits for ${name} to complete, but no deployment starts ${name}; the service ${name} has a schedule; remove the schedule, or the condition in depends_on`,
+      `${awaiting.name} waits for ${name} to complete, but ${name} runs only on its schedule, and not during a deployment; remove the schedule, or the condition in depends_on`,
     );
   }
   if (!awaiting || !task || isJob(spec)) return spec;

@@ -34,7 +34,7 @@ export function dataLines({ steps }: Pick<RollbackPlan, "steps">): readonly stri
     );
   return bringsFiles
     ? [
-        "The project's files in volumes go back, unless they were changed there.",
+        "Project files that were copied into volumes are rolled back, unless they were edited in the volume.",
         "All other data stays as it is: migrations are not undone.",
       ]
     : ["Volumes and their data stay as they are: migrations are not undone."];
@@ -76,7 +76,7 @@ function stepLines(step: RollbackStep, linesOf: typeof changeLines): readonly st
     case Action.REMOVE:
       return [`remove service ${name}: it is not in that release`];
     case Action.SKIP:
-      return [`leave service ${name} as it is: it would run again`];
+      return [`leave service ${name} as it is: rolling it back would run this one-time job again`];
     default:
       return [];
   }

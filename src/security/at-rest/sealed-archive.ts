@@ -103,7 +103,8 @@ export async function* readArchive(
     const length = head.readUInt32BE(1);
     if (length > MAX_FRAME_BYTES) throw new ArchiveError("it was modified");
     const deflated = unseal(key, counterNonce(number, kind), Buffer.of(kind), await take(length));
-    if (!deflated) throw new ArchiveError(number === 0 ? "the key is wrong, or it was modified" : "it was modified");
+    if (!deflated)
+      throw new ArchiveError(number === 0 ? "the key is wrong, or the archive was modified" : "it was modified");
     const payload = await expand(deflated, { maxOutputLength: PART_BYTES });
     if (kind === KIND.data) yield payload;
     else if (kind === KIND.file) {

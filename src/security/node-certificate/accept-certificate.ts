@@ -25,7 +25,10 @@ export function acceptCertificate({ keyPem, answer, expected, nowMs }: AcceptOpt
   const { certificate: certificatePem, rootCa: rootPem } = answer;
   const [leaf] = checkChain({ certificatePem, rootPem, nowMs, expected });
   if (!matchesPublicKey(readPrivateKey(keyPem), leaf!.publicKeyDer)) {
-    throw new CertificateError("key-mismatch", "the certificate does not match the requested key");
+    throw new CertificateError(
+      "key-mismatch",
+      "the certificate that the CA returned does not match this node's private key",
+    );
   }
   return { certificatePem, keyPem, rootPem };
 }

@@ -128,7 +128,10 @@ class PathBuilder {
       return false;
     }
     if (++this.#signatures > MAX_SIGNATURES) {
-      throw new CertificateError("untrusted", `more than ${MAX_SIGNATURES} signatures would have to be checked`);
+      throw new CertificateError(
+        "untrusted",
+        `the certificate chain is refused as too complex; it would need more than ${MAX_SIGNATURES} signature checks`,
+      );
     }
     return hasSigned(issuer, last);
   }

@@ -126,7 +126,7 @@ export class DerReader {
       throw new DerError("invalid bit string");
     }
     if (contents.length > 1 && (last & ((1 << unusedBits) - 1)) !== 0) {
-      throw new DerError("a bit string with unused bits that are set");
+      throw new DerError("an invalid ASN.1 bit string, whose padding bits are not zero");
     }
     return { octets: contents.subarray(1), unusedBits };
   }
@@ -134,7 +134,7 @@ export class DerReader {
   /** Reads a bit string of whole octets, as signatures and keys are. */
   octetsOfBitString(): Buffer {
     const { octets, unusedBits } = this.bitString();
-    if (unusedBits !== 0) throw new DerError("a bit string that ends within an octet");
+    if (unusedBits !== 0) throw new DerError("an invalid ASN.1 bit string, which is not a whole number of bytes");
     return octets;
   }
 
@@ -150,7 +150,8 @@ export class DerReader {
     for (const octet of contents) {
       if (isFirst && octet === 0x80) throw new DerError("a non-minimal object identifier encoding");
       arc = arc * 128 + (octet & 0x7f);
-      if (!Number.isSafeInteger(arc)) throw new DerError("an object identifier with an arc of more than 53 bits");
+      if (!Number.isSafeInteger(arc))
+        throw new DerError("an ASN.1 object identifier with a number that is too large (more than 53 bits)");
       isFirst = octet < 0x80;
       if (!isFirst) continue;
       arcs.push(arc);

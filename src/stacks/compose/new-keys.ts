@@ -44,7 +44,7 @@ export function readNewKeys(service: Field, name: string, context: StackContext)
   if (!["", "local"].includes(service.textOf("volume_driver"))) {
     add(
       "volume_driver",
-      'has no effect, so data would stay on the node; set "driver:" for each volume under the top-level key "volumes:"',
+      'has no effect, so data would stay on the node instead of going to that driver; set "driver:" for each volume under the top-level key "volumes:"',
     );
   }
   if (!ORDINARY_RUNTIMES.includes(service.textOf("runtime"))) {
@@ -71,7 +71,7 @@ function namesOnlyHost(service: Field, name: string, { networks }: StackContext)
 function sidecarProblem(service: Field, { services }: StackContext): string | undefined {
   const owner = ownerKey(service)!;
   if (!services?.child(owner))
-    return `names no service of this file, so traffic would bypass ${owner}; add that service`;
+    return `names a service that is not in this file, so traffic would bypass ${owner} instead of using its network; add that service`;
   if (service.get(PROCESS_KEY)?.flag()) return "is only for containers";
   const own = ["networks", "ports"].find((key) => isSet(service.get(key)));
   return own && `cannot be combined with ${own}; move them to ${owner}`;
@@ -81,7 +81,7 @@ function networkModeProblem(mode: string, service: Field, name: string, context:
   if (ownerKey(service) !== undefined) return sidecarProblem(service, context);
   const [, other] = /^container:(.*)$/.exec(mode) ?? [];
   if (other !== undefined) {
-    return `has no effect in a cluster, so traffic would bypass ${other}; write "service:NAME", with the name of that container's service`;
+    return `has no effect in a cluster, so traffic would bypass ${other} instead of using that container's network; write "service:NAME", with the name of that container's service`;
   }
   if (mode !== "host" && mode !== "none")
     return 'is not host, none, bridge or service:NAME; list other networks under "networks:"';
@@ -96,6 +96,6 @@ function networkModeProblem(mode: string, service: Field, name: string, context:
   const unclaimed = { notes: context.notes, publishedPorts: new PublishedPorts() };
   const published = readPorts(service.get("ports"), { service: name, hasAddress: true, labels }, unclaimed);
   return PUBLISH_LABEL in published.labels || labels?.pairs().has(PUBLISH_LABEL)
-    ? "would open the ports on all addresses; remove ports, and set the address in the program itself"
+    ? 'would open the ports on all addresses, although the file names an address; remove "ports:", and set the listen address in the program itself'
     : undefined;
 }

@@ -84,7 +84,9 @@ export function readPorts(
       const named = getOrAdd(addresses, portKey(port), () => []);
       named.push(asked.address ?? "");
       if (named.includes("") && !named.every(isEveryAddress)) {
-        throw one.error(`port ${portKey(port)} is published both with and without an address; remove one of them`);
+        throw one.error(
+          `port ${portKey(port)} is published both with and without an address; remove one of the two entries under "ports:"`,
+        );
       }
       const key = [port.targetPort, port.publishedPort, port.protocol, port.publishMode].join();
       // A later file may name the same port again.

@@ -43,7 +43,10 @@ export function readService(name: string, written: Field, context: StackContext)
   const refused = newKeys.filter(({ refusal }) => refusal !== undefined);
   for (const { refusal } of refused) {
     if (context.meaning) notes.refuse({ message: refusal! });
-    else notes.warn(`${refusal}; a new service with this key is refused`);
+    else
+      notes.warn(
+        `${refusal}; this is only a warning for a service that already exists, but a new service with this key cannot be deployed`,
+      );
   }
   const service = written.without(refused.map(({ key }) => key));
   for (const [key, field] of service.entries()) {

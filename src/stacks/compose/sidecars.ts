@@ -31,7 +31,10 @@ export function withSidecars(services: readonly StackService[], section: Field):
     if (key === undefined) return joined;
     const owner = services.find(({ name }) => name === key);
     if (!owner) throw field.wrong("names a service that is not deployed; enable that service's profile");
-    if (ownerName(owner.spec.task) !== undefined) throw field.wrong("names a service without a network of its own");
+    if (ownerName(owner.spec.task) !== undefined)
+      throw field.wrong(
+        'names a service without a network of its own, since that service also has "network_mode: service:…"; name the service that has the network',
+      );
     if (!isDeepStrictEqual(owner.spec.mode, service.spec.mode)) {
       throw field.wrong(`needs the same mode and number of replicas as ${key}`);
     }

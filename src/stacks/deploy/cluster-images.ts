@@ -68,7 +68,7 @@ export function chooseOwnImages(stack: Stack, { live, kept, built, resolve }: Ow
     const wouldBuild = stack.meaning && service.build;
     if (running && found && running.image !== found.image && !wouldBuild)
       notes.add(
-        `service ${name} keeps its current image, although another was pushed last; to build and deploy the image, add --build`,
+        `service ${name} keeps its current image, although a different image was pushed to the cluster under that name since; to build and deploy the image, add --build`,
       );
     return running ?? found;
   };

@@ -43,7 +43,7 @@ export function correctionObstacles(
       const { key, position, former } = correction;
       if (present && !isChanged(correction, present, spec)) return [];
       if (!former) {
-        const text = `service ${name} would gain the logging options before ${position}, which tswarm 0.5.0 ignored`;
+        const text = `service ${name} would gain the logging options that are set in the files before ${position}; when it merged these files, tswarm 0.5.0 dropped those options`;
         return present
           ? `${text}; to stay without these options, write "logging: !override" there; to apply them, add ${OVERRIDES_FLAG}`
           : [];

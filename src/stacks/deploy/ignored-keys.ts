@@ -45,7 +45,7 @@ export function ignoredKeys(
         key,
         warning: refusal
           ? `${refusal}; the existing service ${name} keeps running without this key`
-          : `service ${name} keeps running without ${key}, which was ignored until now; to apply the key, which replaces the tasks, add ${APPLY_FLAG}`,
+          : `service ${name} keeps running without ${key}, because earlier deployments ignored that Compose key; to apply the key now, add ${APPLY_FLAG}, which replaces the service's tasks`,
       }));
   });
 }

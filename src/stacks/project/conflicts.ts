@@ -74,7 +74,12 @@ function outcomeOf({ followed, problem, edited, conflicts, removed }: FilesCompa
   const open = conflicts.filter((path) => !named.includes(path));
   if (followed.hasMoved && open.length > 0) {
     const advice = `to replace the node's version with yours, add --follow ${quote(use.name)}`;
-    return { ...none, warnings: [`${use.name} was restored on node ${nodeName}, and is not updated there; ${advice}`] };
+    return {
+      ...none,
+      warnings: [
+        `${use.name} was restored from a backup on node ${nodeName}, and differs from your file; this deployment keeps the restored file; ${advice}`,
+      ],
+    };
   }
   const strays = removed.filter(isCompared).map((path) => nameIn(followed, path));
   const stray = `${shortList(strays)} is no longer in the project, but still exists on node ${nodeName}; delete it on the node, or mark it as data with --keep ${quote(strays[0]!)}`;
@@ -106,7 +111,13 @@ function changeLines({ followed, changed, replaced }: ComparisonOutcome): PathLi
   const lines = replaced.map((path): PathLine => [nameIn(followed, path), `is replaced on node ${followed.nodeName}`]);
   if (edited.length === 0 || !followed.isDeployed) return lines;
   const others = edited.length > 1 ? ` with ${edited.length - 1} more` : "";
-  return [...lines, [edited[0]!, `has changed${others}, so its tasks restart; if it is data, add --keep`]];
+  return [
+    ...lines,
+    [
+      edited[0]!,
+      `has changed${others}, so the tasks that mount it restart; if the file is data that the application writes, name it with --keep`,
+    ],
+  ];
 }
 
 function withEditCount(service: StackService, count: number): StackService {

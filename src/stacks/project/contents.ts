@@ -63,7 +63,9 @@ export function planContent(root: NamedPath, layout: FolderLayout): PathContent 
   const once = copyOnceArchive(stored, layout);
   const notes = [
     place,
-    follow && !follow.files && "the project's files in it are not updated",
+    follow &&
+      !follow.files &&
+      "the files deployed earlier are kept, since this folder lacks the path or its git repository",
     fileCount(follow) > 0 && `${counted(fileCount(follow), "file")} updated at each deployment`,
     !store.hasData && fileCount(once) > 0 && `${counted(fileCount(once), "file")} copied once`,
     !store.hasData && fileCount(follow) + fileCount(once) === 0 && store.decision !== "copy-once" && "starts empty",
@@ -83,7 +85,8 @@ function comparedFiles(
   if ((checkout.entry(root.path)?.kind ?? "link") === "link" || !isCompared(root.path)) return {};
   // The compared files are recorded as deployed, so a checkout without git must not record its partial list.
   if (lacksGitFor(root, store, layout) && named.length === 0) return {};
-  if (!nodeMayRead(store)) return { note: "not compared with your files: the node does not read that folder" };
+  if (!nodeMayRead(store))
+    return { note: "not compared with your files: tswarm is not allowed to read that folder on the node" };
   const files = archives.read(root, () => ownEntries(root.path, layout, isCompared));
   // COMPAT(0.6.0): it did not compare such a path, so its files would all count as edited, and restart the tasks.
   const raw = files?.find(({ path }) => hasRawBytes(path));

@@ -54,7 +54,10 @@ export class OwnerPlanner {
     const unowned = hidden.filter(({ owner }) => !owner);
     for (const file of unowned.slice(0, MAX_NAMED)) {
       const readers = file.mode & 0o040 ? "owner and group" : "owner";
-      this.lines.push([nameOf(file), `only its ${readers} can read it, so the container's user becomes its owner`]);
+      this.lines.push([
+        nameOf(file),
+        `is readable only by its ${readers}, so the deployed copy will be owned by the container's user`,
+      ]);
     }
     if (unowned.length > MAX_NAMED)
       this.lines.push([sent.name, `the same goes for ${unowned.length - MAX_NAMED} more`]);
@@ -107,7 +110,10 @@ export class OwnerPlanner {
     const kept = this.recordedFor(key ?? "");
     if (ownNodeId && own.some((one) => isPrivate(one) && !kept.some((other) => isDeepStrictEqual(one, other)))) {
       const origin = before ? `of ${before.directory}${onNodeText(facts, before.nodeId)}` : "that it was deployed with";
-      this.lines.push([name, `keeps the owners ${origin}; to use this folder's owners, add ${OWNERS_FLAG}`]);
+      this.lines.push([
+        name,
+        `keeps the file owners (user and group IDs) ${origin}; to use the owners of the files in this folder, add ${OWNERS_FLAG}`,
+      ]);
     }
     return kept;
   }

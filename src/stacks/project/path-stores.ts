@@ -210,7 +210,7 @@ function findInPlace(
   if (state === "empty" ? !isUsed : !PRESENT.includes(state)) {
     if (isUsed && silentNodes(facts).includes(nodeId))
       obstacles.push(
-        `${name} may have data${onNodeText(facts, nodeId)}, which does not answer; try again when the node is back`,
+        `${name} may have data${onNodeText(facts, nodeId)}, but that node does not answer, so tsctl cannot check; try again when the node is back`,
       );
     return undefined;
   }

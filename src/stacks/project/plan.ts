@@ -273,11 +273,11 @@ function* pathWarnings(stack: Stack, layout: FolderLayout): Generator<string> {
     const store = storeAt(path, stores);
     const labels = Object.keys(bound?.volumeOptions?.labels ?? {}).filter((key) => key !== STACK_LABEL);
     if (labels.length > 0 && (!store || store.inPlace))
-      yield `${name} does not become a volume, so the labels of ${bound!.source} have no effect; move any backup labels to deploy.labels of service ${service.name}`;
+      yield `${name} is mounted without a Docker volume, so the labels of volume ${bound!.source} have no effect; move any backup labels to deploy.labels of service ${service.name}`;
     if (!store && !checkout.entry(path) && !archives.deployed("readOnly", { path, name }))
       yield `${name} does not exist, so service ${service.name} gets an empty folder`;
     if (store && !store.inPlace && isPerNode(service))
-      yield `service ${service.name} has a separate ${name} on each node`;
+      yield `service ${service.name} gets a separate copy of ${name} on each node; what a task writes there is not shared with the other nodes`;
   }
   for (const { path, name, inPlace, isFile, nodeId } of stores) {
     const origin = facts.origins.get(path);

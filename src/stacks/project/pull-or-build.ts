@@ -55,7 +55,7 @@ function reasonToBuild(stack: Stack, services: readonly StackService[], facts: S
   if (services.some((one) => one.isOnlyBuilt || policyOf(one) === "never")) return "its pull_policy forbids a pull";
   // Only the name as it was written tells `nginx` from `docker.io/library/nginx`.
   if (!services.every(({ spec }) => spec.annotations?.labels[IMAGE_LABEL]?.includes("/")))
-    return "a name without an owner or a registry could pull a stranger's image; to pull the image anyway, write its full name";
+    return "its name has no user or registry part, so a pull could fetch an unrelated image from Docker Hub; to pull the image anyway, write its full name, as in docker.io/library/NAME";
   const user = stack.services.find(({ build }) =>
     build?.bases.some(({ service }) => services.some(({ name }) => name === service)),
   );

@@ -102,7 +102,9 @@ export function networkLines(plan: TakeoverPlan, stack: Stack): readonly string[
   return bridgesOf(plan, stack).flatMap(({ name, subnet, gateway }) => [
     `  network ${name} ${subnetsOf(stack)[name] === subnet ? "keeps" : "loses"} ${subnet}; tasks get new addresses`,
     ...(gateway ? [`    ${gateway} is no longer the host`] : []),
-    ...(gateway && isPublished ? ["    connections from the node to a published port come from another subnet"] : []),
+    ...(gateway && isPublished
+      ? ["    when the node itself connects to a published port, the task sees a client address outside this subnet"]
+      : []),
   ]);
 }
 
@@ -130,7 +132,7 @@ export function withSharedBridges(stack: Stack, { found, networks }: NetworkFact
       } else if (others) {
         refusals.set(
           name,
-          `${what}; a cluster network of that name cannot connect to ${others}; when you are ready to take over all projects on the bridge, one after the other, run "${create}"`,
+          `${what}; tasks on a new cluster network of that name could not connect to ${others} on the bridge; when you are ready to take over all projects on the bridge, one after the other, run "${create}"`,
         );
       } else
         refusals.set(

@@ -154,7 +154,7 @@ function serviceObstacle({ name }: StackService, containers: readonly ProjectCon
     return `service ${name}: its container's image was deleted; ${recreate}`;
   if (differ(({ imageId }) => imageId)) return `service ${name}: its containers run different images; ${recreate}`;
   if (!differ((one) => JSON.stringify(anonymous(one)))) return undefined;
-  return `service ${name}: each of its containers has its own anonymous volumes; first run "docker compose scale ${name}=1"`;
+  return `service ${name}: each of its containers has its own anonymous volumes, but only one container's volumes can be taken over; first run "docker compose scale ${name}=1"`;
 }
 
 /** A checkout on another machine often lacks the server's .env. */

@@ -108,7 +108,9 @@ export async function undoTakeover(
 ): Promise<void> {
   const connection = patientConnection(given, options);
   if ((await readRecord(connection, stack))?.config.meta?.version?.index !== config.meta?.version?.index)
-    throw new ClientError("another tsctl command has continued this takeover in the meantime");
+    throw new ClientError(
+      "this command stops, because another tsctl command has continued the takeover from Docker Compose in the meantime",
+    );
   // A deployment outlives the client that has submitted it, and would create further services.
   for (const { deployment } of (await unlessOutdated(given.call(DeploymentsService.list, { stack })))?.entries ?? []) {
     const request = { id: deployment!.id, stack, cursor: "", hasSeenFailure: true, interrupts: true };

@@ -11,7 +11,7 @@ export interface Admission {
 }
 
 const MAY_BE_PRIVATE =
-  "the Traefik that serves it may be on a private network only, but the HTTPS proxy would serve the route on all of its nodes";
+  "converting the router could make a private route public; its Traefik may be reachable only on a private network, but tswarm's HTTPS proxy serves a route on every node that runs the proxy";
 
 export function admissionsOf(sources: readonly Source[], variables: KeptVariables): ReadonlyMap<Source, Admission> {
   const settings = ({ startup }: Source, pattern: RegExp) =>

@@ -66,7 +66,12 @@ export function convert(input: Input, assumptions: Assumptions): Conversion {
   const add = (source: Source | undefined, kind: Note["kind"], { name }: Part, text: string) =>
     getOrAdd(notesBySource, source, () => []).push({ kind, text: `router ${name} ${text}` });
   for (const router of config.routers.filter((one) => isInternal(one) && !served.has(one)))
-    add(router.source, "remark", router, "is skipped, since it leads to Traefik itself");
+    add(
+      router.source,
+      "remark",
+      router,
+      "is skipped, since it serves one of Traefik's internal services, such as the dashboard",
+    );
   for (const router of config.routers.filter(isDropped))
     add(
       router.source,
@@ -110,14 +115,20 @@ export function convert(input: Input, assumptions: Assumptions): Conversion {
       for (const text of policies.flatMap((one) => one.remarks)) notes.push({ kind: "remark", text });
       for (const { name, text } of closedReasons) {
         if (name === DOUBT)
-          notes.push({ kind: "closed", text: `all routes stay closed: ${text}, and may keep clients out` });
+          notes.push({
+            kind: "closed",
+            text: `all routes stay closed: ${text}, so access restrictions that are set there could be lost`,
+          });
         else note("closed", `router ${router.name} stays closed: ${text}`);
       }
       for (const text of missing) note("missing", text);
       for (const text of remarks) note("remark", `router ${router.name}: ${text}`);
     }
     if (subject.hasRoutes)
-      note("remark", "it already has route labels; remove the old labels that the new ones do not replace");
+      note(
+        "remark",
+        "the service already has tswarm route labels; when you add the converted labels, remove those of its present route labels that they do not overwrite",
+      );
     printed.push(...own);
     return { subject, labels };
   });
@@ -129,7 +140,9 @@ export function convert(input: Input, assumptions: Assumptions): Conversion {
       ? ['Traefik gets certificates by DNS challenges; to do the same, see --dns-provider of "tsctl ingress enable"']
       : []),
     ...(variables.used.size > 0
-      ? [`the result depends on the present values of ${[...variables.used].join(", ")}`]
+      ? [
+          `the conversion used the present values of the variables ${[...variables.used].join(", ")}; if those values change, convert again`,
+        ]
       : []),
   ];
   notes.push(...fileNotes(input, settled, subjects), ...frontNotes(startup));
@@ -223,7 +236,8 @@ function fileNotes(input: Input, { routes, leftOut }: Settled, subjects: readonl
       notes.push({ kind: "missing", text: `${name}: its routers for TCP or UDP have no equivalent` });
   }
   if (routes.some(({ owner }) => subjects.some(({ source, isNew }) => isNew && source === owner))) {
-    const text = "the services route-… run no task, and only carry the routers of Traefik's files";
+    const text =
+      "the new services named route-… run no containers, and exist only to hold the route labels for the routers in Traefik's configuration files";
     notes.push({ kind: "remark", text: input.isCompose ? `${text}; keep these services in one stack only` : text });
   }
   return notes;
@@ -254,7 +268,13 @@ function labelNotes({ pairs }: Source, isRouted: boolean): readonly Note[] {
     !has(/^(?:http\.(?:routers|middlewares)|tcp|udp)\./i) &&
     !has(VERSION_1);
   return hasDefaultRule
-    ? [...notes, { kind: "missing", text: "it has no router, so its host name is not known" }]
+    ? [
+        ...notes,
+        {
+          kind: "missing",
+          text: "its labels define no Traefik router, so the host name for a route is not known; add the route labels by hand",
+        },
+      ]
     : notes;
 }
 

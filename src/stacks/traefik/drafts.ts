@@ -135,14 +135,22 @@ function draftsAt(context: Context, router: Part, listener: Listener): readonly 
       if (doubt) closedReasons.push({ name: DOUBT, text: doubt, restricts: true, lacksFile: true });
       const site = { host: variables.filled(host), path: variables.sample("path", path).replace(/(?<=.)\/$/, "") };
       if (clients && addSettings(keys, new Map([["allow", clients.join(",")]])).length > 0) {
-        closedReasons.push(closedReason("its rule and a middleware both list addresses"));
+        closedReasons.push(
+          closedReason(
+            "both its rule and a middleware restrict the client IP addresses, and the two lists cannot be combined automatically",
+          ),
+        );
       }
       const redirect = redirects[at];
       const stripped = redirect?.size ? [] : members.flatMap((one) => one.strippedPrefixes ?? []);
       const prefixes = stripped.map((prefix) => variables.sample("path", prefix).replace(/\/$/, ""));
       if (prefixes.includes(site.path)) keys.set("strip-prefix", "true");
       else if (prefixes.some((prefix) => site.path.startsWith(prefix) || covers(site, { ...site, path: prefix }))) {
-        closedReasons.push(closedReason("it strips a prefix that is not its path"));
+        closedReasons.push(
+          closedReason(
+            "its stripPrefix middleware removes a prefix other than the router's path, which a tswarm route cannot do",
+          ),
+        );
       }
       if (!redirect || isRedirectLost) {
         closedReasons.push(closedReason("its redirect does more than replace the host and the path prefix"));
@@ -161,7 +169,9 @@ function draftsAt(context: Context, router: Part, listener: Listener): readonly 
       if (isDenied) keys.set("deny", "true");
       else if (!["port", "upstream", "redirect"].some((key) => keys.has(key))) {
         keys.set("port", "80");
-        closedReasons.push(closedReason("no port was found for it, and 80 is a guess"));
+        closedReasons.push(
+          closedReason("the port of its service was not found, so port 80 is only a guess; check the port"),
+        );
       }
       return {
         router,
@@ -245,7 +255,7 @@ function clientCertificateFaults(config: TraefikConfig, { source }: Part, names:
     if (parts.length === 0 && !name.startsWith("default"))
       return { text: `its TLS options ${name} were not found, and may ask for client certificates`, lacksFile: true };
     if (parts.some(({ options }) => options.has(TEMPLATE_OPTION)))
-      return { text: `its TLS options ${name} have a Go template` };
+      return { text: `its TLS options ${name} contain a Go template, which tsctl cannot evaluate` };
     const asks = parts.some(({ options }) => [...options.keys()].some((key) => key.startsWith("clientauth")));
     return asks ? { text: `its TLS options ${name} ask for client certificates, which the HTTPS proxy cannot do` } : [];
   });

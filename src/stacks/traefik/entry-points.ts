@@ -100,7 +100,7 @@ export class EntryPoints {
           : this.#instances.flatMap((instance) => chosen(instance, names).map((one) => this.#at(one, isTls)));
       const good = all.filter(({ fault }) => !fault);
       if (good.length > 0) return good;
-      const fault = `its entry point ${names} is not one of Traefik's`;
+      const fault = `its entry point ${names} is not defined in Traefik's configuration`;
       // That for HTTPS usually follows that for HTTP, and its fault says more.
       return [all.at(-1) ?? { id: "", isPlain: false, addresses: undefined, fault, options: new Map() }];
     });
@@ -136,7 +136,7 @@ export class EntryPoints {
     else if (fitting.length === 0)
       fault = `its entry point ${name} may not be public, since it is not published for ${scheme} on port ${port}; ${NAME_IT}`;
     else if (!addresses && this.#rivals.length > 0)
-      fault = `the internet may reach only one of the entry points ${this.#rivals.join(", ")}; name the public ones with --public-entry-point`;
+      fault = `it is not known which of the entry points ${this.#rivals.join(", ")} are open to the internet; name the public ones with --public-entry-point`;
     else if (!addresses && (this.#public.length > 0 || PRIVATE_NAME.test(name)))
       fault = `its entry point ${name} may not be public; ${NAME_IT}`;
     return {

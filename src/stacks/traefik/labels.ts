@@ -96,7 +96,10 @@ function ownKeys(route: Draft, main: Draft | undefined): ReadonlyMap<string, str
   for (const key of given.keys()) {
     if (keys.has(key) || (key === "protocol" && !keys.has("port"))) continue;
     // A header cannot be left to the application again: an empty value would remove it.
-    if (key.startsWith(HEADER_PREFIX)) route.remarks.push("it also gets the response headers of the main route");
+    if (key.startsWith(HEADER_PREFIX))
+      route.remarks.push(
+        "unlike in Traefik, its route also sends the response headers that are set for the service's main route",
+      );
     else if (isSettingKey(key) || key in DEFAULTS) own.set(key, DEFAULTS[key] ?? NONE);
   }
   return policies.length > 0 ? own.set("policy", policies.join(",")) : own;

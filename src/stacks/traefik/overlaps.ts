@@ -33,7 +33,7 @@ export function settleOverlaps(
   for (const draft of drafts) {
     const isNeedless = draft.keys.has("deny") || (draft.redirectsToHttps && draft.policies.every(isHarmless));
     if (draft.host === "" && !isNeedless)
-      resolver.leftOut.push([draft, "its rule cannot be read, or has no host name that a route can have"]);
+      resolver.leftOut.push([draft, "its rule cannot be read, or has no host name that is valid for a tswarm route"]);
     else if (!draft.owner && !isNeedless) resolver.leftOut.push([draft, "its service was not found", true]);
   }
   // A host falls back on its wildcard.
@@ -97,7 +97,7 @@ class OverlapResolver {
       if (chosen && !chosen.keys.has("deny")) {
         const route = { ...chosen, ...site, keys: keys(chosen) };
         const isMoved = chosen.path !== site.path || (chosen.keys.has("redirect") && chosen.host !== host);
-        const text = `it matches ${host}${site.path} too, where a route cannot rewrite the path in the same way`;
+        const text = `the router also matches ${host}${site.path}, and a tswarm route cannot rewrite the path of those requests as Traefik does`;
         routes.set(region, isMoved && movesPrefix(chosen) ? this.#closed(route, text) : route);
       } else if (parent ? !parent.keys.has("deny") : wildcard.length > 0) {
         const base = parent ?? named;
@@ -119,7 +119,10 @@ class OverlapResolver {
       // The proxy redirects to HTTPS by itself.
       if (draft.listener.fault) this.leftOut.push([draft, draft.listener.fault]);
       else if (!choice && !draft.redirectsToHttps && !draft.keys.has("deny"))
-        this.leftOut.push([draft, `it serves plain HTTP, but ${host} has HTTPS`]);
+        this.leftOut.push([
+          draft,
+          `the router serves plain HTTP, but ${host} also has an HTTPS route, so tswarm redirects its HTTP requests to HTTPS`,
+        ]);
     }
     if (!choice) return undefined;
     const { route, winners, losers, guards } = choice;
@@ -129,11 +132,12 @@ class OverlapResolver {
       const isSameSite = loser.path === route.path && loser.isExact === route.isExact;
       const why = isSameSite
         ? `the router ${route.router.name} has the same host and path`
-        : `a route cannot tell its requests for ${host}${region.path} from those of the router ${route.router.name}`;
+        : `both this router and the router ${route.router.name} match ${host}${region.path}, and tswarm's routes cannot tell their requests apart`;
       this.leftOut.push([loser, loser.listener.fault ?? why]);
     }
     const texts = guards.map(
-      ({ router }) => `it may get the requests of the router ${router.name}, which has other access rules`,
+      ({ router }) =>
+        `its route may get the requests of the router ${router.name}, and would bypass that router's different access rules`,
     );
     return texts.reduce((one, text) => this.#closed(one, text), route);
   }

@@ -86,7 +86,9 @@ export class Policies {
     const service = host && serviceAt(host);
     if (service) settings.set("forward-auth", scheme + service + rest);
     else if (host)
-      remarks.push(`asks ${host}; write the full name of that service, such as STACK_${host}, and give it a route`);
+      remarks.push(
+        `sends its forwardAuth requests to ${host}, which was not found as a service; write the full name of that service, such as STACK_${host}, and give it a route`,
+      );
     for (const [key, value] of settings) {
       if (!settingProblem(key, variables.sample(key, value))) continue;
       // The value may have a password in it.
@@ -96,7 +98,9 @@ export class Policies {
     if (!users || !secret) return [];
     const lines = `printf '%s\\n' ${users.lines.map((line) => variables.forShell(line)).join(" ")}`;
     if (users.file === undefined) return [`${lines} | tsctl secret create ${secret} -`];
-    remarks.push(`has its users in ${users.file} of Traefik's container; copy that file for the secret ${secret}`);
+    remarks.push(
+      `reads its users from the file ${users.file} in Traefik's container; copy that file out of the container, because the secret ${secret} is created from it`,
+    );
     const file = variables.forShell(users.file);
     return [
       users.lines.length > 0

@@ -147,7 +147,7 @@ const answers: readonly (readonly [string, (authority: Authority, csr: string) =
   [
     "for another key",
     (authority) => authority.certificate(NODE, NodeRole.WORKER).certificatePem,
-    /does not match the requested key/,
+    /does not match this node's private key/,
   ],
   ["of another root", (_, csr) => signed(new Authority(), csr), /does not chain to a trusted root/],
 ];

@@ -117,7 +117,7 @@ test("a deployment fails when a drain stops the migration that it waits for", as
   await run("node update --availability drain host1");
   t.regex(
     (await client.outcome).stderr,
-    /service shop_migrate has lost its node, and is not restarted; to start it, deploy again/,
+    /service shop_migrate was stopped because its node is no longer available; its restart condition is none, so the service is not restarted; to start it, deploy again/,
   );
 });
 

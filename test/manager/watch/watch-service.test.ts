@@ -346,7 +346,7 @@ test("what is compacted is refused with a clear text", async (t) => {
   t.true(store.oldestVersion > 0);
   const error = await watch({ entries: [{ kind: "secret", action: 1 }], resumeFrom: { index: 1 } }).failed();
   t.is(error.code, status.OUT_OF_RANGE);
-  t.regex(error.details, /compacted: history starts at version \d+; list the objects again/);
+  t.regex(error.details, /no longer stored; the history starts at version \d+; list the objects again/);
   const resumed = watch({
     entries: [{ kind: "secret", action: 1 }],
     resumeFrom: { index: store.oldestVersion },

@@ -94,6 +94,9 @@ test("a port keeps its address when its number is rolled back, but not on the ho
 test("a change by hand that takes an access rule from a route gets a warning from an older leader too", (t) => {
   const warnings = (before: ServiceSpec, after: ServiceSpec) =>
     warningsIn(CheckChangesResponse.fromPartial({}), [{ current: Service.fromPartial({ spec: before }), spec: after }]);
-  t.regex(warnings(spec(ADMIN), spec("")).join(), /: route a\.test\/admin loses an access rule or a policy$/);
+  t.regex(
+    warnings(spec(ADMIN), spec("")).join(),
+    /: this change removes an access rule or a policy from route a\.test\/admin, so more clients may get access$/,
+  );
   t.deepEqual(warnings(spec(""), spec(ADMIN)), []);
 });

@@ -44,7 +44,7 @@ const REFUSED = [
     path: RaftTransportService.messages.path,
     parts: [batch("1", heartbeat("3", "2"))],
     code: status.INVALID_ARGUMENT,
-    details: "a batch from member 1 contains a message from member 3",
+    details: "the Raft messages from member 1 were refused, because one of them names member 3 as its sender",
   },
   {
     title: "a batch of nobody",

@@ -240,7 +240,7 @@ test("a certificate for another key is not stored", async (t) => {
     rootCa: root.certificatePem,
   });
   t.false(await renewal);
-  t.regex(bed.failures[0]!.message, /does not match the requested key/);
+  t.regex(bed.failures[0]!.message, /does not match this node's private key/);
 });
 
 test("listeners are not notified of a certificate that could not be stored", async (t) => {

@@ -44,7 +44,7 @@ for (const [keys, networks, ports, warning] of MODES) {
 }
 
 const REFUSED: readonly (readonly [keys: string, reason: RegExp])[] = [
-  ["network_mode: 'service:vpn'", /network_mode: "service:vpn" names no service of this file, .*bypass vpn/],
+  ["network_mode: 'service:vpn'", /network_mode: "service:vpn" names a service that is not in this file, .*bypass vpn/],
   ["network_mode: 'container:vpn'", /bypass vpn/],
   ["network_mode: lan", /list other networks under "networks:"/],
   ["network_mode: host, networks: [back]", /cannot be combined with networks/],

@@ -19,6 +19,9 @@ const stepsTo = (key: string) => [
 
 test("a rollback promises unchanged volumes only if no file of the project goes back", (t) => {
   t.regex(dataLines({ steps: stepsTo("2") }).join(), /^Volumes and their data stay as they are/);
-  t.regex(dataLines({ steps: stepsTo("1") }).join(), /^The project's files in volumes go back, unless/);
+  t.regex(
+    dataLines({ steps: stepsTo("1") }).join(),
+    /^Project files that were copied into volumes are rolled back, unless/,
+  );
   t.deepEqual(rollbackWarnings(stepsTo("1")), []);
 });

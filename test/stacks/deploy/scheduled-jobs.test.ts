@@ -30,5 +30,7 @@ test("the pause is removed with the schedule", (t) => {
 
 test("no service can wait for a scheduled job to complete", (t) => {
   const web = "  web: { image: app, depends_on: { job: { condition: service_completed_successfully } } }";
-  t.throws(() => plan(stack(DAILY, web), EMPTY), { message: /^web waits for job to complete, .* has a schedule/ });
+  t.throws(() => plan(stack(DAILY, web), EMPTY), {
+    message: /^web waits for job to complete, but job runs only on its schedule/,
+  });
 });

@@ -116,7 +116,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "another port may be the one for the internet": {
     web: [A, "a.entrypoints=websecure"],
     flags: TWO_PORTS,
-    ...closed(/only one of/),
+    ...closed(/not known which of the entry points/),
   },
   "that port is named": {
     web: [A, "a.entrypoints=outer"],
@@ -137,7 +137,10 @@ const CASES: Readonly<Record<string, Case>> = {
   },
   "port 443 without TLS": { web: [A], flags: ["websecure.address=:443"], ...closed(/has the option tls/) },
   "a port for metrics changes nothing": { web: [A], flags: [...USUAL, "metrics.address=:8082"], gives: MAIN },
-  "an entry point that Traefik lacks": { web: [A, "a.entrypoints=https"], ...closed(/not one of Traefik's/) },
+  "an entry point that Traefik lacks": {
+    web: [A, "a.entrypoints=https"],
+    ...closed(/not defined in Traefik's configuration/),
+  },
   "a constraint fails": {
     web: [A],
     flags: [...USUAL, "providers.swarm.constraints=Label(`zone`, `inner`)"],

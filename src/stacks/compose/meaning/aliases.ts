@@ -37,7 +37,7 @@ export function withAliases(services: readonly StackService[], section: Field, c
       if (rival && alias !== service) {
         notes.refuse(
           field.error(
-            `${alias} also names ${rival.name}; in a cluster, a name applies to the whole network; choose another alias`,
+            `the link alias ${alias} is already a name of service ${rival.name}; in a cluster, an alias applies to the whole network, so the two would clash; choose another alias`,
           ),
         );
         continue;

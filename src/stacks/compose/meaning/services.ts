@@ -45,7 +45,7 @@ export function keysToRead(service: Field, name: string, { notes, networks }: St
     const operator = service.get(key)?.isList ? undefined : splitAsCompose(service.textOf(key))?.operator;
     if (operator)
       notes.warn(
-        `service ${name}: as with Compose, the ${key} ends before ${operator}, because no shell runs it; to run all of it, use sh -c '…'`,
+        `service ${name}: as with Compose, the ${key} ends before ${operator}, because it is not run by a shell; to run the whole line, use sh -c '…'`,
       );
   }
   const dependencies = service.get("depends_on");

@@ -216,7 +216,7 @@ export class StackRunner {
     await withRevisions(store, stack, (tx) => saveDeployment(tx, deployment, plan)).catch((error: unknown) => {
       if (!(error instanceof StatusError)) throw error;
       // The services have changed in any case, so the deployment is saved without its release.
-      const warning = `release ${release} of ${stack} stays unfinished in the history: ${error.message}`;
+      const warning = `the result of release ${release} of ${stack} could not be recorded: ${error.message}; the services are not affected, but the history shows the release as unfinished`;
       this.#sessionOf(id).report(changes.length, { warning });
       return store.update((tx) => saveDeployment(tx, { ...deployment, release: 0 }, plan));
     });
