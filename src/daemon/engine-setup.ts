@@ -156,7 +156,7 @@ function describeChange(previous: string | undefined, own: string, isRemoval: bo
   const runtime = `the runtime ${OCI_RUNTIME}`;
   if (previous === undefined || previous === own) return `${isRemoval ? "removed" : "added"} ${runtime}`;
   const change = isRemoval ? `removed ${runtime} (${previous})` : `replaced ${runtime} (${previous}) with ${own}`;
-  return `${change}; the old runtime belonged to a tswarmd with another state directory, which can no longer start containers`;
+  return `${change}; the old runtime belonged to a tswarmd with another state directory; that tswarmd can no longer start containers`;
 }
 
 /**

@@ -47,7 +47,8 @@ test("a standby is forwarded to only by its name, and exec names the task that i
   peer.tasks = () => [running(1, "started; standby", web), running(2, "started; standby", web)];
   t.like(await tsctl(peer, "port-forward", "web", "80"), {
     status: 1,
-    stderr: "tsctl: no task of web gets traffic; specify one, such as web.1\n",
+    stderr:
+      "tsctl: no task of web gets traffic from the load balancer at present; to forward to a task anyway, name the task, such as web.1\n",
   });
   peer.tasks = () => [running(1, "started; standby", web), running(2, "started; primary", web)];
   t.regex((await tsctl(peer, "exec", "web", "ls")).stderr, /^Using web\.2, one of 2 running tasks of web\n/);

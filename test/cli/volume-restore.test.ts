@@ -93,7 +93,10 @@ test("a failure ends with status 1, and a dump with how it is loaded", async (t)
   t.deepEqual([status, stdout], [1, ""]);
   t.regex(stderr, /\ntsctl: volume rows was not restored: no space\n$/);
   script(t, { phase: Phase.DONE, snapshot: { ...RESTORE.snapshot!, consistency: Consistency.CONSISTENCY_DUMP } });
-  t.regex((await restore(t, "db --as rows -f")).stderr, /holds the file "dump": load that only into an empty database/);
+  t.regex(
+    (await restore(t, "db --as rows -f")).stderr,
+    /holds the file "dump"; load that file only into an empty database/,
+  );
 });
 
 test("Ctrl-C ends the waiting, and says that the restore goes on", async (t) => {

@@ -75,7 +75,11 @@ test("an unresponsive node is reported, and the volumes of the others are listed
 test("create acts on the node of the manager that answers, and says so", async (t) => {
   const { peer } = t.context;
   const outcome = await tsctl(peer, "volume", "create", "-o", "type=nfs", "-l", "a=b", "new");
-  t.deepEqual(outcome, { status: 0, stdout: "new\n", stderr: "on node host1; use --node to choose another node\n" });
+  t.deepEqual(outcome, {
+    status: 0,
+    stdout: "new\n",
+    stderr: "the volume is on node host1; use --node to choose another node\n",
+  });
   t.like(peer.requests("create")[0], { nodeId: HOST1.id, name: "new", options: { type: "nfs" }, labels: { a: "b" } });
   t.regex(await output(t, "volume", "create", "--node", "host2"), /^[0-9a-f]{64}\n$/);
   t.is(peer.requests("create")[1]?.nodeId, HOST2.id);

@@ -191,6 +191,9 @@ test.serial("its volume moves while a second replica waits", async (t) => {
   const starts = database.witness.starts.length;
   await tsctl(t, "service scale --detach shop_db=2");
   await untilWaits("shop_db");
-  t.regex(await tsctl(t, "volume move shop_data --to host1"), /waiting for one task of shop_db.*is now on node host1/s);
+  t.regex(
+    await tsctl(t, "volume move shop_data --to host1"),
+    /waiting until just one of shop_db.*is now on node host1/s,
+  );
   await expectIntact(t, starts + 1);
 });

@@ -106,7 +106,8 @@ test.serial("a second server is an error and is notified, and edits and commands
     t.regex(await fails("tsctl run db touch /data/new"), /a database takes one writer/);
 
     write("users", "ann\n");
-    const note = /web still has the deployed \.\/users, and your copy differs\s+To apply your files: {2}tsctl up\s/;
+    const note =
+      /web still has the deployed \.\/users, without the changes in your local copy\s+To apply your files: {2}tsctl up\s/;
     t.regex(await works("tsctl restart web"), note);
     t.regex(await works("script -qec 'tsctl exec web true' /dev/null"), note);
     t.is(await works("tsctl exec web cat /users"), "ann\nbob\n");

@@ -75,7 +75,10 @@ test("what is more than a change of images is refused, with what to do", async (
   );
   t.regex(await pipeline("--images-only --follow data", 2), /--follow: cannot be combined with --images-only/);
   t.regex(await pipeline("--images-only --remove-orphans", 2), /--remove-orphans: cannot be combined/);
-  t.regex(await pipeline("--images-only -p other", 1), /the stack other is not deployed, or this certificate does not/);
+  t.regex(
+    await pipeline("--images-only -p other", 1),
+    /the stack other is not deployed, or your client certificate has no/,
+  );
   write({ "compose.yaml": composeFile("$TAG") });
   t.regex(await pipeline("--images-only", 2), /needs the variable TAG, but neither the environment nor/);
   write({ ...PRIVATE, "compose.yaml": composeFile("2").replace("PASSWORD=", "OTHER=") });

@@ -239,13 +239,10 @@ test("names, profiles and restart: true choose the services", async (t) => {
   t.is((await compose("ps --services --filter status=exited")).stdout, "db.main\n");
   t.regex((await compose("stop")).stderr, /not stopped.*: tool\n$/);
   t.deepEqual(await changed("--profile debug stop"), ["tool"]);
-  t.regex(
-    (await compose("start")).stderr,
-    /no enabled profile or file has them: tool; to start such a service, name it/,
-  );
+  t.regex((await compose("start")).stderr, /they are not in the Compose files: tool; to start such a service, name it/);
   await compose("stop");
   t.regex((await compose("stop wbe", 2)).stderr, /has no service wbe; its services are db.main, web/);
-  t.regex((await run("-p shop start --verify 0s worker")).stderr, /depends_on has no effect/);
+  t.regex((await run("-p shop start --verify 0s worker")).stderr, /not handled in the order of depends_on/);
   t.regex(
     (await compose("ps")).stdout,
     /^NAME +IMAGE +SERVICE +NODE +STATUS +PORTS +HEALTH\nshop_worker.1 +worker:1 +worker +host1 +Running[^\n]*\n$/,

@@ -112,7 +112,7 @@ test("a file that differs from the cluster is refused, and the shell wins", asyn
   shop.write({ ".env": "LINK=x-${PASSWORD}" });
   const output = await shop.up("", 0, { PASSWORD: "value-shell", TOKEN: "value-shell", TAG: "1" });
   t.regex(output, /^the shell overrides the stored value of PASSWORD, TOKEN\n/m);
-  t.regex(output, /\.env sets LINK, which the project shop does not store\n/);
+  t.regex(output, /\.env sets LINK, which the cluster does not store for the project shop\n/);
   t.deepEqual(shop.container("shop_web").env, ["URL=db://value-shell"]);
   t.deepEqual(await shop.namesWith("isPending"), ["PASSWORD", "TOKEN"]);
   await shop.up();
@@ -141,7 +141,7 @@ test("a clone without .env does not drop the variables that nobody has stored", 
   await shop.change({ A: "1", C: "3" });
   shop.remove(".env");
   const refusal =
-    /service shop_worker would lose B, which the cluster does not store; to keep the values, run "tsctl env import"/;
+    /service shop_worker would lose B from its environment; the values are neither set here nor stored with "tsctl env"; to keep the values, run "tsctl env import"/;
   t.regex(await shop.up("", 1), refusal);
   shop.write({ ".env": "B=2" });
   t.regex(await shop.up(), /nothing to change/);
@@ -200,7 +200,10 @@ test("a stored variable does not choose the files", async (t) => {
     "b.yaml": part("b"),
   });
   await shop.change({ PART: "b", OTHER: "1" });
-  t.regex(await shop.up("", 1), /cannot choose the files of include or extends; set PART in \.env or in the shell/);
+  t.regex(
+    await shop.up("", 1),
+    /include or extends cannot use a variable that is stored in the cluster; set PART in \.env or in the shell/,
+  );
   await shop.up("", 0, { PART: "b" });
   t.regex(shop.container("shop_web").image, /^b/);
 });
@@ -220,10 +223,13 @@ secrets: { key: { file: key.txt }, empty: { file: empty.txt }, unused: { file: u
   shop.remove("key.txt");
   shop.remove("empty.txt");
   const output = await shop.up("--remove-orphans");
-  t.regex(output, /^secret key keeps its deployed content, because key\.txt is absent\n.*nothing to change/ms);
+  t.regex(
+    output,
+    /^secret key keeps the content that is already in the cluster, because its file key\.txt does not exist here\n.*nothing to change/ms,
+  );
   t.notRegex(output, /unused/);
   shop.write({ "compose.yaml": file("web:2") });
-  t.regex(await shop.up("--dry-run"), /secret key keeps its deployed content/);
+  t.regex(await shop.up("--dry-run"), /secret key keeps the content that is already in the cluster/);
   await shop.up();
   t.deepEqual([shop.container("shop_web").image, shop.secretOf("shop_web")], ["web:2", "new"]);
   t.regex(await shop.up("-p staging", 2), /cannot read key\.txt/);

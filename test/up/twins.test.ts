@@ -17,7 +17,7 @@ const withCluster = sharedCluster("tw", { hosts: HOSTS, clients: ["client"], eng
 
 /** Compose, and `tsctl start`, end before the programs listen. */
 const SETTLING = { limitMs: 90_000, intervalMs: 250 };
-const EDITED_FILE_NOTE = /web still has the deployed \.\/users, and your copy differs/;
+const EDITED_FILE_NOTE = /web still has the deployed \.\/users, without the changes in your local copy/;
 
 interface Play {
   readonly t: ExecutionContext;

@@ -35,7 +35,9 @@ export async function missingExternalVolumes(connection: Connection, stack: Stac
     if (!refusalOf(error, "docker-leader")) throw error;
   });
   if (!listing)
-    return [`external volumes are not checked while the leader of the managers runs Docker: ${external.join(", ")}`];
+    return [
+      `tsctl cannot check that these external volumes exist: ${external.join(", ")}; the leader of the managers still runs Docker; a volume that does not exist is created empty`,
+    ];
   const { volumes, problems } = listing;
   const known = new Set([...volumes, ...pins.filter(({ hasData }) => hasData)].map(({ name }) => name));
   const where = problems.length === 0 ? "no node has" : "no reachable node has";
@@ -109,6 +111,6 @@ function anonymousUse(name: string, services: readonly Service[]): string {
   const mounts = services.flatMap((service) => mountsOf(service.spec).map((mount) => ({ service, ...mount })));
   const used = ANONYMOUS_NAME.test(name) && mounts.find(({ source }) => source === name);
   return used
-    ? `: ${serviceName(used.service)} has its ${used.target} there, and a new container of docker compose would not get these files`
+    ? `: ${serviceName(used.service)} stores its ${used.target} in this anonymous volume, which a new container of docker compose would not mount`
     : "";
 }

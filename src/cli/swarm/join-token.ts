@@ -52,7 +52,10 @@ async function managerAddress(connection: Connection): Promise<string> {
   const [nodes, local] = await Promise.all([listNodes(connection), readManagerStatus(connection)]);
   const managers = nodes.filter(({ managerStatus }) => managerStatus?.addr);
   const chosen = managers.find(({ id }) => id === local?.nodeId) ?? managers.find((node) => node.managerStatus?.leader);
-  if (!chosen) throw new CommandError("no manager in the cluster has an advertised address");
+  if (!chosen)
+    throw new CommandError(
+      "no manager in the cluster has an advertised address, so tsctl cannot show the command for joining",
+    );
   return chosen.managerStatus!.addr;
 }
 

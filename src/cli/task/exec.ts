@@ -20,7 +20,10 @@ const execInTask: Action = async (given) => {
   const invocation = asCompose(given);
   const flags = new FlagReader(invocation.flags);
   if (flags.has("--image"))
-    flags.refuse(["--detach"], "the container of --image ends when tsctl exits; leave out --detach or --image");
+    flags.refuse(
+      ["--detach"],
+      "the container that --image starts cannot run in the background, because it ends when tsctl exits; leave out --detach or --image",
+    );
   if (flags.has("--image")) return (await import("./toolbox.js")).runToolbox(invocation);
   if (flags.isSet("--with-registry-auth")) throw new UsageError("--with-registry-auth needs --image");
   const command = readCommand(invocation, "tsctl exec TASK COMMAND [ARG…]");

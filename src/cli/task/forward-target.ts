@@ -66,6 +66,8 @@ export class ForwardTarget {
     if (named) throw new NoTaskError(`task ${taskName(named)} is not running`);
     const other = bestTask(running, nodes);
     if (!other) throw new NoTaskError(`service ${service} has no running task`);
-    throw new NoTaskError(`no task of ${service} gets traffic; specify one, such as ${taskName(other)}`);
+    throw new NoTaskError(
+      `no task of ${service} gets traffic from the load balancer at present; to forward to a task anyway, name the task, such as ${taskName(other)}`,
+    );
   }
 }

@@ -78,7 +78,10 @@ class Forwarder {
   async serve(socket: Socket, local: number, remote: number): Promise<void> {
     socket.on("error", () => {});
     if (this.#sockets.size >= MAX_CONNECTIONS) {
-      this.#warn(local, `a connection was refused, because ${MAX_CONNECTIONS} are open`);
+      this.#warn(
+        local,
+        `a connection was refused, because port-forward has reached its limit of ${MAX_CONNECTIONS} open connections`,
+      );
       return resetSocket(socket);
     }
     this.#sockets.add(socket);

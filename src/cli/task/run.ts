@@ -129,7 +129,9 @@ async function* holdInProject(
   } catch (error) {
     if (!hasStatus(error, Status.UNIMPLEMENTED) || request.serviceId === "" || request.sharesVolumes) throw error;
     const notes = request.spec
-      ? ["a manager runs an older tswarm, so the task has the deployed image and settings"]
+      ? [
+          "a manager runs an older tswarm, so the task has the deployed image and settings, not those of your Compose file",
+        ]
       : [];
     yield OneOffProgress.fromPartial({ notes });
     yield* connection.stream(OneOffTasksService.hold, request, done);

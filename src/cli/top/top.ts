@@ -38,7 +38,9 @@ const top: Action = async (invocation) => {
   const graphs = { hostSteps: steps, serviceSteps: steps, taskSteps: showsTasks || isJson ? steps : 0 };
   const usage = await askForUsage(connection, snapshot, target, graphs, settings.waitTimeoutMs);
   if ((target?.kind === "task" ? usage.tasks : usage.nodes).length === 0) {
-    throw new CommandError(gapLines(usage).join("; ") || `task ${argument} has no samples from the last hour`);
+    throw new CommandError(
+      gapLines(usage).join("; ") || `task ${argument} has no samples of its CPU and memory use from the last hour`,
+    );
   }
 
   const sorted = <Row extends UsageRow>(rows: readonly Row[]) =>

@@ -50,7 +50,7 @@ export function showAbsentSecrets({ terminal }: Invocation, { absentSecrets = []
   const width = terminal.isScreen ? terminal.columns() : Infinity;
   for (const { key, name, path } of absentSecrets) {
     if (!secrets.some((spec) => nameOf({ spec }) === name)) continue;
-    const line = `secret ${key} keeps its deployed content, because ${path} is absent`;
+    const line = `secret ${key} keeps the content that is already in the cluster, because its file ${path} does not exist here`;
     terminal.writeError(`${wrap(visible(line), width).join("\n")}\n`);
   }
 }

@@ -24,7 +24,9 @@ export async function withAttachableNetworks(
   const names = shortList(changed);
   if (await canMakeAttachable(connection)) {
     if (!flags.quiet)
-      terminal.writeError(`${visible(`${holder} mounts Docker's socket, so containers may now join ${names}`)}\n`);
+      terminal.writeError(
+        `${visible(`${holder} mounts Docker's socket, so tsctl makes ${names} attachable for the containers that ${holder} starts`)}\n`,
+      );
     return stack;
   }
   printWarnings(terminal, [

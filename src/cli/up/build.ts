@@ -57,7 +57,7 @@ const build: Action = async (given) => {
         (error: unknown) => {
           if (!(error instanceof DockerError)) throw error;
           throw new CommandError(
-            `the push of ${image} to its registry failed; ${error.message}; the cluster has the image`,
+            `the push of ${image} to its registry failed; ${error.message}; the image was stored in the cluster, so only the registry's copy is missing`,
           );
         },
       );

@@ -88,7 +88,7 @@ const BY_COMMAND: Readonly<Record<string, Answers>> = {
     ...each("--no-consistency --no-interpolate --no-normalize", AS_WRITTEN),
     ...each(
       "--no-path-resolution --no-env-resolution",
-      "paths and env_file stay as they are written; leave this flag out",
+      "config never resolves paths or env_file, and prints them as they are written; leave this flag out",
     ),
     ...each(
       "--resolve-image-digests --lock-image-digests",
@@ -100,7 +100,7 @@ const BY_COMMAND: Readonly<Record<string, Answers>> = {
   cp: {
     ...each("--index --all", "name each replica, as in web.2:/etc/hosts"),
     ...each("-a --archive", 'to keep owners, use tar: "tsctl exec web tar c -C /data . | tar x"'),
-    ...each("-L --follow-link", "a link that you name is always followed; leave this flag out"),
+    ...each("-L --follow-link", "cp always follows a symbolic link that you give as the source; leave this flag out"),
   },
   kill: each(
     "--remove-orphans",

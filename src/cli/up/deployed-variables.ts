@@ -41,7 +41,7 @@ export async function lostWithDotenv(
     const had = environmentNames(deployed.find((one) => nameOf(one) === nameOf(service))?.spec);
     const lost = had.filter((name) => !wanted.includes(name) && isLost(name));
     if (lost.length === 0) return [];
-    return `service ${nameOf(service)} would lose ${shortList(lost)}, which the cluster does not store; to keep the values, run "tsctl env import" in a checkout that has .env; to deploy without them, add --accept-defaults`;
+    return `service ${nameOf(service)} would lose ${shortList(lost)} from its environment; the values are neither set here nor stored with "tsctl env"; to keep the values, run "tsctl env import" in a checkout that has .env; to deploy without them, add --accept-defaults`;
   });
 }
 
@@ -62,7 +62,7 @@ export async function noteDeployment(
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     printWarnings(terminal, [
-      `"tsctl env ls" may still show the variables as waiting for up; the cluster could not record their deployment: ${error.message}`,
+      `the variables were deployed, but the cluster could not record that: ${error.message}; the only effect is that "tsctl env ls" may still show them as waiting for "tsctl up"`,
     ]);
   }
 }

@@ -15,7 +15,9 @@ export async function dryRun(
   const status = await showDifferences(invocation, connection, stack, showMore);
   const unbuilt = stack.services.flatMap(({ name, build }) => (build ? name : []));
   if (unbuilt.length > 0)
-    invocation.terminal.writeError(`would build ${visible(unbuilt.join(", "))}, and deploy each image that differs\n`);
+    invocation.terminal.writeError(
+      `would build ${visible(unbuilt.join(", "))}, and then update each service whose image has changed\n`,
+    );
   checkStrict("nothing was changed");
   return status;
 }

@@ -54,7 +54,9 @@ export async function tellOfEditedFiles(invocation: Invocation, stack: string, r
     if (edited.size === 0) return;
     printWarnings(
       terminal,
-      [...edited].map(([name, paths]) => `${name} still has the deployed ${shortList(paths)}, and your copy differs`),
+      [...edited].map(
+        ([name, paths]) => `${name} still has the deployed ${shortList(paths)}, without the changes in your local copy`,
+      ),
     );
     const command = upCommand(new FlagReader(invocation.flags), lacking.length > 0 ? files : undefined);
     terminal.writeError(`  To apply your files:  ${visible(command)}\n`);

@@ -48,8 +48,8 @@ export interface ProjectFolder {
 }
 
 const MEANINGS: Readonly<Record<PathDecision, string>> = {
-  follow: "follow it: send it at each deployment, as for configuration or code",
-  "copy-once": "copy it once: from then on it is the application's data",
+  follow: "follow it: send your copy again at each deployment (for configuration or code)",
+  "copy-once": "copy it once: later deployments do not overwrite it (for the application's data)",
   "start-empty": "start empty: send none of these files",
 };
 /** One long path does not push the texts of all others aside. */
@@ -159,7 +159,8 @@ async function ask(answers: Answers, { name, reason, choices }: PathQuestion): P
   const letters = choices.map((one) => one[0]).join("/");
   const answer = await answers.ask(`${visible(`${name} ${reason}`)}\n${offers}What shall become of it? [${letters}] `);
   const choice = answer && choices.find((one) => one.startsWith(answer.toLowerCase()));
-  if (!choice) throw new CommandError(`nothing was changed: ${name} needs one of the answers ${letters}`);
+  if (!choice)
+    throw new CommandError(`nothing was changed: the question about ${name} needs one of the answers ${letters}`);
   return choice;
 }
 

@@ -58,7 +58,9 @@ export async function refuseForgottenFiles(
     if (planned?.length !== 0) throw refusal(lacking, planned, commandWithFiles(typed, verb, named, files));
   }
   if (absent.length > 0 && !isAccepted)
-    printWarnings(terminal, [`the last "tsctl up" also read ${shortList(absent)}, which this checkout does not have`]);
+    printWarnings(terminal, [
+      `the last "tsctl up" also read ${shortList(absent)}, which this checkout does not have; the settings from there are left out of this deployment`,
+    ]);
 
   // A file is remembered for as long as it matters to a service that this command leaves alone.
   const keeps = differs && (!isWhole || (!isAccepted && effectsWith(["*"])?.length !== 0));

@@ -48,7 +48,7 @@ export async function upImagesOnly(run: DeploymentCommand, project: ComposeProje
   const services = await listServices(connection, { labels: { [STACK_LABEL]: project.name } });
   if (services.length === 0) {
     throw new Refusal([
-      `the stack ${project.name} is not deployed, or this certificate does not cover it; if the stack has another name, add --project-name; otherwise run "tsctl up" once with full access`,
+      `the stack ${project.name} is not deployed, or your client certificate has no access to the stack; if the stack has another name, add --project-name; otherwise run "tsctl up" once with full access`,
     ]);
   }
   checkMeaning(project, services);

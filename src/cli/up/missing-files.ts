@@ -28,6 +28,8 @@ export async function withMissingFiles(
   const forced = stack.services.filter((one) => lacking.has(nameOf(one)));
   if (forced.length === 0) return stack;
   const names = visible(shortList(forced.map(nameOf)));
-  terminal.writeError(`the tasks of ${names} do not have the project's files, and have to be replaced\n`);
+  terminal.writeError(
+    `the tasks of ${names} were started without the files that they mount from the project's folder, so this deployment replaces the tasks\n`,
+  );
   return { ...stack, services: stack.services.map((one) => (forced.includes(one) ? { ...one, isForced: true } : one)) };
 }

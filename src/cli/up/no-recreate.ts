@@ -46,7 +46,7 @@ export function keepExisting(stack: Stack, live: LiveObjects, flags: FlagReader)
     check(plan) {
       const texts = replacedBy(plan).flatMap(({ name, live: present }) =>
         present
-          ? `service ${name} would be replaced despite --no-recreate; a new service changes a setting that both services share; leave out --no-recreate, or name the new service and add --no-deps`
+          ? `service ${name} would be replaced despite --no-recreate; a service that this command adds would change a setting that it shares with ${name}; leave out --no-recreate, or name the new service and add --no-deps`
           : [],
       );
       if (texts.length > 0) throw new Refusal(texts);

@@ -125,7 +125,9 @@ export async function openOwnProject(invocation: Invocation, advice: string): Pr
   if (meaningConflict(stack, true, deployed))
     throw new CommandError(`the stack ${stack} was not made by "tsctl up"; for such a stack, ${advice}`);
   if (!hasFiles && services.length > 1)
-    printWarnings(invocation.terminal, ["without the project's files, depends_on has no effect"]);
+    printWarnings(invocation.terminal, [
+      "the project's Compose files are not here, so the services are not handled in the order of depends_on",
+    ]);
   return { ...project, services: inStartOrder(services) };
 }
 

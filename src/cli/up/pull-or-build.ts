@@ -127,7 +127,7 @@ async function pullFailure(invocation: Invocation, connection: Connection, use: 
   const suits = needed.some((one) => offered.some((other) => `${one}/`.startsWith(`${other}/`)));
   return suits || offered.length === 0 || needed.length === 0
     ? undefined
-    : `its registry has no such image for ${shortList([...new Set(needed)])}`;
+    : `its registry has no variant of the image for ${shortList([...new Set(needed)])}`;
 }
 
 function choiceText(

@@ -82,7 +82,7 @@ export async function withPulls(
       if (pull === "always") obstacles.push(failure);
       else if (running)
         warnings.push(
-          `${failure}; the service ${change?.pulled ? "gets the image of the last pull" : "keeps its image"}`,
+          `${failure}; the service ${change?.pulled ? "gets the image that was pulled last time instead" : "keeps its image"}`,
         );
     }
     const onNodes = find === "nodes" ? await findOnNodes(invocation, connection, use, obstacles) : undefined;

@@ -54,7 +54,9 @@ export async function withReplicaVolumes(
 ): Promise<ReplicaVolumes> {
   const { terminal, flags, args } = invocation;
   if (flags.renewAnonVolumes && takeover.plan)
-    throw new CommandError("nothing was changed: a takeover keeps the volumes of the containers, so leave out -V");
+    throw new CommandError(
+      "nothing was changed: a takeover from docker compose keeps the volumes of the containers, so -V cannot renew them; leave out -V",
+    );
   const chosen = args.length > 0 ? args : given.services.map(({ name }) => name);
   const earlier = earlierMounts(await findPathsConfig(connection, given.name), deployed);
   const facts = { stack: given, earlier, renewed: flags.renewAnonVolumes ? chosen : [], nowMs: Date.now() };

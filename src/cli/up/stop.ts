@@ -53,7 +53,7 @@ const stop: Action = async (invocation) => {
     const left = named.length > 0 ? [] : services.filter((one) => !chosen.includes(one) && isUp(one));
     if (left.length > 0)
       display.warn(
-        `not stopped, since no enabled profile or file has them: ${shortList(left.map(({ name }) => name))}`,
+        `these services were not stopped, because their profile is not enabled or they are not in the Compose files: ${shortList(left.map(({ name }) => name))}`,
       );
     if (open.length === 0)
       display.conclude(`nothing to stop${before.services.size === 0 ? `: there is no stack ${stack}` : ""}`);
@@ -138,7 +138,7 @@ function whyNotEnding(
   if (heard.length === 0)
     return `task ${taskName(left[0]!)} may still run, since its node is down; the task stops when the node returns`;
   if (heard.some((task) => waitedMs < stopLimitMs(task, service))) return undefined;
-  return `task ${taskName(heard[0]!)} does not stop; to see its state, run "tsctl service ps ${serviceName(service)}"`;
+  return `task ${taskName(heard[0]!)} has not stopped in time; to see its state, run "tsctl service ps ${serviceName(service)}"`;
 }
 
 /** Defines `tsctl stop` and its flags. */

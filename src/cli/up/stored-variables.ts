@@ -106,7 +106,7 @@ export function showOtherSources(
     ...(overridden.length > 0 ? [`the shell overrides the stored value of ${overridden.join(", ")}`] : []),
     ...[...new Set(unstored.map(({ file }) => file))].map((file) => {
       const own = shortList(unstored.filter((one) => one.file === file).map(({ name }) => name));
-      return `${file} sets ${own}, which the project ${project.name} does not store`;
+      return `${file} sets ${own}, which the cluster does not store for the project ${project.name}`;
     }),
   ];
   const width = terminal.isScreen ? terminal.columns() : Infinity;
@@ -162,7 +162,7 @@ function refuseWithheld(project: ComposeProject, withheld: readonly string[]): v
   const names = withheld.filter((name) => used.includes(name));
   if (names.length === 0) return;
   throw new DetailedError(`nothing was changed: this certificate cannot read the stored value of ${shortList(names)}`, [
-    'A limited certificate can read only the variables that the keys image and build used in the last full "tsctl up".',
+    'A limited certificate can read only the variables that appeared under "image:" or "build:" at the last "tsctl up" with full access.',
     'Run "tsctl up" once with full access, or set the value in the shell.',
   ]);
 }
@@ -172,7 +172,7 @@ function refuseChosenFiles(project: ComposeProject): void {
   const names = variablesChoosingFiles(project);
   if (names.length === 0) return;
   throw new CommandError(
-    `nothing was changed: a stored variable cannot choose the files of include or extends; set ${shortList(names)} in .env or in the shell`,
+    `nothing was changed: a file path under include or extends cannot use a variable that is stored in the cluster; set ${shortList(names)} in .env or in the shell`,
   );
 }
 

@@ -16,7 +16,7 @@ import type { Takeover } from "./takeover.js";
 
 /** The application is down meanwhile, so the wait has a limit also without --timeout. */
 const START_LIMIT_MS = 600_000;
-const RESTORED = "the containers of docker compose are as they were";
+const RESTORED = "the containers of docker compose are as they were before the takeover";
 
 /** Gives a takeover its time limits, and keeps it from resolving tags: tasks must run the containers' images. */
 export function withTakeoverSettings(command: DeploymentCommand, { plan }: Takeover): DeploymentCommand {
@@ -59,7 +59,7 @@ export function aroundTakeover(
     display.isTakeover = true;
     const { verifyMs, timeoutMs: waitTimeoutMs } = deployment;
     if (verifyMs > 0)
-      display.verifyNote = `watching the tasks for ${verifyMs / 1000} s; Ctrl-C restores the containers`;
+      display.verifyNote = `watching the tasks for ${verifyMs / 1000} s; Ctrl-C restores the containers of docker compose`;
     try {
       await prepareNode(connection, { ...plan, stack }, deployment, signal);
       signal.throwIfAborted();
@@ -87,8 +87,10 @@ export function aroundTakeover(
     } else if (outcome === ExitCode.success) {
       await finish();
       display.tell(`remove the old containers on ${plan.node} with "docker compose down", without -v`);
-      display.tell(`"docker compose up" fails there until "tsctl down", because tswarm now uses the containers' names`);
-      display.tell(`the services stay on ${plan.node} until the next "tsctl up"`);
+      display.tell(
+        `"docker compose up" will fail on that node unless you first run "tsctl down", because tswarm now uses the containers' names`,
+      );
+      display.tell(`the services can run only on ${plan.node} until the next "tsctl up"`);
     }
     return outcome;
   };
@@ -120,7 +122,7 @@ async function undo(
   display: StackDisplay,
   reason?: string,
 ): Promise<void> {
-  display.tell("undoing the takeover: the containers start when the tasks have ended");
+  display.tell("undoing the takeover: the containers of docker compose start again when tswarm's tasks have ended");
   await undoTakeover(await invocation.connect(), stack, stored, {
     now: invocation.terminal.now,
     signal: new AbortController().signal,

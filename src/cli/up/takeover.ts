@@ -130,7 +130,9 @@ export async function withTakeoverObstacles(
   if (args.length > 0)
     obstacles.push("a takeover from docker compose replaces all containers; leave out the names of services");
   if (flags.detach)
-    obstacles.push("a takeover from docker compose must see whether the stack comes up; leave out --no-wait");
+    obstacles.push(
+      "a takeover from docker compose has to wait for the stack, so that it can restore the containers if the stack fails; leave out --no-wait",
+    );
   if (flags.resolveImage === "always")
     obstacles.push("a takeover from docker compose keeps the containers' images; leave out --resolve-image");
   if (flags.pull === "always")

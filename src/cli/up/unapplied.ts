@@ -37,7 +37,7 @@ export async function withUnapplied(
   const found = compare(request, { services, networks, configs }, chosen);
   if (found instanceof ClientError) {
     printWarnings(terminal, [
-      `the settings other than images were not compared with the running services: ${found.message}`,
+      `the settings other than images were not compared with the running services: ${found.message}; this does not stop the deployment, which changes only images`,
     ]);
     return run;
   }

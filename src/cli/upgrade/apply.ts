@@ -134,7 +134,7 @@ async function pendingForOperation({ connection, node }: HostUpgrade): Promise<P
   if (goal === undefined) return undefined;
   return {
     goal,
-    problem: `${goal} has not ended, and a restart would make it fail; wait until it has ended, or cancel it`,
+    problem: `${goal} has not ended, and would fail if the upgrade restarted tswarmd now; wait until it has ended, or cancel it`,
   };
 }
 

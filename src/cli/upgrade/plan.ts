@@ -102,7 +102,7 @@ function actionFor(
     return leave(
       options.areNamed
         ? "this node's host was not named"
-        : `this node's SSH address is not known; to name it once, run "${again}"`,
+        : `this node's SSH address is not known; to give the address, which tsctl then remembers, run "${again}"`,
     );
   }
   const obstacle = obstacleOn(host);

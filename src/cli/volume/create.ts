@@ -48,7 +48,7 @@ const createVolume: Action = async (invocation) => {
   else {
     terminal.write(`${made}\n`);
     if (wanted === undefined)
-      terminal.writeError(`on node ${visible(nodeName(node))}; use --node to choose another node\n`);
+      terminal.writeError(`the volume is on node ${visible(nodeName(node))}; use --node to choose another node\n`);
   }
 };
 

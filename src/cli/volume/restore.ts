@@ -41,7 +41,8 @@ const restoreVolume: Action = async (invocation) => {
   }
   if (flags.has("--backup")) flags.refuse(["--at"], "cannot be combined with --backup");
   const loadsDump = !flags.has("--no-load");
-  if (!loadsDump && !flags.has("--as")) throw new UsageError("--no-load needs --as, for the volume that gets the file");
+  if (!loadsDump && !flags.has("--as"))
+    throw new UsageError("--no-load needs --as, which names the volume that receives the dump file");
   if (!flags.has("--as")) flags.refuse(["--replace"], "requires --as");
   if (!loadsDump) flags.refuse(["--replace"], "cannot be combined with --no-load");
   const request = {
@@ -137,15 +138,15 @@ async function migrationLines(connection: Connection, { id }: VolumeRestore): Pr
   const services = lost.map(({ service }) => service);
   if (services.length === 0) return [];
   return [
-    `the data is older than the migration of ${services.join(", ")}`,
+    `the restored data is from before the schema migration of ${services.join(", ")}`,
     `  to migrate again: ${migrateCommand(services)}`,
   ];
 }
 
 function dumpLines({ snapshot, loader }: VolumeRestore): readonly string[] {
   if (!isDump(snapshot)) return [];
-  if (loader) return [`it holds the files that service ${loader.serviceName} wrote when it loaded the dump`];
-  return [`it holds the file "dump": load that only into an empty database`];
+  if (loader) return [`the volume holds the files that service ${loader.serviceName} wrote when it loaded the dump`];
+  return [`the volume holds the file "dump"; load that file only into an empty database`];
 }
 
 function printRestore(invocation: Invocation, restore: VolumeRestore): void {

@@ -82,7 +82,11 @@ function rejoined({ state, name, node }: KnownVolume, volumes: readonly KnownVol
   const copy = volumes.find((one) => one.state === "stray" && one.name === name && one.node === node);
   if (!copy) return undefined;
   const advice = say`if that host has joined again, use its copy with "tsctl volume pin ${name} --node ${copy.nodeId}"`;
-  return warning("rejoined", say`volume ${name} is pinned to an earlier node named ${node}`, advice);
+  return warning(
+    "rejoined",
+    say`volume ${name} is pinned to an unreachable node named ${node}, and another node with the same name has a copy`,
+    advice,
+  );
 }
 
 function copyText(copy: KnownVolume, nowMs: number): string {

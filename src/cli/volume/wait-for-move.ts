@@ -75,7 +75,10 @@ async function waitForServices(
   const rivals = services.filter((one) => services.some((other) => areRivals(one, other)));
   if (rivals.length > 0) {
     const names = rivals.map(serviceName).join(", ");
-    tell(invocation, `waiting for one task of ${names}, because only one server may use the volume at a time`);
+    tell(
+      invocation,
+      `waiting until just one of ${names} has a running task, because only one server may use the volume at a time`,
+    );
     const running = async () =>
       (await listTasks(connection, { serviceIds: rivals.map(({ id }) => id) })).find(
         ({ nodeId, status }) => nodeId === move.toNodeId && status?.state === TaskState.RUNNING,

@@ -359,7 +359,10 @@ function answerOf(stream: ClientHttp2Stream, timeoutMs: number): Promise<UnaryRe
     stream.once("end", () => {
       if (head[":status"] === undefined) return fail(Status.UNAVAILABLE, "connection dropped");
       if (trailers === undefined)
-        return fail(Status.UNKNOWN, `the server returned HTTP status ${head[":status"]} without a gRPC status`);
+        return fail(
+          Status.UNKNOWN,
+          `the server returned HTTP status ${head[":status"]} without a gRPC status; check that the address is that of tswarmd, and not of a proxy or web server`,
+        );
       const code = Number(trailers["grpc-status"]);
       if (code !== Status.OK) return fail(code, detailsOf(trailers));
       const message = readMessage(Buffer.concat(parts));

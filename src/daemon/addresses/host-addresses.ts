@@ -109,7 +109,7 @@ export async function findHostAddresses(query: AddressQuery): Promise<HostAddres
   const onVpn = vpn && { vpn, isVpnMissing: !linkWith(existing, vpn.address) };
   if (natAddress && !isIPv4(address)) {
     throw new HostFactsError(
-      `${natAddress} cannot be the data path address; an address of a NAT router needs an IPv4 address on this host, which has none`,
+      `${natAddress} cannot be the data path address; the address is not on this host, so tswarm takes it for that of a NAT router; behind NAT, this host needs an IPv4 address of its own, and has none`,
     );
   }
   const translated = natAddress && natAddress !== address ? { address: natAddress, boundAddress: address } : {};

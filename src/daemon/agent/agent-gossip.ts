@@ -110,7 +110,7 @@ export class AgentGossip {
     const problem = this.#options.obstacle?.problem ?? this.#group.problem;
     if (!problem || !this.#rows.isMixed) return [];
     return [
-      `this node cannot find the tasks on Docker's nodes, because it does not gossip with other nodes; ${problem}`,
+      `this node cannot find the tasks on nodes that still run Docker, because this node takes no part in Docker's gossip protocol; ${problem}`,
     ];
   }
 

@@ -22,7 +22,10 @@ const api = openEngineApi({ ...sockets, log: (line) => post({ kind: "log", line 
 /** Whoever controls the engine is root on this host, so the unprivileged user of the manager is refused. */
 function checkLocalAccess(socket: Socket): "all" {
   if (managerUid !== undefined && peerUser(descriptorOf(socket)) === managerUid) {
-    throw new ApiError(403, "permission denied: the manager's user may not use this socket");
+    throw new ApiError(
+      403,
+      "permission denied: the unprivileged user that runs tswarm's manager may not use this socket, which gives root access to the host",
+    );
   }
   return "all";
 }

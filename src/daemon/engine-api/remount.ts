@@ -34,7 +34,9 @@ function remount({ pid, source, target, isReadOnly }: ProcessMount, home: number
     // The process id may be another's by now, or a later mount may cover the socket.
     if (dead.dev !== dev || dead.nlink > 0) return;
     if (dead.isDirectory())
-      throw new Error("the socket was missing, so Docker mounted a directory instead; recreate the container");
+      throw new Error(
+        "the socket was missing when the container started, so Docker mounted a directory instead; recreate the container",
+      );
     // The kernel mounts nothing on top of a deleted file.
     umount2(name, MNT_DETACH | UMOUNT_NOFOLLOW);
     attachMount(fresh, name);

@@ -154,7 +154,10 @@ export class AgentIdentity {
     this.#renewer.trust(rootPem).catch((error: unknown) => {
       if (!(error instanceof CertificateFilesError)) throw error;
       // The certificate was signed by a root that is no longer trusted, so the node needs another one.
-      this.#options.log(`the cluster's root CA certificates have changed: ${error.message}`, "warning");
+      this.#options.log(
+        `the cluster's root CA certificates have changed: ${error.message}; this node is requesting a new certificate by itself`,
+        "warning",
+      );
       void this.#renewer.renewNow();
     });
   }

@@ -44,7 +44,9 @@ export function localMigrationService(host: MigratingHost, log: Log) {
 
 async function takeOver(host: MigratingHost, { identity, managers, dataPathPort }: TakeOverRequest): Promise<object> {
   if (!identity || managers.length === 0)
-    throw invalidArgument("an identity and the address of a manager are required");
+    throw invalidArgument(
+      "the request to migrate this node has no node certificate or no manager address; this is a bug in the calling program, so please report it",
+    );
   const certificate = { certificatePem: identity.certificate, keyPem: identity.key, rootPem: identity.rootCa };
   const membership: Membership = {
     nodeId: nodeIdOf(certificate),

@@ -43,7 +43,10 @@ async function observe({ flags, state, log }: NodeContext, more: readonly Addres
   try {
     if (client) engine = await observeEngine(client, ENGINE_TIMEOUT_MS);
   } catch (error) {
-    log(`cannot read the engine's address pools for ${GATEWAY_BRIDGE}: ${(error as Error).message}`, "warning");
+    log(
+      `cannot read Docker Engine's address pools: ${(error as Error).message}; the subnet of ${GATEWAY_BRIDGE} is not checked for an overlap with them`,
+      "warning",
+    );
   } finally {
     client?.close();
   }
@@ -123,7 +126,10 @@ export async function moveGateway(
   forgetFlowsTo(former);
   log(`the gateway subnet is now ${subnet} (was ${former})`);
   const [problem] = await node.agent()!.dataPlane.change({ kind: "networks", networks: [] });
-  if (problem) throw new Error(`the subnet is saved, but the node's network is not complete yet: ${problem.text}`);
+  if (problem)
+    throw new Error(
+      `the gateway subnet was changed, but a part of the node's network could not be set up yet: ${problem.text}`,
+    );
 }
 
 /** @throws StatusError unless all tasks would work with an address of the subnet */

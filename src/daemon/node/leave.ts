@@ -63,7 +63,9 @@ export async function leaveManagers(node: ClusterNode, isForced: boolean, log: L
   } catch (error) {
     const { code, details } = error as { code: number; details: string };
     if (!isForced) throw new StatusError(code, details);
-    log(`the other managers still list this node as a Raft member: ${details}`);
+    log(
+      `the other managers still list this node as a Raft member: ${details}; to remove this node there, run "tsctl node demote" and "tsctl node rm" on a manager`,
+    );
   }
 }
 

@@ -129,7 +129,7 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
     const init = () =>
       this.#serialize(async () => {
         if (this.#node) return;
-        log("swarmctl has called: initializing a cluster, as swarmd does");
+        log("swarmctl has connected to this node, which is in no cluster; initializing a cluster, as swarmd does");
         await this.#ready(this.#init(initByFlags(this.#context)));
       });
     try {

@@ -63,6 +63,6 @@ export async function natProblems(node: ClusterNode, outcome: JoinOutcome): Prom
     if (node.agent?.paths.some(({ state }) => state === "reachable")) return [];
   }
   return [
-    `no tunnel between ${address} and another node works yet; behind 1:1 NAT, each node needs its public address as --data-path-addr; to test the tunnels, on a manager run "tsctl net check"`,
+    `this node has joined, but no tunnel between ${address} and another node works yet; behind 1:1 NAT, each node needs its public address as --data-path-addr; to test the tunnels, on a manager run "tsctl net check"`,
   ];
 }

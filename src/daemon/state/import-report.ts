@@ -67,7 +67,8 @@ function* warningsOf({ store, node, demoted, addresses, formerAddress, hostname 
   if (demoted.length > 0) {
     yield `the other managers are workers now: ${demoted.map(nameOf).join(", ")}. If those hosts still run, they form a second swarm with the same identity. Run "docker swarm leave --force" on each of them, and "tsctl node rm" on this host`;
   }
-  if (addresses.dropped.length > 0) yield `this host does not have Docker's address ${addresses.dropped.join(" or ")}`;
+  if (addresses.dropped.length > 0)
+    yield `this host does not have Docker's address ${addresses.dropped.join(" or ")}, so the imported node will not use that address`;
   if (addresses.advertise !== formerAddress && store.objects.node.length > 1 + demoted.length) {
     yield `the workers still connect to this manager's former address ${formerAddress}, so they must leave and join again`;
   }

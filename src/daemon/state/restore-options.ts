@@ -76,7 +76,9 @@ export function readRestoreFlags(
   if (flags.repository === undefined) command.error("error: missing required argument 'backup', or --repository");
   const unlockKeyFile = flags.unlockKeyFile as string | undefined;
   if (unlockKeyFile !== undefined && !flags.rehearsal)
-    command.error('error: --unlock-key-file requires --rehearsal; otherwise run "tsctl unlock" after the start');
+    command.error(
+      'error: --unlock-key-file requires --rehearsal; for a real restore, leave the flag out, and run "tsctl unlock" once tswarmd has started',
+    );
   if (unlockKeyFile === "-" && keyFile === "-")
     command.error("error: only one of --key-file and --unlock-key-file can be standard input");
   return {

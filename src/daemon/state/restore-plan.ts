@@ -49,7 +49,7 @@ function checkOneLine(ends: readonly Snapshot[], backups: readonly Snapshot[]): 
   throw new Error(
     isSuccessor
       ? `the cluster was restored before, so choose a backup; if the restored cluster has replaced the original, repeat the command with ${flagOf(newest)}; if the restored cluster was only a copy, use ${otherFlags}`
-      : `the newest backup may be of another cluster or of a copy; to choose the last backup of your cluster, repeat the command with ${flagOf(newest)} or ${otherFlags}`,
+      : `nothing was restored, because the newest backup may be of another cluster or of a copy of yours; to choose the last backup of your cluster, repeat the command with ${flagOf(newest)} or ${otherFlags}`,
   );
 }
 
@@ -78,7 +78,7 @@ export function checkOneCluster(backups: readonly Backup[]): void {
     .reverse()
     .map((one) => `--at ${exactTime(one, backups)} (${one.nodeName}, ${formatBytes(one.bytes)})`);
   throw new Error(
-    `the newest backup may be of another cluster than earlier ones; to choose the last backup of your cluster, repeat the command with ${texts.join(" or ")}`,
+    `nothing was restored, because the newest backup may be of another cluster than the earlier backups in this target; to choose the last backup of your cluster, repeat the command with ${texts.join(" or ")}`,
   );
 }
 

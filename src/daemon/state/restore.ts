@@ -18,7 +18,7 @@ export const WITHOUT_IMAGES =
   'A backup file does not include the images that were pushed to the cluster. If the nodes that stored an image are lost, "tsctl why" names the image, and you must push it again.';
 
 export const AFTER_THE_BACKUP =
-  'Services that are newer on the remaining workers than in this backup keep running, and "tsctl why" says how to resolve each difference. Changes that no worker has are lost. A node, token or certificate that you revoked after the backup is valid again, so revoke it once more.';
+  'If a service was created or updated after this backup, its tasks on the remaining workers keep running, and "tsctl why" says how to resolve each difference. Other changes made after the backup are lost. A node, token or certificate that you revoked after the backup is valid again, so revoke it once more.';
 
 /**
  * Restores the backup into the state folder.

@@ -34,12 +34,15 @@ export function openRunFolder(nodeId: string, log: Log): string {
     if (!isSeenByHost(folder)) {
       umount2(folder, MNT_DETACH | UMOUNT_NOFOLLOW);
       log(
-        `${folder} remains on disk, because tswarmd has a private mount namespace, in which a tmpfs would be lost when tswarmd restarts`,
+        `cannot keep ${folder} in memory, because tswarmd runs in a private mount namespace; tasks work as usual, but their environment variables are written to disk; to avoid that, mount a tmpfs at /run on the host`,
         "warning",
       );
     }
   } catch (error) {
-    log(`${folder} remains on disk: cannot mount a tmpfs: ${(error as Error).message}`, "warning");
+    log(
+      `cannot mount a tmpfs at ${folder}: ${(error as Error).message}; tasks work as usual, but their environment variables are written to disk; to avoid that, mount a tmpfs at /run on the host`,
+      "warning",
+    );
   }
   return folder;
 }

@@ -104,7 +104,9 @@ function lock(path: string, lockFile: string): number {
     }
     closeSync(file);
   }
-  throw new StateDirectoryError(`cannot lock ${lockFile}: another process keeps replacing it`);
+  throw new StateDirectoryError(
+    `cannot lock ${lockFile}: another process keeps replacing this file; check whether a second tswarmd uses the same state directory`,
+  );
 }
 
 function openLock(path: string, lockFile: string): number {

@@ -12,7 +12,9 @@ const SNAPSHOT_TIMEOUT_MS = 300_000;
 async function main([stateDir = "", socket = "", archive = ""]: readonly string[]): Promise<void> {
   const takeSnapshot = () =>
     new ManagerClient(socket, 0).takeSnapshot(SNAPSHOT_TIMEOUT_MS).catch(({ details }: ServiceError) => {
-      throw new Error(`the manager on this node has written no snapshot: ${details}`);
+      throw new Error(
+        `cannot back up the cluster's state, because the manager on this node could not write a Raft snapshot: ${details}`,
+      );
     });
   await writeStateArchive({ stateDir, archive, key: TARGET_ARCHIVE_KEY, checkFolder: dirname(archive), takeSnapshot });
 }

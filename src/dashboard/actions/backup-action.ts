@@ -48,7 +48,7 @@ export async function prepareBackup(
         names.length > 0
           ? `the tasks of ${nameList(names)} stop while the last changes are copied, and then start again`
           : "no service stops",
-        "older backups are then removed, unless the volume's retention keeps them",
+        "older backups are then removed, except those that the volume's retention policy keeps",
       ],
       warnings: await stopWarnings(
         connection,

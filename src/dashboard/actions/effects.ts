@@ -64,7 +64,7 @@ export function updateEffects({ spec, isRollback, plan, nodeName }: PlannedUpdat
   const isAllAtOnce = policy.parallelism === 0 || policy.parallelism >= replaced;
   const warnings = [
     unplaced > 0 && `${tasks(unplaced, "cannot", "cannot")} be scheduled: ${reason}`,
-    isRolling && stopsFirst && isAllAtOnce && kept === 0 && "no task serves until a new one has started",
+    isRolling && stopsFirst && isAllAtOnce && kept === 0 && "the service is down until a new task has started",
     removed > 0 && kept + replaced === 0 && "no task is left, so the service stops serving",
   ].filter((line) => line !== false);
   return { effects: effects.length > 0 ? effects : ["No task is started or stopped."], warnings };

@@ -8,7 +8,7 @@ import { type ActionContext, basisOf, type PreparedAction } from "./prepared-act
 
 /** What becomes of a run that is under way, by the job's overlap setting. */
 const OVERLAPS: Readonly<Record<string, string>> = {
-  skip: "no other run can start before it has ended",
+  skip: "a new run cannot start until that run has ended",
   replace: "the new run stops it",
   allow: "the new run starts beside it",
 };

@@ -73,8 +73,10 @@ async function effectsOf(connection: Connection, restore: VolumeRestore): Promis
   const services = serviceIds.length > 0 ? await listServices(connection, { idPrefixes: serviceIds }) : [];
   const names = nameList(services.map(serviceName).sort());
   return [
-    `volume ${volume} on ${nodeName} goes back to ${utcText(timestampMs(snapshot?.time))}, without what was written since`,
-    ...(loader ? [`a second instance of ${loader.serviceName} loads the dump first`] : []),
+    `volume ${volume} on ${nodeName} goes back to ${utcText(timestampMs(snapshot?.time))}; the data written since then is not in the restored volume`,
+    ...(loader
+      ? [`first, a temporary second instance of ${loader.serviceName} loads the database dump from the backup`]
+      : []),
     ...(services.length > 0 ? [`the tasks of ${names} stop, and start again on the restored data`] : []),
   ];
 }

@@ -98,7 +98,7 @@ async function stackWarnings(connection: Connection, { release }: RollbackPlan):
   return [
     ...schemaMigrationNotes(stacks[0]?.wayBack),
     ...(entries.some(({ deployment }) => !isOver(deployment!))
-      ? ["the rollback supersedes a deployment that is under way"]
+      ? ["a deployment of this stack is in progress, and the rollback will replace that deployment"]
       : []),
   ];
 }

@@ -43,7 +43,7 @@ const MAX_SILENT_PROBES = 3;
 /** The age changes once a minute at most, because screen readers announce each new text. */
 function noLeaderText(forMs: number): string {
   const age = forMs < 120_000 ? "" : ` from at least ${humanDuration(forMs).replace(/^about /, "")} ago`;
-  return `the managers have no leader; nodes and tasks are shown as this manager's node sees them, and the rest is the last agreed state${age}; nothing can be changed until more than half of the managers are online`;
+  return `the managers have no leader; nodes and tasks are shown as this manager's node sees them, and everything else is the last state that the managers agreed on${age}; nothing can be changed until more than half of the managers are online`;
 }
 
 export class ClusterMirror {

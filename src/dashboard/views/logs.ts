@@ -36,7 +36,7 @@ export class PendingLines {
   }
 
   take(): readonly LogLine[] {
-    const text = `${this.#dropped} lines are left out: "tsctl service logs" shows all`;
+    const text = `${this.#dropped} lines are left out, because they came too fast; to see all lines, run "tsctl service logs"`;
     const lines = this.#dropped > 0 ? [notice(text, this.#lines[0]!.timeMs), ...this.#lines] : this.#lines;
     this.#lines = [];
     this.#dropped = 0;

@@ -78,7 +78,7 @@ test("data, ends and resets pass in both directions, to servers on the task's lo
   await cluster.until("the server's connection ends", () => !tsctl("exec db ss -tn").includes(":7004"));
 
   const held: Socket[] = Array.from({ length: 33 }, () => open(echo).on("error", () => {}));
-  await prints(/a connection was refused, because 32 are open/);
+  await prints(/a connection was refused, because port-forward has reached its limit of 32 open connections/);
   child.kill("SIGINT");
   t.deepEqual(await once(child, "exit"), [130, null]);
   for (const socket of held) socket.destroy();

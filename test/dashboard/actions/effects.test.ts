@@ -37,7 +37,7 @@ const UPDATES: readonly (readonly [
     {},
     { replaced: 1 },
     ["1 task is replaced.", STOP_FIRST, "If new tasks fail, the update pauses."],
-    ["no task serves until a new one has started"],
+    ["the service is down until a new task has started"],
   ],
   [
     "a careful update",
@@ -55,7 +55,7 @@ const UPDATES: readonly (readonly [
     { update: { parallelism: 0 } },
     { replaced: 3 },
     ["3 tasks are replaced, all at once.", STOP_FIRST, "If new tasks fail, the update pauses."],
-    ["no task serves until a new one has started"],
+    ["the service is down until a new task has started"],
   ],
   [
     "scaling to zero",

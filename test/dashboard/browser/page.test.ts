@@ -120,7 +120,7 @@ test.serial("a stack's page shows its running deployment and its releases, and r
   await page.getByText("api waits for db to start").waitFor();
   await page.getByRole("region", { name: "Releases" }).getByRole("button", { name: "Roll back" }).click();
   const dialog = page.getByRole("dialog");
-  await dialog.getByText("supersedes a deployment").waitFor();
+  await dialog.getByText("will replace that deployment").waitFor();
   t.regex(
     (await dialog.getByRole("region", { name: "Plan" }).textContent()) ?? "",
     /^What changes\s*Roll back shop to release 1 \(.*first\)\s*Update service shop_db: image db:slow → db:1/,

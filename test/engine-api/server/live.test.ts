@@ -371,7 +371,7 @@ slowTest("dockerode works: it copies a whole secret into the first line, and tak
 slowTest("the manager's own user may not use the socket that leads to the engine", (t) => {
   const asNobody = ["--reuid=nobody", "--regid=nogroup", "--clear-groups"];
   const ask = ["curl", "--silent", "--unix-socket", socket, "http://docker/containers/json"];
-  t.regex(execFileSync("setpriv", [...asNobody, ...ask], { encoding: "utf8" }), /manager's user may not/);
+  t.regex(execFileSync("setpriv", [...asNobody, ...ask], { encoding: "utf8" }), /tswarm's manager may not/);
 });
 
 slowTest(

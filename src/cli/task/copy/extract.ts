@@ -118,5 +118,7 @@ function setTime(path: Buffer, seconds: number): Promise<void> {
 }
 
 function outside(name: string): ClientError {
-  return new ClientError(`the task has sent an entry outside of the copied folder: ${JSON.stringify(name)}`);
+  return new ClientError(
+    `the copy was stopped for safety, because the task sent a path outside of the copied folder: ${JSON.stringify(name)}`,
+  );
 }

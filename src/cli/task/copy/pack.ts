@@ -49,7 +49,10 @@ export async function* pack(entries: readonly LocalEntry[]): AsyncGenerator<Buff
       if (stats.size === 0) continue;
       const content = createReadStream(path, { end: stats.size - 1, highWaterMark: READ_BYTES });
       yield* content;
-      if (content.bytesRead < stats.size) throw new ClientError(`${path} has become shorter while it was copied`);
+      if (content.bytesRead < stats.size)
+        throw new ClientError(
+          `${path} has become shorter while it was copied; try again when nothing writes to the file`,
+        );
       yield padding(stats.size);
     }
   }

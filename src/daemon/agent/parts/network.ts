@@ -53,7 +53,10 @@ export function network({ options, dataPlane, facts, parts }: PartContext): Part
     onNode: (node) => offers.onNode(node),
     handlers: [
       unaryHandler(AddressCheckService.checkTask, async ({ taskId }) => {
-        if (!offers.tasks.some(({ id }) => id === taskId)) throw notFound(`the node has no network of task ${taskId}`);
+        if (!offers.tasks.some(({ id }) => id === taskId))
+          throw notFound(
+            `the node has no network set up for task ${taskId}; the task may not have started yet, or may have ended`,
+          );
         const { tcp, udp } = servedPorts(sandboxNamespace(nodeId, taskId));
         return {
           results: (await offers.routeChecks?.checkNow(taskId)) ?? [],

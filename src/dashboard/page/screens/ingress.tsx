@@ -125,7 +125,7 @@ function NotOn({ state, advice, routes }: IngressData) {
   return (
     <>
       {state === "unknown" ? (
-        <Notice tone="warning">{capital(advice)}. Where the HTTPS proxy runs, it goes on serving.</Notice>
+        <Notice tone="warning">{capital(advice)}. Nodes that already run the HTTPS proxy keep serving requests.</Notice>
       ) : (
         <Card>
           <Empty icon="ingress" title="The HTTPS proxy is not enabled">

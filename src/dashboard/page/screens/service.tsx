@@ -152,7 +152,7 @@ function Settings() {
     <Loaded<readonly Setting[]> part="settings">
       {(settings) => (
         <>
-          <Card title="Specification" aside="Named as the flags of tsctl service create" padded>
+          <Card title="Specification" aside="Settings have the names of the flags of tsctl service create" padded>
             <Facts facts={factsOf(settings.filter((one) => !isVariable(one)))} />
           </Card>
           {settings.some(isVariable) && (
