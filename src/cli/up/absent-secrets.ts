@@ -49,7 +49,7 @@ export async function withAbsentSecrets(
 export function showAbsentSecrets({ terminal }: Invocation, { absentSecrets = [], secrets }: Stack): void {
   for (const { key, name, path } of absentSecrets) {
     if (!secrets.some((spec) => nameOf({ spec }) === name)) continue;
-    const line = `secret ${key} keeps its deployed content, because ${path} is absent`;
+    const line = `secret ${key} keeps the content that is already in the cluster, because its file ${path} does not exist here`;
     printNotes(terminal, [line]);
   }
 }

@@ -24,7 +24,7 @@ export async function withAttachableNetworks(
   if (changed.length === 0) return stack;
   const names = shortList(changed);
   if (await canMakeAttachable(connection)) {
-    if (!flags.quiet) printNotes(terminal, [`${holder} mounts Docker's socket, so containers may now join ${names}`]);
+    if (!flags.quiet) printNotes(terminal, [`${holder} mounts Docker's socket, so tsctl makes ${names} attachable for the containers that ${holder} starts`]);
     return stack;
   }
   printWarnings(terminal, [
